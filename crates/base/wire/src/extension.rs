@@ -12,7 +12,8 @@ use crate::generated::extensions::{
     PermissionsResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest, RefetchRequest,
     RefetchResponse, Relay, ScramKeys, ServiceRequest, ServiceResponse, ShareHandoverRequest,
     ShareHandoverResponse, ShareLocks, StageBranchRequest, StageBranchResponse,
-    StoreOutcomeRequest, StoreOutcomeResponse, TruncateRequest, TruncateResponse,
+    StoreOutcomeRequest, StoreOutcomeResponse, TrashedRecordsRequest, TrashedRecordsResponse,
+    TruncateRequest, TruncateResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 
@@ -162,6 +163,21 @@ pub mod tag {
     pub const LIST_TRASH: u32 = 10_181;
     /// DeleteTopics: how a transaction has ended that may be open in deleted topics.
     pub const STORE_OUTCOME: u32 = 10_182;
+    /// DescribeCluster and DeleteTopics: the removed records in the trash.
+    pub const TRASHED_RECORDS: u32 = 10_190;
+}
+
+/// The values in a [`TrashedRecordsRequest`] and its response.
+pub mod trashed_records {
+    pub const LIST: i8 = 0;
+    pub const RESTORE: i8 = 1;
+    pub const ERASE: i8 = 2;
+    /// The action of a leader that is about to remove records.
+    pub const NOTE: i8 = 3;
+    /// The end offset of a removal by a changed retention.
+    pub const BY_RETENTION: i64 = -1;
+    /// The end offset of a deletion that was undone.
+    pub const UNDONE: i64 = -2;
 }
 
 /// Reserved config keys. DescribeConfigs for one of them alone returns a report instead of settings.
@@ -268,6 +284,7 @@ requests! {
     PERMISSIONS PermissionsRequest -> PermissionsResponse;
     SERVICE ServiceRequest -> ServiceResponse;
     LIST_TRASH ListTrashRequest -> ListTrashResponse;
+    TRASHED_RECORDS TrashedRecordsRequest -> TrashedRecordsResponse;
     STORE_OUTCOME StoreOutcomeRequest -> StoreOutcomeResponse;
 }
 

@@ -36,8 +36,8 @@ pub use admin::{
     AbortedProducer, AclRule, Admin, ClusterHealth, ConfigChange, ConfigEntry, ConfigResource,
     DelegationToken, DeletedTopic, Deliveries, FeatureChange, GroupOffset, LogDirs, NewTopic,
     OffsetResult, Partitions, Principal, QueueStats, Quorum, QuotaEntity, QuotaEntry, QuotaMatch,
-    QuotaOp, Reassignments, ResourcePattern, ScramChange, ShareOffset, TOPIC_RESOURCE,
-    TenantDescription, TopicDescription, TransactionFilter, Trash,
+    QuotaOp, Reassignments, RecordRestore, ResourcePattern, ScramChange, ShareOffset,
+    TOPIC_RESOURCE, TenantDescription, TopicDescription, TransactionFilter, Trash, Undone,
 };
 pub use cluster::{ClientConfig, Cluster, node_of_classic_member, node_of_member};
 pub use connection::{Connection, Dialing};

@@ -60,9 +60,11 @@ pub use log::producer_snapshot;
 pub use log::read::{LogReader, ReadRequest, ReadResult};
 pub use log::refill::{Refill, Refilled};
 pub use log::repair::{RepairJob, Repaired};
+pub use log::restore::{PinnedSegments, Restorable};
 pub use log::retention::Expired;
 pub use log::scrub::{Scrubbed, Scrubbing};
 pub use log::tiered::{LocalSegment, TieredState};
+pub use log::trashed_segment::{TrashJob, TrashedSegment};
 pub use names::{
     ReplicaDirName, ReplicaKind, SegmentFile, SegmentFileName, SegmentFileStage, TopicPartition,
 };

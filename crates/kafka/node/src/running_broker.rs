@@ -107,6 +107,7 @@ impl RunningBroker {
         };
         let mut tasks = vec![collecting, env.spawn("follow metadata", follower.run(backlog))];
         tasks.extend(keep_replicas_up(env, &replicas, &config.load()));
+        tasks.push(env.spawn("trash", Arc::clone(&broker).note_retention_changes()));
         tasks.push(env.spawn("client metrics", Arc::clone(&broker).keep_client_metrics()));
 
         let (mut lifecycle, shutdown) = register(&broker, resources, cluster, progress).await?;

@@ -24,6 +24,7 @@ use crate::retention::ExpiryClock;
 use crate::scrubber::Suspects;
 use crate::throttles::Throttles;
 use crate::tiered::Tiering;
+use crate::trashed_records::RecordTrash;
 
 /// A replica's log directory, to be reported to the controller (KIP-858).
 #[derive(Debug)]
@@ -74,6 +75,7 @@ pub(crate) struct BrokerContext {
     pub(crate) expiry_clock: OnceLock<Box<dyn ExpiryClock>>,
     pub(crate) refills: Refills,
     pub(crate) suspects: Suspects,
+    pub(crate) trash: RecordTrash,
 }
 
 impl BrokerContext {
@@ -108,6 +110,7 @@ impl BrokerContext {
             expiry_clock: OnceLock::new(),
             refills: Refills::default(),
             suspects: Suspects::default(),
+            trash: RecordTrash::default(),
         }
     }
 

@@ -17,7 +17,7 @@ use crate::partition::Partition;
 const HIGH_WATERMARK: i64 = -1;
 
 /// Advances each log start offset to the given offset (-1 for the high watermark) and returns that
-/// offset. A log start offset never decreases. It is persisted first, with one write per directory;
+/// offset. A lower offset has no effect. It is persisted first, with one write per directory;
 /// Apache Kafka checkpoints it only periodically, so a crash there can undo an acknowledged
 /// deletion.
 ///
@@ -29,8 +29,11 @@ pub async fn delete_records(
     asked: Vec<(Arc<Partition>, i64)>,
 ) -> Vec<Result<i64, AppendError>> {
     let checked =
-        asked.into_iter().map(|(partition, offset)| match deletable_before(&partition, offset) {
-            Ok(offset) => Deletion::Asked(partition, offset),
+        asked.into_iter().map(|(partition, offset)| match partition.deletable_before(offset) {
+            Ok(offset) => {
+                let start = partition.log_start_offset();
+                Deletion::Asked(partition, offset, start)
+            }
             Err(error) => Deletion::Answered(Err(error)),
         });
     let mut deletions: Vec<Deletion> = checked.collect();
@@ -49,16 +52,17 @@ pub async fn delete_records(
 
 /// The pending request for one log, or its result.
 enum Deletion {
-    Asked(Arc<Partition>, i64),
+    /// With the new log start offset and the old one.
+    Asked(Arc<Partition>, i64, i64),
     Answered(Result<i64, AppendError>),
 }
 
 impl Deletion {
     fn carry_out(self, kept: &mut Kept) -> Self {
-        let Self::Asked(partition, offset) = self else { return self };
-        match advance_log_start(&partition, offset, kept).transpose() {
+        let Self::Asked(partition, offset, start) = self else { return self };
+        match advance_log_start(&partition, offset, start, kept).transpose() {
             Some(answer) => Self::Answered(answer),
-            None => Self::Asked(partition, offset),
+            None => Self::Asked(partition, offset, start),
         }
     }
 }
@@ -76,7 +80,7 @@ type Kept = BTreeMap<PathBuf, KeptIn>;
 async fn keep_starts(env: &Env, deletions: &[Deletion]) -> Kept {
     let mut kept = Kept::new();
     for deletion in deletions {
-        let Deletion::Asked(partition, offset) = deletion else { continue };
+        let Deletion::Asked(partition, offset, _) = deletion else { continue };
         let state = partition.lock();
         let dir = state.log.dir();
         let of_dir = kept.entry(dir.path().to_owned()).or_insert_with(|| KeptIn {
@@ -119,25 +123,31 @@ async fn forget_starts(env: &Env, mut kept: Kept) {
     env.blocking(forget).await;
 }
 
-/// Validates the requested `offset`, and resolves -1 to the high watermark.
-fn deletable_before(partition: &Partition, offset: i64) -> Result<i64, AppendError> {
-    let state = partition.lock();
-    if !state.replica.is_leader() {
-        return Err(Refusal::NotLeaderOrFollower.into());
+impl Partition {
+    /// Validates the requested `offset`, and resolves -1 to the high watermark.
+    ///
+    /// # Errors
+    /// As [`delete_records()`].
+    pub fn deletable_before(&self, offset: i64) -> Result<i64, AppendError> {
+        let state = self.lock();
+        if !state.replica.is_leader() {
+            return Err(Refusal::NotLeaderOrFollower.into());
+        }
+        let high_watermark = state.replica.high_watermark();
+        let offset = if offset == HIGH_WATERMARK { high_watermark } else { offset };
+        if offset < 0 || offset > high_watermark {
+            return Err(Refusal::OffsetOutOfRange.into());
+        }
+        state.log.check_online()?;
+        Ok(offset)
     }
-    let high_watermark = state.replica.high_watermark();
-    let offset = if offset == HIGH_WATERMARK { high_watermark } else { offset };
-    if offset < 0 || offset > high_watermark {
-        return Err(Refusal::OffsetOutOfRange.into());
-    }
-    state.log.check_online()?;
-    Ok(offset)
 }
 
 /// Advances the log start offset if it was persisted in the log's current directory.
 fn advance_log_start(
     partition: &Partition,
     offset: i64,
+    old_start: i64,
     kept: &mut Kept,
 ) -> Result<Option<i64>, AppendError> {
     let mut state = partition.lock();
@@ -146,6 +156,12 @@ fn advance_log_start(
     if let Err(cause) = &of_dir.outcome {
         let (dir, cause) = (dir.to_owned(), Arc::clone(cause));
         return Err(log::Error::Offline { dir, cause }.into());
+    }
+    if state.log.log_start_offset() < old_start {
+        // A restore has overtaken the deletion.
+        of_dir.starts.remove(state.log.topic_partition());
+        state.log.revoke_log_start(offset)?;
+        return Err(Refusal::NotLeaderOrFollower.into());
     }
     state.log.advance_log_start_offset(offset)?;
     of_dir.starts.remove(state.log.topic_partition());

@@ -34,6 +34,7 @@ mod settings;
 mod testing;
 mod throttles;
 mod tiered;
+mod trashed_records;
 mod upkeep;
 
 pub use broker_context::DirectoryAssignment;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use log::{CleanupSettings, Expired, OffsetCheckpoint};
+use log::{Expired, OffsetCheckpoint};
 
 use crate::partition::Partition;
 use crate::replicas::Replicas;
@@ -115,8 +115,7 @@ impl Replicas {
             (start, state.log.dir().clone())
         };
         self.write_checkpoint(OffsetCheckpoint::LogStartOffset, |path| path == dir.path());
-        let cleanup = CleanupSettings { delete: false, ..CleanupSettings::default() };
-        delete_segments(partition, &cleanup, start, now_ms)
+        delete_segments(partition, start, now_ms)
     }
 }
 
@@ -150,18 +149,36 @@ impl Partition {
 fn delete_old_segments(partition: &Partition, now_ms: i64) -> Result<Expired, log::Error> {
     let cleanup = partition.settings().cleanup;
     partition.view.with_reader(|reader| reader.prepare_expiry(&cleanup, now_ms))?;
-    delete_segments(partition, &cleanup, i64::MAX, now_ms)
+    delete_segments(partition, i64::MAX, now_ms)
 }
 
-fn delete_segments(
-    partition: &Partition,
-    cleanup: &CleanupSettings,
-    below: i64,
-    now_ms: i64,
-) -> Result<Expired, log::Error> {
+fn delete_segments(partition: &Partition, below: i64, now_ms: i64) -> Result<Expired, log::Error> {
     let mut state = partition.lock();
-    let bound = state.replica.high_watermark().min(below);
-    let expired = state.log.delete_old_segments(cleanup, bound, now_ms)?;
+    let mut bound = state.replica.high_watermark().min(below);
+    // Read under the lock, so that no setting from before a restore applies after it.
+    let cleanup = partition.settings().cleanup;
+    let keeping = partition.keeping(&cleanup);
+    let cleanup = keeping.in_effect(cleanup, state.log.dir());
+    if let Some(start) = keeping.start_offset {
+        bound = bound.min(state.log.first_unexpired(
+            &cleanup,
+            state.log.log_start_offset(),
+            bound,
+            now_ms,
+        )?);
+        let start = state.log.first_unexpired(&keeping.ordinary, start, bound, now_ms)?;
+        if bound == state.log.log_end_offset() {
+            state.log.roll(now_ms)?;
+        }
+        let (job, generation) = (state.log.trash_job(start, bound, now_ms), partition.generation());
+        drop(state);
+        partition.keep_in_trash(&job);
+        state = partition.lock();
+        if partition.generation() != generation {
+            return Ok(Expired::default());
+        }
+    }
+    let expired = state.log.delete_old_segments(&cleanup, bound, now_ms)?;
     if expired.segments > 0 {
         state.flushing.want_rolled();
         let wanted = state.next_flush(now_ms);

@@ -28,6 +28,7 @@ mod tier;
 mod top;
 mod topic;
 mod trash;
+mod trashed_records;
 mod user;
 mod whoami;
 

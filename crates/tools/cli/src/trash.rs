@@ -6,9 +6,10 @@ use kafka_tools::error::Error;
 use wire::{ErrorCode, Str, Uuid};
 
 use super::show::{Cell, Tint, age, bytes, counted, printable, titled_table};
+use super::trashed_records::{self, TrashedRecordsOptions};
 use super::{Context, Format};
 
-/// The commands for deleted topics.
+/// The commands for deleted topics and records.
 #[derive(Debug, Subcommand)]
 pub enum TrashCommand {
     /// Lists the deleted topics, the newest first. This is the default command.
@@ -25,12 +26,14 @@ pub enum TrashCommand {
         #[arg(long, conflicts_with = "new_name")]
         append: bool,
     },
+    /// Lists, restores or erases the records that a deletion, a purge or a shorter retention removed.
+    Records(TrashedRecordsOptions),
     /// Erases a deleted topic now. This cannot be undone.
     Erase {
         /// A topic ID, or a name for all deleted topics that had it.
         #[arg(allow_hyphen_values = true, required_unless_present = "all")]
         topic: Option<String>,
-        /// Erases all deleted topics.
+        /// Erases all deleted topics and removed records.
         #[arg(long, conflicts_with = "topic")]
         all: bool,
     },
@@ -61,7 +64,11 @@ pub(super) async fn run(
             }
             restore(context, only, new_name).await
         }
-        TrashCommand::Erase { topic, .. } => {
+        TrashCommand::Records(options) => trashed_records::run(options, context).await,
+        TrashCommand::Erase { topic, all } => {
+            if all {
+                trashed_records::erase_all(context).await?;
+            }
             let topics = match topic {
                 Some(topic) => find(trash.topics, &topic)?,
                 None => trash.topics,

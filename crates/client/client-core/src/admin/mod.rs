@@ -25,6 +25,7 @@ mod tenants;
 mod topics;
 mod transactions;
 mod trash;
+mod trashed_records;
 mod users;
 
 use std::collections::BTreeMap;
@@ -49,6 +50,7 @@ pub use tenants::TenantDescription;
 pub use topics::{NewTopic, Reassignments, TopicDescription};
 pub use transactions::{AbortedProducer, TransactionFilter};
 pub use trash::{DeletedTopic, Trash};
+pub use trashed_records::{RecordRestore, Undone};
 
 use crate::cluster::Cluster;
 

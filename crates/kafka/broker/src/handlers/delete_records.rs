@@ -62,7 +62,7 @@ pub(crate) async fn handle(
     }
     let env = &request.broker.env;
     let starts = log_starts(&asked);
-    let deleted = replication::delete_records(env, asked).await;
+    let deleted = super::trashed_records::delete_records(&request.broker, asked).await;
     record_deletions(&request, starts, &deleted).await;
     for ((topic, partition, replica), deleted) in places.into_iter().zip(deleted) {
         let result = &mut topics[topic].partitions[partition];

@@ -25,7 +25,8 @@ pub(crate) use acknowledge::{AckResult, PartitionAcks, PendingAcks};
 pub(crate) use fetch::{FetchAsk, Found};
 pub(crate) use persister::{Attempts, ask_coordinators};
 pub(crate) use queue::{
-    RemoteConsumers, RemoteDeadLetters, check_dead_letter_topic, record_states,
+    RemoteConsumers, RemoteDeadLetters, check_dead_letter_topic, queue_offset, record_states,
+    sole_queues,
 };
 pub(crate) use settings::is_enabled;
 pub(crate) use state::{StateCall, coordinator, state_key};

@@ -4,7 +4,7 @@ use metadata::controller::{Error, Reason, TopicReference, TopicRights, not_in_tr
 use requests::Operation::{Delete, Describe};
 use requests::{RequestContext, Resource, error_map};
 use wire::extension::{Extension as _, tag};
-use wire::extensions::StoreOutcomeRequest;
+use wire::extensions::{StoreOutcomeRequest, TrashedRecordsRequest};
 use wire::messages::delete_topics_response::DeletableTopicResult;
 use wire::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
 use wire::{Str, Uuid};
@@ -25,6 +25,9 @@ impl Handle {
     ) -> DeleteTopicsResponse {
         if let Some(Ok(outcome)) = StoreOutcomeRequest::from_tags(&request.unknown_tagged_fields) {
             return Box::pin(self.store_outcome(context, outcome)).await;
+        }
+        if let Some(Ok(it)) = TrashedRecordsRequest::from_tags(&request.unknown_tagged_fields) {
+            return Box::pin(self.alter_trashed_records(context, it)).await;
         }
         let erases = request.unknown_tagged_fields.as_slice().iter().any(|it| it.0 == tag::ERASE);
         let (by, now_ms) = (Str::from(context.principal.to_string()), self.env().clock().wall_ms());

@@ -46,11 +46,12 @@ impl Handle {
         let altered = if wanted.resources.is_empty() {
             Ok(Vec::new())
         } else {
-            let context = context.clone();
+            let (context, now_ms) = (context.clone(), self.env().clock().wall_ms());
             self.ask(None, move |ctx| {
                 let mut wanted = wanted;
                 let denied = take_denied(&context, ctx.machine.image(), &mut wanted.resources);
                 let mut decision = ctx.machine.incremental_alter_configs(&wanted)?;
+                ctx.machine.keep_old_retention(&mut decision.records, now_ms);
                 decision.response.extend(denied);
                 Ok(decision)
             })

@@ -27,6 +27,7 @@ mod job_owner;
 mod list_partition_reassignments;
 mod queue_rights;
 mod trash;
+mod trashed_records;
 mod unregister_broker;
 mod unregister_controller;
 mod update_features;

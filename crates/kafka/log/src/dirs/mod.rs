@@ -540,6 +540,9 @@ impl Found {
         if let Some(trashed) = TrashedLog::at(dir, &path) {
             return loaded.trashed.push(trashed);
         }
+        if let Some(segment) = crate::TrashedSegment::at(&path) {
+            return dir.trash_put(segment.item(dir));
+        }
         let into = match self.kind {
             ReplicaKind::Delete => return dir.remove_later(path, i64::MIN),
             ReplicaKind::Stray => return loaded.strays.push(Stray::new(self.dir, self.name)),

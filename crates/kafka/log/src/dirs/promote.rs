@@ -21,6 +21,7 @@ impl LogDirs {
         if offset != expected {
             return Err(Error::UnexpectedOffset { offset, expected });
         }
+        current.restored_epoch().map_or(Ok(()), |epoch| future.confirm_restore(epoch))?;
         self.promote_alone(future, current.log_start_offset())?;
         future.epochs = current.epochs.clone();
         future.epochs_changed = true;

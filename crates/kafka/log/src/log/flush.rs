@@ -308,7 +308,9 @@ impl Log {
         }
         // Only now do the leader epochs begin there too; before, a load would find the start missing.
         if job.directory_changed {
-            self.first_on_disk = self.first_on_disk.max(job.first_base_offset);
+            // A restore may have added earlier segments since.
+            let first = job.first_base_offset.min(self.first_segment_base_offset());
+            self.first_on_disk = self.first_on_disk.max(first);
         }
         for segment in &job.segments {
             segment.offsets.release();

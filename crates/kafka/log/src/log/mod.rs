@@ -19,12 +19,14 @@ pub(crate) mod refill;
 mod reframe;
 pub(crate) mod repair;
 pub(crate) mod replay;
+pub(crate) mod restore;
 mod resume;
 pub(crate) mod retention;
 pub(crate) mod roll;
 pub(crate) mod scrub;
 pub(crate) mod tiered;
 pub(crate) mod time_of_offset;
+pub(crate) mod trashed_segment;
 pub(crate) mod truncate;
 
 use std::path::PathBuf;

@@ -278,7 +278,8 @@ impl<'a> Recovery<'a> {
         for offset in self.snapshots.split_off(kept) {
             producer_snapshot::remove(self.home, offset)?;
         }
-        let from = self.known.log_start_offset;
+        // A transaction may begin below the log start, which a restore can lower.
+        let from = self.known.log_start_offset.min(segment.base_offset);
         let mut producers = producer_snapshot::load_newest(self.home, &mut self.snapshots, from)?;
         self.expire(&mut producers);
         let log = match before {

@@ -36,6 +36,7 @@ pub struct Refill {
     is_full: bool,
     /// Whether no replica has the rest of the range.
     is_exhausted: bool,
+    is_restore: bool,
 }
 
 /// The synced segment of a [`Refill`], and the offset up to which it covers the range.
@@ -68,6 +69,7 @@ impl Log {
             output: None,
             is_full: false,
             is_exhausted: false,
+            is_restore: false,
         })
     }
 }
@@ -75,6 +77,11 @@ impl Log {
 impl Refill {
     pub fn range(&self) -> &MissingRange {
         &self.range
+    }
+
+    /// Says that the log start was lowered, so that the replica may never have had the range.
+    pub fn set_restore(&mut self, is_restore: bool) {
+        self.is_restore = is_restore;
     }
 
     /// The offsets to fetch next; `None` once the segment is complete.
@@ -119,6 +126,21 @@ impl Refill {
             output.append_aborted(aborted_by(&batch, &mut aborted)?.as_slice())?;
             self.next_offset = batch.next_offset();
         }
+        let end = self.range.offsets.end;
+        if let Some(output) =
+            self.output.as_ref().filter(|_| self.is_restore && self.next_offset >= end)
+        {
+            // The index of a later segment does not know where these transactions began.
+            for (producer_id, first_offset) in aborted.into_iter().filter(|it| it.1 < end) {
+                let (last_offset, last_stable_offset) = (end - 1, 0);
+                output.append_aborted(&[AbortedTransaction {
+                    producer_id,
+                    first_offset,
+                    last_offset,
+                    last_stable_offset,
+                }])?;
+            }
+        }
         Ok(())
     }
 
@@ -126,6 +148,8 @@ impl Refill {
         let size_max = u64::from(self.settings.segment_bytes);
         self.output.as_ref().is_some_and(|it| it.size() + batch.size() as u64 > size_max)
             || batch.base_offset() - self.next_offset >= JUMP_MIN
+            // The log then starts at that batch, and not with a gap.
+            || (self.is_restore && self.is_log_start && self.output.is_none() && !self.settings.compact && batch.base_offset() > self.next_offset)
             || batch.last_offset() - self.base_offset > i64::from(i32::MAX)
     }
 

@@ -148,36 +148,66 @@ impl Log {
     ) -> Result<Expired, Error> {
         self.home().check_open()?;
         let mut expired = Expired::default();
-        let log_start_offset = self.log_start_offset();
+        let counts =
+            self.count_expired(cleanup, self.log_start_offset(), high_watermark, now_ms)?;
+        for (count, rule) in counts.into_iter().zip([Rule::LogStart, Rule::Size, Rule::Time]) {
+            self.delete_first(count, rule, &mut expired, now_ms)?;
+        }
+        Ok(expired)
+    }
+
+    /// The base offset of the first segment that [`Self::delete_old_segments`] would leave, if the log
+    /// started at `log_start_offset`.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub fn first_unexpired(
+        &self,
+        cleanup: &CleanupSettings,
+        log_start_offset: i64,
+        high_watermark: i64,
+        now_ms: i64,
+    ) -> Result<i64, Error> {
+        self.home().check_open()?;
+        let counts = self.count_expired(cleanup, log_start_offset, high_watermark, now_ms)?;
+        let (segments, end) = (self.shared.segments.load_full(), self.log_end_offset());
+        Ok(segments.all().get(counts.iter().sum::<usize>()).map_or(end, |it| it.base_offset))
+    }
+
+    /// How many segments each [`Rule`] removes, after those before it.
+    fn count_expired(
+        &self,
+        cleanup: &CleanupSettings,
+        log_start_offset: i64,
+        high_watermark: i64,
+        now_ms: i64,
+    ) -> Result<[usize; 3], Error> {
         let (segments, end) = (self.shared.segments.load_full(), self.log_end_offset());
         let below = deletable(facts(&segments, end), high_watermark, |_, facts| {
             Ok(!facts.is_active && facts.end_offset <= log_start_offset)
         })?;
-        self.delete_first(below, Rule::LogStart, &mut expired, now_ms)?;
         // The limits of a tiered log apply to both tiers, which this log does not see.
         if !cleanup.delete || self.settings.tiered {
-            return Ok(expired);
+            return Ok([below, 0, 0]);
         }
+        let mut large = 0;
         if let Ok(retention) = u64::try_from(cleanup.retention_bytes) {
-            let segments = self.shared.segments.load_full();
-            let mut excess = self.size().saturating_sub(retention);
-            let above = self.size() >= retention;
-            let large = deletable(facts(&segments, end), high_watermark, |_, facts| {
-                let goes = above && excess >= facts.size;
-                excess = excess.saturating_sub(facts.size);
-                Ok(goes)
+            let size: u64 = facts(&segments, end).skip(below).map(|it| it.size).sum();
+            let mut excess = size.checked_sub(retention);
+            large = deletable(facts(&segments, end).skip(below), high_watermark, |_, facts| {
+                excess = excess.and_then(|excess| excess.checked_sub(facts.size));
+                Ok(excess.is_some())
             })?;
-            self.delete_first(large, Rule::Size, &mut expired, now_ms)?;
         }
         // The age of a segment says nothing about missing records after it.
-        if cleanup.retention_ms >= 0 && !self.is_incomplete() {
-            let segments = self.shared.segments.load_full();
-            let old = deletable(facts(&segments, end), high_watermark, |index, _| {
-                Ok(age_ms(&segments.all()[index], now_ms)? > cleanup.retention_ms)
-            })?;
-            self.delete_first(old, Rule::Time, &mut expired, now_ms)?;
+        if cleanup.retention_ms < 0 || self.is_incomplete() {
+            return Ok([below, large, 0]);
         }
-        Ok(expired)
+        let gone = below + large;
+        let old = deletable(facts(&segments, end).skip(gone), high_watermark, |index, _| {
+            Ok(age_ms(&segments.all()[gone + index], now_ms)? > cleanup.retention_ms)
+        })?;
+        Ok([below, large, old])
     }
 
     fn delete_first(

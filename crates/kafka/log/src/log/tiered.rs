@@ -208,7 +208,7 @@ impl Log {
     }
 
     /// Takes precedence over the flushes that are under way.
-    fn write_leader_epochs(&mut self, epochs: &LeaderEpochs) -> Result<(), Error> {
+    pub(super) fn write_leader_epochs(&mut self, epochs: &LeaderEpochs) -> Result<(), Error> {
         self.epochs_number += 1;
         let entries = epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset));
         let (home, path) = (self.home(), self.path().join(LEADER_EPOCH_CHECKPOINT));

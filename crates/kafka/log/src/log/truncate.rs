@@ -136,6 +136,7 @@ impl Log {
         self.home().written().truncations += 1;
         let segments = self.shared.segments.load_full();
         self.missing = None;
+        self.erase_trash();
         let first = Arc::new(Segment::new(self.home().clone(), offset));
         self.shared.segments.store(Arc::new(Segments::new(vec![first.clone()])));
         segments.all().iter().try_for_each(|segment| self.discard(segment, now_ms))?;
@@ -246,6 +247,7 @@ impl Log {
         if offset < self.log_start_offset() {
             self.dir().lower_log_start(&self.topic_partition, self.log_start_offset(), offset)?;
             self.first_on_disk = self.first_on_disk.min(offset);
+            self.erase_trash();
         }
         Ok(())
     }
@@ -292,7 +294,8 @@ impl Log {
             producer_snapshot::remove(self.home(), at)?;
         }
         let home = self.home().clone();
-        let log_start_offset = self.log_start_offset();
+        // A transaction may begin below the log start, which a restore can lower.
+        let log_start_offset = self.log_start_offset().min(self.active_segment_base_offset());
         let snapshots = self.snapshots.offsets_mut();
         let mut producers = producer_snapshot::load_newest(&home, snapshots, log_start_offset)?;
         producers.remove_expired(now_ms, self.settings.producer_id_expiration_ms);

@@ -35,6 +35,7 @@ mod settings;
 mod tenants;
 mod topic_policy;
 mod trash;
+mod trashed_records;
 mod unclean_recovery;
 mod update_features;
 mod users;

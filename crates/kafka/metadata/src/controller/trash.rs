@@ -177,6 +177,10 @@ impl Controller {
         if !self.obsolete_tombstones().is_empty() {
             return Some(i64::MIN);
         }
+        self.topics_due_ms().into_iter().chain(self.trashed_records_due_ms()).min()
+    }
+
+    fn topics_due_ms(&self) -> Option<i64> {
         self.image.trash.entries().next()?;
         let retention_ms = self.trash_retention_ms();
         let (mut topics, mut partitions, mut due_ms) = (0, 0, i64::MAX);
@@ -212,6 +216,7 @@ impl Controller {
                 break;
             }
         }
+        self.expire_trashed_records(now_ms, &mut records);
         Decision::atomic(records, ())
     }
 
@@ -225,7 +230,7 @@ impl Controller {
         }
     }
 
-    fn trash_retention_ms(&self) -> i64 {
+    pub(super) fn trash_retention_ms(&self) -> i64 {
         let dynamic = self.image.configs.value(ResourceType::Broker, "", "trash.retention.ms");
         let dynamic = dynamic.and_then(|it| it.trim().parse::<i64>().ok()).filter(|ms| *ms >= 0);
         let configured = self.settings.server.log_manager.trash_retention_ms;
@@ -245,7 +250,9 @@ pub(super) fn state_record(entry: &TrashedTopic, state: TrashState, now_ms: i64)
 
 /// A client that could alter an entry could rename it to a topic that it may read.
 pub(super) fn check_setting(record: &ConfigRecord) -> Result<()> {
-    if TrashImage::field_of(record).is_none() {
+    if TrashImage::field_of(record).is_none()
+        && crate::TrashedRecordsImage::key_of(record).is_none()
+    {
         return Ok(());
     }
     Err(Error::new(Reason::InvalidConfig, format!("Only the controller sets {}.", record.name)))

@@ -122,7 +122,7 @@ impl Changes {
             features: before.features != after.features,
             producer_ids: before.next_producer_id != after.next_producer_id,
             scram: before.scram != after.scram,
-            trash: before.trash != after.trash,
+            trash: before.trash != after.trash || before.trashed_records != after.trashed_records,
             delegation_tokens: before.delegation_tokens != after.delegation_tokens,
             brokers: differing(&before.cluster.brokers, &after.cluster.brokers),
             controllers: differing(&before.cluster.controllers, &after.cluster.controllers),

@@ -17,6 +17,7 @@ mod tenants;
 mod topic;
 mod topics;
 mod trash;
+mod trashed_records;
 mod trashed_topic;
 
 use std::sync::Arc;
@@ -38,6 +39,9 @@ pub use tenants::{Tenant, TenantLimits, TenantState, TenantsImage};
 pub use topic::Topic;
 pub use topics::TopicsImage;
 pub use trash::TrashImage;
+pub use trashed_records::{
+    OldRetention, Removal, RestoredStart, TrashedRecords, TrashedRecordsImage,
+};
 pub(crate) use trashed_topic::STATE_FIELD;
 pub use trashed_topic::{TransactionOutcome, TrashState, TrashedPartition, TrashedTopic};
 
@@ -80,6 +84,7 @@ pub struct Image {
     pub cluster: Arc<ClusterImage>,
     pub topics: TopicsImage,
     pub trash: Arc<TrashImage>,
+    pub trashed_records: Arc<TrashedRecordsImage>,
     pub configs: ConfigsImage,
     /// Derived from `configs`.
     pub tenants: Arc<TenantsImage>,

@@ -127,6 +127,10 @@ impl Image {
             Arc::make_mut(&mut self.trash).replay(id, field, record.value.as_ref());
             return Ok(Replayed::Trash);
         }
+        if let Some((id, index)) = super::TrashedRecordsImage::key_of(record) {
+            Arc::make_mut(&mut self.trashed_records).replay(id, index, record.value.as_deref());
+            return Ok(Replayed::Trash);
+        }
         let changed = self.configs.replay(record)?;
         if let Some((tenant, _)) = config::tenant::split(&record.name) {
             Arc::make_mut(&mut self.tenants).refresh(tenant, &self.configs);

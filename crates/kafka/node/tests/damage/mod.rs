@@ -4,6 +4,7 @@ mod degraded;
 mod segments;
 mod space;
 mod trash;
+mod trashed_records;
 
 use std::time::Duration;
 

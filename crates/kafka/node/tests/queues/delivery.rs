@@ -247,3 +247,26 @@ fn with_log_append_time_the_clock_of_a_producer_does_not_count() {
         assert_eq!((world.env.clock().wall_ms() - sent_ms) / 1_000, 10);
     });
 }
+
+#[test]
+fn an_undone_purge_delivers_the_unfinished_records_and_trimming_bypasses_the_trash() {
+    use client_core::Undone;
+    with_queue(1, &[("queue.topics", "t"), ("queue.trim.enable", "true")], async |world| {
+        world.send_values(&["0", "1", "2", "3"]).await;
+        world.env.sleep(seconds(5)).await;
+        let finished = [((TOPIC, 0), 1)].into();
+        world.admin.alter_share_group_offsets(&GROUP, &finished).await.expect("reset");
+        assert_eq!(world.stats().await.depth, 3);
+        world.env.sleep(seconds(30)).await;
+        assert!(
+            world.admin.plan_record_restore(None, Undone::All).await.expect("a plan").is_empty()
+        );
+        world.admin.delete_records([((TOPIC, 0), 4)].into()).await.expect("deleted");
+        world.env.sleep(seconds(30)).await;
+        assert_eq!(world.stats().await.depth, 0);
+        let plans = world.admin.plan_record_restore(None, Undone::Last).await.expect("a plan");
+        world.admin.restore_records(&plans).await.expect("a restore");
+        world.env.sleep(seconds(150)).await;
+        assert_eq!(one_by_one(&world).await, ["1", "2", "3"]);
+    });
+}

@@ -291,6 +291,7 @@ fn the_sweep_deletes_only_objects_whose_segment_is_recorded_as_deleted() {
         world.produce(0..12).await;
         world.until_offset(EARLIEST_LOCAL, 10).await;
         let (orphan, other) = (world.remote_segments().remove(0), "AAAAAAAAAAAAAAAAAAAAAg");
+        world.turn_trash_off().await;
         world.admin.delete_records([((TOPIC, 0), 5)].into()).await.unwrap();
         world.until(async || world.objects().len() == 3).await;
         let unknown = format!("{}{other}.log", &orphan[..orphan.len() - 26]);

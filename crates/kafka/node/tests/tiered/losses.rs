@@ -120,6 +120,7 @@ fn offsets_without_metadata_and_objects_stay_until_they_are_deleted() {
         world.produce(12..22).await;
         world.until_offset(EARLIEST_LOCAL, 20).await;
         assert_eq!((world.offset(EARLIEST).await, world.metric("damaged_ranges").await), (0, 1.0));
+        world.turn_trash_off().await;
         world.admin.delete_records([((TOPIC, 0), 5)].into()).await.unwrap();
         assert_eq!((world.read().await, world.check(Mode::Verify).await), (numbers(5..22), vec![]));
     });
@@ -129,6 +130,7 @@ fn offsets_without_metadata_and_objects_stay_until_they_are_deleted() {
 fn a_lost_log_start_comes_back_from_the_recorded_deletions() {
     on_cluster(1, &[], async |world| {
         world.with_history(&[1]).await;
+        world.turn_trash_off().await;
         world.admin.delete_records([((TOPIC, 0), 5)].into()).await.unwrap();
         world.until(async || world.objects().len() == 3).await;
         let path = world.replica_dir(1).unwrap().replace("t-0", "log-start-offset-checkpoint");
@@ -214,6 +216,7 @@ fn offset_jumps_are_copied_compacted_and_expired() {
         );
         world.set(&[("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]).await;
         world.until(async || world.read().await == [JUMPS[1]]).await;
+        world.turn_trash_off().await;
         world.set(&[("cleanup.policy", "delete"), ("retention.ms", "1")]).await;
         world.until(async || world.objects().is_empty()).await;
     });

@@ -200,6 +200,12 @@ impl World {
         self.admin.alter_configs(TOPIC_RESOURCE, &TOPIC, changes.collect()).await.unwrap();
     }
 
+    /// So that removed records leave the store at once.
+    async fn turn_trash_off(&self) {
+        let off = [("trash.retention.ms".into(), ConfigChange::Set("0".into()))];
+        self.admin.alter_configs(4, &Str::default(), off.into()).await.unwrap();
+    }
+
     /// The leader and the number of in-sync replicas of a partition.
     async fn placement(&self, index: i32) -> (i32, usize) {
         let Ok(metadata) = self.cluster.metadata(Some(&[TOPIC])).await else { return (-1, 0) };

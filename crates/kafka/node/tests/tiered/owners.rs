@@ -255,6 +255,7 @@ fn an_older_copy_is_refused_while_the_original_is_stopped_until_it_adopts_the_st
         copy.start_all().await;
         copy.until(async || copy.offset(EARLIEST).await == 0).await;
         copy.produce(112..117).await;
+        copy.turn_trash_off().await;
         copy.admin.delete_records([((TOPIC, 0), 5)].into()).await.unwrap();
         let code = copy.refuses(1, "runs on a copy").await;
         assert_eq!((copy.objects(), copy.local_segments(1)), (objects, vec![10, 15]));

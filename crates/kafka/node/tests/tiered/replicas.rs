@@ -172,6 +172,7 @@ fn a_replica_that_lost_its_log_is_rebuilt_above_deleted_records() {
         world.create(&[&[2, 3]], &[]).await;
         world.produce(0..23).await;
         world.until_offset(EARLIEST_LOCAL, 20).await;
+        world.turn_trash_off().await;
         world.admin.delete_records([((TOPIC, 0), 7)].into()).await.unwrap();
         world.until(async || world.remote_segments().len() == 3).await;
         world.stop(2).await;

@@ -87,6 +87,7 @@ fn retention_and_delete_records_reach_the_store() {
         world.create(&[&[1]], &[]).await;
         world.produce(0..33).await;
         world.until_offset(EARLIEST_LOCAL, 30).await;
+        world.turn_trash_off().await;
         world.admin.delete_records([((TOPIC, 0), 7)].into()).await.unwrap();
         world.until(async || world.remote_segments().len() == 5).await;
         assert_eq!(world.read().await, numbers(7..33));
@@ -341,6 +342,26 @@ fn the_objects_of_a_deleted_topic_stay_until_it_is_erased() {
         drop(consumer);
         world.admin.delete_topics(&[renamed]).await.unwrap();
         world.admin.erase_trash(id).await.unwrap();
+        world.until(async || world.objects().is_empty()).await;
+    });
+}
+
+#[test]
+fn removed_records_return_from_both_tiers_until_they_are_erased() {
+    on_cluster(1, &[], async |world| {
+        world.create(&[&[1]], &[]).await;
+        world.produce(0..33).await;
+        world.until_offset(EARLIEST_LOCAL, 30).await;
+        world.set(&[("retention.ms", "1")]).await;
+        world.until(async || world.local_segments(1) == [33]).await;
+        world.set(&[("retention.ms", "-1")]).await;
+        let plans = world.admin.plan_record_restore(None, client_core::Undone::Last).await.unwrap();
+        world.admin.restore_records(&plans).await.unwrap();
+        world.hosts[0].kill();
+        world.restart(1).await;
+        assert_eq!(world.read().await, numbers(0..33));
+        world.admin.delete_records([((TOPIC, 0), 33)].into()).await.unwrap();
+        world.admin.erase_trashed_records(plans[0].topic_id).await.unwrap();
         world.until(async || world.objects().is_empty()).await;
     });
 }

@@ -197,6 +197,9 @@ impl Fetcher {
                 Err(error) => self.on_error(key, &following, &error, settings),
             };
         }
+        if following.may_diverge_below(data.log_start_offset) {
+            return self.cut(key, following, Cut::Clear);
+        }
         let fetched = Fetched {
             records: data.records.as_ref().and_then(Records::as_bytes).cloned().unwrap_or_default(),
             high_watermark: data.high_watermark,

@@ -77,6 +77,9 @@ pub(crate) fn copy_some(
     let mut guard = partition.future.lock();
     let future = of_move(guard.as_deref_mut(), number)?;
     line_up(partition, future, now_ms)?;
+    if partition.is_incomplete() {
+        return Ok(Copied { bytes: 0, caught_up: false });
+    }
     let bytes = read_on(partition, future, bytes_max, now_ms)?;
     let started = future.log_start_offset();
     append(future, &bytes, now_ms)?;
@@ -108,7 +111,10 @@ pub(crate) fn swap(
     run(future, job)?;
     let mut state = partition.lock();
     let began = partition.context.now();
-    if common_end(&state, future) != future.log_end_offset() {
+    if common_end(&state, future) != future.log_end_offset()
+        || state.log.is_incomplete()
+        || future.log_start_offset() > state.log.log_start_offset()
+    {
         return Ok(Swapped::Behind);
     }
     if future.log_end_offset() < state.log.log_end_offset() {
@@ -159,7 +165,8 @@ fn line_up(partition: &Partition, future: &mut Log, now_ms: i64) -> Result<(), M
         future.truncate_to(common, now_ms).map_err(MoveError::Target)?;
     }
     let start = partition.log_start_offset();
-    if future.log_end_offset() < start {
+    // A restore lowers the log start.
+    if future.log_end_offset() < start || future.log_start_offset() > start {
         future.truncate_fully_and_start_at(start, now_ms).map_err(MoveError::Target)?;
     }
     let local_start = partition.local_log_start_offset();

@@ -124,6 +124,10 @@ impl Partition {
     /// How long compaction keeps tombstones and markers past their delete horizon. A replica that is
     /// out of sync may have the records that they delete or abort, and must get them too.
     pub(crate) fn horizon_delay_ms(&self) -> i64 {
+        // So may the trash.
+        if self.trash_start_offset().is_some_and(|it| it < self.log_start_offset()) {
+            return HORIZON_DELAY_MAX_MS;
+        }
         let image = self.context.image();
         let placed = image.topics.by_id(self.topic_id()).and_then(|it| it.partition(self.index));
         let is_any_behind = placed.is_some_and(|it| it.replicas.len() > it.isr.len().max(1));

@@ -14,6 +14,7 @@ mod importing;
 mod list_offsets;
 mod log_view;
 mod reading;
+mod restoring;
 mod resuming;
 mod state;
 mod traffic;

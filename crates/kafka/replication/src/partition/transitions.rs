@@ -13,7 +13,15 @@ use crate::settings::TopicSettings;
 impl Partition {
     /// Applies the role from the metadata log. `copying` are new replicas that are catching up.
     pub(crate) fn assign(&self, assignment: &Assignment, copying: &[i32]) {
-        let mut guard = self.lock();
+        self.assign_locked(self.lock(), assignment, copying);
+    }
+
+    pub(super) fn assign_locked(
+        &self,
+        mut guard: MutexGuard<'_, State>,
+        assignment: &Assignment,
+        copying: &[i32],
+    ) {
         let state = &mut *guard;
         let offsets = state.offsets();
         let transition = self

@@ -12,13 +12,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use env::{Backoff, Instant};
-use log::{Refill, Writer};
+use log::{OffsetCheckpoint, Refill, Writer};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::cleaner::Cleaner;
 use crate::fetcher::{Key, ToLeaders};
-use crate::partition::Partition;
+use crate::partition::{Partition, State};
 use crate::replicas::Replicas;
 use peers::{Offer, Peers};
 
@@ -57,7 +57,7 @@ impl Refills {
         self.released.lock().contains(&(partition.topic_id(), partition.index()))
     }
 
-    fn release(&self, partition: &Partition) {
+    pub(crate) fn release(&self, partition: &Partition) {
         self.released.lock().insert((partition.topic_id(), partition.index()));
     }
 
@@ -103,11 +103,16 @@ impl Partition {
         Ok(())
     }
 
+    /// See [`Peers::fence`]. What peers have returned under another value is outdated.
+    fn refill_fence(&self, state: &State) -> Option<i32> {
+        self.restored_epoch(state).map(|_| state.replica.leader_epoch())
+    }
+
     /// Saves fetching what retention has deleted meanwhile.
-    fn adopt_log_start(&self, of_leader: i64) -> Result<(), log::Error> {
+    fn adopt_log_start(&self, of_leader: i64, fence: Option<i32>) -> Result<(), log::Error> {
         let mut state = self.lock();
         let start = of_leader.min(state.replica.high_watermark());
-        if state.log.advance_log_start_offset(start)? {
+        if self.refill_fence(&state) == fence && state.log.advance_log_start_offset(start)? {
             let wanted = state.next_flush(self.context.wall_ms());
             self.on_log_bounds(state, wanted);
         }
@@ -132,12 +137,12 @@ impl Partition {
     }
 
     /// Adds a complete segment to the log. Blocks on disk I/O.
-    fn finish_refill(&self, refill: Refill) -> Result<(), log::Error> {
+    fn finish_refill(&self, refill: Refill, fence: Option<i32>) -> Result<(), log::Error> {
         let now_ms = self.context.wall_ms();
         let refilled = refill.finish(now_ms)?;
         let (offsets, size) = (refilled.offsets(), refilled.size());
         let mut state = self.lock();
-        if !refilled.put_in_place(&mut state.log, now_ms)? {
+        if self.refill_fence(&state) != fence || !refilled.put_in_place(&mut state.log, now_ms)? {
             return Ok(());
         }
         state.flushing.want_rolled();
@@ -149,7 +154,7 @@ impl Partition {
             ),
             _ => tracing::info!("restored the offsets {offsets:?} of {self:?} ({size} bytes)"),
         }
-        Ok(())
+        self.confirm_restore()
     }
 }
 
@@ -174,6 +179,9 @@ impl Replicas {
             let mut has_progressed = pending.is_empty();
             if pending.is_empty() {
                 refills.added.notified().await;
+            } else if self.context.trash.is_in_use() {
+                // Crash recovery must not scan the segments below a range that is still missing.
+                self.write_if_behind(OffsetCheckpoint::RecoveryPoint).await;
             }
             for (key, partition) in pending {
                 // A cleaning that is yet to notice its end has files with the same names.
@@ -209,9 +217,10 @@ impl Replicas {
     ) -> Result<bool, log::Error> {
         let Some(peers) = Peers::of(partition, self.node_id, others) else { return Ok(false) };
         if let Some(start) = peers.log_start(peers.leader).await {
-            partition.adopt_log_start(start)?;
+            partition.adopt_log_start(start, peers.fence)?;
         }
         let Some(mut refill) = partition.lock().log.refill() else { return Ok(true) };
+        refill.set_restore(peers.fence.is_some());
         let range = refill.range();
         if range.source.is_some() && partition.high_watermark() < range.offsets.end {
             return Ok(false);
@@ -253,7 +262,7 @@ impl Replicas {
         if !is_overdue {
             *wait = Wait::new(self.env().now());
         }
-        let partition = Arc::clone(partition);
-        self.env().blocking(move || partition.finish_refill(refill)).await.map(|()| true)
+        let (partition, fence) = (Arc::clone(partition), peers.fence);
+        self.env().blocking(move || partition.finish_refill(refill, fence)).await.map(|()| true)
     }
 }

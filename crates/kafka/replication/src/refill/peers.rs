@@ -54,6 +54,8 @@ pub(super) struct Peers<'a> {
     replicas: Vec<i32>,
     isr: Vec<i32>,
     removing: Vec<i32>,
+    /// After a restore, this replica's leader epoch: a peer in an earlier one has the old log start.
+    pub(super) fence: Option<i32>,
 }
 
 impl<'a> Peers<'a> {
@@ -68,6 +70,7 @@ impl<'a> Peers<'a> {
         let mut replicas = placed.replicas.without(own).to_vec();
         replicas.shared_sort_by_key(|id| !placed.isr.contains(id));
         Some(Self {
+            fence: partition.refill_fence(&partition.lock()),
             partition,
             others,
             leader: placed.leader,
@@ -82,6 +85,7 @@ impl<'a> Peers<'a> {
         let wanted = ListOffsetsPartition {
             partition_index: self.partition.index(),
             timestamp: EARLIEST,
+            current_leader_epoch: self.fence.unwrap_or(-1),
             ..ListOffsetsPartition::default()
         };
         let name = self.partition.topic().clone();
@@ -165,6 +169,7 @@ impl<'a> Peers<'a> {
         let mut request = request(self.partition, offset, FETCH_BYTES);
         request.replica_state.replica_id = reader;
         request.isolation_level = READ_COMMITTED;
+        request.topics[0].partitions[0].current_leader_epoch = self.fence.unwrap_or(-1);
         let Response::Fetch(response) = self.send(broker, request.into()).await? else {
             return None;
         };

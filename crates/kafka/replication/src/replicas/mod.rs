@@ -160,6 +160,7 @@ impl Replicas {
             losses: Arc::default(),
             led_since: watch::Sender::new(None),
         };
+        replicas.context.trash.follow(&image);
         replicas.look_for_missing(&image);
         replicas.take_in(&image, loaded);
         replicas.lead_and_follow_all(&image);
@@ -283,6 +284,12 @@ impl Replicas {
     /// Applies a metadata update to the replicas, their roles and settings. May block on disk I/O.
     pub fn apply(&self, update: &Update) {
         let _one_at_a_time = self.change();
+        self.context.trash.follow(&update.after);
+        self.apply_changes(update);
+        self.context.trash.on_applied();
+    }
+
+    fn apply_changes(&self, update: &Update) {
         self.losses.forget_returned(update);
         let local = update.local_replicas(self.node_id);
         let left: HashSet<PathBuf> =
@@ -382,7 +389,20 @@ impl Replicas {
                 replicas: partition.replicas.to_vec(),
                 isr: partition.isr.to_vec(),
             };
-            replica.assign(&assignment, &partition.copying_replicas());
+            let copying = partition.copying_replicas();
+            let restored =
+                image.trashed_records.get(topic.id, index).and_then(|it| it.restored.as_ref());
+            match restored.filter(|it| replica.lock().replica.leader_epoch() < it.leader_epoch) {
+                Some(restored) => {
+                    // The same update may have corrected the retention.
+                    let settings = self.settings_of(image, &topic.name);
+                    replica.reconfigure(Arc::clone(&settings), self.rules(&settings));
+                    let may_lead = partition.isr.contains(&self.node_id)
+                        || partition.eligible_leader_replicas.contains(&self.node_id);
+                    replica.restore_and_assign(restored, may_lead, &assignment, &copying);
+                }
+                None => replica.assign(&assignment, &copying),
+            }
             self.leaderless.note(topic, index, partition);
         }
     }

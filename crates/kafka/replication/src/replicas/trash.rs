@@ -207,10 +207,14 @@ impl Replicas {
         self.release_copies(image);
         let settings = self.directory_settings();
         let expired_ms = self.context.expiry_ms().saturating_sub(settings.trash_retention_ms);
+        self.context.trash.expire(expired_ms);
+        // A partition that was offline may have become a leader.
+        self.context.trash.on_applied();
         for dir in self.dirs().dirs() {
             dir.trash_erase(|item| {
                 !image.keeps_topic(item.topic_id)
                     || (item.kind == TrashKind::Segments && item.deleted_ms <= expired_ms)
+                    || self.context.trash.is_obsolete(item)
             });
             dir.trash_trim(settings.trash_max_disk_percent);
         }

@@ -10,6 +10,7 @@ use tier::{Piece, RemoteLog, RemoteSegment, SegmentState, Segments, compaction};
 use tokio::sync::SemaphorePermit;
 
 use super::gaps::Verdict;
+use super::trashed_records::{final_start, kept_start};
 use super::{Failure, Tiering, id_of};
 use crate::delete_records::delete_records;
 use crate::error::AppendError;
@@ -131,7 +132,7 @@ impl Tiering {
         let mut has_worked =
             self.env.blocking(move || retain_locally(&local, term, work.local, now_ms)).await?;
         if !work.obsolete.is_empty() {
-            match self.delete(id, work.obsolete, Some(partition.log_start_offset())).await {
+            match self.delete(id, work.obsolete, Some(final_start(partition, &segments))).await {
                 Ok(has_deleted) => has_worked |= has_deleted,
                 // Each attempt to copy would add a segment that cannot be deleted.
                 Err(failure) if failure.is_transient() => return Err(failure),
@@ -297,6 +298,8 @@ fn decide(
     if !term.is_leader {
         return Ok(work);
     }
+    let keeping = partition.keeping(&cleanup);
+    let cleanup = keeping.in_effect(cleanup, &partition.dir());
     let limits = if cleanup.delete {
         Limits { bytes: cleanup.retention_bytes, ms: cleanup.retention_ms }
     } else {
@@ -305,9 +308,11 @@ fn decide(
     let bounds = Bounds { log_start, local_start, high_watermark };
     let spans = spans(&local, |segment| segment.timestamp_ms);
     let start = retention::log_start(log, &spans, bounds, limits, now_ms);
+    // A log that was resumed from the store starts at the segments that the trash keeps.
+    let start = start.max(keeping.deleted_offset.min(high_watermark));
     work.log_start = (start > log_start).then_some(start);
     work.gaps = log.gaps(log_start..local_start);
-    work.obsolete = log.obsolete(segments, log_start);
+    work.obsolete = log.obsolete(segments, kept_start(&keeping, segments, log_start, now_ms));
     // The end of such an upload may be among the records that the metadata has lost.
     work.obsolete.retain(|it| {
         it.state != SegmentState::CopyStarted || !work.gaps.iter().any(|gap| it.overlaps(gap))
@@ -371,6 +376,11 @@ fn retain_locally(
             break;
         };
         partition.view.with_reader(log::LogReader::prepare_local_deletion)?;
+        // A trashed segment that was never uploaded can only return with all later ones.
+        if partition.trash_start_offset().is_some() && term.lock(partition)?.log.continues_trash() {
+            let job = term.lock(partition)?.log.trash_job(0, end_offset, now_ms);
+            partition.keep_in_trash(&job);
+        }
         if !term.lock(partition)?.log.delete_local_segment(end_offset, now_ms)? {
             break;
         }

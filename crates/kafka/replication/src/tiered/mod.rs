@@ -41,6 +41,7 @@ mod resume;
 mod rewrap;
 mod search;
 mod sweep;
+mod trashed_records;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -83,7 +83,7 @@ fn setting(image: &Image, record: &ConfigRecord) -> Option<Change> {
     let ConfigRecord { resource_type, resource_name: name, name: key, value, .. } = record;
     let kind = ResourceType::from_code(*resource_type)?;
     let values = [image.configs.value(kind, name, key).map(|it| it.as_str()), value.as_deref()];
-    if values[0] == values[1] {
+    if values[0] == values[1] || metadata::TrashedRecordsImage::key_of(record).is_some() {
         return None;
     }
     let show = |it: &str| {

@@ -92,6 +92,8 @@ fn deletable(broker: &Broker, key: &ShareKey) -> Option<(Arc<Partition>, i64)> {
     let Access::Done(offset) = shared.with_queue(broker, |it| it.stored_start_offset) else {
         return None;
     };
-    let is_allowed = settings.deletable && settings.mirror_link.is_empty();
+    let is_allowed = settings.deletable
+        && settings.mirror_link.is_empty()
+        && !super::restored::awaits_rewind(broker, key);
     (is_allowed && offset > replica.log_start_offset()).then(|| (Arc::clone(replica), offset))
 }

@@ -138,7 +138,7 @@ async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
     }
 }
 
-fn kept(image: &Image) -> Vec<Kept> {
+pub(super) fn kept(image: &Image) -> Vec<Kept> {
     let mut all = Vec::new();
     for (group_id, own) in image.configs.of_type(ResourceType::Group) {
         // The records of a copy expire only once it is complete and writable.

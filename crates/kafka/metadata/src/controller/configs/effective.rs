@@ -151,7 +151,7 @@ impl Controller {
 
 /// Converts a broker's value to the unit of the topic's setting. As in Kafka, a value that is not a
 /// number counts as 0.
-fn scaled(value: &str, scale: i64) -> Str {
+pub(super) fn scaled(value: &str, scale: i64) -> Str {
     if scale == 1 {
         return Str::copy_from(value);
     }

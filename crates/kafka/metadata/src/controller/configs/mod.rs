@@ -5,6 +5,7 @@ mod effective;
 mod encryption;
 mod guards;
 mod min_isr;
+mod old_retention;
 mod remote_metadata;
 mod remote_storage;
 mod tables;

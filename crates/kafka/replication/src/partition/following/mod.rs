@@ -56,6 +56,8 @@ pub(crate) enum Cut {
     At(i64),
     /// The log ends outside the leader's offset range, given here (kafka-semantics 67).
     IntoRange(LogOffsets),
+    /// The log is emptied, and keeps its end.
+    Clear,
     /// The first batch begins below the empty log's start: the leader's log starts inside a batch.
     BeginWith(Fetched),
     /// The leader has the next records only in remote storage, and the log continues after them.
@@ -118,6 +120,16 @@ impl Following {
     /// Whether the log has no records.
     pub(crate) fn is_empty(&self) -> bool {
         self.partition.log_start_offset() == self.partition.log_end_offset()
+    }
+
+    /// Whether the log may have diverged below the leader's log start. The leader has no epochs there to
+    /// detect that, and a restore would bring such records back.
+    pub(crate) fn may_diverge_below(&self, leader_log_start: i64) -> bool {
+        let (partition, end) = (&self.partition, self.partition.log_end_offset());
+        end <= leader_log_start
+            && partition.high_watermark() < end
+            && !partition.is_in_sync()
+            && partition.trash_start_offset().is_some()
     }
 
     /// Appends fetched records and adopts the leader's bounds. Returns the bytes appended.
@@ -224,6 +236,10 @@ impl Following {
                     offset
                 }
             },
+            Cut::Clear => {
+                state.log.truncate_fully_and_start_at(end, now_ms)?;
+                end
+            }
             Cut::FromTiered(tiered) => {
                 state.log.start_from_tiered(tiered, now_ms)?;
                 tiered.offset

@@ -1,0 +1,307 @@
+//! Restores and erases the records that DeleteRecords or a changed retention has moved to the trash.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use wire::extension::Extension as _;
+use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE};
+use wire::extensions::trashed_records_request::TrashAction;
+use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
+use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
+use wire::messages::DescribeClusterRequest;
+use wire::{ErrorCode, Str, Uuid};
+
+use super::{Admin, Partitions};
+use crate::CallFuture;
+use crate::error::{Error, check};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How far the history's time of a change may be from the trash's.
+const TIME_TOLERANCE_MS: u64 = 5_000;
+
+/// Selects the removal to undo in each partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Undone {
+    /// The DeleteRecords request that raised the log start from `start_offset`.
+    Deletion { partition: i32, start_offset: i64 },
+    /// The change of retention settings at about this time.
+    Retention { time_ms: i64 },
+    /// The topic's last removal.
+    Last,
+    /// All removals that are in the trash.
+    All,
+}
+
+/// The plan for one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordRestore {
+    pub topic: Str,
+    pub topic_id: Uuid,
+    pub partition: i32,
+    /// The log start offset now; `i64::MAX` if no in-sync replica runs.
+    pub start_offset: i64,
+    /// The log start offset before the removal.
+    pub wanted_offset: i64,
+    /// The log start offset after the restore. Above `wanted_offset` if records have left the trash.
+    pub restorable_offset: i64,
+    /// What one replica has in the trash, of all removals.
+    pub bytes: i64,
+    pub removed_ms: i64,
+    /// A later DeleteRecords request has removed these records too, and must be undone first.
+    pub has_later_deletion: bool,
+    /// The queue that is rewound, and its new start offset.
+    pub queue: Option<(Str, i64)>,
+    /// The last removal that is undone.
+    last_ms: i64,
+    /// The broker that has the records.
+    source: i32,
+}
+
+impl RecordRestore {
+    /// Whether any records would come back.
+    pub fn is_possible(&self) -> bool {
+        !self.has_later_deletion && self.restorable_offset < self.start_offset
+    }
+
+    /// `last_ms` is the time of the topic's last removal.
+    fn plan(range: &TrashedRange, source: i32, undone: Undone, last_ms: i64) -> Option<Self> {
+        let mut removals = effective(range);
+        let first = match undone {
+            Undone::Deletion { partition, start_offset } => removals
+                .rfind(|it| it.end_offset != BY_RETENTION && it.start_offset == start_offset)
+                .filter(|_| partition == range.partition),
+            Undone::Retention { time_ms } => removals
+                .filter(|it| it.end_offset == BY_RETENTION && is_near(it, time_ms))
+                .min_by_key(|it| it.time_ms.abs_diff(time_ms)),
+            Undone::Last => removals.next_back().filter(|it| is_near(it, last_ms)),
+            Undone::All => removals.next(),
+        }?;
+        let last_ms =
+            if undone == Undone::All { range.removals.last()?.time_ms } else { first.time_ms };
+        let restorable_offset =
+            range.restorable_offset.clamp(first.start_offset, range.start_offset);
+        let undone = range.removals.iter().filter(|it| it.time_ms >= first.time_ms);
+        let unfinished =
+            undone.map(|it| it.queue_offset).filter(|it| (0..range.start_offset).contains(it));
+        let queue_offset = unfinished.min().filter(|_| !range.queue.is_empty());
+        Some(Self {
+            topic: range.topic.clone(),
+            topic_id: range.topic_id,
+            partition: range.partition,
+            start_offset: range.start_offset,
+            wanted_offset: first.start_offset,
+            restorable_offset,
+            bytes: range.size,
+            removed_ms: first.time_ms,
+            has_later_deletion: range
+                .removals
+                .iter()
+                .any(|it| it.time_ms > last_ms && it.end_offset >= 0),
+            queue: queue_offset.map(|it| (range.queue.clone(), it.max(restorable_offset))),
+            last_ms,
+            source,
+        })
+    }
+}
+
+/// The removals after which the log start has risen.
+fn effective(range: &TrashedRange) -> impl DoubleEndedIterator<Item = &TrashedRemoval> {
+    range.removals.iter().filter(move |it| it.start_offset < range.start_offset)
+}
+
+fn is_near(removal: &TrashedRemoval, time_ms: i64) -> bool {
+    removal.time_ms.abs_diff(time_ms) <= TIME_TOLERANCE_MS
+}
+
+impl fmt::Display for RecordRestore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (wanted, first, last) =
+            (self.wanted_offset, self.restorable_offset, self.start_offset - 1);
+        write!(f, "{}-{}: ", self.topic, self.partition)?;
+        if self.start_offset == i64::MAX {
+            return write!(f, "cannot be restored while it has no leader");
+        }
+        if self.has_later_deletion {
+            return write!(f, "a later deletion has removed records too; undo that first");
+        }
+        if !self.is_possible() {
+            return write!(f, "offsets {wanted} to {last} are no longer in the trash");
+        }
+        write!(f, "restore offsets {first} to {last}")?;
+        if wanted < first {
+            write!(f, "; offsets {wanted} to {} are no longer in the trash", first - 1)?;
+        }
+        match &self.queue {
+            Some((queue, offset)) => {
+                write!(f, "; queue {queue} delivers all records from offset {offset} again")
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// By topic and partition: the leader's log start, the best copy, and the broker that has it.
+type Ranges = Partitions<(TrashedRange, i32)>;
+
+impl Admin {
+    /// Plans to undo a removal in one topic, or in all. Partitions that it did not affect are left out.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub fn plan_record_restore<'a>(
+        &'a self,
+        topic: Option<&'a str>,
+        undone: Undone,
+    ) -> CallFuture<'a, Vec<RecordRestore>> {
+        Box::pin(async move {
+            let ranges = self.trashed_ranges(topic).await?;
+            let times = ranges.values().flat_map(|it| effective(&it.0)).map(|it| it.time_ms);
+            let last_ms = times.max().unwrap_or(0);
+            Ok(ranges
+                .values()
+                .filter_map(|it| RecordRestore::plan(&it.0, it.1, undone, last_ms))
+                .collect())
+        })
+    }
+
+    /// Carries out the plans that are possible, and waits until their leaders have.
+    ///
+    /// # Errors
+    /// NON_EMPTY_GROUP if a queue to rewind has consumers. POLICY_VIOLATION if a plan is outdated, or
+    /// the retention that removed the records still applies. Other partitions may be restored by then.
+    pub fn restore_records<'a>(&'a self, plans: &'a [RecordRestore]) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let mut topics = BTreeMap::<Uuid, Vec<&RecordRestore>>::new();
+            for plan in plans {
+                if !plan.is_possible() {
+                    continue;
+                }
+                if let Some((queue, _)) = &plan.queue
+                    && !self.describe_share_group(queue).await?.members.is_empty()
+                {
+                    let text = format!("stop the consumers of queue {queue} first");
+                    return Err(Error::refused(ErrorCode::NonEmptyGroup.code(), Some(&text)));
+                }
+                topics.entry(plan.topic_id).or_default().push(plan);
+            }
+            for plans in topics.values() {
+                for plan in plans {
+                    self.request_restore(plan).await?;
+                }
+                self.finish_restores(plans).await?;
+            }
+            Ok(())
+        })
+    }
+
+    async fn request_restore(&self, plan: &RecordRestore) -> Result<(), Error> {
+        let partitions = vec![TrashAction {
+            topic_id: plan.topic_id,
+            partition: plan.partition,
+            start_offset: plan.restorable_offset,
+            first_ms: plan.removed_ms,
+            last_ms: plan.last_ms,
+            ..TrashAction::default()
+        }];
+        let request = TrashedRecordsRequest { action: RESTORE, partitions, ..Default::default() };
+        self.cluster.retrying(|| self.call_trash(Some(plan.source), &request)).await.map(drop)
+    }
+
+    /// Waits for the leaders of one topic, and rewinds its queue.
+    async fn finish_restores(&self, plans: &[&RecordRestore]) -> Result<(), Error> {
+        let env = self.cluster.env();
+        let (deadline, mut ranges, mut result) =
+            (env.now() + RESTORE_TIMEOUT, Ranges::new(), Ok(()));
+        for plan in plans {
+            let at = (plan.topic.clone(), plan.partition);
+            let start = loop {
+                let range = ranges.get(&at).map(|it| &it.0).filter(|it| it.is_leader);
+                let start = range.map_or(i64::MAX, |it| it.start_offset.max(it.restorable_offset));
+                if start < plan.start_offset || env.now() >= deadline {
+                    break start;
+                }
+                if !ranges.is_empty() {
+                    env.sleep(POLL_INTERVAL).await;
+                }
+                ranges = self.trashed_ranges(Some(plan.topic.as_str())).await?;
+                if ranges.is_empty() {
+                    break i64::MAX;
+                }
+            };
+            if start > plan.restorable_offset {
+                let text = format!(
+                    "{}-{} does not start at offset {}: its leader is slow, or the records were removed again",
+                    at.0, at.1, plan.restorable_offset
+                );
+                result = Err(Error::refused(ErrorCode::PolicyViolation.code(), Some(&text)));
+            }
+            if let Some((queue, offset)) = &plan.queue {
+                let offsets = Partitions::from([(at, *offset)]);
+                let rewound = self.alter_share_group_offsets(queue, &offsets).await;
+                result = result.and(rewound);
+            }
+        }
+        result
+    }
+
+    /// Erases the removed records of a topic from the trash.
+    ///
+    /// # Errors
+    /// UNKNOWN_TOPIC_ID, or the client may not delete the topic.
+    pub fn erase_trashed_records(&self, topic_id: Uuid) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let partitions = vec![TrashAction { topic_id, ..TrashAction::default() }];
+            let request = TrashedRecordsRequest { action: ERASE, partitions, ..Default::default() };
+            self.call_trash(None, &request).await.map(drop)
+        })
+    }
+
+    async fn trashed_ranges(&self, topic: Option<&str>) -> Result<Ranges, Error> {
+        let topic = topic.map(Str::copy_from).unwrap_or_default();
+        let request = TrashedRecordsRequest { action: LIST, topic, ..Default::default() };
+        let (mut ranges, mut failure) = (Ranges::new(), None);
+        for broker in self.cluster.metadata(Some(&[])).await?.brokers {
+            match self.call_trash(Some(broker.node_id), &request).await {
+                Ok(found) => {
+                    found.into_iter().for_each(|it| merge(&mut ranges, it, broker.node_id))
+                }
+                Err(error) => failure = Some(error),
+            }
+        }
+        match failure {
+            Some(error) if ranges.is_empty() => Err(error),
+            _ => Ok(ranges),
+        }
+    }
+
+    /// Apache Kafka returns no ranges.
+    async fn call_trash(
+        &self,
+        broker: Option<i32>,
+        request: &TrashedRecordsRequest,
+    ) -> Result<Vec<TrashedRange>, Error> {
+        let unknown_tagged_fields = request.to_tags().unwrap_or_default();
+        let request = DescribeClusterRequest { unknown_tagged_fields, ..Default::default() };
+        let response = match broker {
+            Some(id) => self.cluster.broker(id).await?.call(&request).await?,
+            None => self.cluster.call(&request).await?,
+        };
+        let response = TrashedRecordsResponse::from_tags(&response.unknown_tagged_fields);
+        let response = response.and_then(Result::ok).unwrap_or_default();
+        check(response.error_code, response.error_message.as_deref())?;
+        Ok(response.partitions)
+    }
+}
+
+fn merge(ranges: &mut Ranges, new: TrashedRange, broker: i32) {
+    let key = (new.topic.clone(), new.partition);
+    let (best, source) = ranges.entry(key).or_insert_with(|| (new.clone(), broker));
+    if (new.restorable_offset, !new.is_leader) < (best.restorable_offset, true) {
+        (best.restorable_offset, best.size, *source) = (new.restorable_offset, new.size, broker);
+    }
+    if new.is_leader {
+        (best.is_leader, best.start_offset, best.removals) = (true, new.start_offset, new.removals);
+    }
+}

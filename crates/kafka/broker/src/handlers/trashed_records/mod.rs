@@ -1,0 +1,184 @@
+//! The extension of DescribeCluster that lists, restores and erases the removed records in the trash.
+
+mod notes;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::TrashedRecords;
+use replication::Partition;
+use requests::{Operation, RequestContext, Resource};
+use wire::extension::Extension as _;
+use wire::extension::trashed_records::{ERASE, LIST, RESTORE};
+use wire::extensions::trashed_records_request::TrashAction;
+use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
+use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
+use wire::messages::{DeleteTopicsRequest, DescribeClusterResponse};
+use wire::{ErrorCode, Response, Str, TaggedFields, Uuid};
+
+pub(crate) use self::notes::delete_records;
+use crate::request::Request;
+use crate::share::sole_queues;
+use crate::state::Broker;
+
+const DELETE_TOPICS_VERSION: i16 = 6;
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+
+struct Rejection(ErrorCode, Option<Str>);
+
+impl From<ErrorCode> for Rejection {
+    fn from(code: ErrorCode) -> Self {
+        Self(code, None)
+    }
+}
+
+pub(super) async fn add(request: &Request, tags: &TaggedFields, to: &mut DescribeClusterResponse) {
+    let Some(Ok(message)) = TrashedRecordsRequest::from_tags(tags) else { return };
+    let mut response = TrashedRecordsResponse::default();
+    let result = match (message.action, message.partitions.as_slice()) {
+        (LIST, []) => {
+            response.partitions = list(request, &message.topic).await;
+            Ok(())
+        }
+        (RESTORE, [action]) => restore(request, action.clone()).await,
+        (ERASE, [action]) => erase(request, action.clone()).await,
+        _ => Err(ErrorCode::InvalidRequest.into()),
+    };
+    if let Err(Rejection(code, text)) = result {
+        (response.error_code, response.error_message) = (code.code(), text);
+    }
+    for (tag, value) in response.to_tags().unwrap_or_default().as_slice() {
+        to.unknown_tagged_fields.push(*tag, value.clone());
+    }
+}
+
+/// Describes this broker's replicas of a topic, or of all if `topic` is empty.
+async fn list(request: &Request, topic: &str) -> Vec<TrashedRange> {
+    let (queues, mut found) = (sole_queues(&request.image), Vec::new());
+    for (topic_id, partition, entry) in request.image.trashed_records.iter() {
+        if let Some(offset) = entry.start_offset()
+            && let Some(stored) = request.image.topics.by_id(topic_id)
+            && let Some(placed) = stored.partition(partition)
+            && let Some(name) = request.local_name(&stored.name)
+            && (topic.is_empty() || topic == name)
+            && request.may_unlogged(Operation::Describe, Resource::Topic(&stored.name))
+        {
+            let queue = queues.get(&topic_id).and_then(|it| request.local_name(it));
+            let replica = in_sync_replica(request, topic_id, partition);
+            // Without a leader, every broker lists the partition, so that a plan cannot miss it.
+            if replica.is_none() && placed.has_leader() {
+                continue;
+            }
+            let range = TrashedRange {
+                topic: Str::copy_from(name),
+                topic_id,
+                partition,
+                is_leader: placed.leader == request.broker.node_id,
+                start_offset: replica.as_ref().map_or(i64::MAX, |it| it.log_start_offset()),
+                restorable_offset: i64::MAX,
+                queue: queue.map(Str::copy_from).unwrap_or_default(),
+                removals: removals(entry),
+                ..TrashedRange::default()
+            };
+            found.push((range, replica, offset));
+        }
+    }
+    let inspect = move || {
+        let mut ranges = Vec::new();
+        for (mut range, replica, offset) in found {
+            if let Some(Ok((found, _))) = replica.map(|it| it.restorable(offset)) {
+                (range.restorable_offset, range.size) = (found.start_offset, found.bytes as i64);
+            }
+            ranges.push(range);
+        }
+        ranges
+    };
+    request.broker.env.blocking(inspect).await
+}
+
+fn removals(entry: &TrashedRecords) -> Vec<TrashedRemoval> {
+    let removals = entry.removals.iter().map(|it| TrashedRemoval {
+        time_ms: it.time_ms,
+        start_offset: it.start_offset.max(entry.deleted_before(it.time_ms)),
+        end_offset: it.end_offset,
+        queue_offset: it.queue_offset,
+        ..TrashedRemoval::default()
+    });
+    removals.collect()
+}
+
+fn in_sync_replica(request: &Request, topic_id: Uuid, index: i32) -> Option<Arc<Partition>> {
+    let topic = request.image.topics.by_id(topic_id)?;
+    let is_in_sync = topic.partition(index)?.isr.contains(&request.broker.node_id);
+    let replica = request.broker.replicas.get(&topic.name, index).ok()?;
+    (is_in_sync && replica.topic_id() == topic_id).then_some(replica)
+}
+
+fn authorize(request: &Request, topic_id: Uuid, operation: Operation) -> Result<(), ErrorCode> {
+    let topic =
+        request.image.topics.by_id(topic_id).filter(|it| request.local_name(&it.name).is_some());
+    let topic = topic.ok_or(ErrorCode::UnknownTopicId)?;
+    let is_allowed = request.may(operation, Resource::Topic(&topic.name));
+    is_allowed.then_some(()).ok_or(ErrorCode::TopicAuthorizationFailed)
+}
+
+/// This broker vouches for having the records, and supplies their leader epochs.
+async fn restore(request: &Request, mut action: TrashAction) -> Result<(), Rejection> {
+    authorize(request, action.topic_id, Operation::Read)?;
+    authorize(request, action.topic_id, Operation::Delete)?;
+    let replica = in_sync_replica(request, action.topic_id, action.partition);
+    let (replica, offset) = (replica.ok_or(ErrorCode::NotLeaderOrFollower)?, action.start_offset);
+    // A retry. A restore to a higher offset would also hide the last one from replicas that are down.
+    if offset >= replica.log_start_offset() {
+        return Ok(());
+    }
+    let found = request.broker.env.blocking(move || replica.restorable(offset.max(0))).await;
+    let (found, leader_epoch) =
+        found.map_err(|it| Rejection(ErrorCode::KafkaStorageError, Some(it.to_string().into())))?;
+    if found.start_offset > offset {
+        let text = "Records have left the trash since the plan was made.";
+        return Err(Rejection(ErrorCode::PolicyViolation, Some(Str::from_static(text))));
+    }
+    action.leader_epoch = leader_epoch;
+    action.epochs =
+        found.epochs.iter().flat_map(|it| [i64::from(it.epoch), it.start_offset]).collect();
+    let (topic_id, partition) = (action.topic_id, action.partition);
+    ask_controller(&request.broker, RESTORE, vec![action]).await?;
+    tracing::info!(principal = %request.principal, %topic_id, partition, offset, "restored records");
+    Ok(())
+}
+
+async fn erase(request: &Request, action: TrashAction) -> Result<(), Rejection> {
+    let topic_id = action.topic_id;
+    authorize(request, topic_id, Operation::Delete)?;
+    ask_controller(&request.broker, ERASE, vec![TrashAction { topic_id, ..Default::default() }])
+        .await?;
+    tracing::info!(principal = %request.principal, %topic_id, "erased records from the trash");
+    Ok(())
+}
+
+/// Fails with UNSUPPORTED_VERSION if the controller has no trash.
+async fn ask_controller(
+    broker: &Broker,
+    action: i8,
+    partitions: Vec<TrashAction>,
+) -> Result<(), Rejection> {
+    let message = TrashedRecordsRequest { action, partitions, ..Default::default() };
+    let unknown_tagged_fields = message.to_tags().unwrap_or_default();
+    let request = DeleteTopicsRequest { unknown_tagged_fields, ..Default::default() };
+    let context = RequestContext::of_this_node(DELETE_TOPICS_VERSION);
+    let response = tokio::select! {
+        biased;
+        response = Box::pin(broker.ask_controller(request.into(), context)) => response.ok(),
+        () = broker.env.sleep(CONTROLLER_TIMEOUT) => None,
+    };
+    let Some(Response::DeleteTopics(response)) = response else {
+        return Err(ErrorCode::RequestTimedOut.into());
+    };
+    let response = TrashedRecordsResponse::from_tags(&response.unknown_tagged_fields);
+    let response = response.and_then(Result::ok).ok_or(ErrorCode::UnsupportedVersion)?;
+    match ErrorCode::from(response.error_code) {
+        ErrorCode::None => Ok(()),
+        code => Err(Rejection(code, response.error_message)),
+    }
+}

@@ -1,0 +1,205 @@
+//! A removed segment in the trash: a directory with hard links to its files.
+//!
+//! It is named `segment-PARTITION.ID_NUMBERS-delete`, so Apache Kafka and older releases remove it. The
+//! name describes the files. So a start opens none, and what a crash has left incomplete is detected.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use wire::Uuid;
+
+use crate::dir::home::Home;
+use crate::log::Log;
+use crate::segment::Segment;
+use crate::{Error, LogDir, SegmentFile, TrashItem, TrashKind};
+
+#[derive(Clone, Copy, Debug)]
+pub struct TrashedSegment {
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub(super) base_offset: i64,
+    /// The base offset of the next segment.
+    pub end_offset: i64,
+    pub(super) deleted_ms: i64,
+    pub(super) size: u32,
+    has_aborted: bool,
+}
+
+impl TrashedSegment {
+    /// `None` unless `path` has the name of a trashed segment.
+    pub fn at(path: &Path) -> Option<Self> {
+        let name = path.file_name()?.to_str()?.strip_prefix("segment-")?;
+        let (partition, rest) = name.strip_suffix("-delete")?.split_once('.')?;
+        let mut words = rest.split('_');
+        let topic_id = Uuid(u128::from_str_radix(words.next()?, 16).ok()?.to_be_bytes());
+        let mut number = || words.next()?.parse::<i64>().ok();
+        let segment = Self {
+            topic_id,
+            partition: partition.parse().ok()?,
+            base_offset: number()?,
+            end_offset: number()?,
+            deleted_ms: number()?,
+            size: u32::try_from(number()?).ok()?,
+            has_aborted: number()? != 0,
+        };
+        (segment.base_offset < segment.end_offset).then_some(segment)
+    }
+
+    /// `None` unless the item is a segment of this partition.
+    pub(super) fn of(item: &TrashItem, topic_id: Uuid, partition: i32) -> Option<Self> {
+        if item.topic_id != topic_id || item.kind != TrashKind::Segments {
+            return None;
+        }
+        Self::at(&item.path).filter(|it| it.partition == partition)
+    }
+
+    fn name(&self) -> String {
+        let Self { partition, base_offset, end_offset, deleted_ms, size, .. } = self;
+        let (id, aborted) = (u128::from_be_bytes(self.topic_id.0), u8::from(self.has_aborted));
+        format!(
+            "segment-{partition}.{id:032x}_{base_offset}_{end_offset}_{deleted_ms}_{size}_{aborted}-delete"
+        )
+    }
+
+    pub(crate) fn item(&self, dir: &LogDir) -> TrashItem {
+        TrashItem {
+            path: dir.path().join(self.name()),
+            topic_id: self.topic_id,
+            deleted_ms: self.deleted_ms,
+            bytes: self.size.into(),
+            kind: TrashKind::Segments,
+        }
+    }
+
+    pub(super) fn files(&self) -> BTreeSet<SegmentFile> {
+        let mut files = BTreeSet::new();
+        files.extend([SegmentFile::Log, SegmentFile::OffsetIndex, SegmentFile::TimeIndex]);
+        files.extend(self.has_aborted.then_some(SegmentFile::TxnIndex));
+        files
+    }
+
+    /// The segment with its files in `home`.
+    pub(super) fn segment_in(&self, home: Arc<Home>) -> Arc<Segment> {
+        Arc::new(match self.size {
+            0 => Segment::new(home, self.base_offset),
+            size => Segment::loaded(home, self.base_offset, size, &self.files()),
+        })
+    }
+
+    /// Opens the segment in the trash, with the key of its `log`. `None` if files are missing or short.
+    pub(super) fn open(&self, log: &Home) -> Option<Arc<Segment>> {
+        let home = Home::new(log.dir.clone(), self.name());
+        home.key.store(log.key.load_full());
+        for file in self.files() {
+            let len = log.dir.files().metadata(home.segment_file(file, self.base_offset)).ok()?.len;
+            if file == SegmentFile::Log
+                && len.saturating_sub(home.header_bytes()) < u64::from(self.size)
+            {
+                return None;
+            }
+        }
+        Some(self.segment_in(Arc::new(home)))
+    }
+
+    /// A failure of the trash itself does not take the log directory offline.
+    fn create(&self, segment: &Arc<Segment>) -> Result<(), Error> {
+        segment.flush_closed()?;
+        let dir = &segment.home.dir;
+        let (files, item) = (dir.files(), self.item(dir));
+        let link = || {
+            files.create_dir_all(&item.path)?;
+            for file in self.files() {
+                files.hard_link(segment.path(file), item.path.join(file.name(self.base_offset)))?;
+            }
+            files.sync_dir(&item.path)?;
+            files.sync_dir(dir.path())
+        };
+        let linked = link().map_err(|source| Error::Io { path: item.path.clone(), source });
+        // The names of a discarded segment may have been another's.
+        if linked.is_ok() && !segment.is_discarded() {
+            dir.trash_put(item);
+        } else {
+            dir.discard(vec![item.path]);
+        }
+        linked
+    }
+}
+
+impl Segment {
+    fn flush_closed(self: &Arc<Self>) -> Result<(), Error> {
+        let (offsets, times) = (self.io(SegmentFile::OffsetIndex), self.io(SegmentFile::TimeIndex));
+        self.create_files()?;
+        self.log().sync()?;
+        self.offsets.sync(offsets)?;
+        self.times.sync(times)?;
+        self.offsets.trim(offsets)?;
+        self.times.trim(times)?;
+        if self.has_aborted() { self.io(SegmentFile::TxnIndex).sync() } else { Ok(()) }
+    }
+}
+
+/// Closed segments that are about to be removed from their log.
+#[derive(Debug)]
+#[must_use]
+pub struct TrashJob(Vec<(Arc<Segment>, TrashedSegment)>);
+
+impl TrashJob {
+    /// Links the segments into the trash, unless the disk is nearly full. Blocks on disk I/O, and
+    /// needs no lock.
+    ///
+    /// # Errors
+    /// A segment cannot be synced or linked.
+    pub fn run(&self) -> Result<(), Error> {
+        let Some((segment, first)) = self.0.first() else { return Ok(()) };
+        let dir = &segment.home.dir;
+        let own = |item: &TrashItem| TrashedSegment::of(item, first.topic_id, first.partition);
+        // Left by an attempt that did not get to remove the segments.
+        dir.trash_erase(|item| own(item).is_some_and(|it| it.end_offset > first.base_offset));
+        // Eviction goes by time, and must take the lowest offsets first.
+        let newest_ms = dir.trash_items().iter().filter_map(own).map(|it| it.deleted_ms).max();
+        let first_ms = first.deleted_ms.max(newest_ms.map_or(0, |it| it + 1));
+        for (deleted_ms, (segment, trashed)) in (first_ms..).zip(&self.0) {
+            if !dir.is_low() {
+                TrashedSegment { deleted_ms, ..*trashed }.create(segment)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Log {
+    /// The job for the closed segments that end above `start_offset`, and at most at `end_offset`.
+    pub fn trash_job(&self, start_offset: i64, end_offset: i64, now_ms: i64) -> TrashJob {
+        let segments = self.shared.segments.load_full();
+        let pairs = segments.starting_at(start_offset).windows(2);
+        let kept = pairs.take_while(|pair| pair[1].base_offset <= end_offset).filter_map(|pair| {
+            let trashed = TrashedSegment {
+                topic_id: self.topic_id?,
+                partition: self.topic_partition.partition,
+                base_offset: pair[0].base_offset,
+                end_offset: pair[1].base_offset,
+                deleted_ms: now_ms,
+                size: pair[0].size(),
+                has_aborted: pair[0].has_aborted(),
+            };
+            Some((Arc::clone(&pair[0]), trashed))
+        });
+        TrashJob(kept.collect())
+    }
+
+    /// Whether the trash has the segment before the first one.
+    pub fn continues_trash(&self) -> bool {
+        let (items, base_offset) = (self.dir().trash_items(), self.first_segment_base_offset());
+        items.iter().filter_map(|it| self.trashed(it)).any(|it| it.end_offset == base_offset)
+    }
+
+    /// Erases the trashed segments, when what the log will have may not continue them.
+    pub(super) fn erase_trash(&self) {
+        self.dir().trash_erase(|item| self.trashed(item).is_some());
+    }
+
+    pub(super) fn trashed(&self, item: &TrashItem) -> Option<TrashedSegment> {
+        TrashedSegment::of(item, self.topic_id?, self.topic_partition.partition)
+    }
+}

@@ -1,0 +1,209 @@
+//! What DeleteRecords and changed retention settings have removed, and what was restored.
+//!
+//! The entries are the cluster-wide broker settings `trash.records.ID.PARTITION`, with partition -1
+//! for a topic's retention changes. A value is a list of rows such as `r,1700000000000,0,500,-1`. The
+//! letter tells the kind of row, and a reader skips those that it does not know.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use wire::stored::metadata::{ConfigRecord, MetadataRecord};
+use wire::{Str, Uuid};
+
+use super::ResourceType;
+
+const PREFIX: &str = "trash.records.";
+const OF_TOPIC: i32 = -1;
+
+/// The retention settings that a topic had until a change. `None` stands for the broker's static
+/// setting, which the controller does not know.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OldRetention {
+    pub changed_ms: i64,
+    pub ms: Option<i64>,
+    pub bytes: Option<i64>,
+    /// Whether `cleanup.policy` had `delete`.
+    pub deletes: Option<bool>,
+}
+
+/// A rise of a partition's log start offset that can be undone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Removal {
+    /// Unique within the partition.
+    pub time_ms: i64,
+    /// The log start offset before it.
+    pub start_offset: i64,
+    /// The offset of a DeleteRecords request, or a negative constant of
+    /// [`wire::extension::trashed_records`].
+    pub end_offset: i64,
+    /// The first unfinished offset of the topic's queue; -1 if no queue has lost records.
+    pub queue_offset: i64,
+}
+
+/// Each replica lowers its log start to `start_offset` once, before it enters `leader_epoch`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoredStart {
+    pub time_ms: i64,
+    pub leader_epoch: i32,
+    pub start_offset: i64,
+    /// The leader epochs from there on, each followed by its start offset.
+    pub epochs: Vec<i64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TrashedRecords {
+    /// Only in the entry of a topic. The oldest first.
+    pub changes: Vec<OldRetention>,
+    /// The oldest first.
+    pub removals: Vec<Removal>,
+    /// The time of the last retention change for which there is a removal.
+    pub noted_ms: i64,
+    /// Stays as long as the topic, since a replica may be down for any time.
+    pub restored: Option<RestoredStart>,
+}
+
+impl TrashedRecords {
+    /// The lowest offset that can be restored.
+    pub fn start_offset(&self) -> Option<i64> {
+        self.removals.iter().map(|it| it.start_offset).min()
+    }
+
+    /// The offset below which the deletions before this time have removed all records.
+    pub fn deleted_before(&self, time_ms: i64) -> i64 {
+        let earlier = self.removals.iter().filter(|it| it.time_ms < time_ms);
+        earlier.map(|it| it.end_offset).fold(0, i64::max)
+    }
+
+    fn oldest_ms(&self) -> Option<i64> {
+        let removed_ms = self.removals.first().map(|it| it.time_ms);
+        self.changes.first().map(|it| it.changed_ms).or(removed_ms)
+    }
+
+    fn encode(&self) -> Option<Str> {
+        let mut rows = Vec::new();
+        let text = |number: Option<i64>| number.map(|it| it.to_string()).unwrap_or_default();
+        for it in &self.changes {
+            let [ms, bytes, deletes] = [it.ms, it.bytes, it.deletes.map(i64::from)].map(text);
+            rows.push(format!("c,{},{ms},{bytes},{deletes}", it.changed_ms));
+        }
+        for Removal { time_ms, start_offset, end_offset, queue_offset } in &self.removals {
+            rows.push(format!("r,{time_ms},{start_offset},{end_offset},{queue_offset}"));
+        }
+        if !self.removals.is_empty() {
+            rows.push(format!("n,{}", self.noted_ms));
+        }
+        if let Some(RestoredStart { time_ms, leader_epoch, start_offset, epochs }) = &self.restored
+        {
+            let epochs: Vec<String> = epochs.iter().map(i64::to_string).collect();
+            rows.push(format!("s,{time_ms},{leader_epoch},{start_offset},{}", epochs.join(",")));
+        }
+        (!rows.is_empty()).then(|| Str::from(rows.join(" ")))
+    }
+
+    fn decode(text: &str) -> Self {
+        let mut entry = Self::default();
+        for (kind, row) in text.split(' ').filter_map(|row| row.split_once(',')) {
+            let numbers: Vec<Option<i64>> = row.split(',').map(|it| it.parse().ok()).collect();
+            match (kind, numbers.as_slice()) {
+                ("c", &[Some(changed_ms), ms, bytes, deletes]) => {
+                    let deletes = deletes.map(|it| it != 0);
+                    entry.changes.push(OldRetention { changed_ms, ms, bytes, deletes });
+                }
+                (
+                    "r",
+                    &[Some(time_ms), Some(start_offset), Some(end_offset), Some(queue_offset)],
+                ) => {
+                    entry.removals.push(Removal {
+                        time_ms,
+                        start_offset,
+                        end_offset,
+                        queue_offset,
+                    });
+                }
+                ("n", &[Some(noted_ms)]) => entry.noted_ms = noted_ms,
+                ("s", &[Some(time_ms), Some(epoch), Some(start_offset), ..]) => {
+                    let epochs = numbers[3..].iter().flatten().copied().collect();
+                    let leader_epoch = epoch as i32;
+                    entry.restored =
+                        Some(RestoredStart { time_ms, leader_epoch, start_offset, epochs });
+                }
+                _ => {}
+            }
+        }
+        entry
+    }
+
+    /// The record that stores this entry, or removes it if it is empty.
+    pub(crate) fn record(&self, id: Uuid, index: i32) -> MetadataRecord {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Broker.code(),
+            name: Str::from(format!("{PREFIX}{id}.{index}")),
+            value: self.encode(),
+            ..ConfigRecord::default()
+        })
+    }
+
+    pub(crate) fn record_of_changes(id: Uuid, changes: Vec<OldRetention>) -> MetadataRecord {
+        Self { changes, ..Self::default() }.record(id, OF_TOPIC)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TrashedRecordsImage {
+    entries: BTreeMap<(Uuid, i32), Arc<TrashedRecords>>,
+    /// The entries that expire, by their oldest row.
+    by_time: BTreeSet<(i64, Uuid, i32)>,
+}
+
+impl TrashedRecordsImage {
+    pub fn get(&self, id: Uuid, index: i32) -> Option<&TrashedRecords> {
+        self.entries.get(&(id, index)).map(|it| &**it)
+    }
+
+    /// The retention changes of a topic, the oldest first.
+    pub fn changes(&self, id: Uuid) -> &[OldRetention] {
+        self.get(id, OF_TOPIC).map(|it| it.changes.as_slice()).unwrap_or_default()
+    }
+
+    /// All entries, with topic ID and partition index.
+    pub fn iter(&self) -> impl Iterator<Item = (Uuid, i32, &TrashedRecords)> {
+        self.entries.iter().map(|(key, entry)| (key.0, key.1, &**entry))
+    }
+
+    /// The time of the oldest change or removal.
+    pub fn oldest_ms(&self) -> Option<i64> {
+        self.by_time.first().map(|it| it.0)
+    }
+
+    /// The topic ID and partition index of the entry that a record sets or removes.
+    pub fn key_of(record: &ConfigRecord) -> Option<(Uuid, i32)> {
+        if record.resource_type != ResourceType::Broker.code() || !record.resource_name.is_empty() {
+            return None;
+        }
+        let (id, index) = record.name.strip_prefix(PREFIX)?.split_once('.')?;
+        Some((id.parse().ok()?, index.parse().ok()?))
+    }
+
+    pub(super) fn replay(&mut self, id: Uuid, index: i32, value: Option<&str>) {
+        if let Some(time_ms) = self.entries.remove(&(id, index)).and_then(|it| it.oldest_ms()) {
+            self.by_time.remove(&(time_ms, id, index));
+        }
+        if let Some(entry) = value.map(TrashedRecords::decode) {
+            self.by_time.extend(entry.oldest_ms().map(|time_ms| (time_ms, id, index)));
+            self.entries.insert((id, index), Arc::new(entry));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_keeps_its_stored_form() {
+        let text = "c,5,-1,,1 r,6,0,500,-1 r,7,500,-1,510 n,5 s,8,3,0,0,0,2,40";
+        let entry = TrashedRecords::decode(&format!("{text} later,1"));
+        assert_eq!(entry.encode().as_deref(), Some(text));
+        assert_eq!([6, 7, 8].map(|time_ms| entry.deleted_before(time_ms)), [0, 500, 500]);
+    }
+}

@@ -1,0 +1,106 @@
+//! Brings removed records back from the trash.
+//!
+//! **Invariant:** a replica lowers its log start under the same lock as it enters the restore's leader
+//! epoch, or a later one. So the epoch fences every request and response that has the old start.
+
+use std::sync::atomic::Ordering;
+
+use log::{Log, Restorable};
+use metadata::RestoredStart;
+use replica::{Assignment, EpochEntry, LeaderEpochs};
+
+use super::{Partition, State};
+use crate::flush::Wanted;
+
+impl Partition {
+    /// What this replica can restore from `offset` on, with the epochs of all committed records, and
+    /// the leader epoch in which that holds. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// A segment cannot be read, or was removed meanwhile.
+    pub fn restorable(&self, offset: i64) -> Result<(Restorable, i32), log::Error> {
+        let _pinning = self.context.trash.pinning.lock();
+        let state = self.lock();
+        let (pinned, mut own) = (state.log.pin_trash(), state.log.leader_epochs().clone());
+        own.truncate_from_end(state.replica.high_watermark() + 1);
+        let (leader_epoch, is_leader) = (state.replica.leader_epoch(), state.replica.is_leader());
+        drop(state);
+        let mut found = pinned.restorable(offset)?;
+        let epochs = LeaderEpochs::from_entries(found.epochs.iter().chain(own.entries()).copied());
+        found.epochs = epochs.entries().to_vec();
+        match self.context.tiering.get().filter(|_| self.is_tiered()) {
+            Some(tiering) if is_leader => tiering.extend_restorable(self, offset, &mut found),
+            // The other replicas get the records only if the leader uploads them.
+            Some(_) => found.start_offset = i64::MAX,
+            None => {}
+        }
+        Ok((found, leader_epoch))
+    }
+
+    /// The leader epoch of the last restore, if this replica has entered it.
+    pub(crate) fn restored_epoch(&self, state: &State) -> Option<i32> {
+        let entries = self.context.trash.entries.load();
+        let epoch = entries.get(self.topic_id(), self.index())?.restored.as_ref()?.leader_epoch;
+        (epoch <= state.replica.leader_epoch()).then_some(epoch)
+    }
+
+    /// Call when a missing range has gone. Blocks on disk I/O.
+    pub(crate) fn confirm_restore(&self) -> Result<(), log::Error> {
+        let state = self.lock();
+        self.restored_epoch(&state).map_or(Ok(()), |epoch| state.log.confirm_restore(epoch))
+    }
+
+    /// As [`assign`](Self::assign), after lowering the log start. `may_lead` says that the replica is in
+    /// the ISR or the ELR. Blocks on disk I/O; requests are rejected meanwhile instead of waiting.
+    pub(crate) fn restore_and_assign(
+        &self,
+        restored: &RestoredStart,
+        may_lead: bool,
+        assignment: &Assignment,
+        copying: &[i32],
+    ) {
+        let _pinning = self.context.trash.pinning.lock();
+        self.cuts.fetch_add(1, Ordering::AcqRel);
+        let mut state = self.lock();
+        let start = state.log.log_start_offset();
+        if state.log.restored_epoch() < Some(restored.leader_epoch) {
+            self.generation.advance();
+            if let Err(error) = restore(&mut state.log, restored, may_lead, self.context.wall_ms())
+            {
+                tracing::error!("cannot complete the restore of {self:?}: {error}");
+            }
+        }
+        let offsets = state.offsets();
+        state.replica.on_log_bounds(offsets);
+        let lacks_only_restored = state.log.missing().all(|it| it.offsets.end <= start);
+        self.cuts.fetch_sub(1, Ordering::AcqRel);
+        self.assign_locked(state, assignment, copying);
+        if offsets.log_start_offset < start {
+            let offset = offsets.log_start_offset;
+            tracing::info!("lowered the log start offset of {self:?} from {start} to {offset}");
+            self.on_log_bounds(self.lock(), Wanted::default());
+            self.context.refills.add_if_incomplete(self);
+            // Producers must not wait for a follower that fetches the old records.
+            if lacks_only_restored && self.is_incomplete() {
+                self.context.refills.release(self);
+            }
+        }
+    }
+}
+
+fn restore(
+    log: &mut Log,
+    to: &RestoredStart,
+    may_lead: bool,
+    now_ms: i64,
+) -> Result<(), log::Error> {
+    let is_new = log.size() == 0 && log.leader_epochs().entries().is_empty();
+    if is_new && !may_lead && to.start_offset < log.log_start_offset() {
+        // Its end may be inside a batch, from where only an empty log can continue.
+        log.truncate_fully_and_start_at(to.start_offset, now_ms)?;
+    }
+    let entry = |pair: &[i64; 2]| EpochEntry { epoch: pair[0] as i32, start_offset: pair[1] };
+    let history: Vec<EpochEntry> = to.epochs.as_chunks::<2>().0.iter().map(entry).collect();
+    log.lower_log_start_offset(to.start_offset, &history)?;
+    log.confirm_restore(to.leader_epoch)
+}

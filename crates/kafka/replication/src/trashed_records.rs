@@ -1,0 +1,143 @@
+//! Decides which removed segments the trash keeps, from the entries in the metadata.
+//!
+//! **Invariant:** a shorter retention takes effect only after the partition's entry has the log start
+//! offset from before. A disk that is nearly full does not wait for that.
+
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use arc_swap::ArcSwap;
+use log::{CleanupSettings, LogDir, TrashItem, TrashJob, TrashedSegment};
+use metadata::{Image, OldRetention, TrashedRecordsImage};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::partition::Partition;
+use crate::replicas::Replicas;
+
+#[derive(Debug, Default)]
+pub(crate) struct RecordTrash {
+    /// Unlike the published image, never older than the replicas' settings.
+    pub(crate) entries: ArcSwap<TrashedRecordsImage>,
+    /// Older rows are ignored, in case a controller without a trash has taken over.
+    expired_ms: AtomicI64,
+    static_retention: OnceLock<OldRetention>,
+    /// Held while segments are pinned. Locked before a partition.
+    pub(crate) pinning: Mutex<()>,
+    applied: Notify,
+}
+
+impl RecordTrash {
+    pub(crate) fn follow(&self, image: &Image) {
+        self.entries.store(Arc::clone(&image.trashed_records));
+    }
+
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.entries.load().oldest_ms().is_some()
+    }
+
+    /// Call after roles or settings have changed.
+    pub(crate) fn on_applied(&self) {
+        if self.is_in_use() {
+            self.applied.notify_one();
+        }
+    }
+
+    pub(crate) fn expire(&self, expired_ms: i64) {
+        self.expired_ms.store(expired_ms, Ordering::Relaxed);
+    }
+
+    /// Whether the item is a segment that no removal can bring back.
+    pub(crate) fn is_obsolete(&self, item: &TrashItem) -> bool {
+        TrashedSegment::at(&item.path).is_some_and(|segment| {
+            let entries = self.entries.load();
+            let entry = entries.get(segment.topic_id, segment.partition);
+            entry.and_then(|it| it.start_offset()).is_none_or(|start| segment.end_offset <= start)
+        })
+    }
+}
+
+/// What the trash means for the retention of one partition.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Keeping {
+    /// The lowest offset that can be restored.
+    pub(crate) start_offset: Option<i64>,
+    /// DeleteRecords has removed the records below this offset.
+    pub(crate) deleted_offset: i64,
+    /// The longest retention that the topic has had lately. What it removes bypasses the trash.
+    pub(crate) ordinary: CleanupSettings,
+    /// The current retention is shorter, and the leader is yet to note its log start.
+    is_unnoted: bool,
+}
+
+impl Keeping {
+    /// The retention to apply now.
+    pub(crate) fn in_effect(&self, current: CleanupSettings, dir: &LogDir) -> CleanupSettings {
+        if self.is_unnoted && !dir.is_low() { self.ordinary } else { current }
+    }
+}
+
+/// The limits of age and size. `u64::MAX` is none.
+fn limits(deletes: bool, ms: i64, bytes: i64) -> [u64; 2] {
+    [ms, bytes].map(|it| u64::try_from(it).ok().filter(|_| deletes).unwrap_or(u64::MAX))
+}
+
+impl Partition {
+    /// `cleanup` must have been read before the call.
+    pub(crate) fn keeping(&self, cleanup: &CleanupSettings) -> Keeping {
+        let trash = &self.context.trash;
+        let (entries, expired_ms) =
+            (trash.entries.load(), trash.expired_ms.load(Ordering::Relaxed));
+        let entry = entries.get(self.topic_id(), self.index());
+        let entry = entry.filter(|it| it.removals.iter().any(|it| it.time_ms > expired_ms));
+        let fallback = trash.static_retention.get().copied().unwrap_or_default();
+        let current = limits(cleanup.delete, cleanup.retention_ms, cleanup.retention_bytes);
+        let (mut longest, mut is_unnoted) = (current, false);
+        for old in entries.changes(self.topic_id()).iter().filter(|it| it.changed_ms > expired_ms) {
+            let [ms, bytes] = limits(
+                old.deletes.or(fallback.deletes) == Some(true),
+                old.ms.or(fallback.ms).unwrap_or(-1),
+                old.bytes.or(fallback.bytes).unwrap_or(-1),
+            );
+            longest = [longest[0].max(ms), longest[1].max(bytes)];
+            is_unnoted |= (ms > current[0] || bytes > current[1])
+                && entry.is_none_or(|it| it.noted_ms < old.changed_ms);
+        }
+        let [retention_ms, retention_bytes] = longest.map(|it| i64::try_from(it).unwrap_or(-1));
+        Keeping {
+            start_offset: entry.and_then(|it| it.start_offset()),
+            deleted_offset: entry.map_or(0, |it| it.deleted_before(i64::MAX)),
+            ordinary: CleanupSettings { retention_ms, retention_bytes, ..*cleanup },
+            is_unnoted,
+        }
+    }
+
+    /// The lowest offset that can be restored.
+    pub(crate) fn trash_start_offset(&self) -> Option<i64> {
+        self.keeping(&self.settings().cleanup).start_offset
+    }
+
+    /// The removal goes on after a failure, since the trash must not keep a disk full.
+    pub(crate) fn keep_in_trash(&self, job: &TrashJob) {
+        if let Err(error) = job.run() {
+            tracing::warn!("cannot keep removed segments of {self:?} in the trash: {error}");
+        }
+    }
+}
+
+impl Replicas {
+    /// Waits until this broker leads partitions whose shorter retention waits for their log start to be
+    /// noted, and returns them. `of_file` is the retention of the static configuration.
+    pub async fn unnoted_partitions(&self, of_file: OldRetention) -> Vec<Arc<Partition>> {
+        let trash = &self.context.trash;
+        _ = trash.static_retention.set(of_file);
+        loop {
+            let mut partitions = if trash.is_in_use() { self.online() } else { Vec::new() };
+            partitions.retain(|it| it.keeping(&it.settings().cleanup).is_unnoted && it.is_leader());
+            if !partitions.is_empty() {
+                return partitions;
+            }
+            trash.applied.notified().await;
+        }
+    }
+}
