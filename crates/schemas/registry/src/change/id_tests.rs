@@ -109,3 +109,26 @@ fn a_context_that_is_ahead_of_a_range_keeps_its_own_counter() {
     assert_eq!(topic.register(":.t:b", "long", None).unwrap(), 2_000_001_001);
     assert_eq!(topic.register("b", "long", None).unwrap(), 5_001);
 }
+
+#[test]
+fn a_wrong_clock_begins_a_new_range_each_time_but_a_retry_does_not() {
+    for id in [0, i64::MAX].map(system_topics::schema_ids::range_start) {
+        let mut topic = Topic::default();
+        topic.begin_range(id);
+        assert_eq!(topic.register("a", "int", None).unwrap(), id + 1);
+        let mut state = topic.state();
+        for _ in 0..2 {
+            state.apply(Key::ReservedIds, Some(Value::ReservedIds(id)), 0);
+            assert_eq!(state.next_id(crate::subject::DEFAULT_CONTEXT), id + 1_002);
+        }
+    }
+}
+
+#[test]
+fn the_last_id_is_assigned_once() {
+    let mut topic = Topic::default();
+    topic.register("a", "int", Some(i32::MAX - 5)).unwrap();
+    topic.begin_range(5_000);
+    assert_eq!(topic.register("b", "long", None).unwrap(), i32::MAX);
+    assert!(matches!(topic.register("c", "bytes", None), Err(Error::NotPermitted(_))));
+}

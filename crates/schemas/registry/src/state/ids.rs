@@ -64,7 +64,10 @@ impl Context {
 impl State {
     pub(super) fn begin_range(&mut self, id: i32) {
         self.range.lacks_record = false;
-        if std::mem::replace(&mut self.range.last, id) == id {
+        // A wrong clock repeats the `id` too, but then the range is in use.
+        let is_unused =
+            self.contexts.values().all(|it| it.id_max <= it.counter.max(self.range.start));
+        if std::mem::replace(&mut self.range.last, id) == id && is_unused {
             return;
         }
         self.range.start = id.max(self.range.start.saturating_add(MARGIN));
