@@ -133,7 +133,11 @@ pub(super) fn with_sql_remedy(mut message: String) -> String {
     } else if !message.contains("has different number of partitions") {
         return message;
     }
-    message + ". Drop the query's sink, and create it again"
+    message += ". Drop the query's sink, and create it again";
+    if message.contains("state is missing") {
+        message += "; or restore a deleted changelog with `ottla trash restore TOPIC --append`";
+    }
+    message
 }
 
 #[cfg(test)]

@@ -97,6 +97,7 @@ fn a_query_without_its_changelog_never_continues_with_empty_state() {
         let other = world.start("b", &[]);
         world.sleep(200).await;
         assert_error(&other, "state is missing").await;
+        assert_error(&other, "ottla trash restore").await;
         other.execute("DROP TABLE totals DELETE TOPIC;").await;
         other.execute(replace).await;
         world.settle().await;
