@@ -7,13 +7,9 @@ use wire::Str;
 
 use super::Context;
 
-/// Does nothing unless both input and output are a terminal. With `has_warned`, it also asks about
-/// topics without dependents.
-pub(super) async fn confirm(
-    context: &mut Context<'_>,
-    topics: &[String],
-    has_warned: bool,
-) -> Result<(), Error> {
+/// Does nothing unless both input and output are a terminal. A script inherits those, so only
+/// dependents are a reason to ask.
+pub(super) async fn confirm(context: &mut Context<'_>, topics: &[String]) -> Result<(), Error> {
     if !(io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal()) {
         return Ok(());
     }
@@ -22,11 +18,10 @@ pub(super) async fn confirm(
     if !found.is_complete {
         context.terminal.print_error("warning: some jobs or groups could not be checked");
     }
-    if !found.names.is_empty() {
-        context.terminal.print_error(format!("These depend on {}:", topics.join(", ")));
-    } else if !has_warned {
+    if found.names.is_empty() {
         return Ok(());
     }
+    context.terminal.print_error(format!("These depend on {}:", topics.join(", ")));
     for name in &found.names {
         context.terminal.print_error(format!("  {}", name.escape_debug()));
     }
