@@ -42,6 +42,8 @@ pub struct DeletedTopic {
     pub bytes: i64,
     /// The partitions of which no reachable broker has an in-sync copy. They prevent a restore.
     pub missing_partitions: Vec<i32>,
+    /// An unfinished append is renaming it. It does not expire, and its size is not known.
+    pub is_held: bool,
 }
 
 impl Admin {
@@ -62,12 +64,14 @@ impl Admin {
                     deleted_by: entry.deleted_by.clone(),
                     partitions: entry.partitions,
                     bytes: 0,
+                    is_held: false,
                     missing_partitions: (0..entry.partitions.min(PARTITIONS_MAX)).collect(),
                 });
                 topic.bytes = topic.bytes.saturating_add(entry.size);
+                topic.is_held |= entry.is_held;
                 entry.copies.shared_sort();
-                let lacks =
-                    |it: &i32| !entry.is_restoring && entry.copies.binary_search(it).is_err();
+                let is_pinned = entry.is_restoring || entry.is_held;
+                let lacks = |it: &i32| !is_pinned && entry.copies.binary_search(it).is_err();
                 topic.missing_partitions.retain(lacks);
             }
             let mut topics: Vec<DeletedTopic> = topics.into_values().collect();
@@ -159,11 +163,29 @@ impl Admin {
     /// # Errors
     /// UNKNOWN_TOPIC_ID if it is not in the trash.
     pub fn erase_trash(&self, topic_id: Uuid) -> CallFuture<'_, ()> {
+        self.delete_by_id(topic_id, None, empty_tag(tag::ERASE))
+    }
+
+    /// Deletes a topic in order to restore it under another name. Until then it neither expires nor
+    /// is evicted, whatever its size.
+    ///
+    /// # Errors
+    /// The cluster cannot promise that, and has not deleted the topic.
+    pub fn hold_in_trash(&self, topic_id: Uuid, name: Str) -> CallFuture<'_, ()> {
+        self.delete_by_id(topic_id, Some(name), empty_tag(tag::HOLD))
+    }
+
+    pub(super) fn delete_by_id(
+        &self,
+        topic_id: Uuid,
+        name: Option<Str>,
+        unknown_tagged_fields: TaggedFields,
+    ) -> CallFuture<'_, ()> {
         Box::pin(async move {
             let request = DeleteTopicsRequest {
-                topics: vec![DeleteTopicState { name: None, topic_id, ..Default::default() }],
+                topics: vec![DeleteTopicState { name, topic_id, ..Default::default() }],
                 timeout_ms: CHANGE_TIMEOUT_MS,
-                unknown_tagged_fields: erase_tag(),
+                unknown_tagged_fields,
                 ..DeleteTopicsRequest::default()
             };
             let results = self.cluster.call(&request).await?.responses;
@@ -179,12 +201,12 @@ impl Admin {
         &'a self,
         names: &'a [Str],
     ) -> CallFuture<'a, Vec<(Str, Result<(), Error>)>> {
-        self.delete_topics_tagged(names, erase_tag())
+        self.delete_topics_tagged(names, empty_tag(tag::ERASE))
     }
 }
 
-fn erase_tag() -> TaggedFields {
+fn empty_tag(tag: u32) -> TaggedFields {
     let mut tags = TaggedFields::new();
-    tags.push(tag::ERASE, Bytes::new());
+    tags.push(tag, Bytes::new());
     tags
 }

@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use client_core::{
-    Admin, Cluster, Consumer, ConsumerConfig, DeletedTopic, Isolation, OffsetReset, Partitioner,
-    Producer, ProducerConfig, ProducerRecord,
+    Admin, Cluster, ConfigChange, Consumer, ConsumerConfig, DeletedTopic, Isolation, OffsetReset,
+    Partitioner, Producer, ProducerConfig, ProducerRecord,
 };
 
 use crate::simulated::{TOPIC, simulate};
@@ -145,5 +145,24 @@ fn an_append_keeps_keys_in_order_and_moves_groups_however_often_it_is_interrupte
         }
         assert_eq!(admin.unfinished_append(&name).await.unwrap(), None);
         assert_eq!(admin.list_trash().await.unwrap().topics.len(), 1);
+    });
+}
+
+#[test]
+fn an_append_works_with_a_protected_topic_and_without_room_in_the_trash() {
+    simulate(async |cluster, _| {
+        let admin = Admin::new(cluster);
+        write(&producer(cluster), 0..16).await;
+        let DeletedTopic { id, name, .. } = delete(&admin).await;
+        write(&producer(cluster), 16..24).await;
+        let old = format!("{name}.ottla-old").into();
+        admin.restore_topic(id, &old, false).await.unwrap();
+        let mark = vec![("deletion.protection".into(), ConfigChange::Set("true".into()))];
+        admin.alter_configs(2, &old, mark).await.unwrap();
+        let no_room = vec![("trash.max.disk.percent".into(), ConfigChange::Set("0".into()))];
+        admin.alter_configs(4, &"".into(), no_room).await.unwrap();
+        assert_eq!(admin.restore_topic_appending(id, &name, false).await.unwrap(), 8);
+        expect(&mut consumer(cluster, "g", 4), 0..24).await;
+        assert!(admin.delete_topics(&[TOPIC]).await.unwrap()[0].1.is_err());
     });
 }

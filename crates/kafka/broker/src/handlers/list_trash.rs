@@ -74,6 +74,7 @@ fn entry(request: &Request, topic: &TrashedTopic) -> Option<TrashEntry> {
         deleted_by,
         partitions: topic.partitions.len() as i32,
         is_restoring: topic.state == TrashState::Restoring,
+        is_held: topic.is_held,
         ..TrashEntry::default()
     })
 }

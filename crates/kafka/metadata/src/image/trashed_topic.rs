@@ -42,6 +42,8 @@ pub struct TrashedTopic {
     pub deleted_ms: i64,
     pub deleted_by: Str,
     pub state: TrashState,
+    /// A topic in use is here to be renamed. It neither expires nor is evicted. False once restored.
+    pub is_held: bool,
     /// When the state last changed.
     pub changed_ms: i64,
     /// At least that of every partition. Each attempt to restore the topic takes the next one.
@@ -145,6 +147,7 @@ impl TrashedTopic {
             let lists = [&it.replicas, &it.in_sync, &it.adding_replicas, &it.removing_replicas];
             lines.push(format!("p {}", lists.map(list).join(" ")));
         }
+        lines.extend(self.is_held.then(|| "held".to_owned()));
         lines.push("end".to_owned());
         let chars: Vec<char> = lines.join("\n").chars().collect();
         chars.chunks(CHARS_PER_FIELD).map(|chunk| chunk.iter().collect()).collect()
@@ -174,6 +177,7 @@ impl TrashedTopic {
         };
         for mut line in lines {
             match line.0.next()? {
+                "held" => topic.is_held = topic.state != Restored,
                 "c" => _ = topic.configs.insert(line.text()?, line.text()?),
                 "p" => topic.partitions.push(TrashedPartition {
                     replicas: line.ids()?,
@@ -258,6 +262,7 @@ mod tests {
         let topic = TrashedTopic {
             name: Str::from("t"),
             deleted_by: Str::from("User:CN=Zoë %20\nend"),
+            is_held: true,
             changed_ms: 5,
             leader_epoch: 7,
             configs: ConfigMap::from([("a".into(), "k\t\t".into()), ("b".into(), Str::new())]),

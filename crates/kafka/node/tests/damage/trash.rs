@@ -274,3 +274,24 @@ fn a_missed_marker_is_written_below_the_minimum_isr() {
         assert_eq!(records::batches(&segment.expect("a file")).map_while(Result::ok).count(), 2);
     });
 }
+
+#[test]
+fn a_held_topic_outlasts_the_limits_of_the_trash_or_is_not_deleted() {
+    with_topic(&[], async |world| {
+        let keys = world.fill(0..3).await;
+        let id = world.image().topics.id(&TOPIC).expect("the topic");
+        assert_eq!(world.configure(OF_BROKERS, "trash.max.disk.percent", Some("0")).await, 0);
+        admin(world).hold_in_trash(id, TOPIC).await.expect("a deletion");
+        assert_eq!(world.configure(OF_BROKERS, "trash.retention.ms", Some("0")).await, 0);
+        world.pass(2).await;
+        world.stop(1).await;
+        world.start(&[1]).await;
+        world.pass(10).await;
+        assert!((1..=3).all(|id| copies(world, id).len() == 1));
+        assert!(admin(world).list_trash().await.expect("a list").topics[0].is_held);
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        assert!(admin(world).hold_in_trash(id, TOPIC).await.is_err(), "the trash is off");
+        world.pass(10).await;
+        world.assert_everywhere(0, &keys).await;
+    });
+}

@@ -68,26 +68,16 @@ impl Plan {
                 "topic {name} is the one in the backup or a restored one, so --append would repeat records"
             )));
         }
-        self.check_fits_in_trash(&name).await
-    }
-
-    /// Topics are renamed by way of the trash.
-    async fn check_fits_in_trash(&self, name: &Str) -> Result<(), Error> {
-        let too_large = Admin::new(&self.cluster).too_large_for_trash(from_ref(name)).await?;
-        if too_large.is_some_and(|it| it.is_empty()) {
-            return Ok(());
+        if admin.list_trash().await?.retention_ms == 0 {
+            let text = "--append renames topics by way of the trash; see trash.retention.ms";
+            return Err(Error::Rejected(text.to_owned()));
         }
-        Err(Error::Rejected(format!(
-            "--append needs room for topic {name} in the trash; see trash.retention.ms and \
-             trash.max.disk.percent"
-        )))
+        Ok(())
     }
 
     pub(super) async fn append_namesake(&self, progress: &Progress) -> Result<(), Error> {
         let Some((topic, name)) = self.appended() else { return Ok(()) };
         progress.doing(format!("appending the newer records of {name}"));
-        // The namesake is still in service if this fails.
-        self.check_fits_in_trash(&topic.name).await?;
         let (cluster, names) = (&self.cluster, from_ref(&topic.name));
         let layout =
             retrying(cluster.env(), &|| Box::pin(brokers::snapshot_with(cluster, names))).await?;

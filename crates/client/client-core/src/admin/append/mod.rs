@@ -2,6 +2,8 @@
 //!
 //! Both get temporary names by way of the trash, so that nobody writes to them during the copy. Each
 //! step follows from the state of the cluster, and so another call resumes an interrupted one.
+//!
+//! **Invariant:** a topic with the only copy of a record enters the trash by [`Admin::hold_in_trash`].
 
 mod copy;
 mod reader;
@@ -9,13 +11,11 @@ mod reader;
 use std::slice::from_ref;
 
 use system_topics::appending::{NEW, OLD};
-use wire::messages::DeleteTopicsRequest;
-use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::offset_spec::{EARLIEST, LATEST};
-use wire::{ErrorCode, Str, Uuid};
+use wire::{ErrorCode, Str, TaggedFields, Uuid};
 
-use super::{Admin, CHANGE_TIMEOUT_MS};
-use crate::error::{Error, check};
+use super::Admin;
+use crate::error::Error;
 use crate::{
     CallFuture, CommittedOffset, CommittedOffsets, GroupMetadata, Producer, ProducerConfig,
     committed_offsets,
@@ -116,7 +116,7 @@ impl<'a> Append<'a> {
 
     /// Checks what can be known before the first change. Returns the namesake's number of offsets.
     async fn validate(&self) -> Result<i64, Error> {
-        let [current, old, _] = self.ids().await?;
+        let [current, old, new] = self.ids().await?;
         if current == Some(self.id) || old == Some(self.id) {
             return Ok(0);
         }
@@ -124,7 +124,10 @@ impl<'a> Append<'a> {
         if current.is_none() {
             return Ok(0);
         }
-        self.check_fits(self.name).await?;
+        if new.is_none() {
+            // The namesake's rename needs the same permissions.
+            self.admin.restore_topic(self.id, &self.new, true).await?;
+        }
         self.noted_namesake().await?;
         let starts = offsets(self.admin, self.name, EARLIEST).await?;
         let ends = offsets(self.admin, self.name, LATEST).await?;
@@ -152,38 +155,41 @@ impl<'a> Append<'a> {
 
     /// Takes the next step while the deleted topic has its temporary name.
     async fn step(&mut self, current: Option<Uuid>, new: Option<Uuid>) -> Result<(), Error> {
-        let noted = self.noted_namesake().await?;
+        let note = self.noted_namesake().await?;
+        let noted: Option<Uuid> = note.parse().ok();
         if let Some(id) = new {
-            if noted != new {
+            let copied = Str::from(format!("copied {id}"));
+            if noted == new {
+                let copying = copy::run(self.admin, &self.producer, &self.new, &self.old);
+                self.appended += Box::pin(copying).await?;
+                // Before the deletion, after which the trash may evict it.
+                self.note_namesake(copied).await?;
+            } else if note != copied {
                 return Err(rejected(format!("another topic has the name {}", self.new)));
             }
-            let copying = copy::run(self.admin, &self.producer, &self.new, &self.old);
-            self.appended += Box::pin(copying).await?;
-            self.move_to_trash(&self.new, id).await?;
-            self.note_namesake(Str::new()).await
+            self.admin.delete_by_id(id, None, TaggedFields::new()).await
         } else if let Some(id) = noted.filter(|_| noted != current) {
             self.admin.restore_topic(id, &self.new, false).await
         } else if let Some(id) = current {
             // A failure here leaves the namesake in service.
-            let count = offsets(self.admin, self.name, LATEST).await?.len();
-            Box::pin(copy::partitioner(self.admin, &self.old, count)).await?;
+            self.check_compatible().await?;
             self.note_namesake(Str::from(id.to_string())).await?;
-            self.move_to_trash(self.name, id).await
+            self.admin.hold_in_trash(id, self.name.clone()).await
         } else {
             // Waits for open transactions: their markers would not find the topic after a second rename.
             let ends = offsets(self.admin, &self.old, LATEST).await?;
             let starts: Vec<i64> = ends.iter().map(|end| (end - 1).max(0)).collect();
             let mut reader = Reader::new(self.admin, &self.old, &starts, &ends);
             while reader.read().await?.is_some() {}
-            self.move_to_trash(&self.old, self.id).await
+            self.admin.hold_in_trash(self.id, self.old.clone()).await
         }
     }
 
-    /// The topic whose records are being appended. It may be in the trash, among others of its name.
-    async fn noted_namesake(&self) -> Result<Option<Uuid>, Error> {
+    /// The ID of the topic whose records are being appended, and afterwards `copied ID`.
+    async fn noted_namesake(&self) -> Result<Str, Error> {
         let at = [(self.old.clone(), 0)];
         let found = committed_offsets(&self.admin.cluster, &self.old, &at).await?;
-        Ok(found.get(&at[0]).and_then(|it| it.metadata.parse().ok()))
+        Ok(found.get(&at[0]).map(|it| it.metadata.clone()).unwrap_or_default())
     }
 
     /// Uses a transaction, so that a later call fences this one.
@@ -196,21 +202,15 @@ impl<'a> Append<'a> {
         self.producer.commit_transaction().await
     }
 
-    async fn check_fits(&self, name: &Str) -> Result<(), Error> {
-        if self.admin.too_large_for_trash(from_ref(name)).await?.is_some_and(|it| it.is_empty()) {
-            return Ok(());
+    /// Checks that the namesake's records can go to the restored topic.
+    async fn check_compatible(&self) -> Result<(), Error> {
+        let Self { admin, name, old, .. } = self;
+        if admin.encryption_of(from_ref(*name)).await?.is_some()
+            && admin.encryption_of(from_ref(old)).await?.is_none()
+        {
+            return Err(rejected(format!("topic {name} is encrypted, but {old} is not")));
         }
-        Err(rejected(format!("topic {name} does not fit in the trash (trash.max.disk.percent)")))
-    }
-
-    async fn move_to_trash(&self, name: &Str, topic_id: Uuid) -> Result<(), Error> {
-        self.check_fits(name).await?;
-        let request = DeleteTopicsRequest {
-            topics: vec![DeleteTopicState { name: None, topic_id, ..Default::default() }],
-            timeout_ms: CHANGE_TIMEOUT_MS,
-            ..DeleteTopicsRequest::default()
-        };
-        let results = self.admin.cluster.call(&request).await?.responses;
-        results.iter().try_for_each(|it| check(it.error_code, it.error_message.as_deref()))
+        let count = offsets(admin, name, LATEST).await?.len();
+        Box::pin(copy::partitioner(admin, old, count)).await.map(drop)
     }
 }

@@ -21,6 +21,10 @@ struct Retention {
 impl Controller {
     pub(in crate::controller) fn guard_deletion(&self, topic: &str) -> Result<()> {
         self.protect_remote_metadata(topic, "be deleted")?;
+        // An append deletes it to give it its final name. A backup may have brought the mark along.
+        if topic.ends_with(system_topics::appending::OLD) {
+            return Ok(());
+        }
         self.protection(topic).map_or(Ok(()), |it| reject(it, topic, "be deleted"))
     }
 
