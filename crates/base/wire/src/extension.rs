@@ -163,6 +163,9 @@ pub mod tag {
     pub const LIST_TRASH: u32 = 10_181;
     /// DeleteTopics: how a transaction has ended that may be open in deleted topics.
     pub const STORE_OUTCOME: u32 = 10_182;
+    /// DeleteTopics, empty: the trash holds the topic until it is restored, or it is not deleted. The
+    /// request has both its name and its ID, which a controller without a trash rejects.
+    pub const HOLD: u32 = 10_183;
     /// DescribeCluster and DeleteTopics: the removed records in the trash.
     pub const TRASHED_RECORDS: u32 = 10_190;
 }

@@ -69,10 +69,17 @@ pub(super) async fn run(
             if all {
                 trashed_records::erase_all(context).await?;
             }
+            let named_id: Option<Uuid> = topic.as_ref().and_then(|it| it.parse().ok());
             let topics = match topic {
                 Some(topic) => find(trash.topics, &topic)?,
                 None => trash.topics,
             };
+            if let Some(held) = topics.iter().find(|it| it.is_held && Some(it.id) != named_id) {
+                return Err(Error::Refused(format!(
+                    "{} is part of an unfinished append; finish that, or erase it by its ID {}",
+                    held.name, held.id
+                )));
+            }
             for topic in topics {
                 context.admin.erase_trash(topic.id).await?;
                 context.terminal.print_error(format!("erased {} ({})", topic.name, topic.id));
@@ -108,6 +115,7 @@ fn list(
     let rows = topics.iter().map(|topic| {
         let expires_ms = topic.deleted_ms.saturating_add(retention_ms);
         let status = match topic.missing_partitions.len() as i64 {
+            0 if topic.is_held => Cell::from("held by an unfinished append"),
             0 => Cell::from("restorable"),
             count => Cell::Text(format!("no copy of {}", counted(count, "partition")))
                 .tinted(Some(Tint::Bad)),
@@ -118,7 +126,7 @@ fn list(
             either(topic.bytes, Cell::Measure(bytes(topic.bytes))),
             either(topic.deleted_ms, age(Some(now_ms.saturating_sub(topic.deleted_ms)))),
             Cell::Text(printable(&topic.deleted_by)),
-            either(expires_ms, age(Some(expires_ms.saturating_sub(now_ms)))),
+            either(expires_ms, age((!topic.is_held).then_some(expires_ms.saturating_sub(now_ms)))),
             status,
         ]
     });

@@ -29,17 +29,10 @@ impl Handle {
         if let Some(Ok(it)) = TrashedRecordsRequest::from_tags(&request.unknown_tagged_fields) {
             return Box::pin(self.alter_trashed_records(context, it)).await;
         }
-        let erases = request.unknown_tagged_fields.as_slice().iter().any(|it| it.0 == tag::ERASE);
+        let tags = request.unknown_tagged_fields.as_slice();
+        let [erases, holds] = [tag::ERASE, tag::HOLD].map(|tag| tags.iter().any(|it| it.0 == tag));
         let (by, now_ms) = (Str::from(context.principal.to_string()), self.env().clock().wall_ms());
-        let by_name = request
-            .topic_names
-            .iter()
-            .map(|name| TopicReference { name: Some(name.detach()), id: Uuid::ZERO });
-        let by_either = request.topics.iter().map(|topic| TopicReference {
-            name: topic.name.as_ref().map(Str::detach),
-            id: topic.topic_id,
-        });
-        let topics: Vec<TopicReference> = by_name.chain(by_either).collect();
+        let topics = references(&request, holds);
         let asked = topics.clone();
         let quota = self.mutation_quota(context, QUOTA_ERRORS);
         let deleted = match self.check_enabled(context) {
@@ -59,6 +52,8 @@ impl Handle {
                         machine.delete_topics(&asked, &rights, &|count| counted.take(count))?;
                     if erases {
                         machine.erase_from_trash(&mut decision, &rights);
+                    } else if holds {
+                        machine.hold_in_trash(&mut decision, &by, now_ms)?;
                     } else {
                         machine.keep_in_trash(&mut decision, &by, now_ms);
                     }
@@ -71,6 +66,9 @@ impl Handle {
         let responses = match deleted {
             Ok(deleted) => {
                 deleted.into_iter().map(|deleted| to_wire(deleted.topic, &deleted.result)).collect()
+            }
+            Err(error) if holds => {
+                topics.into_iter().map(|topic| to_wire(topic, &Err(error.clone()))).collect()
             }
             // A request that fails as a whole gets error codes without messages.
             Err(error) => topics
@@ -95,6 +93,19 @@ impl Handle {
             Err(Error::standard(Reason::TopicDeletionDisabled))
         }
     }
+}
+
+/// A request that `holds` a topic has its name only to make older controllers reject it.
+fn references(request: &DeleteTopicsRequest, holds: bool) -> Vec<TopicReference> {
+    let by_name = request
+        .topic_names
+        .iter()
+        .map(|name| TopicReference { name: Some(name.detach()), id: Uuid::ZERO });
+    let by_either = request.topics.iter().map(|topic| TopicReference {
+        name: topic.name.as_ref().filter(|_| !holds).map(Str::detach),
+        id: topic.topic_id,
+    });
+    by_name.chain(by_either).collect()
 }
 
 /// Returns a lookup of the client's permissions by topic name.

@@ -14,6 +14,8 @@ use crate::image::{
 };
 
 const TOPICS_MAX: usize = 1_000;
+/// The most held topics of one tenant. No other bound applies to them.
+const HELD_MAX: usize = 4;
 /// The most partitions of all topics in the trash.
 pub const TRASH_PARTITIONS_MAX: usize = 20_000;
 /// The most bytes that entries add to the batch of a deletion.
@@ -26,29 +28,64 @@ const RESTORING_MAX_MS: i64 = 90_000;
 impl Controller {
     /// Adds an entry for each topic that `decision` deletes.
     pub fn keep_in_trash(&self, decision: &mut Decision<Vec<DeletedTopic>>, by: &Str, now_ms: i64) {
+        self.add_entries(decision, &|topic| self.trash_entry(topic, by, now_ms));
+    }
+
+    /// As [`Self::keep_in_trash`], but the topic stays until it is restored or erased.
+    ///
+    /// # Errors
+    /// That cannot be promised, and so `decision` must be dropped.
+    pub fn hold_in_trash(
+        &self,
+        decision: &mut Decision<Vec<DeletedTopic>>,
+        by: &Str,
+        now_ms: i64,
+    ) -> Result<()> {
+        let added = self.add_entries(decision, &|topic| {
+            let entry = self.trash_entry(topic, by, now_ms)?;
+            let held = self.image.trash.iter().filter(|it| it.is_held && it.tenant == entry.tenant);
+            (held.count() < HELD_MAX).then_some(TrashedTopic { is_held: true, ..entry })
+        });
+        if added <= 1 && added == decision.response.iter().filter(|it| it.result.is_ok()).count() {
+            return Ok(());
+        }
+        let text = format!(
+            "The topic cannot be renamed: the trash is off, does not keep such a topic, or already \
+             holds {HELD_MAX} topics of unfinished appends."
+        );
+        Err(Error::new(Reason::PolicyViolation, text))
+    }
+
+    /// Returns the number of entries.
+    fn add_entries(
+        &self,
+        decision: &mut Decision<Vec<DeletedTopic>>,
+        entry_of: &dyn Fn(&Topic) -> Option<TrashedTopic>,
+    ) -> usize {
         if self.trash_retention_ms() == 0 || self.image.broker_without_trash().is_some() {
-            return;
+            return 0;
         }
         let deleted = decision.response.iter().filter(|it| it.result.is_ok());
-        let topics = deleted.filter_map(|it| self.image.topics.by_id(it.topic.id));
-        let mut bytes = 0;
-        for entry in topics.filter_map(|it| self.trash_entry(it, by, now_ms)).take(TOPICS_MAX) {
+        let entries = deleted.filter_map(|it| {
+            let topic = self.image.topics.by_id(it.topic.id)?;
+            entry_of(topic)
+        });
+        let (mut bytes, mut count) = (0, 0);
+        for entry in entries.take(TOPICS_MAX) {
             let description = entry.encode_description();
             bytes += description.iter().map(String::len).sum::<usize>();
-            let carried = self.image.trash.entry(entry.id).map(|it| it.carried_outcomes());
-            let (carried, removal) =
-                (carried.unwrap_or_default(), self.image.trash.removal(entry.id));
-            bytes += (carried.len() + removal.len()) * OUTCOME_BYTES;
             if bytes > BATCH_BYTES_MAX {
-                return;
+                break;
             }
-            decision.records.extend(removal.into_iter().chain(carried));
+            decision.records.extend(self.image.trash.removal(entry.id));
             for (nth, value) in description.into_iter().enumerate() {
                 let record = TrashImage::record(entry.id, &nth.to_string(), Some(value.into()));
                 decision.records.push(record);
             }
-            decision.records.push(state_record(&entry, TrashState::Deleted, now_ms));
+            decision.records.push(state_record(&entry, TrashState::Deleted, entry.deleted_ms));
+            count += 1;
         }
+        count
     }
 
     fn trash_entry(&self, topic: &Topic, by: &Str, now_ms: i64) -> Option<TrashedTopic> {
@@ -185,11 +222,16 @@ impl Controller {
         let retention_ms = self.trash_retention_ms();
         let (mut topics, mut partitions, mut due_ms) = (0, 0, i64::MAX);
         for entry in self.image.trash.entries() {
-            topics += 1;
-            partitions += entry.partitions.len();
+            if !entry.is_held {
+                topics += 1;
+                partitions += entry.partitions.len();
+            }
             due_ms = due_ms.min(self.entry_due_ms(entry, retention_ms));
         }
-        Some(if is_too_much(topics, partitions) { i64::MIN } else { due_ms })
+        if is_too_much(topics, partitions) {
+            return Some(i64::MIN);
+        }
+        (due_ms < i64::MAX).then_some(due_ms)
     }
 
     /// Removes the entries that have expired or exceed the bounds, and ends abandoned restores.
@@ -204,6 +246,9 @@ impl Controller {
         }
         for (_, entry) in entries.into_iter().rev() {
             let is_due = self.entry_due_ms(entry, retention_ms) <= now_ms;
+            if entry.is_held && !is_due {
+                continue;
+            }
             if is_due && entry.state == TrashState::Restoring {
                 records.push(state_record(entry, TrashState::Deleted, now_ms));
             } else if is_due || is_too_much(topics + 1, partitions + entry.partitions.len()) {
@@ -222,7 +267,8 @@ impl Controller {
 
     fn entry_due_ms(&self, entry: &TrashedTopic, retention_ms: i64) -> i64 {
         match entry.state {
-            _ if retention_ms == 0 || self.has_lost_tenant(entry) => i64::MIN,
+            _ if (retention_ms == 0 && !entry.is_held) || self.has_lost_tenant(entry) => i64::MIN,
+            TrashState::Deleted if entry.is_held => i64::MAX,
             TrashState::Deleted => entry.deleted_ms.saturating_add(retention_ms),
             TrashState::Restoring => entry.changed_ms.saturating_add(RESTORING_MAX_MS),
             TrashState::Restored if self.image.topics.by_id(entry.id).is_none() => i64::MIN,

@@ -142,12 +142,12 @@ impl Replicas {
         topic.partition(index)?.replicas.contains(&self.node_id).then_some(topic)
     }
 
-    /// Pins the copies of the topics that are being restored, or exist again.
+    /// Pins the copies of the topics that are held, are being restored, or exist again.
     pub(super) fn pin_copies(&self, image: &Image) {
         let is_needed = |item: &TrashItem| {
             item.kind != TrashKind::Segments
                 && match image.trash.get(item.topic_id) {
-                    Some(entry) => entry.state == TrashState::Restoring,
+                    Some(entry) => entry.state == TrashState::Restoring || entry.is_held,
                     None => image.keeps_topic(item.topic_id),
                 }
         };
@@ -234,7 +234,7 @@ impl Replicas {
             let is_idle = pinned.poll();
             let is_offline = |topic: &Topic| self.slot(&topic.name, index).online().is_none();
             match image.trash.get(topic_id) {
-                Some(entry) if is_idle && entry.state == TrashState::Deleted => {
+                Some(entry) if is_idle && entry.state == TrashState::Deleted && !entry.is_held => {
                     pinned.copy.dir.trash_put(TrashItem {
                         path: pinned.copy.path(),
                         topic_id,
