@@ -209,6 +209,8 @@ messages! {
     super::extensions::list_trash_response::ListTrashResponse,
     super::extensions::store_outcome_request::StoreOutcomeRequest,
     super::extensions::store_outcome_response::StoreOutcomeResponse,
+    super::extensions::trashed_records_request::TrashedRecordsRequest,
+    super::extensions::trashed_records_response::TrashedRecordsResponse,
     super::extensions::export_credentials_request::ExportCredentialsRequest,
     super::extensions::export_credentials_response::ExportCredentialsResponse,
     super::extensions::scram_keys::ScramKeys,

@@ -27,7 +27,7 @@ impl ListTrashResponse {
         }
         let retention_ms = r.i64()?;
         let too_large = r.array(true)?;
-        let entries = r.structs(true, 41, v, TrashEntry::decode)?;
+        let entries = r.structs(true, 42, v, TrashEntry::decode)?;
         let unknown_tagged_fields = r.tagged_fields()?;
         Ok(Self { retention_ms, too_large, entries, unknown_tagged_fields })
     }
@@ -56,6 +56,7 @@ pub struct TrashEntry {
     pub deleted_by: Str,
     pub partitions: i32,
     pub is_restoring: bool,
+    pub is_held: bool,
     pub size: i64,
     pub copies: Vec<i32>,
     pub unknown_tagged_fields: TaggedFields,
@@ -69,6 +70,7 @@ impl TrashEntry {
         let deleted_by = r.str(true)?;
         let partitions = r.i32()?;
         let is_restoring = r.bool()?;
+        let is_held = r.bool()?;
         let size = r.i64()?;
         let copies = r.array(true)?;
         let unknown_tagged_fields = r.tagged_fields()?;
@@ -79,6 +81,7 @@ impl TrashEntry {
             deleted_by,
             partitions,
             is_restoring,
+            is_held,
             size,
             copies,
             unknown_tagged_fields,
@@ -92,6 +95,7 @@ impl TrashEntry {
         w.str(&self.deleted_by, true)?;
         w.i32(self.partitions);
         w.bool(self.is_restoring);
+        w.bool(self.is_held);
         w.i64(self.size);
         w.array(&self.copies, true)?;
         w.tagged_fields(&self.unknown_tagged_fields);

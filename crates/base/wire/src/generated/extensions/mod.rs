@@ -39,6 +39,8 @@ pub mod stage_branch_request;
 pub mod stage_branch_response;
 pub mod store_outcome_request;
 pub mod store_outcome_response;
+pub mod trashed_records_request;
+pub mod trashed_records_response;
 pub mod truncate_request;
 pub mod truncate_response;
 
@@ -79,5 +81,7 @@ pub use stage_branch_request::StageBranchRequest;
 pub use stage_branch_response::StageBranchResponse;
 pub use store_outcome_request::StoreOutcomeRequest;
 pub use store_outcome_response::StoreOutcomeResponse;
+pub use trashed_records_request::TrashedRecordsRequest;
+pub use trashed_records_response::TrashedRecordsResponse;
 pub use truncate_request::TruncateRequest;
 pub use truncate_response::TruncateResponse;

@@ -7381,6 +7381,7 @@ impl Filled for extensions::list_trash_response::TrashEntry {
         let deleted_by = f.str("deleted_by");
         let partitions = f.i32("partitions");
         let is_restoring = f.bool("is_restoring");
+        let is_held = f.bool("is_held");
         let size = f.i64("size");
         let copies = f.array("copies");
         let unknown_tagged_fields = f.tags();
@@ -7391,6 +7392,7 @@ impl Filled for extensions::list_trash_response::TrashEntry {
             deleted_by,
             partitions,
             is_restoring,
+            is_held,
             size,
             copies,
             unknown_tagged_fields,
@@ -7424,6 +7426,95 @@ impl Filled for extensions::store_outcome_response::StoreOutcomeResponse {
         let error_code = f.i16("error_code");
         let unknown_tagged_fields = f.tags();
         Self { error_code, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::trashed_records_request::TrashedRecordsRequest {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let action = f.i8("action");
+        let topic = f.str("topic");
+        let partitions =
+            f.structs::<extensions::trashed_records_request::TrashAction>("partitions", v);
+        let unknown_tagged_fields = f.tags();
+        Self { action, topic, partitions, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::trashed_records_request::TrashAction {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let queue_offset = f.i64("queue_offset");
+        let first_ms = f.i64("first_ms");
+        let last_ms = f.i64("last_ms");
+        let leader_epoch = f.i32("leader_epoch");
+        let epochs = f.array("epochs");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic_id,
+            partition,
+            start_offset,
+            end_offset,
+            queue_offset,
+            first_ms,
+            last_ms,
+            leader_epoch,
+            epochs,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::trashed_records_response::TrashedRecordsResponse {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let partitions =
+            f.structs::<extensions::trashed_records_response::TrashedRange>("partitions", v);
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, error_message, partitions, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::trashed_records_response::TrashedRange {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let topic = f.str("topic");
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let is_leader = f.bool("is_leader");
+        let start_offset = f.i64("start_offset");
+        let restorable_offset = f.i64("restorable_offset");
+        let size = f.i64("size");
+        let queue = f.str("queue");
+        let removals =
+            f.structs::<extensions::trashed_records_response::TrashedRemoval>("removals", v);
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic,
+            topic_id,
+            partition,
+            is_leader,
+            start_offset,
+            restorable_offset,
+            size,
+            queue,
+            removals,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::trashed_records_response::TrashedRemoval {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let time_ms = f.i64("time_ms");
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let queue_offset = f.i64("queue_offset");
+        let unknown_tagged_fields = f.tags();
+        Self { time_ms, start_offset, end_offset, queue_offset, unknown_tagged_fields }
     }
 }
 
@@ -9857,6 +9948,8 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::list_trash_response::ListTrashResponse>(),
     Case::of::<extensions::store_outcome_request::StoreOutcomeRequest>(),
     Case::of::<extensions::store_outcome_response::StoreOutcomeResponse>(),
+    Case::of::<extensions::trashed_records_request::TrashedRecordsRequest>(),
+    Case::of::<extensions::trashed_records_response::TrashedRecordsResponse>(),
     Case::of::<extensions::export_credentials_request::ExportCredentialsRequest>(),
     Case::of::<extensions::export_credentials_response::ExportCredentialsResponse>(),
     Case::of::<extensions::scram_keys::ScramKeys>(),
