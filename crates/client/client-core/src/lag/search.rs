@@ -1,4 +1,4 @@
-//! Fetches the next record of each group from one leader.
+//! Finds the next record of each group at one leader.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -26,6 +26,8 @@ const PARTITIONS_MAX: usize = 128;
 const RECENT_BYTES_MAX: usize = 1 << 20;
 /// Each denied fetch is an event in the audit log.
 const DENIED_PAUSE_MS: i64 = 600_000;
+/// The requests that find the age of a record to within 0.2 %.
+const BISECTIONS: usize = 14;
 
 /// A partition in one measurement.
 #[derive(Debug, Default)]
@@ -58,7 +60,12 @@ pub(super) struct LeaderSearch<'a> {
 impl LeaderSearch<'_> {
     pub(super) async fn run(mut self) -> Result<(), Error> {
         self.list_offsets().await?;
-        let (mut pending, mut bytes_read) = (self.searches(), 0);
+        self.fetch_all().await?;
+        self.estimate_denied().await
+    }
+
+    async fn fetch_all(&mut self) -> Result<(), Error> {
+        let (mut pending, mut bytes_read) = (self.searches(false), 0);
         loop {
             pending.retain(|_, searches| {
                 searches.retain(|search| !search.is_recent || bytes_read < RECENT_BYTES_MAX);
@@ -89,6 +96,51 @@ impl LeaderSearch<'_> {
         }
     }
 
+    /// Without `Read`, finds ages by bisection with ListOffsets, which needs only `Describe`. The
+    /// group's offset may be that of a transaction marker, so the age is that of the offset after it.
+    async fn estimate_denied(&self) -> Result<(), Error> {
+        let (admin, mut pending) = (Admin::new(self.cluster), self.searches(true));
+        loop {
+            let (now_ms, mut round) = (self.now_ms(), Vec::new());
+            for (at, searches) in &mut pending {
+                let end = self.lookups.get(at).and_then(|it| it.high_watermark).unwrap_or(0);
+                searches.retain(|it| !it.is_recent && it.fetch_offset + 1 < end);
+                round.extend(searches.pop().map(|search| (at.clone(), search, 1..now_ms)));
+                if round.len() == PARTITIONS_MAX {
+                    break;
+                }
+            }
+            if round.is_empty() {
+                return Ok(());
+            }
+            for _ in 0..BISECTIONS {
+                let times =
+                    round.iter().map(|it| (it.0.clone(), now_ms - middle(&it.2))).collect_map();
+                let found = admin.list_offsets_at(self.leader, times, false).await?;
+                round.retain_mut(|(at, search, ages)| {
+                    let Some(Ok(first)) = found.get(&*at) else { return false };
+                    if (0..=search.fetch_offset + 1).contains(&first.offset) {
+                        ages.end = middle(ages);
+                    } else {
+                        ages.start = middle(ages);
+                    }
+                    true
+                });
+            }
+            let mut logs = self.logs.lock();
+            for (at, search, ages) in round {
+                // No request finds a record that has no timestamp.
+                let time = if ages.end < now_ms { now_ms - ages.start } else { -1 };
+                log_of(&mut logs, &at).add_read(
+                    search.from,
+                    search.fetch_offset,
+                    Some(time),
+                    now_ms,
+                );
+            }
+        }
+    }
+
     fn now_ms(&self) -> i64 {
         self.cluster.env().clock().wall_ms()
     }
@@ -99,24 +151,27 @@ impl LeaderSearch<'_> {
             .map(|spec| self.lookups.keys().map(|at| (at.clone(), spec)).collect_map());
         let starts = admin.list_offsets_at(self.leader, earliest, false).await?;
         let ends = admin.list_offsets_at(self.leader, latest, false).await?;
+        let (mut logs, now_ms) = (self.logs.lock(), self.now_ms());
         for (at, lookup) in &mut self.lookups {
             if let (Some(Ok(start)), Some(Ok(end))) = (starts.get(at), ends.get(at)) {
                 lookup.high_watermark = Some(end.offset);
                 lookup.readable = Some(start.offset..end.offset);
+                let log = log_of(&mut logs, at);
+                log.set_identity(lookup.identity);
+                log.add_end(end.offset, now_ms);
             }
         }
         Ok(())
     }
 
-    fn searches(&self) -> Partitions<Vec<Search>> {
+    /// Those in the partitions where a fetch was denied, or in the others.
+    fn searches(&self, is_denied: bool) -> Partitions<Vec<Search>> {
         let (mut logs, now_ms) = (self.logs.lock(), self.now_ms());
         let mut pending = Partitions::new();
         for (at, lookup) in &self.lookups {
             let Some(readable) = &lookup.readable else { continue };
             let log = log_of(&mut logs, at);
-            log.set_identity(lookup.identity);
-            log.add_end(readable.end, now_ms);
-            if log.denied_ms.is_some_and(|time| now_ms - time < DENIED_PAUSE_MS) {
+            if log.denied_ms.is_some_and(|time| now_ms - time < DENIED_PAUSE_MS) != is_denied {
                 continue;
             }
             let searches = lookup.offsets.iter().filter_map(|&from| {
@@ -182,6 +237,11 @@ impl LeaderSearch<'_> {
         }
         (offset < readable.end).then_some(offset)
     }
+}
+
+/// The geometric mean, with which bisection bounds the relative error.
+fn middle(ages: &Range<i64>) -> i64 {
+    (ages.start as f64 * ages.end as f64).sqrt() as i64
 }
 
 /// Returns a partition's entry, whose key does not keep a response in memory.
