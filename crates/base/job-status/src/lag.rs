@@ -20,11 +20,7 @@ const CONCURRENT_JOBS: usize = 32;
 pub fn add_lag<'a>(admin: &'a Admin, jobs: &'a mut [JobStatus]) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         let env = admin.cluster().env();
-        tokio::select! {
-            biased;
-            () = add_time_lag(admin.cluster(), jobs) => {}
-            () = env.sleep(TIMEOUT) => {}
-        }
+        add_time_lag(admin.cluster(), jobs).await;
         let deadline = env.now() + TIMEOUT;
         for chunk in jobs.chunks_mut(CONCURRENT_JOBS) {
             let mut requests = Vec::new();
@@ -42,7 +38,18 @@ pub fn add_lag<'a>(admin: &'a Admin, jobs: &'a mut [JobStatus]) -> BoxFuture<'a,
     })
 }
 
-async fn add_time_lag(cluster: &Cluster, jobs: &mut [JobStatus]) {
+/// Fills in only [`JobStatus::lag_ms`]. All jobs share its requests.
+pub fn add_time_lag<'a>(cluster: &'a Cluster, jobs: &'a mut [JobStatus]) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        tokio::select! {
+            biased;
+            () = measure_times(cluster, jobs) => {}
+            () = cluster.env().sleep(TIMEOUT) => {}
+        }
+    })
+}
+
+async fn measure_times(cluster: &Cluster, jobs: &mut [JobStatus]) {
     let (mut ids, mut topics) = (BTreeSet::new(), BTreeSet::new());
     for job in jobs.iter().filter(|job| job.lag_ms.is_none()) {
         if let Some(id) = job.group() {

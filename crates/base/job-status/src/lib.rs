@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::dependents::{Dependents, dependents};
 pub use self::history::{CHECK_INTERVAL, History, RecordCounts};
-pub use self::lag::add_lag;
+pub use self::lag::{add_lag, add_time_lag};
 pub use self::list::{END_OF_LIST, JobList, NoReport, encode, list, unavailable_topics};
 pub use self::stale::{Cause, Fault, Health, MAX_LAG_MS, assess};
 

@@ -47,12 +47,12 @@ impl Cached {
 }
 
 impl JobCache {
-    async fn get(&self, env: &Env, cluster: &Cluster) -> Option<Arc<Report>> {
+    async fn get(&self, env: &Env, cluster: &Cluster, with_lag: bool) -> Option<Arc<Report>> {
         let fresh = self.0.borrow().younger(REFRESH_AGE, env.now());
-        if fresh.is_some() { fresh } else { Box::pin(self.refresh(env, cluster)).await }
+        if fresh.is_some() { fresh } else { Box::pin(self.refresh(env, cluster, with_lag)).await }
     }
 
-    async fn refresh(&self, env: &Env, cluster: &Cluster) -> Option<Arc<Report>> {
+    async fn refresh(&self, env: &Env, cluster: &Cluster, with_lag: bool) -> Option<Arc<Report>> {
         let (now, mut changes, mut before) = (env.now(), self.0.subscribe(), Cached::default());
         self.0.send_if_modified(|cached| {
             before.clone_from(cached);
@@ -60,12 +60,7 @@ impl JobCache {
             false
         });
         if before.refreshing.is_none() {
-            let (cache, cluster) = (self.0.clone(), cluster.clone());
-            drop(env.spawn("sql job list", async move {
-                let report = Arc::new(Report::read(&cluster).await);
-                let report = Some((cluster.env().now(), report));
-                cache.send_replace(Cached { report, refreshing: None });
-            }));
+            drop(env.spawn("sql job list", self.clone().read(cluster.clone(), with_lag)));
         }
         if before.younger(AGE_MAX, now).is_none() {
             tokio::select! {
@@ -76,6 +71,27 @@ impl JobCache {
         }
         self.0.borrow().younger(AGE_MAX, now)
     }
+
+    async fn read(self, cluster: Cluster, with_lag: bool) {
+        let (admin, env) = (Admin::new(&cluster), cluster.env());
+        let mut jobs = job_status::list(&admin).await.unwrap_or_default().jobs;
+        jobs.retain(|job| job.writes.iter().any(|it| it.topic().is_some()));
+        let unavailable = job_status::unavailable_topics(&cluster, &jobs).await;
+        let report = |jobs: Vec<JobStatus>| {
+            Some((env.now(), Arc::new(Report::new(jobs, &|topic| unavailable.contains(topic)))))
+        };
+        if with_lag {
+            // Measuring can outlast a read's wait, and that read still has to learn of failures.
+            self.0.send_if_modified(|cached| {
+                if cached.younger(AGE_MAX, env.now()).is_none() {
+                    cached.report = report(jobs.clone());
+                }
+                false
+            });
+            job_status::add_time_lag(&cluster, &mut jobs).await;
+        }
+        self.0.send_replace(Cached { report: report(jobs), refreshing: None });
+    }
 }
 
 fn is_query(job: &JobStatus) -> bool {
@@ -83,14 +99,6 @@ fn is_query(job: &JobStatus) -> bool {
 }
 
 impl Report {
-    async fn read(cluster: &Cluster) -> Self {
-        let admin = Admin::new(cluster);
-        let mut jobs = job_status::list(&admin).await.unwrap_or_default().jobs;
-        jobs.retain(|job| job.writes.iter().any(|it| it.topic().is_some()));
-        let unavailable = job_status::unavailable_topics(cluster, &jobs).await;
-        Self::new(jobs, &|topic| unavailable.contains(topic))
-    }
-
     fn new(mut jobs: Vec<JobStatus>, is_unavailable: &dyn Fn(&str) -> bool) -> Self {
         let (count, mut readers) = (jobs.len(), Vec::new());
         for job in &mut jobs {
@@ -143,7 +151,7 @@ impl Session {
     /// of the queries that the reader has been warned of.
     pub(crate) async fn warn_if_stale(&self, topic: &str, reported: &[&str]) {
         let (server, user) = (&self.server, &self.user);
-        let Some(report) = server.own.jobs.get(&server.env, &server.own.cluster).await else {
+        let Some(report) = server.own.jobs.get(&server.env, &server.own.cluster, true).await else {
             return;
         };
         let Some(cause) = report.stale.get(topic) else { return };
@@ -158,7 +166,7 @@ impl Session {
             }
         }
         let visible = if user.credentials.is_some() {
-            user.jobs.get(&server.env, &user.cluster).await
+            user.jobs.get(&server.env, &user.cluster, false).await
         } else {
             Some(Arc::clone(&report))
         };
