@@ -6,7 +6,7 @@ use std::time::Duration;
 use client_core::{Admin, ClientConfig};
 use config::ServerConfig;
 use env::Env;
-use health::{Kind, Monitor, Query, State};
+use health::{Kind, Monitor, Problem, Query, Resource, State};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use kafka_tools::transactions::hanging;
@@ -79,14 +79,26 @@ async fn problems(admin: &Admin, findings: &mut Findings) {
             State::Firing => problem.title.clone(),
             State::Unknown => format!("{} (cannot be checked now)", problem.title),
         };
-        // Scripts wait for exit code 0 before they restart the next broker.
-        let blocks_restart =
-            matches!(problem.kind, Kind::PartitionsUnderReplicated | Kind::BrokerFenced)
-                || (problem.kind == Kind::BrokerDegraded && !problem.affects.is_empty());
-        if problem.is_error() || blocks_restart {
+        if is_serious(problem) {
             findings.bad(text, problem.description());
         } else {
             findings.warning(text, problem.description());
+        }
+    }
+}
+
+/// Scripts wait for exit code 0 before they restart the next broker. Missing replicas must stop
+/// them, and somebody's failed job must not.
+fn is_serious(problem: &Problem) -> bool {
+    let affects_topics = problem.affects.iter().any(|it| matches!(it, Resource::Topic { .. }));
+    match problem.kind {
+        Kind::PartitionsUnderReplicated | Kind::BrokerFenced => true,
+        Kind::BrokerDegraded => affects_topics,
+        Kind::BackupsBehind | Kind::BackupLacksTopic => false,
+        _ => {
+            let is_of_job =
+                matches!(problem.resource, Resource::Job { .. } | Resource::Queue { .. });
+            problem.is_error() && (affects_topics || !is_of_job)
         }
     }
 }
@@ -134,4 +146,22 @@ async fn transactions(
         );
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_exit_code_is_about_nodes_and_partitions() {
+        let job = Resource::Job { kind: "sink".into(), tenant: None, name: "s".into() };
+        for (kind, resource, expected) in [
+            (Kind::BrokerDown, Resource::Cluster, true),
+            (Kind::PartitionsUnderReplicated, Resource::Partitions, true),
+            (Kind::ConnectorFailed, job, false),
+            (Kind::BackupsBehind, Resource::Report { topic: None }, false),
+        ] {
+            assert_eq!(is_serious(&Problem::new(kind, "s", resource, 0)), expected, "{kind:?}");
+        }
+    }
 }
