@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use client_core::{Admin, BoxFuture, ErrorCode, queue};
+use client_core::{Admin, BoxFuture, ErrorCode, Partitions, queue};
 use futures_util::future::join_all;
 use serde::Serialize;
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::push::{PUSH_CLIENT_ID, Push, push_statuses};
 use crate::settings::{self, GROUP_RESOURCE, Settings, is_amqp};
@@ -90,11 +91,7 @@ impl Queue {
 /// The groups cannot be listed. Failures of single queues are in [`Queue::errors`].
 pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<Queue>, Error>> {
     Box::pin(async move {
-        let operations = admin.cluster().own_cluster_operations().await;
-        let may_list = operations.ok().is_none_or(|bits| bits & DESCRIBE_CONFIGS != 0);
-        let mut all = all_settings(admin, may_list).await?;
-        all.retain(|(name, _)| !settings::is_internal(name));
-        let mut all = all.into_iter();
+        let mut all = visible_settings(admin).await?.into_iter();
         let mut queues = Vec::new();
         while all.len() > 0 {
             let some = all.by_ref().take(CONCURRENCY);
@@ -105,6 +102,53 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<Queue>, Error>> {
         add_push_statuses(admin, &mut queues).await?;
         Ok(queues)
     })
+}
+
+/// By queue; `None` if they cannot be counted.
+type DeadLetterCounts = Vec<(String, Option<i64>)>;
+
+/// Counts the dead letters of all queues. Unlike [`list`], it sends no requests for single queues,
+/// and does not wait for offline partitions.
+///
+/// # Errors
+/// The groups cannot be listed, or no broker can be reached.
+pub fn count_dead_letters(admin: &Admin) -> BoxFuture<'_, Result<DeadLetterCounts, Error>> {
+    Box::pin(async move {
+        let (all, mut topics) = (visible_settings(admin).await?, BTreeSet::new());
+        topics.extend(all.iter().filter_map(|it| it.1.as_ref().ok()?.dead_letter_topic()));
+        let topics: Vec<Str> = topics.into_iter().map(Str::copy_from).collect();
+        let snapshot = admin.cluster().snapshot(Some(&topics[..])).await?;
+        let mut led = snapshot.partitions(&|_| true);
+        led.retain(|at| snapshot.leader(&at.0, at.1).is_some());
+        let starts = admin.offsets(led.clone(), EARLIEST, false).await?;
+        let mut spans = Partitions::new();
+        for (at, end) in admin.offsets(led, LATEST, false).await? {
+            if let (Some(Ok(start)), Ok(end)) = (starts.get(&at), end) {
+                spans.insert(at, *start..end);
+            }
+        }
+        let counts = backup::count_offsets(admin.cluster(), &spans).await;
+        let count = |settings: &Settings| -> Option<i64> {
+            let Some(name) = settings.dead_letter_topic().map(Str::copy_from) else {
+                return Some(0);
+            };
+            let Some(topic) = snapshot.topics.get(&name) else {
+                return (!snapshot.errors.contains_key(&name)).then_some(0);
+            };
+            (0..topic.count()).map(|index| counts.get(&(name.clone(), index)).copied()).sum()
+        };
+        Ok(all.iter().map(|it| (it.0.to_string(), it.1.as_ref().ok().and_then(count))).collect())
+    })
+}
+
+async fn visible_settings(
+    admin: &Admin,
+) -> Result<Vec<(Str, Result<Settings, client_core::Error>)>, Error> {
+    let operations = admin.cluster().own_cluster_operations().await;
+    let may_list = operations.ok().is_none_or(|bits| bits & DESCRIBE_CONFIGS != 0);
+    let mut all = all_settings(admin, may_list).await?;
+    all.retain(|(name, _)| !settings::is_internal(name));
+    Ok(all)
 }
 
 /// Describes one queue.

@@ -19,7 +19,7 @@ mod warnings;
 pub use amqp::{count_amqp_consumers, count_amqp_delayed, warnings_about_owner};
 pub use create::{NewQueue, Source, create, update};
 pub use delete::Deletion;
-pub use describe::{PartitionDepth, Queue, describe, list};
+pub use describe::{PartitionDepth, Queue, count_dead_letters, describe, list};
 pub use error::Error;
 pub use peek::{Peeked, peek, peek_dead_letters};
 pub use purge::Purge;
