@@ -165,7 +165,7 @@ pub mod tag {
     pub const STORE_OUTCOME: u32 = 10_182;
     /// DeleteTopics, empty: the trash holds the topic until it is restored, or it is not deleted. The
     /// request has both its name and its ID, which a controller without a trash rejects.
-    pub const HOLD: u32 = 10_183;
+    pub const HOLD_IN_TRASH: u32 = 10_183;
     /// DescribeCluster and DeleteTopics: the removed records in the trash.
     pub const TRASHED_RECORDS: u32 = 10_190;
 }

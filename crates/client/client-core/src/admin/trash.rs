@@ -172,7 +172,7 @@ impl Admin {
     /// # Errors
     /// The cluster cannot promise that, and has not deleted the topic.
     pub fn hold_in_trash(&self, topic_id: Uuid, name: Str) -> CallFuture<'_, ()> {
-        self.delete_by_id(topic_id, Some(name), empty_tag(tag::HOLD))
+        self.delete_by_id(topic_id, Some(name), empty_tag(tag::HOLD_IN_TRASH))
     }
 
     pub(super) fn delete_by_id(

@@ -30,7 +30,8 @@ impl Handle {
             return Box::pin(self.alter_trashed_records(context, it)).await;
         }
         let tags = request.unknown_tagged_fields.as_slice();
-        let [erases, holds] = [tag::ERASE, tag::HOLD].map(|tag| tags.iter().any(|it| it.0 == tag));
+        let [erases, holds] =
+            [tag::ERASE, tag::HOLD_IN_TRASH].map(|tag| tags.iter().any(|it| it.0 == tag));
         let (by, now_ms) = (Str::from(context.principal.to_string()), self.env().clock().wall_ms());
         let topics = references(&request, holds);
         let asked = topics.clone();
