@@ -74,10 +74,14 @@ impl Controller {
         for entry in entries.take(TOPICS_MAX) {
             let description = entry.encode_description();
             bytes += description.iter().map(String::len).sum::<usize>();
+            let carried = self.image.trash.entry(entry.id).map(|it| it.carried_outcomes());
+            let (carried, removal) =
+                (carried.unwrap_or_default(), self.image.trash.removal(entry.id));
+            bytes += (carried.len() + removal.len()) * OUTCOME_BYTES;
             if bytes > BATCH_BYTES_MAX {
                 break;
             }
-            decision.records.extend(self.image.trash.removal(entry.id));
+            decision.records.extend(removal.into_iter().chain(carried));
             for (nth, value) in description.into_iter().enumerate() {
                 let record = TrashImage::record(entry.id, &nth.to_string(), Some(value.into()));
                 decision.records.push(record);
