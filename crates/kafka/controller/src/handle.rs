@@ -1,8 +1,8 @@
 //! The controller's interface to the rest of the node.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use env::{Env, Task};
@@ -17,6 +17,7 @@ use wire::{ApiKey, Request, Response};
 
 use crate::active::not_controller;
 use crate::history::Recorded;
+use crate::liveness::Liveness;
 use crate::operation::{Context, QueuedRequest, operation};
 use crate::publisher::Metadata;
 use crate::task::ControllerTask;
@@ -46,6 +47,7 @@ struct Shared {
     quorum: quorum_node::Handle,
     quotas: Quotas,
     token_secrets: Option<Arc<TokenSecrets>>,
+    liveness: Arc<OnceLock<Liveness>>,
 }
 
 /// Starts the controller of this node. It becomes the active one when the node leads the quorum.
@@ -70,6 +72,7 @@ pub async fn start(
         queue,
         statistics,
     );
+    let liveness = Arc::clone(&task.liveness);
     let task = env.spawn("controller", task.run());
     let quota = &settings.server.quota;
     let (samples, seconds) =
@@ -77,8 +80,16 @@ pub async fn start(
     let quotas = Quotas::new(env.clock(), samples, seconds);
     let token_secrets = delegation_tokens::secrets(&settings.server);
     let env = env.clone();
-    let shared =
-        Shared { env, settings, requests: sender, metadata, quorum, quotas, token_secrets };
+    let shared = Shared {
+        env,
+        settings,
+        requests: sender,
+        metadata,
+        quorum,
+        quotas,
+        token_secrets,
+        liveness,
+    };
     let (shared, history) = (Arc::new(shared), History::default());
     (Handle { shared, was_inactive: Arc::default(), history, recorded: None }, task)
 }
@@ -107,6 +118,11 @@ impl fmt::Debug for Handle {
 }
 
 impl Handle {
+    /// Checks this node's clock against the others' before the trash expires.
+    pub(crate) fn expire_by(&self, liveness: Liveness) {
+        _ = self.shared.liveness.set(liveness);
+    }
+
     /// Records the changes that clients make through this handle.
     #[must_use]
     pub fn with_history(self, history: History) -> Self {

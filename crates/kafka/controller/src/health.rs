@@ -90,6 +90,7 @@ impl BrokerWatch {
     /// Keeps the degraded brokers up to date, and leadership off demoted ones, while this node is the
     /// active controller.
     pub async fn watch_health(self) {
+        self.controller.expire_by(self.liveness.clone());
         let metadata = self.controller.metadata();
         let (mut status, mut reached) = (self.controller.quorum().status(), metadata.reached());
         let is_needed = |_: &i64| {

@@ -1,7 +1,7 @@
 //! The one task that decides and writes: every request that changes the metadata passes through it.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use env::{Env, Instant};
@@ -12,6 +12,7 @@ use tracing::{error, info, warn};
 use wire::stored::metadata::{MetadataRecord, NoOpRecord};
 
 use crate::active::{Active, AppendFailure, Stopwatch, not_controller};
+use crate::liveness::Liveness;
 use crate::operation::QueuedRequest;
 use crate::publisher::{LeaderChange, MetadataEvent};
 use crate::statistics::Statistics;
@@ -38,6 +39,8 @@ pub(crate) struct ControllerTask {
     active: Option<Active>,
     timers: Timers,
     statistics: Arc<Statistics>,
+    /// Knows the other nodes' clocks.
+    pub(crate) liveness: Arc<OnceLock<Liveness>>,
 }
 
 impl ControllerTask {
@@ -64,6 +67,7 @@ impl ControllerTask {
             leader: None,
             active: None,
             statistics,
+            liveness: Arc::default(),
         }
     }
 
@@ -208,13 +212,18 @@ impl ControllerTask {
         self.active.is_none() && self.quorum.status().borrow().is_leader
     }
 
+    /// The wall time by which the trash expires. It does not follow a clock that has jumped ahead.
+    fn expiry_ms(&self) -> i64 {
+        self.liveness.get().map_or_else(|| self.env.clock().wall_ms(), |it| it.health().expiry_ms())
+    }
+
     fn next_deadline(&self, is_alone: bool) -> Option<Instant> {
         let active = self.active.as_ref()?;
         let stale = active.machine.next_stale_broker_at().map(|at| self.stopwatch.instant(at));
         let returning = active.machine.is_anyone_returning();
         let return_at = self.timers.next_return().filter(|_| returning);
         let trash_at = active.machine.trash_due_ms().map(|due_ms| {
-            let ms = due_ms.saturating_sub(self.env.clock().wall_ms()).clamp(0, TRASH_CHECK_MS);
+            let ms = due_ms.saturating_sub(self.expiry_ms()).clamp(0, TRASH_CHECK_MS);
             self.env.now() + Duration::from_millis(ms.unsigned_abs())
         });
         [self.timers.next(is_alone), stale, return_at, trash_at].into_iter().flatten().min()
@@ -222,6 +231,8 @@ impl ControllerTask {
 
     /// Runs the periodic tasks that are due.
     async fn take_time(&mut self) -> Result<(), AppendFailure> {
+        let due_ms = self.active.as_ref().and_then(|it| it.machine.trash_due_ms());
+        let expiry_ms = due_ms.and_then(|due_ms| Some(self.expiry_ms()).filter(|ms| due_ms <= *ms));
         let Some(active) = &mut self.active else { return Ok(()) };
         let now = self.env.now();
         if let Some(decision) = active.machine.fence_one_stale_broker(self.stopwatch.at(now)) {
@@ -247,8 +258,8 @@ impl ControllerTask {
             self.timers.elected_unclean(now, is_more);
         }
         let wall_ms = self.env.clock().wall_ms();
-        if active.machine.trash_due_ms().is_some_and(|due_ms| due_ms <= wall_ms) {
-            let decision = active.machine.expire_trash(wall_ms);
+        if let Some(expiry_ms) = expiry_ms {
+            let decision = active.machine.expire_trash(expiry_ms);
             active.append(decision.records, decision.is_atomic).await?;
         }
         if self.timers.are_tokens_due(now) {

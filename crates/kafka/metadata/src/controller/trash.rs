@@ -1,6 +1,6 @@
 //! Adds deleted topics to the trash, and removes them: on request, by age, and above its bounds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sorting::SharedSort as _;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
@@ -241,14 +241,11 @@ impl Controller {
     /// Removes the entries that have expired or exceed the bounds, and ends abandoned restores.
     pub fn expire_trash(&self, now_ms: i64) -> Decision<()> {
         let retention_ms = self.trash_retention_ms();
-        let mut entries: Vec<_> =
-            self.image.trash.entries().map(|it| (!it.is_routine(), it)).collect();
-        entries.shared_sort_by_key(|it| (it.0, it.1.changed_ms));
         let (mut topics, mut partitions, mut records) = (0, 0, Vec::new());
         for id in self.obsolete_tombstones() {
             records.extend(self.image.trash.removal(id));
         }
-        for (_, entry) in entries.into_iter().rev() {
+        for entry in self.entries_by_priority() {
             let is_due = self.entry_due_ms(entry, retention_ms) <= now_ms;
             if entry.is_held && !is_due {
                 continue;
@@ -267,6 +264,22 @@ impl Controller {
         }
         self.expire_trashed_records(now_ms, &mut records);
         Decision::atomic(records, ())
+    }
+
+    /// The last entries are evicted first: routine ones, then the oldest of the tenant that has most.
+    fn entries_by_priority(&self) -> Vec<&TrashedTopic> {
+        let mut entries: Vec<_> =
+            self.image.trash.entries().map(|it| (it.is_routine(), 0, &**it)).collect();
+        entries.shared_sort_by_key(|it| (!it.0, it.2.changed_ms));
+        entries.reverse();
+        let mut used = BTreeMap::<Str, usize>::new();
+        for (_, rank, entry) in &mut entries {
+            let sum = used.entry(entry.tenant.clone()).or_default();
+            *sum += entry.partitions.len().max(TRASH_PARTITIONS_MAX / TOPICS_MAX);
+            *rank = *sum;
+        }
+        entries.shared_sort_by_key(|it| (it.0, it.1));
+        entries.into_iter().map(|it| it.2).collect()
     }
 
     fn entry_due_ms(&self, entry: &TrashedTopic, retention_ms: i64) -> i64 {

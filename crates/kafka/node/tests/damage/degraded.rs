@@ -93,6 +93,24 @@ fn one_wrong_clock_deletes_nothing() {
 }
 
 #[test]
+fn one_wrong_clock_does_not_empty_the_trash() {
+    with_topic(&[], async |world| {
+        let admin = Admin::new(&connect(&world.env, "n2:9092"));
+        admin.delete_topics(&[TOPIC]).await.expect("a response");
+        for host in &world.hosts {
+            world.pass(3).await;
+            host.set_clock_skew_ms(MONTH_MS);
+            world.pass(3).await;
+            host.set_clock_skew_ms(0);
+        }
+        assert_eq!(world.image().trash.iter().count(), 1);
+        world.hosts.iter().for_each(|host| host.set_clock_skew_ms(MONTH_MS));
+        world.pass(5).await;
+        assert_eq!(world.image().trash.iter().count(), 0);
+    });
+}
+
+#[test]
 fn one_wrong_clock_expires_no_committed_offset() {
     with_topic(&[], async |world| {
         let (admin, group) = (Admin::new(&connect(&world.env, "n2:9092")), Str::from("idle"));

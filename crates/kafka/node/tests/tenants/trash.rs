@@ -33,6 +33,22 @@ fn the_trash_of_a_tenant_is_its_own_and_ends_with_it() {
 }
 
 #[test]
+fn the_deletions_of_others_do_not_displace_a_tenants_topic() {
+    with_tenants(&[], async |world| {
+        let (acme, admin) = (world.user("acme/admin"), &world.operator);
+        create(&acme, topic("t", 1)).await.expect("a topic");
+        acme.delete_topics(&["t".into()]).await.expect("a response");
+        world.env.sleep(Duration::from_secs(1)).await;
+        let names = Vec::from_iter((0..1_000).map(|nth| Str::from(format!("t{nth}"))));
+        admin.create_topics(names.iter().map(|it| topic(it, 1)).collect()).await.expect("topics");
+        admin.delete_topics(&names).await.expect("a response");
+        world.env.sleep(Duration::from_secs(5)).await;
+        assert_eq!(trashed(admin).await.len(), 1_000);
+        assert_eq!(trashed(&acme).await, ["t by User:admin"]);
+    });
+}
+
+#[test]
 fn routine_deletions_are_bounded_and_displace_no_other_topic() {
     with_tenants(&[], async |world| {
         let admin = &world.operator;
