@@ -96,9 +96,20 @@ async function failToChange() {
   await seen(dialog, "This console is read-only");
 }
 
+async function undoDeletions() {
+  await page.goto("history");
+  await hand.click("button", "Undo…", page.getByRole("row", { name: /deleted topic replaced/ }));
+  await seen(dialog, "is in use by another topic");
+  await dialog.getByLabel("Restore under another name").fill("earlier");
+  await seen(dialog, "from the trash as earlier");
+  await submit("undo");
+  await hand.click("button", "Restore…", page.getByRole("row", { name: /^mistake / }));
+  await submit("restore");
+}
+
 try {
   await navigate();
-  for (const step of scenario === "read-only" ? [failToChange] : [useEmptyPages, useRecord, redriveOne, createUser]) await step();
+  for (const step of scenario === "read-only" ? [failToChange] : [undoDeletions, useEmptyPages, useRecord, redriveOne, createUser]) await step();
   expect(problems.length === 0, problems.join("\n"));
 } finally {
   await page.screenshot({ path: `${shots}/last.png` });

@@ -39,9 +39,15 @@ def test_actions(stack: ExitStack, directory: Path) -> None:
     site.ottla("record", "write", "jobs", "a", "b", "c")
     eventually("the dead letters", jobs, [[], ["a", "b", "c"]])
     site.ottla("queue", "update", "jobs", "--ttl", "off")
+    for name in ("mistake", "replaced"):
+        site.ottla("topic", "create", name)
+        site.ottla("topic", "delete", name)
+    site.ottla("topic", "create", "replaced")
 
     properties = directory / "ann.properties"
     properties.write_text(browse(site, directory, "actions"))
+    for name in ("mistake", "replaced", "earlier"):
+        site.ottla("topic", "describe", name)
     ottla("topic", "create", "team.orders", "--config", properties)
     eventually("the console's redrive", jobs, [["b"], ["a", "c"]])
     site.ottla("queue", "redrive", "jobs", "--only", "0:3", "--execute")

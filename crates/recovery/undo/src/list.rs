@@ -1,9 +1,9 @@
 //! Merges the entries of all brokers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use change_history::{Entry, Target};
+use change_history::{Change, Entry, Target};
 use client_core::{Admin, BoxFuture, Cluster, check};
 use futures_util::future::join_all;
 use wire::extension::tag::LIST_CHANGES;
@@ -12,7 +12,9 @@ use wire::messages::DescribeClusterRequest;
 use crate::Error;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The leaders of a topic get their parts of one DeleteRecords within this time.
+/// The resource type of a group in DescribeConfigs.
+const GROUP_RESOURCE: i8 = 32;
+/// The entries of one command are made within this time.
 const SPREAD_MS: i64 = 5_000;
 
 #[derive(Debug, Default)]
@@ -52,11 +54,11 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Listing, Error>> {
         for entry in all.into_values() {
             let recent = listing.entries.iter_mut().rev();
             let mut recent = recent.take_while(|it| entry.time_ms - it.time_ms <= SPREAD_MS);
-            let first =
-                deletion_in(&entry).and_then(|_| recent.find(|it| it.author == entry.author));
-            match first.filter(|first| is_same_deletion(first, &entry)) {
+            let first = recent.find(|it| it.author == entry.author);
+            match first.filter(|first| is_same_command(first, &entry)) {
                 Some(first) => {
                     first.is_partial |= entry.is_partial;
+                    first.is_automatic &= entry.is_automatic;
                     first.changes.extend(entry.changes);
                 }
                 None => listing.entries.push(entry),
@@ -66,17 +68,52 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Listing, Error>> {
     })
 }
 
-/// The ID of a topic whose records the entry has deleted.
-fn deletion_in(entry: &Entry) -> Option<&str> {
-    match &entry.changes.first()?.target {
-        Target::Records { topic, .. } => Some(&topic.id),
+/// Closeness in time is not enough, since it would join the commands of a script.
+fn is_same_command(first: &Entry, next: &Entry) -> bool {
+    // Brokers store one request as an entry for each tenant.
+    (first.time_ms == next.time_ms && first.tenant != next.tenant)
+        || is_same_purge(first, next)
+        || is_same_queue_deletion(first, next)
+}
+
+fn purged_partitions(entry: &Entry) -> impl Iterator<Item = (&str, i32)> {
+    entry.changes.iter().filter_map(|it| match &it.target {
+        Target::Records { topic, partition } => Some((topic.id.as_str(), *partition)),
+        _ => None,
+    })
+}
+
+/// Each leader gets its own DeleteRecords.
+fn is_same_purge(first: &Entry, next: &Entry) -> bool {
+    let mut purged = BTreeSet::new();
+    purged.extend(purged_partitions(first));
+    purged_partitions(next).any(|it| purged.range((it.0, 0)..=(it.0, i32::MAX)).next().is_some())
+        && purged_partitions(next).all(|it| !purged.contains(&it))
+}
+
+/// The group whose setting is changed.
+pub(crate) fn configured_group(change: &Change) -> Option<&str> {
+    match &change.target {
+        Target::Setting { resource_type: GROUP_RESOURCE, name, .. } => Some(name),
         _ => None,
     }
 }
 
-fn is_same_deletion(first: &Entry, next: &Entry) -> bool {
-    deletion_in(first) == deletion_in(next)
-        && next.changes.iter().all(|new| first.changes.iter().all(|it| it.target != new.target))
+/// A queue loses its topics, then the settings that name them, then its offsets.
+fn is_same_queue_deletion(first: &Entry, next: &Entry) -> bool {
+    let Some(last) = first.changes.last() else { return false };
+    let follows = |change: &Change| match (&last.target, &change.target) {
+        (Target::Topic(topic), _) => {
+            let mut names = change.old.as_deref().unwrap_or_default().split(',');
+            configured_group(change).is_some() && names.any(|it| it.trim() == topic.name)
+        }
+        (_, Target::Offset { group, is_share: true, .. }) => {
+            configured_group(last) == Some(group.as_str())
+        }
+        _ => false,
+    };
+    first.changes.iter().chain(&next.changes).all(|it| it.new.is_none())
+        && next.changes.iter().any(follows)
 }
 
 async fn of_broker(cluster: &Cluster, id: i32) -> Result<Vec<Entry>, Error> {

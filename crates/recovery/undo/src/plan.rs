@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use system_topics::settings::MIRROR_LINK;
 
 use crate::current::{Current, is_same, setting_of};
+use crate::list::configured_group;
 use crate::step::Step;
 use crate::{Error, Listing, Services, ShownEntry, list, records, topics};
 
@@ -82,6 +83,10 @@ pub fn plan<'a>(admin: &'a Admin, options: &'a Options) -> BoxFuture<'a, Result<
         let current = Current::read(admin, entry).await?;
         let of_topics = topics::changes(entry, &entries[..at]);
         Box::pin(topics::plan(admin, &of_topics, &current, options, &mut plan)).await?;
+        if !of_topics.is_empty() && entry.changes.iter().any(|it| configured_group(it).is_some()) {
+            plan.notes
+                .push("the queue's offsets in its deleted topics do not come back".to_owned());
+        }
         plan.add_values(entry, &entries[at + 1..], &current);
         // After the settings, or the wrong retention would delete the records again.
         Box::pin(records::plan(admin, entry, &current, &mut plan)).await?;

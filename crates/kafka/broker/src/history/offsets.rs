@@ -53,7 +53,7 @@ pub(crate) async fn share_changes(
     wanted: Vec<(Uuid, i32, Option<i64>)>,
 ) -> ShareChanges {
     let (broker, mut changes, mut keys) = (&request.broker, ShareChanges::new(), Vec::new());
-    if !broker.identity.history.follows(request) {
+    if !broker.identity.history.follows_share_group(request, group_id) {
         return changes;
     }
     for (topic_id, partition, new) in wanted {

@@ -17,7 +17,7 @@ use config::ServerConfig;
 use env::Env;
 use metrics::{Counter, Text, table};
 use parking_lot::Mutex;
-use security::Principal;
+use security::{Operation, Principal, Resource};
 pub use web::audit::Stored;
 use web::audit::Trail;
 use wire::TaggedFields;
@@ -98,7 +98,14 @@ impl History {
 
     /// Whether the changes of this request's sender are recorded.
     pub fn follows(&self, context: &RequestContext) -> bool {
-        self.is_enabled() && context.api.is_some() && !routine::is_ignored(&context.client_id)
+        self.is_enabled() && context.api.is_some()
+    }
+
+    /// Whether new start offsets of a share group are recorded. A mirror link sets them continuously.
+    pub fn follows_share_group(&self, context: &RequestContext, group: &str) -> bool {
+        let is_of_node = routine::is_background(&context.client_id)
+            && context.may_unlogged(Operation::ClusterAction, Resource::Cluster);
+        if is_of_node { self.may_be_reset(context, group) } else { self.follows(context) }
     }
 
     /// Whether a commit from outside its group is recorded.
@@ -119,7 +126,12 @@ impl History {
             host: context.client_address.ip().to_canonical().to_string(),
             client: cut(&context.client_id).to_owned(),
         };
-        self.add(author, changes)
+        changes.retain(|it| it.is_masked || it.old != it.new);
+        let is_periodic = self.0.as_ref().is_some_and(|shared| {
+            routine::progress_of(&author.client, &changes)
+                .is_some_and(|what| !shared.commit_runs.admit(context, &what, shared.env.now()))
+        });
+        self.add(author, changes, is_periodic)
     }
 
     /// Lets a service record its changes through its audit trail.
@@ -132,11 +144,11 @@ impl History {
             let anonymous = Principal::ANONYMOUS;
             let user = user.map_or_else(|| anonymous.name.to_string(), |it| it.name.clone());
             let host = host.to_canonical().to_string();
-            history.add(Author { user, host, client: service.to_owned() }, changes)
+            history.add(Author { user, host, client: service.to_owned() }, changes, false)
         })
     }
 
-    fn add(&self, author: Author, mut changes: Vec<Change>) -> Stored {
+    fn add(&self, author: Author, mut changes: Vec<Change>, is_periodic: bool) -> Stored {
         changes.retain(|it| (it.is_masked || it.old != it.new) && !routine::is_bookkeeping(it));
         let Some(shared) = self.0.as_ref().filter(|_| !changes.is_empty()) else {
             return Box::pin(std::future::ready(()));
@@ -150,7 +162,8 @@ impl History {
         changes.truncate(CHANGES_MAX);
         let entry = Entry {
             id: id_of(&format!("{} {time_ms} {count}", shared.node_id)),
-            is_automatic: changes.iter().all(|it| routine::is_automatic(&author.client, it)),
+            is_automatic: is_periodic
+                || changes.iter().all(|it| routine::is_automatic(&author.client, it)),
             time_ms,
             author,
             is_partial,

@@ -1,20 +1,20 @@
 //! Tells people's changes from those that programs make in their normal operation.
 //!
-//! A client chooses its ID, so it can keep itself out of the history, but not out of the audit log.
+//! A client chooses its ID, so an ID can make a change automatic, but does not leave it out.
 
 use change_history::{Change, Target};
 use system_topics::{jobs, settings};
 use wire::extension::{DEGRADED_PREFIX, USER_ID_PREFIX};
 
 /// The node's own clients that never act on a person's request, without their prefix.
-const IGNORED: [&str; 8] =
+const BACKGROUND: [&str; 8] =
     ["audit", "backup", "balancer", "growth", "iceberg", "mirror", "push", "secure"];
 /// The prefixes of the clients whose changes are mostly side effects.
 const SERVICES: [&str; 6] =
     ["ottla-amqp", "ksql", "_confluent-ksql", "connect", "schema-registry", "iceberg-catalog"];
 
-pub(super) fn is_ignored(client: &str) -> bool {
-    client.strip_prefix("ottla-").is_some_and(|name| IGNORED.contains(&name))
+pub(super) fn is_background(client: &str) -> bool {
+    client.strip_prefix("ottla-").is_some_and(|name| BACKGROUND.contains(&name))
 }
 
 /// The command line, the console, and Kafka's tools.
@@ -37,12 +37,29 @@ pub(super) fn is_bookkeeping(change: &Change) -> bool {
     }
 }
 
-pub(super) fn is_automatic(client: &str, change: &Change) -> bool {
+fn moves_forward(change: &Change) -> bool {
     let number = |value: Option<&str>| value?.parse::<i64>().ok();
+    number(change.new.as_deref()) > number(change.old.as_deref())
+}
+
+/// What a request advances, if a program may send it periodically with the client ID of Kafka's tools.
+pub(super) fn progress_of(client: &str, changes: &[Change]) -> Option<String> {
+    if matches!(client, "ottla" | "console") || !changes.iter().all(moves_forward) {
+        return None;
+    }
+    match &changes.first()?.target {
+        Target::Offset { group, .. } => Some(format!("offsets of {group}")),
+        Target::Records { topic, partition } => Some(format!("start of {}-{partition}", topic.id)),
+        _ => None,
+    }
+}
+
+pub(super) fn is_automatic(client: &str, change: &Change) -> bool {
     match &change.target {
         // Serializers register schemas.
         Target::Subject { part, .. } => change.old.is_none() && part.starts_with("version"),
         target if target.is_of_service() => false,
+        _ if is_background(client) => true,
         _ if SERVICES.iter().any(|prefix| client.starts_with(*prefix)) => true,
         Target::TopicSetting { key, .. } | Target::Setting { key, .. } => {
             key.contains(".throttled.") || key == "replica.alter.log.dirs.io.max.bytes.per.second"
@@ -51,8 +68,7 @@ pub(super) fn is_automatic(client: &str, change: &Change) -> bool {
         Target::Topic(topic) | Target::Records { topic, .. } => jobs::is_of_streams(&topic.name),
         // A consumer without membership sends the same request as a tool, but only moves forward.
         Target::Offset { is_share: false, .. } => {
-            number(change.new.as_deref()) > number(change.old.as_deref())
-                && !client.to_ascii_lowercase().contains("admin")
+            moves_forward(change) && !client.to_ascii_lowercase().contains("admin")
         }
         _ => false,
     }

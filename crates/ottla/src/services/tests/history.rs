@@ -170,6 +170,87 @@ fn a_reset_is_the_last_change_despite_routine_commits() {
 }
 
 #[test]
+fn no_client_id_hides_a_deletion() {
+    on_one_node(&[], async |world, admin| {
+        let id = async |name: &'static str| {
+            admin.describe_topics(&[name.into()], 10).await.unwrap()[0].id
+        };
+        let (before, other) = (id("t").await, client(&world.env, "broker:9092", "ottla-mirror"));
+        other.delete_topics(&["t".into()]).await.unwrap();
+        world.env.sleep(SECOND).await;
+        let entries = undo::list(&admin).await.unwrap().entries;
+        let entry = entries.iter().rfind(|it| it.author.client == "ottla-mirror").unwrap();
+        create(&admin, "t").await;
+        run(&world, &format!("undo {} --as old --execute", entry.id)).await;
+        assert_eq!(id("old").await, before);
+        assert_ne!(id("t").await, before);
+    });
+}
+
+#[test]
+fn periodic_commits_of_an_admin_client_become_automatic() {
+    on_one_node(&[], async |_world, admin| {
+        let before = summaries(&admin).await.len();
+        for offset in (1..30).chain([0]) {
+            let at = GroupOffset { offset, leader_epoch: -1, metadata: Str::new() };
+            admin.alter_group_offsets(&"g".into(), &[(("t".into(), 0), at)].into()).await.unwrap();
+        }
+        let all = summaries(&admin).await;
+        assert_eq!(all.len(), before + 11);
+        assert!(all.last().unwrap().ends_with("from 29 to 0"), "{all:?}");
+    });
+}
+
+#[test]
+fn the_purge_and_the_deletion_of_a_queue_are_one_change_each() {
+    let single = [
+        ("share.coordinator.state.topic.replication.factor", "1"),
+        ("share.coordinator.state.topic.min.isr", "1"),
+    ];
+    on_one_node(&single, async |world, admin| {
+        admin.delete_topics(&["t".into()]).await.unwrap();
+        run(&world, "queue create t --partitions 1").await;
+        run(&world, "record write t a b c").await;
+        run(&world, "queue purge t --execute").await;
+        assert_eq!(span(&admin).await, (3, 3));
+        run(&world, "undo --execute").await;
+        assert_eq!(span(&admin).await, (0, 3));
+        run(&world, "queue delete t --execute").await;
+        run(&world, "undo --execute").await;
+        assert_eq!(span(&admin).await, (0, 3));
+        run(&world, "queue purge t --execute").await;
+        assert_eq!(span(&admin).await, (3, 3), "the queue owns its topic again");
+    });
+}
+
+#[test]
+fn a_role_is_one_change() {
+    let authorizer = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    on_one_node(&authorizer, async |world, admin| {
+        run(&world, "role grant DeveloperRead --to User:ann --prefix billing.").await;
+        let granted = summaries(&admin).await.pop().unwrap();
+        assert!(granted.starts_with("added role DeveloperRead"), "{granted}");
+        run(&world, "undo --execute").await;
+        assert_eq!(summaries(&admin).await.pop().unwrap(), granted.replace("added", "deleted"));
+    });
+}
+
+#[test]
+fn a_deletion_across_tenants_is_one_change_to_the_operator() {
+    with_tenants(async |world| {
+        let (root, acme) = (Admin::new(&super_user(&world.env)), login(&world.env, "acme/admin"));
+        create(&acme, "own").await;
+        create(&root, "other").await;
+        root.delete_topics(&["acme.own".into(), "other".into()]).await.unwrap();
+        assert_eq!(plan_of_last(&root).await.steps.len(), 2);
+        assert_eq!(summaries(&acme).await.pop().unwrap(), "deleted topic own");
+    });
+}
+
+#[test]
 fn a_later_change_is_only_overwritten_by_force() {
     on_one_node(&[], async |world, admin| {
         let mut ids = Vec::new();

@@ -42,8 +42,8 @@ pub(super) fn transfer(rule: &mut AclRule, to: &Str) {
 /// # Errors
 /// The cluster has no authorizer, so they would limit nobody.
 pub(super) async fn add(context: &Context<'_>, rules: &Rules) -> Result<(), Error> {
-    for (pattern, rule) in rules {
-        match context.admin.create_acls(pattern, std::slice::from_ref(rule)).await {
+    if !rules.is_empty() {
+        match context.admin.create_all_acls(rules).await {
             Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
                 return Err(Error::Refused(
                     "the cluster has no authorizer, so ACLs cannot restrict the user: set \
