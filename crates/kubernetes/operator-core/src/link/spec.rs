@@ -42,6 +42,10 @@ impl Spec {
         for name in ["acls", "quotas", "schemas", "users", "services"] {
             options[name] = spec.get(name).bool().unwrap_or(true).into();
         }
+        // The stored options, with which these are compared, leave out `false`.
+        if spec.get("deletions").bool() == Some(true) {
+            options["deletions"] = true.into();
+        }
         let state = spec.get("state").one_of(&["mirroring", "paused", "promoted", "failedOver"]);
         let found = Self {
             source: Connection::read(&source),
