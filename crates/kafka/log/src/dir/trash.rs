@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use wire::Uuid;
+use sorting::SharedSort as _;
+use wire::{Str, Uuid};
 
 use crate::{LogDir, ReplicaDirName, ReplicaKind, TopicPartition};
 
@@ -115,7 +116,7 @@ impl LogDir {
 
     /// Evicts what exceeds `percent` of the disk. A deletion that exceeds it alone displaces no
     /// other. Blocks on disk I/O.
-    pub fn trash_trim(&self, percent: u64) {
+    pub fn trash_trim(&self, percent: u64, tenant_of: &dyn Fn(Uuid) -> Str) {
         let bytes = self.trash_bytes();
         let space = (bytes > 0).then(|| self.files().space(self.path()));
         let Some(Ok(space)) = space else { return };
@@ -127,15 +128,7 @@ impl LogDir {
         for item in self.0.trash.items.lock().values() {
             *sizes.entry(item.deletion()).or_default() += item.bytes;
         }
-        let (mut newer, mut evicted) = (0, BTreeSet::new());
-        for (deletion, size) in sizes.into_iter().rev() {
-            if size <= limit {
-                newer += size;
-            }
-            if size > limit || newer > limit {
-                evicted.insert(deletion);
-            }
-        }
+        let evicted = excess(sizes, limit, tenant_of);
         self.evict(&|it| evicted.contains(&it.deletion()));
     }
 
@@ -172,6 +165,48 @@ impl LogDir {
     }
 }
 
+/// The deletions to evict: routine ones, then the oldest of the tenant that has most.
+fn excess(
+    sizes: BTreeMap<Deletion, u64>,
+    limit: u64,
+    tenant_of: &dyn Fn(Uuid) -> Str,
+) -> BTreeSet<Deletion> {
+    let (mut used, mut evicted) = (BTreeMap::<Str, u64>::new(), BTreeSet::new());
+    let mut ranked = Vec::new();
+    for (deletion, size) in sizes.into_iter().rev() {
+        if size > limit {
+            evicted.insert(deletion);
+        } else {
+            let of_tenant = used.entry(tenant_of(deletion.2)).or_default();
+            *of_tenant += size;
+            ranked.push(((!deletion.0, *of_tenant), deletion, size));
+        }
+    }
+    ranked.shared_sort_by_key(|it| it.0);
+    let mut total = 0;
+    for (_, deletion, size) in ranked {
+        total += size;
+        if total > limit {
+            evicted.insert(deletion);
+        }
+    }
+    evicted
+}
+
 fn share(total: u64, percent: u64) -> u64 {
     (total / 100).saturating_mul(percent)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tenant_with_most_bytes_loses_its_oldest_deletion() {
+        let busy: Uuid = "AAAAAAAAAAAAAAAAAAAAAg".parse().unwrap();
+        let mut sizes = BTreeMap::new();
+        sizes.extend([((true, 1, Uuid::ZERO), 30), ((true, 2, busy), 50), ((true, 3, busy), 50)]);
+        let evicted = excess(sizes, 100, &|id| id.to_string().into());
+        assert_eq!(Vec::from_iter(evicted), [(true, 2, busy)]);
+    }
 }

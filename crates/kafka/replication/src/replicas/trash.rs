@@ -210,13 +210,17 @@ impl Replicas {
         self.context.trash.expire(expired_ms);
         // A partition that was offline may have become a leader.
         self.context.trash.on_applied();
+        let tenant_of = |id: Uuid| {
+            let of_live = || Some(image.tenants.owner(&image.topics.by_id(id)?.name)?.name.clone());
+            image.trash.get(id).map(|it| it.tenant.clone()).or_else(of_live).unwrap_or_default()
+        };
         for dir in self.dirs().dirs() {
             dir.trash_erase(|item| {
                 !image.keeps_topic(item.topic_id)
                     || (item.kind == TrashKind::Segments && item.deleted_ms <= expired_ms)
                     || self.context.trash.is_obsolete(item)
             });
-            dir.trash_trim(settings.trash_max_disk_percent);
+            dir.trash_trim(settings.trash_max_disk_percent, &tenant_of);
         }
         let mut reports = Vec::new();
         for entry in image.trash.iter().filter(|it| it.state == TrashState::Restoring) {
