@@ -159,7 +159,8 @@ fn delete_segments(partition: &Partition, below: i64, now_ms: i64) -> Result<Exp
     let cleanup = partition.settings().cleanup;
     let keeping = partition.keeping(&cleanup);
     let cleanup = keeping.in_effect(cleanup, state.log.dir());
-    if let Some(start) = keeping.start_offset {
+    // A full disk keeps nothing, and may have no room for the roll.
+    if let Some(start) = keeping.start_offset.filter(|_| !state.log.dir().is_low()) {
         bound = bound.min(state.log.first_unexpired(
             &cleanup,
             state.log.log_start_offset(),

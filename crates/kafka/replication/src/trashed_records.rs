@@ -10,6 +10,7 @@ use arc_swap::ArcSwap;
 use log::{CleanupSettings, LogDir, TrashItem, TrashJob, TrashedSegment};
 use metadata::{Image, OldRetention, TrashedRecordsImage};
 use parking_lot::Mutex;
+use replica::EpochEntry;
 use tokio::sync::Notify;
 
 use crate::partition::Partition;
@@ -47,6 +48,11 @@ impl RecordTrash {
         self.expired_ms.store(expired_ms, Ordering::Relaxed);
     }
 
+    /// At least `trash.retention.ms`.
+    pub(crate) fn retention_ms(&self, now_ms: i64) -> i64 {
+        now_ms.saturating_sub(self.expired_ms.load(Ordering::Relaxed))
+    }
+
     /// Whether the item is a segment that no removal can bring back.
     pub(crate) fn is_obsolete(&self, item: &TrashItem) -> bool {
         TrashedSegment::at(&item.path).is_some_and(|segment| {
@@ -62,8 +68,6 @@ impl RecordTrash {
 pub(crate) struct Keeping {
     /// The lowest offset that can be restored.
     pub(crate) start_offset: Option<i64>,
-    /// DeleteRecords has removed the records below this offset.
-    pub(crate) deleted_offset: i64,
     /// The longest retention that the topic has had lately. What it removes bypasses the trash.
     pub(crate) ordinary: CleanupSettings,
     /// The current retention is shorter, and the leader is yet to note its log start.
@@ -106,7 +110,6 @@ impl Partition {
         let [retention_ms, retention_bytes] = longest.map(|it| i64::try_from(it).unwrap_or(-1));
         Keeping {
             start_offset: entry.and_then(|it| it.start_offset()),
-            deleted_offset: entry.map_or(0, |it| it.deleted_before(i64::MAX)),
             ordinary: CleanupSettings { retention_ms, retention_bytes, ..*cleanup },
             is_unnoted,
         }
@@ -115,6 +118,17 @@ impl Partition {
     /// The lowest offset that can be restored.
     pub(crate) fn trash_start_offset(&self) -> Option<i64> {
         self.keeping(&self.settings().cleanup).start_offset
+    }
+
+    /// The offset below which DeleteRecords has removed the records of a log with these leader epochs.
+    pub(crate) fn deleted_offset(&self, history: &[EpochEntry]) -> i64 {
+        let entries = self.context.trash.entries.load();
+        let Some(entry) = entries.get(self.topic_id(), self.index()) else { return 0 };
+        let ends = entry.removals.iter().map(|removal| {
+            let later = history.iter().find(|it| it.epoch > removal.leader_epoch);
+            removal.end_offset.min(later.map_or(i64::MAX, |it| it.start_offset))
+        });
+        ends.fold(0, i64::max)
     }
 
     /// The removal goes on after a failure, since the trash must not keep a disk full.

@@ -17,6 +17,7 @@ pub(crate) enum Restore {
     Expired {
         topic: Option<String>,
         time_ms: i64,
+        shown: Vec<RecordRestore>,
     },
 }
 
@@ -24,10 +25,9 @@ impl Restore {
     pub(crate) async fn execute(&self, admin: &Admin) -> Result<(), Error> {
         match self {
             Self::Deleted(all) => admin.restore_records(all).await,
-            Self::Expired { topic, time_ms } => {
+            Self::Expired { topic, time_ms, shown } => {
                 let undone = Undone::Retention { time_ms: *time_ms };
-                let all = admin.plan_record_restore(topic.as_deref(), undone).await?;
-                admin.restore_records(&all).await
+                admin.replan_and_restore_records(topic.as_deref(), undone, shown).await
             }
         }
     }
@@ -88,7 +88,11 @@ pub(crate) async fn plan(
             plan.notes.push("the trash has no records that this setting has removed".to_owned());
         }
         if describe(&found, plan) || !plan.steps.is_empty() {
-            plan.actions.push(Step::RestoreRecords(Restore::Expired { topic, time_ms }));
+            plan.actions.push(Step::RestoreRecords(Restore::Expired {
+                topic,
+                time_ms,
+                shown: found,
+            }));
         }
     }
     Ok(())

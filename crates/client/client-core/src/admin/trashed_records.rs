@@ -121,7 +121,7 @@ impl fmt::Display for RecordRestore {
             (self.wanted_offset, self.restorable_offset, self.start_offset - 1);
         write!(f, "{}-{}: ", self.topic, self.partition)?;
         if self.start_offset == i64::MAX {
-            return write!(f, "cannot be restored while it has no leader");
+            return write!(f, "cannot be restored while no in-sync replica responds");
         }
         if self.has_later_deletion {
             return write!(f, "a later deletion has removed records too; undo that first");
@@ -196,6 +196,29 @@ impl Admin {
         })
     }
 
+    /// Plans again and restores, since a wrong retention removes records until it is corrected.
+    ///
+    /// # Errors
+    /// As [`Self::restore_records`]. POLICY_VIOLATION, after the rest is restored, if records are lost
+    /// that the plans in `shown` did not name as lost.
+    pub fn replan_and_restore_records<'a>(
+        &'a self,
+        topic: Option<&'a str>,
+        undone: Undone,
+        shown: &'a [RecordRestore],
+    ) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            let plans = self.plan_record_restore(topic, undone).await?;
+            self.restore_records(&plans).await?;
+            let losses = new_losses(shown, &plans);
+            if losses.is_empty() {
+                return Ok(());
+            }
+            let text = format!("fewer records were restored than planned:\n{}", losses.join("\n"));
+            Err(Error::refused(ErrorCode::PolicyViolation.code(), Some(&text)))
+        })
+    }
+
     async fn request_restore(&self, plan: &RecordRestore) -> Result<(), Error> {
         let partitions = vec![TrashAction {
             topic_id: plan.topic_id,
@@ -219,7 +242,10 @@ impl Admin {
             let start = loop {
                 let range = ranges.get(&at).map(|it| &it.0).filter(|it| it.is_leader);
                 let start = range.map_or(i64::MAX, |it| it.start_offset.max(it.restorable_offset));
-                if start < plan.start_offset || env.now() >= deadline {
+                // A leader with only a part of the records fetches the rest.
+                let is_refilling = start > plan.restorable_offset
+                    && range.is_some_and(|it| it.start_offset <= plan.restorable_offset);
+                if (start < plan.start_offset && !is_refilling) || env.now() >= deadline {
                     break start;
                 }
                 if !ranges.is_empty() {
@@ -295,6 +321,27 @@ impl Admin {
     }
 }
 
+/// A line for each partition in which `plans` restore less than was `shown`.
+fn new_losses(shown: &[RecordRestore], plans: &[RecordRestore]) -> Vec<String> {
+    let (mut earlier, mut losses) = (BTreeMap::<(Uuid, i32), &RecordRestore>::new(), Vec::new());
+    earlier.extend(shown.iter().map(|it| ((it.topic_id, it.partition), it)));
+    for plan in plans {
+        let promised = match earlier.remove(&(plan.topic_id, plan.partition)) {
+            Some(it) if !it.is_possible() => continue,
+            Some(it) => it.restorable_offset,
+            None => plan.wanted_offset,
+        };
+        if !plan.is_possible() || plan.restorable_offset > promised {
+            losses.push(plan.to_string());
+        }
+    }
+    for gone in earlier.into_values().filter(|it| it.is_possible()) {
+        let plan = RecordRestore { restorable_offset: gone.start_offset, ..gone.clone() };
+        losses.push(plan.to_string());
+    }
+    losses
+}
+
 fn merge(ranges: &mut Ranges, new: TrashedRange, broker: i32) {
     let key = (new.topic.clone(), new.partition);
     let (best, source) = ranges.entry(key).or_insert_with(|| (new.clone(), broker));
@@ -303,5 +350,7 @@ fn merge(ranges: &mut Ranges, new: TrashedRange, broker: i32) {
     }
     if new.is_leader {
         (best.is_leader, best.start_offset, best.removals) = (true, new.start_offset, new.removals);
+    } else if !best.is_leader {
+        best.start_offset = best.start_offset.min(new.start_offset);
     }
 }

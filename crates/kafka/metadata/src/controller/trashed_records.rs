@@ -149,7 +149,7 @@ fn after(entry: &TrashedRecords, time_ms: i64) -> TrashedRecords {
 
 /// Adds a removal. Returns false if the entry has it already.
 fn note(entry: &mut TrashedRecords, action: &TrashAction, changed_ms: i64, now_ms: i64) -> bool {
-    let TrashAction { start_offset, end_offset, queue_offset, .. } = *action;
+    let TrashAction { start_offset, end_offset, queue_offset, leader_epoch, .. } = *action;
     let time_ms = if end_offset == BY_RETENTION && entry.noted_ms < changed_ms {
         entry.noted_ms = changed_ms;
         changed_ms
@@ -159,7 +159,7 @@ fn note(entry: &mut TrashedRecords, action: &TrashAction, changed_ms: i64, now_m
         return false;
     };
     let time_ms = entry.removals.last().map_or(time_ms, |it| time_ms.max(it.time_ms + 1));
-    entry.removals.push(Removal { time_ms, start_offset, end_offset, queue_offset });
+    entry.removals.push(Removal { time_ms, start_offset, end_offset, queue_offset, leader_epoch });
     if entry.removals.len() > ROWS_MAX {
         // The two oldest can then only be undone together.
         let second = entry.removals.remove(1);

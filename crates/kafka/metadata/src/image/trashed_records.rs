@@ -1,7 +1,7 @@
 //! What DeleteRecords and changed retention settings have removed, and what was restored.
 //!
 //! The entries are the cluster-wide broker settings `trash.records.ID.PARTITION`, with partition -1
-//! for a topic's retention changes. A value is a list of rows such as `r,1700000000000,0,500,-1`. The
+//! for a topic's retention changes. A value is a list of rows such as `r,1700000000000,0,500,-1,3`. The
 //! letter tells the kind of row, and a reader skips those that it does not know.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +38,8 @@ pub struct Removal {
     pub end_offset: i64,
     /// The first unfinished offset of the topic's queue; -1 if no queue has lost records.
     pub queue_offset: i64,
+    /// Records of later epochs are not affected, even if a truncation has given them lower offsets.
+    pub leader_epoch: i32,
 }
 
 /// Each replica lowers its log start to `start_offset` once, before it enters `leader_epoch`.
@@ -86,8 +88,12 @@ impl TrashedRecords {
             let [ms, bytes, deletes] = [it.ms, it.bytes, it.deletes.map(i64::from)].map(text);
             rows.push(format!("c,{},{ms},{bytes},{deletes}", it.changed_ms));
         }
-        for Removal { time_ms, start_offset, end_offset, queue_offset } in &self.removals {
-            rows.push(format!("r,{time_ms},{start_offset},{end_offset},{queue_offset}"));
+        for Removal { time_ms, start_offset, end_offset, queue_offset, leader_epoch } in
+            &self.removals
+        {
+            rows.push(format!(
+                "r,{time_ms},{start_offset},{end_offset},{queue_offset},{leader_epoch}"
+            ));
         }
         if !self.removals.is_empty() {
             rows.push(format!("n,{}", self.noted_ms));
@@ -111,13 +117,20 @@ impl TrashedRecords {
                 }
                 (
                     "r",
-                    &[Some(time_ms), Some(start_offset), Some(end_offset), Some(queue_offset)],
+                    &[
+                        Some(time_ms),
+                        Some(start_offset),
+                        Some(end_offset),
+                        Some(queue_offset),
+                        Some(epoch),
+                    ],
                 ) => {
                     entry.removals.push(Removal {
                         time_ms,
                         start_offset,
                         end_offset,
                         queue_offset,
+                        leader_epoch: epoch as i32,
                     });
                 }
                 ("n", &[Some(noted_ms)]) => entry.noted_ms = noted_ms,
@@ -201,7 +214,7 @@ mod tests {
 
     #[test]
     fn an_entry_keeps_its_stored_form() {
-        let text = "c,5,-1,,1 r,6,0,500,-1 r,7,500,-1,510 n,5 s,8,3,0,0,0,2,40";
+        let text = "c,5,-1,,1 r,6,0,500,-1,2 r,7,500,-1,510,2 n,5 s,8,3,0,0,0,2,40";
         let entry = TrashedRecords::decode(&format!("{text} later,1"));
         assert_eq!(entry.encode().as_deref(), Some(text));
         assert_eq!([6, 7, 8].map(|time_ms| entry.deleted_before(time_ms)), [0, 500, 500]);

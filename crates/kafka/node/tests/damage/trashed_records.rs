@@ -189,3 +189,29 @@ fn a_transaction_that_spans_the_old_log_start_stays_aborted_on_a_replica_that_be
         assert!(aborted.any(|it| it.first_offset == 0));
     });
 }
+
+#[test]
+fn records_that_leave_the_trash_after_the_plan_are_named() {
+    for (is_erased, start) in [(false, 4), (true, 6)] {
+        with_topic(&[], async |world| {
+            world.fill(0..7).await;
+            delete(world, 6).await;
+            let (admin, shown) = (admin(world), plan(world, Undone::Last).await);
+            if is_erased {
+                admin.erase_trashed_records(shown[0].topic_id).await.expect("an erasure");
+            } else {
+                assert_eq!(
+                    world.configure(OF_BROKERS, "trash.max.disk.percent", Some("0")).await,
+                    0
+                );
+            }
+            world.pass(35).await;
+            assert_rejected(world, &shown).await;
+            let result = admin.replan_and_restore_records(Some("t"), Undone::Last, &shown).await;
+            let text = result.expect_err("a loss").to_string();
+            assert!(text.contains(&format!("offsets 0 to {} are no longer", start - 1)), "{text}");
+            world.pass(3).await;
+            assert_eq!(starts(world), [start; 3]);
+        });
+    }
+}

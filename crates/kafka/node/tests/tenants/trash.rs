@@ -62,3 +62,25 @@ fn routine_deletions_are_bounded_and_displace_no_other_topic() {
         assert!(kept.len() == 1_000 && kept.iter().any(|it| it == "orders by User:node"));
     });
 }
+
+#[test]
+fn removed_records_are_hidden_from_other_tenants_and_users() {
+    use client_core::{Producer, ProducerConfig, ProducerRecord, Undone};
+    with_tenants(AUTHORIZER, async |world| {
+        let acme = world.user("acme/admin");
+        let id = create(&acme, topic("t", 1)).await.expect("a topic");
+        let producer = Producer::new(acme.cluster(), ProducerConfig::default());
+        let record = ProducerRecord { topic: "t".into(), ..Default::default() };
+        producer.send(record).await.expect("room").settled().await.expect("an offset");
+        acme.delete_records([((Str::from("t"), 0), 1)].into()).await.expect("a response");
+        let plans = acme.plan_record_restore(None, Undone::All).await.expect("a plan");
+        assert_eq!(plans[0].to_string(), "t-0: restore offsets 0 to 0");
+        for other in ["globex/admin", "acme/ann", "bob"].map(|name| world.user(name)) {
+            assert!(other.plan_record_restore(None, Undone::All).await.expect("a plan").is_empty());
+            assert!(other.restore_records(&plans).await.is_err());
+            assert!(other.erase_trashed_records(id).await.is_err());
+        }
+        assert_eq!(acme.plan_record_restore(None, Undone::All).await.expect("a plan"), plans);
+        acme.restore_records(&plans).await.expect("a restore");
+    });
+}

@@ -15,6 +15,7 @@ mod owners;
 mod replicas;
 mod scenarios;
 mod share_groups;
+mod trashed_records;
 
 use std::net::SocketAddr;
 use std::ops::Range;

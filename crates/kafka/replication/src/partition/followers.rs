@@ -126,7 +126,8 @@ impl Partition {
     pub(crate) fn horizon_delay_ms(&self) -> i64 {
         // So may the trash.
         if self.trash_start_offset().is_some_and(|it| it < self.log_start_offset()) {
-            return HORIZON_DELAY_MAX_MS;
+            let kept_ms = self.context.trash.retention_ms(self.context.expiry_ms());
+            return kept_ms.max(HORIZON_DELAY_MAX_MS);
         }
         let image = self.context.image();
         let placed = image.topics.by_id(self.topic_id()).and_then(|it| it.partition(self.index));

@@ -308,8 +308,8 @@ fn decide(
     let bounds = Bounds { log_start, local_start, high_watermark };
     let spans = spans(&local, |segment| segment.timestamp_ms);
     let start = retention::log_start(log, &spans, bounds, limits, now_ms);
-    // A log that was resumed from the store starts at the segments that the trash keeps.
-    let start = start.max(keeping.deleted_offset.min(high_watermark));
+    // A log that has lost its checkpoint starts at the segments that the trash keeps.
+    let start = start.max(partition.deleted_offset(log.history()).min(high_watermark));
     work.log_start = (start > log_start).then_some(start);
     work.gaps = log.gaps(log_start..local_start);
     work.obsolete = log.obsolete(segments, kept_start(&keeping, segments, log_start, now_ms));

@@ -74,8 +74,11 @@ impl Tiering {
         if let Some((_, failure)) = found.unusable.into_iter().find(|it| Some(it.0) > last_start) {
             return Err(failure);
         }
-        let start = deletions.log_start();
-        let state = match self.last_state(&segments, epoch).await?.filter(|it| it.offset > start) {
+        let last = self.last_state(&segments, epoch).await?;
+        // The store still has the deleted records that are in the trash.
+        let history = last.as_ref().map(|it| it.epochs.as_slice()).unwrap_or_default();
+        let start = deletions.log_start().max(partition.deleted_offset(history));
+        let state = match last.filter(|it| it.offset > start) {
             Some(it) => TieredState { log_start_offset: it.log_start_offset.max(start), ..it },
             None if start == 0 => return Ok(()),
             None => TieredState {

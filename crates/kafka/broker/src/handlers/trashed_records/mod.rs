@@ -65,10 +65,7 @@ async fn list(request: &Request, topic: &str) -> Vec<TrashedRange> {
         {
             let queue = queues.get(&topic_id).and_then(|it| request.local_name(it));
             let replica = in_sync_replica(request, topic_id, partition);
-            // Without a leader, every broker lists the partition, so that a plan cannot miss it.
-            if replica.is_none() && placed.has_leader() {
-                continue;
-            }
+            // Listed also without a replica, so that a plan cannot miss an unreachable partition.
             let range = TrashedRange {
                 topic: Str::copy_from(name),
                 topic_id,

@@ -48,7 +48,11 @@ fn note(
     end_offset: i64,
 ) -> TrashAction {
     let unfinished = queues.get(&replica.topic_id()).map(|it| queue_offset(broker, it, replica));
+    let image = broker.image();
+    let placed =
+        image.topics.by_id(replica.topic_id()).and_then(|it| it.partition(replica.index()));
     TrashAction {
+        leader_epoch: placed.map_or(-1, |it| it.leader_epoch),
         topic_id: replica.topic_id(),
         partition: replica.index(),
         start_offset: replica.log_start_offset(),

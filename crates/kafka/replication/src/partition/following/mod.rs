@@ -127,7 +127,8 @@ impl Following {
     pub(crate) fn may_diverge_below(&self, leader_log_start: i64) -> bool {
         let (partition, end) = (&self.partition, self.partition.log_end_offset());
         end <= leader_log_start
-            && partition.high_watermark() < end
+            // The high watermark proves nothing after an unclean election.
+            && !self.is_empty()
             && !partition.is_in_sync()
             && partition.trash_start_offset().is_some()
     }

@@ -1,0 +1,141 @@
+//! Removed records in the trash, with lost logs, diverged replicas, keys and moves.
+
+use client_core::{RecordRestore, Undone};
+use wire::messages::AlterReplicaLogDirsRequest;
+use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+
+use super::owners::A_WHILE;
+use super::*;
+
+const LOCAL: (&str, &str) = ("remote.storage.enable", "false");
+const EXPIRING: Settings =
+    &[("log.retention.check.interval.ms", "1000"), ("log.initial.task.delay.ms", "1000")];
+
+async fn delete(world: &World, offset: i64) {
+    let results = world.admin.delete_records([((TOPIC, 0), offset)].into()).await.unwrap();
+    assert!(results.values().all(Result::is_ok), "{results:?}");
+}
+
+async fn plan(world: &World) -> Vec<RecordRestore> {
+    world.admin.plan_record_restore(Some("t"), Undone::All).await.unwrap()
+}
+
+async fn restore(world: &World) {
+    world.admin.restore_records(&plan(world).await).await.unwrap();
+}
+
+/// Only node 2 has the records from offset 12 to 32.
+async fn leave_behind(world: &mut World, settings: Settings) {
+    world.create(&[&[2, 3]], settings).await;
+    world.produce(0..12).await;
+    world.stop(3).await;
+    world.produce(112..133).await;
+}
+
+async fn elect_uncleanly(world: &mut World) {
+    world.stop(2).await;
+    world.restart(3).await;
+    world.admin.elect_leaders(true, Some(vec![(TOPIC, 0)])).await.unwrap();
+    world.until(async || world.placement(0).await.0 == 3).await;
+}
+
+#[test]
+fn a_deletion_does_not_reach_the_records_written_after_an_unclean_election() {
+    on_cluster(3, &[], async |world| {
+        leave_behind(world, &[]).await;
+        delete(world, 33).await;
+        elect_uncleanly(world).await;
+        world.produce(12..23).await;
+        world.env.sleep(A_WHILE).await;
+        assert_eq!(world.read().await, numbers(12..23));
+    });
+}
+
+#[test]
+fn a_follower_that_diverged_below_the_log_start_gets_the_leaders_records() {
+    on_cluster(3, EXPIRING, async |world| {
+        leave_behind(world, &[LOCAL]).await;
+        elect_uncleanly(world).await;
+        world.produce(12..40).await;
+        delete(world, 20).await;
+        world.restart(2).await;
+        world.until(async || world.placement(0).await.1 == 2).await;
+        restore(world).await;
+        world.env.sleep(A_WHILE).await;
+        world.stop(3).await;
+        world.until(async || world.placement(0).await.0 == 2).await;
+        assert_eq!(world.read().await, numbers(0..40));
+    });
+}
+
+#[test]
+fn a_lost_replica_continues_after_its_deleted_records() {
+    on_cluster(1, &[], async |world| {
+        world.create(&[&[1]], &[]).await;
+        world.produce(0..13).await;
+        world.until_offset(EARLIEST_LOCAL, 10).await;
+        delete(world, 12).await;
+        let dir = world.replica_dir(1).unwrap();
+        world.while_stopped(|files| files.remove_dir_all(dir).unwrap()).await;
+        assert_eq!(world.offset(EARLIEST).await, 12);
+        world.produce(20..24).await;
+        world.env.sleep(A_WHILE).await;
+        assert_eq!(world.read().await, numbers(20..24));
+    });
+}
+
+#[test]
+fn a_size_typo_is_undone_in_both_tiers_of_an_encrypted_topic() {
+    let settings = &[("encryption.key.file", "/keys"), ("encryption.key.check.interval.ms", "500")];
+    on_cluster(1, settings, async |world| {
+        let key = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+        world.hosts[0].disk().files().write_atomically("/keys", key).unwrap();
+        world.create(&[&[1]], &[("encryption.key", "k")]).await;
+        world.env.sleep(A_WHILE).await;
+        world.produce(0..13).await;
+        world.until_offset(EARLIEST_LOCAL, 10).await;
+        world.set(&[("retention.bytes", "1")]).await;
+        world.until_offset(EARLIEST, 10).await;
+        // These expire before their upload.
+        world.produce(13..23).await;
+        world.until(async || world.local_segments(1) == [20]).await;
+        world.while_stopped(drop).await;
+        world.set(&[("retention.bytes", "-1")]).await;
+        world.env.sleep(A_WHILE).await;
+        restore(world).await;
+        assert_eq!(world.read().await, numbers(0..23));
+    });
+}
+
+#[test]
+fn a_plan_names_a_partition_whose_leader_does_not_respond() {
+    on_cluster(3, &[], async |world| {
+        world.create(&[&[2]], &[LOCAL]).await;
+        world.produce(0..3).await;
+        delete(world, 2).await;
+        world.env.sleep(Duration::from_secs(1)).await;
+        world.hosts[1].kill();
+        let text = "t-0: cannot be restored while no in-sync replica responds";
+        assert_eq!(plan(world).await[0].to_string(), text);
+    });
+}
+
+#[test]
+fn a_replica_that_moved_to_another_directory_fetches_the_restored_records() {
+    on_cluster(2, EXPIRING, async |world| {
+        world.create(&[&[1, 2]], &[LOCAL]).await;
+        world.produce(0..13).await;
+        delete(world, 11).await;
+        world.until(async || world.local_segments(1) == [10]).await;
+        let old = world.replica_dir(1).unwrap();
+        let path = Str::from(if old.starts_with("/data") { "/more" } else { "/data" });
+        let topic =
+            AlterReplicaLogDirTopic { name: TOPIC, partitions: vec![0], ..Default::default() };
+        let dirs = vec![AlterReplicaLogDir { path, topics: vec![topic], ..Default::default() }];
+        let request = AlterReplicaLogDirsRequest { dirs, ..Default::default() };
+        world.leader(0).await.call(&request).await.unwrap();
+        world.until(async || !world.hosts[0].disk().files().exists(old).unwrap()).await;
+        restore(world).await;
+        assert_eq!(world.read().await, numbers(0..13));
+    });
+}
