@@ -12,7 +12,7 @@ use iceberg_catalog::{
     BuiltInCatalog, Call, Catalog, Error, Logins, RestCatalog, Server, Source, Topics, Warehouse,
 };
 use node::{BrokerView, StartError};
-use security::{LoginModule, Owner, PlainMessage};
+use security::{LoginModule, PlainMessage};
 use service::{Access, Host, Running, Service, own_client, start_error};
 use tokio::sync::Mutex;
 use web::{Answering, Handler, LazyThread, Request};
@@ -121,14 +121,13 @@ struct NodeTopics {
 }
 
 impl Topics for NodeTopics {
-    fn verifier(&self, user: &Owner) -> Option<Vec<u8>> {
+    fn node_secret(&self) -> Option<Vec<u8>> {
+        let config = self.view.config()?;
+        config.static_config().get(LDAP_PASSWORD).map(|it| it.as_bytes().to_vec())
+    }
+
+    fn verifier(&self, user: &str) -> Option<Vec<u8>> {
         let (image, config) = (self.view.image()?, self.view.config()?);
-        if user.identity == security::Source::Directory.name() {
-            // The search account's password is on every node, and in no topic.
-            let secret = config.static_config().get(LDAP_PASSWORD).filter(|it| !it.is_empty());
-            return secret.map(|it| it.as_bytes().to_vec());
-        }
-        let user = user.name.as_str();
         let of_scram = |mechanism: i8| {
             let found = image.scram.credentials.get(&(mechanism, wire::Str::copy_from(user)))?;
             Some(found.stored_key.to_vec())

@@ -1,7 +1,7 @@
 //! The tokens of readers. None contains a password, and the key alone lets nobody in.
 //!
 //! That of a local user has its name, and a MAC under what the cluster stores of its password. Any other
-//! password stays in a session on the node that received it. An identity provider's token is encrypted.
+//! password is in a session, whose secret the token has. An identity provider's token is encrypted.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -9,7 +9,7 @@ use aws_lc_rs::hmac::Tag;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use env::Random;
-use security::{Owner, Source};
+use security::Owner;
 use serde::{Deserialize, Serialize};
 use web::{Authorization, BearerToken, Credentials};
 
@@ -28,19 +28,15 @@ pub(super) enum Holder {
         user: Owner,
         verifier: Vec<u8>,
     },
-    /// A node that lacks the session acts as `user`, who comes with its verifier.
-    Session {
-        id: String,
-        user: Option<(Owner, Vec<u8>)>,
-        expires_ms: i64,
-    },
+    /// The secret of a session.
+    Session(String),
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Grant {
     Login {
-        /// `None` if the secret is a bearer token. Only earlier releases issue others.
+        /// `None` if the secret is a bearer token. Others are sessions, or of earlier releases.
         name: Option<String>,
         secret: String,
         expires_ms: i64,
@@ -53,8 +49,6 @@ enum Grant {
     },
     Session {
         session: String,
-        /// The name and the proof.
-        directory_user: Option<(String, String)>,
         expires_ms: i64,
     },
 }
@@ -96,12 +90,7 @@ impl Key {
                 let proof = prove(verifier, name, scope, expires_ms);
                 Grant::Local { user: name.clone(), identity: identity.clone(), proof, expires_ms }
             }
-            Holder::Session { id, user, .. } => {
-                let directory_user = user.as_ref().map(|(user, verifier)| {
-                    (user.name.clone(), prove(verifier, &user.name, scope, expires_ms))
-                });
-                Grant::Session { session: id.clone(), directory_user, expires_ms }
-            }
+            Holder::Session(secret) => Grant::Session { session: secret.clone(), expires_ms },
             Holder::Login(login) => {
                 Grant::Login { name: None, secret: login.token()?.text(), expires_ms }
             }
@@ -109,8 +98,22 @@ impl Key {
         self.encrypt(&grant, scope, random)
     }
 
+    /// Encrypts a login for its session. [`open`](Self::open) reads it.
+    pub(super) fn seal_password(
+        &self,
+        login: &Credentials,
+        scope: &str,
+        expires_ms: i64,
+        random: &Random,
+    ) -> Option<String> {
+        let (name, secret) = (Some(login.name.clone()), login.password.clone());
+        Some(self.encrypt(&Grant::Login { name, secret, expires_ms }, scope, random)?.0)
+    }
+
     fn encrypt(&self, grant: &Grant, scope: &str, random: &Random) -> Option<(String, String)> {
         let mut sealed = serde_json::to_vec(grant).ok()?;
+        // Hides the length of a password.
+        sealed.resize(sealed.len().next_multiple_of(64), b' ');
         let salt = random.uuid();
         let (cipher, nonce) = cipher(&self.0, &salt)?;
         cipher.seal_in_place_append_tag(nonce, Aad::from(scope), &mut sealed).ok()?;
@@ -126,31 +129,20 @@ impl Key {
         token: &str,
         scope: &str,
         now_ms: i64,
-        verifier_of: &dyn Fn(&Owner) -> Option<Vec<u8>>,
+        verifier_of: &dyn Fn(&str) -> Option<Vec<u8>>,
     ) -> Option<(Holder, String)> {
         let bytes = BASE64.decode(token.strip_prefix(PREFIX)?).ok()?;
         let (sealed, salt) = bytes.split_last_chunk()?;
         let ((cipher, nonce), mut sealed) = (cipher(&self.0, salt)?, sealed.to_vec());
         let plain = cipher.open_in_place(nonce, Aad::from(scope), &mut sealed).ok()?;
-        let verify = |user: Owner, proof: &str, expires_ms: i64| {
-            let verifier = verifier_of(&user)?;
-            let expected = prove(&verifier, &user.name, scope, expires_ms);
-            verify_slices_are_equal(expected.as_bytes(), proof.as_bytes()).ok()?;
-            Some((user, verifier))
-        };
         let (holder, expires_ms) = match serde_json::from_slice(plain).ok()? {
-            // Such a token is renewed without a password, which an LDAP user's must not be.
-            Grant::Local { identity, .. } if identity == Source::Directory.name() => return None,
             Grant::Local { user, identity, proof, expires_ms } => {
-                let (user, verifier) = verify(Owner { name: user, identity }, &proof, expires_ms)?;
-                (Holder::Local { user, verifier }, expires_ms)
+                let verifier = verifier_of(&user)?;
+                let expected = prove(&verifier, &user, scope, expires_ms);
+                verify_slices_are_equal(expected.as_bytes(), proof.as_bytes()).ok()?;
+                (Holder::Local { user: Owner { name: user, identity }, verifier }, expires_ms)
             }
-            Grant::Session { session, directory_user, expires_ms } => {
-                let user = directory_user.and_then(|(name, proof)| {
-                    verify(Owner::new(&name, Source::Directory.name()), &proof, expires_ms)
-                });
-                (Holder::Session { id: session, user, expires_ms }, expires_ms)
-            }
+            Grant::Session { session, expires_ms } => (Holder::Session(session), expires_ms),
             Grant::Login { name, secret, expires_ms } => {
                 let login = match name {
                     Some(name) => Authorization::Basic(Credentials { name, password: secret }),
@@ -167,11 +159,6 @@ impl Key {
 mod tests {
     use super::*;
 
-    fn session(has_user: bool) -> Holder {
-        let user = has_user.then(|| (Owner::new("ann", "directory"), vec![1]));
-        Holder::Session { id: "s".to_owned(), user, expires_ms: 100 }
-    }
-
     #[test]
     fn a_password_is_never_sealed_but_the_token_of_an_earlier_release_opens() {
         let (key, random) = (Key::new(b"a"), Random::seeded(1));
@@ -184,15 +171,6 @@ mod tests {
     }
 
     #[test]
-    fn the_key_alone_names_no_directory_user() {
-        let (key, random) = (Key::new(b"a"), Random::seeded(1));
-        let (token, secret) = key.seal(&session(true), "table", 100, &random).unwrap();
-        assert!(
-            key.open(&token, "table", 99, &|_| Some(vec![2])) == Some((session(false), secret))
-        );
-    }
-
-    #[test]
     fn a_token_opens_in_its_cluster_and_scope_until_it_expires() {
         let (first, second, random) = (Key::new(b"a"), Key::new(b"a"), Random::seeded(1));
         let bearer = Authorization::Bearer(BearerToken::new("a.b.c").unwrap());
@@ -200,7 +178,7 @@ mod tests {
         let open = |key: &Key, token: &str, scope: &str, now_ms: i64| {
             key.open(token, scope, now_ms, &|_| Some(vec![1]))
         };
-        for holder in [session(true), session(false), Holder::Login(bearer), local.clone()] {
+        for holder in [Holder::Session("s".to_owned()), Holder::Login(bearer), local.clone()] {
             let (token, secret) = first.seal(&holder, "table", 100, &random).unwrap();
             assert!(open(&second, &token, "table", 99) == Some((holder, secret)));
             assert!(open(&second, &token, "table", 100).is_none());

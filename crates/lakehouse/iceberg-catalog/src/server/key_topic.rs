@@ -1,35 +1,42 @@
-//! The topic with the key that all nodes encrypt tokens with. Some contain an identity provider's
-//! token, so backups and mirror links leave it out.
+//! The topic with the key that all nodes encrypt tokens with, and with the sessions behind tokens.
+//! Backups and mirror links leave it out.
 
 use env::Env;
 
 use super::grant::Key;
+use super::sessions::{self, Sessions};
 use crate::Error;
 use crate::name::random_uuid;
 use crate::small_topic::{Contents, SmallTopic};
 
 const SECRET_BYTES: usize = 32;
 
-/// Nodes that race write different record keys, so compaction cannot change which is the oldest.
 #[derive(Default)]
-pub(super) struct OldestKey(Option<Key>);
+pub(super) struct Secrets {
+    /// The oldest. Nodes that race write different record keys, so compaction cannot change it.
+    pub(super) key: Option<Key>,
+    pub(super) sessions: Sessions,
+}
 
-impl Contents for OldestKey {
+impl Contents for Secrets {
     const TOPIC: &'static str = system_topics::ICEBERG_TOKEN_KEY;
 
-    fn apply(&mut self, _: &[u8], value: Option<&[u8]>) -> Option<()> {
+    fn apply(&mut self, key: &[u8], value: Option<&[u8]>) -> Option<()> {
+        if key.starts_with(sessions::PREFIX.as_bytes()) {
+            return self.sessions.apply(str::from_utf8(key).ok()?, value);
+        }
         let secret = hex::decode(value?).ok().filter(|it| it.len() == SECRET_BYTES)?;
-        self.0.get_or_insert_with(|| Key::new(&secret));
+        self.key.get_or_insert_with(|| Key::new(&secret));
         Some(())
     }
 }
 
-pub(super) type KeyTopic = SmallTopic<OldestKey>;
+pub(super) type KeyTopic = SmallTopic<Secrets>;
 
 impl KeyTopic {
     /// `None` before the first token.
-    pub(super) async fn key(&self) -> Result<Option<Key>, Error> {
-        Ok(self.read().await?.0)
+    async fn key(&self) -> Result<Option<Key>, Error> {
+        Ok(self.read().await?.key)
     }
 
     pub(super) async fn key_or_create(&self, env: &Env) -> Result<Key, Error> {
@@ -40,7 +47,7 @@ impl KeyTopic {
         env.random().fill(&mut secret);
         self.create().await?;
         self.append(random_uuid(env), Some(hex::encode(secret).into())).await?;
-        let deleted = || Error::Unavailable(format!("topic {} was deleted", OldestKey::TOPIC));
+        let deleted = || Error::Unavailable(format!("topic {} was deleted", Secrets::TOPIC));
         self.key().await?.ok_or_else(deleted)
     }
 }

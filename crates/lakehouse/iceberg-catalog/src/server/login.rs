@@ -15,8 +15,7 @@ use web::{Authorization, BearerToken, Credentials, HeaderMap, Request, Response,
 use super::failure::{Failure, json_response};
 use super::grant::{CATALOG, Holder, PREFIX};
 use super::reader::Reader;
-use super::{Context, State};
-use crate::name::random_uuid;
+use super::{Context, State, sessions};
 
 /// Long enough for a query, since not every reader renews the keys for a table's files.
 const TOKEN_SECONDS: i64 = 12 * 3_600;
@@ -60,15 +59,8 @@ pub(super) async fn log_in(
     }
     let voucher = headers.get(VOUCHER).cloned();
     let cluster = match &mut holder {
-        Holder::Local { user, .. } | Holder::Session { user: Some((user, _)), .. } => {
-            act_as(context.state, users, (user.clone(), voucher)).await?
-        }
-        Holder::Session { user: None, .. } => {
-            return Err(Failure::new(
-                401,
-                "the token is of another node, or from before a restart",
-            ));
-        }
+        Holder::Local { user, .. } => act_as(context.state, users, (user.clone(), voucher)).await?,
+        Holder::Session(_) => return Err(Failure::new(401, "the token's session has ended")),
         Holder::Login(login) => {
             if login.voucher().is_none() {
                 *login = login.clone().vouched(voucher);
@@ -93,39 +85,25 @@ async fn act_as(state: &State, users: &Users<Cluster>, key: ClientKey) -> Result
     Ok(cluster)
 }
 
-/// Replaces a password by its local user, if the node can act as that, or else by a session.
-async fn without_password(
-    context: &Context<'_>,
-    holder: &Holder,
-    expires_ms: i64,
-) -> Result<Holder, LoginError> {
-    let State { logins, topics, sessions, env, .. } = context.state;
-    let (Holder::Login(login), Logins::Users(users)) = (holder, logins) else {
-        return Ok(holder.clone());
-    };
-    let Some(password) = login.password() else { return Ok(holder.clone()) };
-    let mut directory_user = None;
-    if users.can_act().await {
-        let (_, cluster) = users.log_in(login).await?;
-        let known = Admin::new(&cluster).whoami().await?.unwrap_or_default();
-        let (source, user) =
-            (Source::from_name(&known.source), Owner::new(&known.name, &known.identity));
-        if source == Some(Source::Directory) {
-            let user = Owner::new(&known.name, Source::Directory.name());
-            directory_user = topics.verifier(&user).map(|verifier| (user, verifier));
-        } else if source == Some(Source::Local)
-            && let Some(verifier) = topics.verifier(&user)
-        {
+/// Replaces the password of a local user by the user itself, if the node can act as that.
+async fn without_password(state: &State, holder: &Holder) -> Result<Holder, LoginError> {
+    if let (Holder::Login(login), Logins::Users(users)) = (holder, &state.logins)
+        && login.password().is_some()
+        && users.can_act().await
+    {
+        let (name, cluster) = users.log_in(login).await?;
+        let known = Admin::new(&cluster).whoami().await?;
+        let local = known.filter(|it| Source::from_name(&it.source) == Some(Source::Local));
+        if let Some((local, verifier)) = local.zip(state.topics.verifier(&name)) {
             // A cached login with the old password must not get a token for the new one.
             if users.is_rejected(login).await {
                 return Err(LoginError::Refused);
             }
             users.log_in(login).await?;
-            return Ok(Holder::Local { user, verifier });
+            return Ok(Holder::Local { user: Owner::new(&name, &local.identity), verifier });
         }
     }
-    let id = sessions.lock().keep(password, random_uuid(env), context.now_ms, expires_ms);
-    Ok(Holder::Session { id, user: directory_user, expires_ms })
+    Ok(holder.clone())
 }
 
 /// Returns the holder and the secret access key of a token that is valid now.
@@ -134,24 +112,15 @@ pub(super) async fn open_token(
     token: &str,
     scope: &str,
 ) -> Result<Option<(Holder, String)>, Failure> {
-    let State { keys, topics, sessions, .. } = context.state;
-    let key = keys.key().await?;
-    let opened =
-        key.and_then(|key| key.open(token, scope, context.now_ms, &|user| topics.verifier(user)));
-    let Some((holder, secret)) = opened else { return Ok(None) };
-    let kept = match &holder {
-        Holder::Session { id, .. } => sessions.lock().login(id),
-        _ => None,
-    };
-    Ok(Some((kept.map_or(holder, |login| Holder::Login(Authorization::Basic(login))), secret)))
-}
-
-/// When a reader's new token expires. Only a node that has checked the password extends its access.
-fn expiry_ms(context: &Context<'_>, reader: &Reader) -> i64 {
-    match &reader.login {
-        Some(Holder::Session { expires_ms, .. }) => *expires_ms,
-        _ => context.now_ms + TOKEN_SECONDS * 1_000,
-    }
+    let State { keys, topics, .. } = context.state;
+    let (stored, now_ms) = (keys.read().await?, context.now_ms);
+    Ok(match stored.key.and_then(|key| key.open(token, scope, now_ms, &|it| topics.verifier(it))) {
+        Some((Holder::Session(session), secret)) => {
+            let node_secret = topics.node_secret().unwrap_or_default();
+            stored.sessions.open(&session, &node_secret, now_ms).map(|login| (login, secret))
+        }
+        opened => opened,
+    })
 }
 
 /// Returns a token and its secret access key. Clients need both even without authentication.
@@ -163,10 +132,17 @@ pub(super) async fn credentials(
     let Some(login) = &reader.login else {
         return Ok(("anonymous".to_owned(), "anonymous".to_owned()));
     };
-    let expires_ms = expiry_ms(context, reader);
+    let expires_ms = context.now_ms + TOKEN_SECONDS * 1_000;
     let State { keys, env, .. } = context.state;
-    let holder = Box::pin(without_password(context, login, expires_ms)).await?;
-    let sealed = keys.key_or_create(env).await?.seal(&holder, scope, expires_ms, env.random());
+    let mut holder = Box::pin(without_password(context.state, login)).await?;
+    let key = keys.key_or_create(env).await?;
+    if let Holder::Login(login) = &holder
+        && let Some(password) = login.password()
+    {
+        let session = Box::pin(sessions::start(context, password, expires_ms)).await?;
+        holder = Holder::Session(session);
+    }
+    let sealed = key.seal(&holder, scope, expires_ms, env.random());
     sealed.ok_or_else(|| Failure::new(500, "cannot encrypt a token"))
 }
 
@@ -193,11 +169,10 @@ pub(super) async fn issue_token(state: &State, request: Request) -> Result<Respo
     let context = state.context().await?;
     let reader = log_in(&context, basic.or(in_form).map(Holder::Login), &request.headers).await?;
     let (token, _) = credentials(&context, &reader, CATALOG).await?;
-    let seconds = ((expiry_ms(&context, &reader) - context.now_ms) / 1_000).max(1);
     let body = json!({
         "access_token": token,
         "token_type": "bearer",
-        "expires_in": seconds,
+        "expires_in": TOKEN_SECONDS,
         "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
     });
     Ok(json_response(200, body.to_string()))

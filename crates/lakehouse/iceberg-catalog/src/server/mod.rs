@@ -13,7 +13,6 @@ mod sigv4;
 use std::sync::Arc;
 
 use client_core::Cluster;
-use parking_lot::Mutex;
 use web::{Answering, Handler, Request};
 
 use self::key_topic::KeyTopic;
@@ -34,7 +33,7 @@ struct State {
     topics: Box<dyn Topics>,
     keys: KeyTopic,
     acting: login::Acting,
-    sessions: Mutex<sessions::Sessions>,
+    sessions: sessions::Issued,
 }
 
 /// What a request works with.
@@ -54,7 +53,7 @@ impl Server {
     ) -> Self {
         let (env, topic) = (cluster.env().clone(), CatalogTopic::new(cluster));
         let (keys, acting) = (KeyTopic::new(cluster), login::Acting::default());
-        let sessions = Mutex::default();
+        let sessions = sessions::Issued::default();
         Self(Arc::new(State { env, topic, warehouse, logins, topics, keys, acting, sessions }))
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use client_core::Cluster;
-use security::{Operation, Owner};
+use security::Operation;
 
 use super::Context;
 use super::failure::Failure;
@@ -17,8 +17,13 @@ pub trait Topics: Send + Sync {
     /// Whether the topic of this name has this ID, or is a mirror of the topic that has it.
     fn is_current<'a>(&'a self, source: &'a Source) -> Call<'a, bool>;
 
-    /// Secret bytes that are the same on every node. A local user's change with its password.
-    fn verifier(&self, user: &Owner) -> Option<Vec<u8>>;
+    /// Secret bytes that change with a local user's password, and are the same on every node.
+    fn verifier(&self, user: &str) -> Option<Vec<u8>>;
+
+    /// Secret bytes that are the same on every node, and in no topic.
+    fn node_secret(&self) -> Option<Vec<u8>> {
+        None
+    }
 }
 
 pub(super) struct Reader {

@@ -1,16 +1,19 @@
 //! Who gets at stored secrets, the topics behind SQL's names, and fields that a rule encrypts.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Admin, Cluster, ConfigChange, StateTopic};
+use client_core::{Admin, ClientConfig, Cluster, ConfigChange, StateTopic, UserLogins, Users};
 use env::Sim;
+use iceberg_catalog::{Call, Logins, Server, Source, Topics, Warehouse};
 use log::MetaProperties;
 use quorum_node::bootstrap::{FRESH_FEATURES, feature_records};
 use quorum_node::{FormatOptions, InitialVoters};
 use security::Operation::{Create, Describe, Read, Write};
 use serde_json::json;
 use system_topics::{ALERTS, PROTECT_SECRETS};
-use web::Method;
+use web::client::ClientRequest;
+use web::{Handler, HeaderMap, Method, Route};
 use wire::{Str, Uuid};
 
 use super::permissions::super_user;
@@ -167,6 +170,52 @@ fn a_catalog_token_has_no_room_for_a_long_password() {
         assert!(token.len() < password.len(), "{token}");
         let exchange = "urn:ietf:params:oauth:grant-type:token-exchange";
         issue(format!("grant_type={exchange}&subject_token={token}")).await;
+    });
+}
+
+struct NoLocalUsers;
+
+impl Topics for NoLocalUsers {
+    fn is_current<'a>(&'a self, _: &'a Source) -> Call<'a, bool> {
+        Box::pin(async { Ok(true) })
+    }
+
+    fn verifier(&self, _: &str) -> Option<Vec<u8>> {
+        None
+    }
+}
+
+/// Gets a token from a new server that cannot act as a user, as beside Apache Kafka's brokers.
+async fn token_of_new_server(admin: &Cluster, form: String) -> String {
+    let (env, client) = (admin.env(), ClientConfig::new("broker:9092", "test").unwrap());
+    let logins = UserLogins {
+        protocol: "SASL_PLAINTEXT".to_owned(),
+        tls: tls::Settings::default(),
+        mechanisms: vec!["PLAIN".to_owned()],
+        subject_claim: None,
+        node: None,
+    };
+    let users = Users::new(env, client, logins, |cluster, _| cluster.clone());
+    let warehouse = Warehouse::built_in(env, "file:///lake").unwrap();
+    let server =
+        Server::new(admin, warehouse, Logins::Users(Box::new(users)), Box::new(NoLocalUsers));
+    let server: Arc<dyn Handler> = Arc::new(server);
+    let route = Route::local(env.clone(), Arc::downgrade(&server), "127.0.0.1:1".parse().unwrap());
+    let (target, headers) = ("/v1/oauth/tokens".to_owned(), HeaderMap::new());
+    let request = ClientRequest { method: Method::POST, target, headers, body: form.into() };
+    let response = route.exchange(request).await.unwrap();
+    let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap();
+    assert_eq!(response.status, 200, "{body}");
+    body["access_token"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn the_token_of_a_session_outlives_the_server_that_issued_it() {
+    simulate(async |_world, admin| {
+        let login = "grant_type=client_credentials&client_id=alice&client_secret=of%20alice";
+        let token = token_of_new_server(&admin, login.to_owned()).await;
+        let exchange = "urn:ietf:params:oauth:grant-type:token-exchange";
+        token_of_new_server(&admin, format!("grant_type={exchange}&subject_token={token}")).await;
     });
 }
 
