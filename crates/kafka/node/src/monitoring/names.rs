@@ -57,7 +57,10 @@ const JOB_SERIES: &[&str] = &[
     "kafka_consumer_",
     "kafka_producer_",
     "ottla_connect_",
-    "ottla_problem",
+    "ottla_problem{type=\"Connector",
+    "ottla_problem{type=\"Job",
+    "ottla_problem{type=\"Other",
+    "ottla_problem{type=\"Query",
     "ottla_sql_",
 ];
 
@@ -112,6 +115,21 @@ impl VisibleNames {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn alert_rules_get_their_series_without_a_login() {
+        for (line, expected) in [
+            (r#"ottla_problems{type="ConnectorFailed",severity="critical"} 1"#, [true, true]),
+            (r#"ottla_problem{type="BrokerDown",subject="2"} 1"#, [true, false]),
+            (r#"ottla_problem{type="GroupLate",subject="g"} 1"#, [true, false]),
+            (r#"ottla_problem{type="ConnectorFailed",subject="c"} 1"#, [false, false]),
+            (r#"ottla_problem{type="QueryFailed",subject="q"} 1"#, [false, false]),
+            (r#"ottla_problem{type="JobBehind",subject="q"} 1"#, [false, false]),
+        ] {
+            let is_shown = |it| !VisibleNames::default().filter(line.as_bytes(), it).is_empty();
+            assert_eq!([Guarded::Jobs, Guarded::All].map(is_shown), expected, "{line}");
+        }
+    }
 
     #[test]
     fn a_sample_is_shown_if_all_its_names_are() {
