@@ -117,3 +117,28 @@ fn a_new_user_gets_prefixes_and_client_settings() {
         );
     });
 }
+
+#[test]
+fn a_new_tenant_gets_an_administrator_and_takes_over_nothing() {
+    with_console(&[], async |console, _| {
+        ask(console, "POST /api/topics", r#"{"name": "used.t", "partitions": 1}"#).await;
+        let created = json(console, "POST /api/tenants", r#"{"name": "acme"}"#).await;
+        assert!(created["user"] == "acme/admin" && created["password"].is_string(), "{created}");
+        assert_eq!(json(console, "GET /api/tenants", "").await["tenants"][0]["name"], "acme");
+        for name in ["acme", "used", "a.b"] {
+            let answer =
+                ask(console, "POST /api/tenants", &format!(r#"{{"name": "{name}"}}"#)).await;
+            assert!(answer.starts_with("409"), "{name}: {answer}");
+        }
+    });
+}
+
+#[test]
+fn a_new_link_checks_its_source() {
+    with_console(&[], async |console, cluster| {
+        let (host, port) = &cluster.config().bootstrap_servers[0];
+        let link = format!(r#"{{"name": "dr", "from": "{host}:{port}"}}"#);
+        let answer = ask(console, "POST /api/mirrors", &link).await;
+        assert!(answer.contains("is this cluster itself"), "{answer}");
+    });
+}

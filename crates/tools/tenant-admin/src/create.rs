@@ -33,8 +33,9 @@ impl Creation {
     /// Plans the creation, and changes nothing.
     ///
     /// # Errors
-    /// The name or its prefix is in use.
+    /// The name is not valid, or it or its prefix is in use.
     pub async fn plan(admin: &Admin, new: &NewTenant<'_>) -> Result<Self, Error> {
+        config::tenant::check_name(new.name).map_err(Error::Rejected)?;
         let (name, contents) = (new.name, Contents::read(admin, new.name).await?);
         let state = find(admin, name).await?.map(|tenant| tenant.state);
         let example = match contents.example() {

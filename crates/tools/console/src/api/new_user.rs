@@ -4,7 +4,7 @@ use client_core::new_user::{name_problem, on_prefix, random_password};
 use client_core::{Admin, Error as ClientError};
 use security::Operation;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use web::Response;
 use wire::{ErrorCode, Str};
 
@@ -51,7 +51,7 @@ impl NewUser {
         let mut acls: Vec<_> =
             self.prefixes.iter().flat_map(|it| on_prefix(it, &principal)).collect();
         if !acls.is_empty() {
-            if is_super_user(admin, &principal).await == Some(true) {
+            if super_users(admin).await.unwrap_or_default().contains(&principal.to_string()) {
                 return Err(Error::new(
                     409,
                     format!("{user} is in super.users, so ACLs would not apply to it"),
@@ -78,13 +78,14 @@ impl NewUser {
     }
 }
 
-/// `None` if the caller cannot read the brokers' settings.
-async fn is_super_user(admin: &Admin, principal: &str) -> Option<bool> {
-    let id = admin.describe_cluster(false).await.ok()?.brokers.first()?.broker_id;
-    let id = Str::from(id.to_string());
-    let entries = admin.describe_config_synonyms(BROKER_RESOURCE, &id).await.ok()?;
-    let users = entries.iter().find(|it| it.name.as_str() == "super.users")?.value.as_deref()?;
-    Some(users.split(';').any(|user| user.trim() == principal))
+/// The principals in the `super.users` of one broker.
+pub(super) async fn super_users(admin: &Admin) -> Result<Vec<String>, Error> {
+    let id = admin.describe_cluster(false).await?.brokers.first().map(|it| it.broker_id);
+    let id = Str::from(id.ok_or_else(|| Error::new(503, "no broker is online"))?.to_string());
+    let entries = admin.describe_config_synonyms(BROKER_RESOURCE, &id).await?;
+    let users = entries.iter().find(|it| it.name.as_str() == "super.users");
+    let users = users.and_then(|it| it.value.as_deref()).unwrap_or_default();
+    Ok(users.split(';').map(|user| user.trim().to_owned()).collect())
 }
 
 pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
@@ -104,17 +105,21 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
     new.store(&call.admin(), new.password.as_ref().unwrap_or(&generated)).await?;
     // A password that the caller chose is not sent back.
     let generated = new.password.is_none().then_some(generated);
-    let password = generated.as_deref().unwrap_or("PASSWORD");
     let user = match call.cluster().known_tenant() {
         Some(tenant) => format!("{tenant}/{}", new.name),
         None => new.name,
     };
+    answer(&client_settings(&call, &user, generated.as_deref()))
+}
+
+pub(super) fn client_settings(call: &Call, user: &str, generated: Option<&str>) -> Value {
+    let password = generated.unwrap_or("PASSWORD");
     let clients = call.console.settings().client_listener.as_ref().map(|listener| {
         json!({
-            "java": listener.java(&user, password),
-            "librdkafka": listener.librdkafka(&user, password),
-            "environment": listener.environment(&user, password),
+            "java": listener.java(user, password),
+            "librdkafka": listener.librdkafka(user, password),
+            "environment": listener.environment(user, password),
         })
     });
-    answer(&json!({"user": user, "password": generated, "clients": clients}))
+    json!({"user": user, "password": generated, "clients": clients})
 }

@@ -1,10 +1,11 @@
-//! Pauses, resumes, promotes and fails over mirror links. The brokers do the work, and the link's
-//! report shows the progress.
+//! Creates, pauses, resumes, promotes and fails over mirror links. The brokers do the work, and the
+//! link's report shows the progress.
 
-use mirror::{Command, LinkReport, Links, Phase, Scope};
+use mirror::{Command, LinkOptions, LinkReport, Links, Phase, Scope};
 use serde::Deserialize;
 use web::Response;
 
+use super::reverse::Login;
 use super::{Mode, Plan};
 use crate::api::authorization::{Right, need};
 use crate::call::{Call, json as answer};
@@ -20,8 +21,28 @@ struct Request {
     fence: bool,
 }
 
-/// Reads the links for an administrator, with the report of the one in the path.
-pub(super) async fn open(call: &Call) -> Result<(Links, LinkReport), Error> {
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewLink {
+    name: String,
+    from: String,
+    #[serde(default)]
+    login: Login,
+    #[serde(default)]
+    topics: Vec<String>,
+}
+
+pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
+    let mut links = open_all(&call).await?;
+    let new: NewLink = call.json().await?;
+    let (source, mut options) = (new.login.at(new.from)?, LinkOptions::default());
+    options.topics.include = new.topics;
+    links.create(&new.name, &source, options).await?;
+    answer(&serde_json::json!({"name": new.name}))
+}
+
+/// Reads the links for an administrator.
+async fn open_all(call: &Call) -> Result<Links, Error> {
     need(call, Right::Alter).await?;
     // Opening the links would wait for a topic that the user cannot see.
     for topic in call.cluster().metadata(Some(&[mirror::STATE_TOPIC.into()])).await?.topics {
@@ -32,7 +53,12 @@ pub(super) async fn open(call: &Call) -> Result<(Links, LinkReport), Error> {
             ));
         }
     }
-    let links = Links::open(call.cluster()).await?;
+    Ok(Links::open(call.cluster()).await?)
+}
+
+/// Reads the links, with the report of the one in the path.
+pub(super) async fn open(call: &Call) -> Result<(Links, LinkReport), Error> {
+    let links = open_all(call).await?;
     let link = links.report(call.argument(0)).map_err(|it| Error::not_found(it.to_string()))?;
     Ok((links, link))
 }

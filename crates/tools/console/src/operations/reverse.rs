@@ -30,7 +30,7 @@ struct Request {
 /// Not client properties, since those can name the node's files. `Debug` would show the password.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Login {
+pub(super) struct Login {
     tls: bool,
     mechanism: Option<String>,
     user: String,
@@ -38,7 +38,7 @@ struct Login {
 }
 
 impl Login {
-    fn at(&self, servers: String) -> Result<Source, Error> {
+    pub(super) fn at(&self, servers: String) -> Result<Source, Error> {
         let mut protocol = if self.tls { "SSL" } else { "PLAINTEXT" }.to_owned();
         let mut properties = BTreeMap::new();
         if self.user.is_empty() != self.password.is_empty() {

@@ -71,6 +71,7 @@ pub(crate) const ROUTES: &[Route<Action>] = &[
         "Start a rebuild of the remote log metadata from the object store",
         "TieredTopics",
     ),
+    post("/api/mirrors", |call| Box::pin(links::create(call)), "Create a mirror link", "NewLink"),
     post(
         "/api/mirrors/{link}/reverse/plan",
         |call| Box::pin(reverse::reverse(call, Mode::Plan)),
@@ -110,6 +111,7 @@ pub(crate) fn schemas() -> Vec<(&'static str, Value)> {
         ("Backup", object(json!({"full": flag}))),
         ("Restore", object(restore)),
         ("TieredTopics", object(json!({"topics": texts, "read_data": flag}))),
+        ("NewLink", object(json!({"name": text, "from": text, "login": login, "topics": texts}))),
         ("Reversal", object(json!({"old_source": login, "this_cluster": login}))),
         ("LinkScope", object(json!({"topics": texts, "groups": texts, "fence": flag}))),
     ]

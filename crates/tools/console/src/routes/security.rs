@@ -14,6 +14,13 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "Get the user's permissions on the cluster",
     ),
     get("/api/tenants", |call| Box::pin(tenants::list(call)), "List tenants with their limits"),
+    change(
+        ("POST", "/api/tenants"),
+        |call| Box::pin(tenants::create(call)),
+        "Create a tenant and its administrator",
+        Some("NewTenant"),
+        "Response",
+    ),
     get("/api/access", |call| Box::pin(access::show(call)), "List ACLs, SCRAM users and quotas"),
     change(
         ("POST", "/api/access/rules"),

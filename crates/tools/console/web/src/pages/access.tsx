@@ -86,7 +86,8 @@ const TABS: Record<string, string | undefined> = { roles: "Roles", users: "Users
 export function AccessPage({ tab }: { tab: string | undefined }) {
   const isLoaded = usePermission("describe") || (tab !== "audit" && tab !== "assistants");
   const { data, error, reload } = useData<Access>(isLoaded ? "access" : null, 10_000);
-  const tenants = useData<{ tenants: Tenant[] }>(usePermission("describe_configs") ? "tenants" : null, 30_000).data?.tenants ?? [];
+  const listed = useData<{ tenants: Tenant[] }>(usePermission("describe_configs") ? "tenants" : null, 30_000);
+  const tenants = listed.data?.tenants ?? [];
   const current = TABS[tab ?? ""] ?? "ACLs";
   const note = (list: unknown[] | null | undefined) => (list ? String(list.length) : undefined);
   return (
@@ -99,7 +100,7 @@ export function AccessPage({ tab }: { tab: string | undefined }) {
           { name: "Roles", icon: "key", to: "/access/roles", note: note(data?.roles?.assignments) },
           { name: "Users", icon: "user", to: "/access/users", note: note(data?.users) },
           { name: "Quotas", icon: "gauge", to: "/access/quotas", note: note(data?.quotas) },
-          ...(tenants.length > 0 ? [{ name: "Tenants", icon: "user" as const, to: "/access/tenants", note: note(tenants) }] : []),
+          ...(listed.data ? [{ name: "Tenants", icon: "user" as const, to: "/access/tenants", note: note(tenants) }] : []),
           { name: "Audit log", icon: "records", to: "/access/audit" },
           { name: "AI agents", icon: "sparkles", to: "/access/assistants" },
         ]}
@@ -111,7 +112,7 @@ export function AccessPage({ tab }: { tab: string | undefined }) {
           {current === "Roles" && (data.roles ? <Roles roles={data.roles} reload={reload} /> : <Acls acls={null} reload={reload} />)}
           {current === "Users" && <Users {...data} reload={reload} />}
           {current === "Quotas" && <Quotas quotas={data.quotas} reload={reload} />}
-          {current === "Tenants" && <Tenants tenants={tenants} />}
+          {current === "Tenants" && <Tenants tenants={tenants} hasAcls={data.rules !== null} reload={listed.reload} />}
         </>
       )}
     </>

@@ -2,6 +2,7 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { FormDialog, send } from "../ui";
 import { type DialogEvents, PlanDialog, words } from "./operations";
 
 export const VERBS = { pause: "Pause", resume: "Resume", promote: "Promote", failover: "Fail over", reverse: "Reverse" };
@@ -43,6 +44,24 @@ function LoginFields({ legend, login, onChange }: { legend: string; login: Login
         <label class="check"><input type="checkbox" checked={login.tls} onChange={() => onChange({ ...login, tls: !login.tls })} />TLS</label>
       </div>
     </fieldset>
+  );
+}
+
+export function NewLink(events: DialogEvents): JSX.Element {
+  const [name, setName] = useState("");
+  const [from, setFrom] = useState("");
+  const [topics, setTopics] = useState("");
+  const [login, setLogin] = useState(NO_LOGIN);
+  return (
+    <FormDialog title="Create mirror link" verb="Create" action={() => send("POST", "mirrors", { name, from, login, topics: words(topics) })} success={`Created link ${name}`} {...events}>
+      <div class="pair">
+        <label>Name<input required autofocus value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
+        <label>Bootstrap servers of the source<input required placeholder="kafka:9092" value={from} onInput={(event) => setFrom(event.currentTarget.value)} /></label>
+      </div>
+      <label>Topics<input placeholder="All topics" value={topics} onInput={(event) => setTopics(event.currentTarget.value)} /><small>Regular expressions, separated by spaces.</small></label>
+      <LoginFields legend="A user of the source, for the link to store" login={login} onChange={setLogin} />
+      <p class="quiet">A link also copies offsets, ACLs, quotas and schemas, and from Ottla users and services. For other options or a private CA, use <code>ottla mirror create</code>.</p>
+    </FormDialog>
   );
 }
 

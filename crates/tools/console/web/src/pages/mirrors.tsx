@@ -3,7 +3,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Button, bytes, Card, type Column, count, duration, EmptyState, Facts, Heading, Notice, plural, State, Table, Title, to, Trouble, useData, Waiting } from "../ui";
-import { type LinkCommand, LinkDialog, VERBS } from "./mirror-dialogs";
+import { type LinkCommand, LinkDialog, NewLink, VERBS } from "./mirror-dialogs";
 import { OperationList, useOperations } from "./operations";
 
 interface MirrorTopic {
@@ -114,7 +114,9 @@ function LinkSection({ link, now, mayStart, onChange }: { link: Link; now: numbe
 export function MirrorsPage(): JSX.Element {
   const { data, error, reload } = useData<Mirrors>("mirrors", 2000);
   const { mayStart, operations } = useOperations("reverse");
-  const title = <Title><Heading text="Mirrors" /></Title>;
+  const [isCreating, setCreating] = useState(false);
+  const create = mayStart && <Button icon="plus" variant="main" onClick={() => setCreating(true)}>Create link</Button>;
+  const title = <Title><Heading text="Mirrors" />{Boolean(data?.links.length) && create}</Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   return (
     <>
@@ -125,9 +127,10 @@ export function MirrorsPage(): JSX.Element {
         <OperationList operations={operations} />
         {data.links.map((link) => <LinkSection key={link.name} link={link} now={data.time_ms} mayStart={mayStart} onChange={reload} />)}
       </div>
+      {isCreating && <NewLink onClose={() => setCreating(false)} onDone={() => { setCreating(false); reload(); }} />}
       {data.links.length === 0 && (
         <Card flush>
-          <EmptyState icon="copy" title="No mirror links" command="ottla mirror create dr --from kafka:9092">
+          <EmptyState icon="copy" title="No mirror links" actions={create} command="ottla mirror create dr --from kafka:9092">
             A link copies another Kafka cluster with its offsets, for disaster recovery or a migration.
           </EmptyState>
         </Card>

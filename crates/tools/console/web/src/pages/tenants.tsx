@@ -1,4 +1,7 @@
-import { type Column, EmptyState, Table } from "../ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { Button, type Column, EmptyState, FormDialog, Notice, send, Table } from "../ui";
+import { ClientSettings, type CreatedUser } from "./new-user";
 
 export interface Tenant {
   name: string;
@@ -29,7 +32,27 @@ const COLUMNS: Column<Tenant>[] = [
   },
 ];
 
-export function Tenants({ tenants }: { tenants: Tenant[] }) {
-  const empty = <EmptyState icon="user" title="No tenants">Create one with <code>ottla tenant create NAME</code>.</EmptyState>;
-  return <Table name="Tenants" columns={COLUMNS} rows={tenants} id={({ name }) => name} sort="name" empty={empty} />;
+type CreatedTenant = CreatedUser & { outsiders: string | null };
+
+export function Tenants({ tenants, hasAcls, reload }: { tenants: Tenant[]; hasAcls: boolean; reload: () => void }): JSX.Element {
+  const [newName, setNewName] = useState<string>();
+  const [created, setCreated] = useState<CreatedTenant>();
+  const close = (): void => setNewName(undefined);
+  const save = async (): Promise<void> => setCreated(await send<CreatedTenant>("POST", "tenants", { name: newName }));
+  const create = <Button icon="plus" variant="main" onClick={() => setNewName("")}>Create tenant</Button>;
+  const empty = <EmptyState icon="user" title="No tenants" actions={create} command="ottla tenant create acme">A tenant is a virtual cluster with its own topics, groups and users.</EmptyState>;
+  return (
+    <>
+      {created?.outsiders && <Notice tone="warn">Existing ACLs give {created.outsiders} access to this tenant.</Notice>}
+      {created && <ClientSettings created={created} onClose={() => setCreated(undefined)} />}
+      {tenants.length > 0 && <div class="tools"><span class="spacer" />{create}</div>}
+      <Table name="Tenants" columns={COLUMNS} rows={tenants} id={({ name }) => name} sort="name" empty={empty} />
+      {newName !== undefined && (
+        <FormDialog title="Create tenant" verb="Create" action={save} success={`Created tenant ${newName}`} onClose={close} onDone={() => { close(); reload(); }}>
+          <label>Name<input required autofocus value={newName} onInput={(event) => setNewName(event.currentTarget.value)} /><small>Lowercase letters, digits and dashes.</small></label>
+          {!hasAcls && <Notice tone="warn">Authorization is off, so every client outside a tenant can access all tenants.</Notice>}
+        </FormDialog>
+      )}
+    </>
+  );
 }
