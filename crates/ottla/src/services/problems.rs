@@ -123,7 +123,7 @@ impl Problems {
                 epochs.insert(broker.id, broker.epoch);
                 continue;
             }
-            // A demoted broker has no leaderships, and so stops without a controlled shutdown.
+            // Older controllers mark no shutdown of a broker without leaderships, such as a demoted one.
             let is_planned = broker.in_controlled_shutdown
                 || image.cluster.demoted.contains_key(&broker.id)
                 || epochs.get(&broker.id) != Some(&broker.epoch);

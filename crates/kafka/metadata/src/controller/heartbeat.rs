@@ -92,6 +92,11 @@ impl Controller {
         let next = self.next_control_state(request, &broker, current);
         let mut records = match next {
             _ if next == current => Vec::new(),
+            BrokerControlState::ShutdownNow
+                if current == BrokerControlState::Unfenced && !request.want_fence =>
+            {
+                self.follower_shutdown_records(&broker)
+            }
             BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
                 self.fence_records(&broker)
             }
@@ -131,6 +136,16 @@ impl Controller {
     /// `offset`.
     pub fn note_controlled_shutdown(&mut self, broker_id: i32, offset: i64) {
         self.heartbeats.begin_controlled_shutdown(broker_id, offset);
+    }
+
+    /// Fences a broker that stops without leaderships. If it leaves an ISR, the last record also
+    /// marks the shutdown as controlled, so that other nodes do not report a crash.
+    fn follower_shutdown_records(&self, broker: &BrokerRegistration) -> Vec<MetadataRecord> {
+        let mut records = self.fence_records(broker);
+        if let [_, .., MetadataRecord::BrokerRegistrationChange(change)] = records.as_mut_slice() {
+            change.in_controlled_shutdown = 1;
+        }
+        records
     }
 
     fn next_control_state(
