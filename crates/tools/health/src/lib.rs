@@ -12,6 +12,7 @@ mod problem;
 pub mod prometheus;
 mod resource;
 pub mod storage;
+mod teams;
 #[cfg(test)]
 mod tests;
 mod thresholds;
@@ -24,5 +25,6 @@ pub use monitor::{Evaluator, Monitor, Query};
 pub use observe::{Absence, Absences};
 pub use problem::{Problem, ProblemList, State};
 pub use resource::Resource;
+pub use teams::{Matcher, Team};
 pub use thresholds::Thresholds;
 pub use visibility::Viewer;

@@ -14,7 +14,7 @@ use wire::messages::DescribeClusterRequest;
 use crate::evaluate::evaluate;
 use crate::observe::Observer;
 use crate::thresholds::StoredThresholds;
-use crate::{Absences, Problem, ProblemList, Resource, Thresholds};
+use crate::{Absences, Problem, ProblemList, Thresholds};
 
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(12);
 /// While a lost broker is not reported yet, nothing else is worth a long wait.
@@ -141,16 +141,9 @@ impl Monitor {
         };
         let (mut seen, ()) = tokio::join!(observer.observe(), refresh);
         seen.absences.clone_from(&query.absences);
+        seen.tenants.clone_from(&query.tenants);
         let thresholds = query.thresholds.as_ref().or(cache.stored.latest.as_ref());
-        let mut list = evaluate(&seen, thresholds, &cache.list, cluster.env().clock().wall_ms());
-        for problem in list.problems.iter_mut().filter(|it| it.tenant.is_none()) {
-            if let Resource::Group { name } | Resource::Queue { name } = &problem.resource {
-                let prefix = name.split_once('.').map(|it| it.0);
-                problem.tenant =
-                    query.tenants.iter().find(|it| Some(it.as_str()) == prefix).cloned();
-            }
-        }
-        list
+        evaluate(&seen, thresholds, &cache.list, cluster.env().clock().wall_ms())
     }
 }
 

@@ -1,7 +1,8 @@
   - name: ottla
     rules:
       - alert: NodeDown
-        expr: up{job="ottla"} == 0
+        # While other nodes serve the list of problems, it gets two more minutes to name the cause.
+        expr: up{job="ottla"} == 0 unless on (job) ottla_problems{type=~"BrokerDown|ControllerDown|NoController"} > 0 unless (max_over_time(up[2m]) == 1 and on (job) ottla_problems)
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} is down"}
@@ -10,7 +11,7 @@
         labels: {severity: critical}
         annotations: {summary: "An unclean leader election occurred; records may have been lost"}
       - alert: UnderMinIsrPartitionCount
-        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0 unless on (job) ottla_problems{type=~"BrokerDown|NoController|DiskOffline"} > 0
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are below min.insync.replicas and reject writes with acks=all"}
@@ -29,7 +30,7 @@
         labels: {severity: warning}
         annotations: {summary: "The metrics of {{ $labels.instance }} omit some {{ $labels.kind }}, so no alert covers those"}
       - alert: TooLargeConsumerGroupLag
-        expr: sum by (consumergroup, topic) (kafka_consumergroup_lag) > 100000
+        expr: sum by (consumergroup, topic) (kafka_consumergroup_lag) > 100000 unless on (consumergroup) label_replace(ottla_problem{type="GroupLate"}, "consumergroup", "$1", "subject", "(.*)")
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a lag of {{ $value }} records on {{ $labels.topic }}"}

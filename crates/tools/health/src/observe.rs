@@ -33,6 +33,7 @@ pub(crate) struct Observations {
     /// The brokers that are fenced, or host replicas without being registered.
     pub(crate) absent: BTreeSet<i32>,
     pub(crate) absences: Absences,
+    pub(crate) tenants: Vec<String>,
     /// The brokers that host replicas.
     pub(crate) hosts: BTreeSet<i32>,
     /// Only those that lack a leader or an in-sync replica.
@@ -126,7 +127,7 @@ impl Observer<'_> {
             Box::pin(self.jobs(&live)),
             Box::pin(self.nodes(&live, describes)),
             Box::pin(self.reports(&live, reads_reports)),
-            Box::pin(self.consumers()),
+            Box::pin(self.consumers_without_delays()),
         );
         seen
     }
@@ -249,6 +250,28 @@ impl Observer<'_> {
         for queue in queues.into_iter().flatten() {
             let count = queue.dead_letters.or_else(|| queue.errors.is_empty().then_some(0));
             consumers.dead_letters.push((queue.name, count));
+        }
+        consumers
+    }
+
+    /// A queue's record begins to wait when the queue's delay is over.
+    async fn consumers_without_delays(&self) -> Consumers {
+        let mut consumers = Box::pin(self.consumers()).await;
+        let waiting =
+            consumers.groups.iter().filter(|it| it.1.is_queue && it.1.lag.since_ms.is_some());
+        let names: Vec<_> = waiting.map(|it| wire::Str::copy_from(it.0)).collect();
+        let all = self.in_time(Box::pin(queue_admin::read_settings(self.admin, &names))).await;
+        let now_ms = self.admin.cluster().env().clock().wall_ms();
+        for name in &names {
+            let Some(group) = consumers.groups.get_mut(name.as_str()) else { continue };
+            let Some(settings) = all.as_ref().and_then(|it| it.get(name)) else {
+                group.lag = TimeLag::UNKNOWN;
+                continue;
+            };
+            let delay = settings.as_ref().ok().and_then(|it| it.get("queue.delay.ms"));
+            let delay_ms: i64 = delay.and_then(|it| it.parse().ok()).unwrap_or(0);
+            let since_ms = group.lag.since_ms.map(|it| it.saturating_add(delay_ms));
+            group.lag.since_ms = since_ms.filter(|it| *it <= now_ms);
         }
         consumers
     }

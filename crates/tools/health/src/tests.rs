@@ -14,12 +14,13 @@ const NONE: [&str; 0] = [];
 struct Site {
     seen: Observations,
     list: ProblemList,
+    thresholds: Thresholds,
 }
 
 impl Site {
     /// Evaluates, and returns a line for each raised problem.
     fn at(&mut self, seconds: i64) -> Vec<String> {
-        let list = evaluate(&self.seen, Some(&Thresholds::default()), &self.list, seconds * 1_000);
+        let list = evaluate(&self.seen, Some(&self.thresholds), &self.list, seconds * 1_000);
         // Any evaluation may be another node's.
         self.list = serde_json::from_slice(&serde_json::to_vec(&list).unwrap()).unwrap();
         lines(&self.list)
@@ -88,6 +89,49 @@ fn a_lost_broker_is_one_problem_and_its_consequences_get_time_to_pass() {
         assert_eq!(site.at(seconds), NONE);
     }
     assert_eq!(site.at(1_030), ["query/v Firing [s]", "lag/g Firing []"]);
+}
+
+#[test]
+fn a_team_has_its_own_lag_threshold() {
+    let teams = r#"{"teams": [
+        {"name": "all", "match": {"subjects": ["*"]}},
+        {"name": "batch", "match": {"subjects": ["batch-*"]}, "lag_seconds": 0},
+        {"name": "acme", "match": {"tenants": ["acme"]}, "lag_seconds": 10},
+        {"name": "ann", "match": {"owners": ["ann"]}, "lag_seconds": 10}]}"#;
+    let mut site = Site { thresholds: serde_json::from_str(teams).unwrap(), ..Site::default() };
+    site.seen.tenants.push("acme".into());
+    site.job("sink", "s", JobState::Running, "t");
+    site.seen.jobs.all[0].owner = Some("User:ann".into());
+    for group in ["batch-1", "acme.g", "other", "s"] {
+        site.group(group, TimeLag::since(0));
+    }
+    assert_eq!(site.at(11), ["connector/s Firing []", "lag/acme.g Firing []"]);
+    assert_eq!(site.at(301)[2..], ["lag/other Firing []"]);
+}
+
+#[test]
+fn the_backlog_of_a_failure_is_the_same_alert() {
+    let mut site = Site::default();
+    site.job("sink", "s", JobState::Failed, "t");
+    site.group("s", TimeLag::since(0));
+    site.at(400);
+    site.seen.jobs.all[0].state = JobState::Running;
+    assert_eq!(site.at(410), ["connector/s Firing []"]);
+    assert_eq!(site.list.problems[0].kind, crate::Kind::ConnectorFailed);
+    site.group("s", TimeLag::NONE);
+    assert_eq!(site.at(420), NONE);
+}
+
+#[test]
+fn a_query_that_restarts_is_not_repaired_until_it_passes_its_record() {
+    let mut site = Site::default();
+    site.job("query", "q", JobState::Failed, "t");
+    site.group("q", TimeLag::since(-1));
+    site.at(0);
+    site.seen.jobs.all[0].state = JobState::Running;
+    assert_eq!(site.at(10), ["query/q Firing []"]);
+    site.group("q", TimeLag::since(15_000));
+    assert_eq!(site.at(20), NONE);
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use client_core::{Cluster, Error, ErrorCode, StateTopic, Str};
 use serde::Deserialize;
 
+use crate::teams::{Labels, Team, is_match};
+
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Thresholds {
@@ -12,26 +14,27 @@ pub struct Thresholds {
     pub except_groups: Vec<String>,
     /// The free space that a disk needs.
     pub disk_percent: u8,
+    /// The first that matches and has a lag threshold decides.
+    pub teams: Vec<Team>,
 }
 
 impl Default for Thresholds {
     fn default() -> Self {
-        Self { lag_seconds: 300, except_groups: Vec::new(), disk_percent: 10 }
+        Self { lag_seconds: 300, except_groups: Vec::new(), disk_percent: 10, teams: Vec::new() }
     }
 }
 
 impl Thresholds {
     /// Whether this group may have any lag.
     pub fn excepts(&self, group: &str) -> bool {
-        self.lag_seconds == 0
-            || self.except_groups.iter().any(|name| match name.strip_suffix('*') {
-                Some(prefix) => group.starts_with(prefix),
-                None => group == name,
-            })
+        self.except_groups.iter().any(|pattern| is_match(pattern, group))
     }
 
-    pub(crate) fn lag_ms(&self) -> i64 {
-        let seconds = i64::try_from(self.lag_seconds).ok().filter(|it| *it > 0);
+    /// `i64::MAX` allows any lag.
+    pub(crate) fn lag_ms(&self, labels: Labels<'_>) -> i64 {
+        let mut teams = self.teams.iter().filter(|it| it.matcher.matches_labels(labels));
+        let seconds = teams.find_map(|it| it.lag_seconds).unwrap_or(self.lag_seconds);
+        let seconds = i64::try_from(seconds).ok().filter(|it| *it > 0);
         seconds.unwrap_or(i64::MAX).saturating_mul(1_000)
     }
 }
@@ -50,6 +53,8 @@ impl StoredThresholds {
         #[derive(Deserialize)]
         struct Value {
             settings: Thresholds,
+            /// Also has what older releases cannot read.
+            extended: Option<Thresholds>,
         }
         let topic = StateTopic::new(cluster, Str::from_static(system_topics::ALERTS));
         let end_offset = match topic.end_offsets(vec![0], false).await {
@@ -66,13 +71,18 @@ impl StoredThresholds {
         let mut latest = Thresholds::default();
         if end_offset > 0 {
             let mut replay = topic.replay();
+            // Each notification adds records. A topic that has become shorter was recreated.
+            if let Some(known) = self.latest.as_ref().filter(|_| self.end_offset < end_offset) {
+                latest.clone_from(known);
+                replay.seek(self.end_offset);
+            }
             while let Some(records) = replay.next(end_offset).await? {
                 for record in records {
                     if record.key.as_deref() == Some(b"settings".as_slice())
                         && let Some(bytes) = &record.value
                         && let Ok(value) = serde_json::from_slice::<Value>(bytes)
                     {
-                        latest = value.settings;
+                        latest = value.extended.unwrap_or(value.settings);
                     }
                 }
             }

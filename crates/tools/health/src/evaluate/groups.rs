@@ -6,8 +6,14 @@ use job_status::JobStatus;
 
 use super::Findings;
 use crate::observe::Observations;
+use crate::teams::Labels;
 use crate::words::{count, duration};
 use crate::{Kind, Problem, Resource, Thresholds};
+
+fn tenant_of<'a>(group: &'a str, seen: &Observations) -> Option<&'a str> {
+    let prefix = group.split_once('.')?.0;
+    seen.tenants.iter().any(|it| it == prefix).then_some(prefix)
+}
 
 pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thresholds) {
     if seen.consumers.is_partial || findings.offline.contains_key(system_topics::CONSUMER_OFFSETS) {
@@ -21,7 +27,11 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         findings.list.checked.insert(id.clone());
         let waits_on_purpose = name.ends_with(system_topics::AMQP_DELAYED)
             || name.starts_with(system_topics::ICEBERG_GROUP_PREFIX);
-        if waits_on_purpose || of_jobs.contains(name.as_str()) || limits.excepts(name) {
+        let (kind, tenant) = (Kind::GroupLate, tenant_of(name, seen));
+        let limit_ms =
+            limits.lag_ms(Labels { kind, area: "lag", subject: name, owner: None, tenant });
+        let is_excepted = limit_ms == i64::MAX || limits.excepts(name);
+        if waits_on_purpose || of_jobs.contains(name.as_str()) || is_excepted {
             continue;
         }
         let resource = if group.is_queue {
@@ -30,7 +40,7 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
             Resource::Group { name: name.clone() }
         };
         let root = group.topics.iter().find_map(|it| findings.offline.get(it).cloned());
-        let is_late = group.lag.exceeds(limits.lag_ms(), now_ms);
+        let is_late = group.lag.exceeds(limit_ms, now_ms);
         if is_late != Some(true) {
             if let Some(root) = root {
                 findings.affect(&root, resource);
@@ -41,17 +51,11 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
             continue;
         }
         let oldest_ms = group.lag.since_ms.unwrap_or(now_ms);
-        let mut problem = Problem::new(
-            Kind::GroupLate,
-            name,
-            resource,
-            oldest_ms.saturating_add(limits.lag_ms()),
-        );
+        let mut problem = Problem::new(kind, name, resource, oldest_ms.saturating_add(limit_ms));
+        problem.tenant = tenant.map(str::to_owned);
         let noun = if group.is_queue { "Queue" } else { "Consumer group" };
-        problem.title = format!(
-            "{noun} {name} is more than {} behind",
-            duration(limits.lag_ms().unsigned_abs())
-        );
+        problem.title =
+            format!("{noun} {name} is more than {} behind", duration(limit_ms.unsigned_abs()));
         // AMQP consumers are not members.
         let state = if group.has_members || system_topics::jobs::is_of_amqp(name) {
             "its consumers are slow or stuck"
@@ -70,7 +74,8 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
 pub(super) fn dead_letters(findings: &mut Findings<'_>, seen: &Observations) {
     for (name, dead_letters) in &seen.consumers.dead_letters {
         let resource = Resource::Queue { name: name.clone() };
-        let problem = Problem::new(Kind::DeadLetters, name, resource, findings.now_ms);
+        let mut problem = Problem::new(Kind::DeadLetters, name, resource, findings.now_ms);
+        problem.tenant = tenant_of(name, seen).map(str::to_owned);
         match dead_letters {
             None => _ = findings.list.unknown.insert(problem.id()),
             Some(0) => _ = findings.list.checked.insert(problem.id()),

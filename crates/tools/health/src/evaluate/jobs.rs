@@ -5,6 +5,7 @@ use job_status::{Cause, Fault, Health, JobState, JobStatus, assess};
 use super::Findings;
 use crate::kinds::MIRROR_LAG_MAX_MS;
 use crate::observe::Observations;
+use crate::teams::Labels;
 use crate::words::duration;
 use crate::{Kind, Problem, Resource, Thresholds};
 
@@ -38,13 +39,14 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations, limits: &T
     let mut jobs: Vec<JobStatus> =
         seen.jobs.all.iter().filter(|it| it.kind != "backup").cloned().collect();
     for job in &mut jobs {
-        job.lag_ms = lag_ms(job, seen, limits, findings.now_ms);
-        if job.kind == "link" {
-            // The threshold for groups does not apply.
-            job.commit_interval_ms = Some(MIRROR_LAG_MAX_MS - limits.lag_ms());
-        }
+        let limit_ms = allowed_lag_ms(job, limits);
+        let is_excepted = job.group().is_some_and(|it| limit_ms == i64::MAX || limits.excepts(it));
+        job.lag_ms =
+            if is_excepted { Some(0) } else { lag_ms(job, seen, limit_ms, findings.now_ms) };
+        // Each job has a threshold of its own, which `assess` takes as a part of this interval.
+        job.commit_interval_ms = Some(limit_ms.saturating_add(job.commit_interval_ms.unwrap_or(0)));
     }
-    let health = assess(&jobs, &|topic| findings.offline.contains_key(topic), limits.lag_ms());
+    let health = assess(&jobs, &|topic| findings.offline.contains_key(topic), 0);
     let roots: Vec<_> =
         jobs.iter().zip(&health).map(|(job, it)| check_one(findings, job, it)).collect();
     for (job, health) in jobs.iter().zip(&health) {
@@ -60,18 +62,27 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations, limits: &T
     findings.found.retain(|_, it| it.kind != Kind::JobPaused || !it.affects.is_empty());
 }
 
-fn lag_ms(job: &JobStatus, seen: &Observations, limits: &Thresholds, now_ms: i64) -> Option<i64> {
+fn allowed_lag_ms(job: &JobStatus, limits: &Thresholds) -> i64 {
+    if job.kind == "link" {
+        return MIRROR_LAG_MAX_MS;
+    }
+    limits.lag_ms(Labels {
+        kind: Kind::JobBehind,
+        area: failure(job).row().area,
+        subject: &Resource::of_job(job).name().unwrap_or_default(),
+        owner: job.owner.as_deref(),
+        tenant: job.tenant.as_deref(),
+    })
+}
+
+fn lag_ms(job: &JobStatus, seen: &Observations, limit_ms: i64, now_ms: i64) -> Option<i64> {
     if job.kind == "link" && job.state == JobState::Paused {
         // It does not measure its source, which may have grown ever since.
         return job.since_ms.map(|it| now_ms - it);
     }
     let Some(name) = job.group() else { return job.lag_ms };
-    if limits.excepts(name) {
-        return Some(0);
-    }
     let lag = seen.consumers.groups.get(name).map(|it| it.lag);
-    job.lag_ms
-        .or_else(|| lag.filter(|it| it.exceeds(limits.lag_ms(), now_ms).is_some())?.ms(now_ms))
+    job.lag_ms.or_else(|| lag.filter(|it| it.exceeds(limit_ms, now_ms).is_some())?.ms(now_ms))
 }
 
 /// Returns the identity of the problem that the job has, or is a consequence of.
@@ -80,14 +91,21 @@ fn check_one(findings: &mut Findings<'_>, job: &JobStatus, health: &Health) -> O
     findings.list.checked.insert(id.clone());
     let before = findings.before.get(&id).filter(|it| it.is_raised()).map(|it| it.kind);
     let is_link_behind = job.kind == "link" && job.lag_ms > Some(MIRROR_LAG_MAX_MS);
+    // A failed query restarts by itself, and runs until it reaches the same record again.
+    let is_stuck = before == Some(Kind::QueryFailed)
+        && job.state == JobState::Running
+        && job.lag_ms > findings.before.get(&id).map(|it| findings.now_ms - it.since_ms);
     let kind = match health.fault {
         Some(Fault::Failed | Fault::Blocked | Fault::Retrying) => failure(job),
+        // The backlog of a failure is not a second alert.
+        Some(Fault::Lagging) if before == Some(failure(job)) => failure(job),
         // A paused link still decides what a failover loses.
         Some(Fault::Lagging | Fault::Paused) if is_link_behind => Kind::MirrorBehind,
         Some(Fault::Lagging) => Kind::JobBehind,
         Some(Fault::Skipping) => Kind::JobSkipping,
         Some(Fault::Paused) => Kind::JobPaused,
         Some(Fault::Unknown) => Kind::JobNotRunning,
+        None if is_stuck => Kind::QueryFailed,
         None if job.state == JobState::Starting => Kind::JobNotRunning,
         None => {
             let was_behind = matches!(before, Some(Kind::JobBehind | Kind::MirrorBehind));
@@ -131,6 +149,9 @@ fn problem(job: &JobStatus, kind: Kind, now_ms: i64) -> Problem {
         JobState::Failed => problem.due_ms = since_ms,
         JobState::Retrying => problem.title = problem.title.replace(" has failed", " is retrying"),
         JobState::Blocked => problem.title = problem.title.replace(" has failed", " is blocked"),
+        JobState::Running if kind == failure(job) => {
+            problem.title = format!("The {label} is still behind after a failure");
+        }
         _ => {}
     }
     let reason = job.reason.as_deref().and_then(|it| it.lines().next());

@@ -46,7 +46,7 @@ pub(crate) fn evaluate(
         findings.unknown_prefix("");
         return ProblemList { cluster_id: previous.cluster_id.clone(), ..findings.finish() };
     }
-    let off = Thresholds { lag_seconds: 0, disk_percent: 0, except_groups: Vec::new() };
+    let off = Thresholds { lag_seconds: 0, disk_percent: 0, ..Thresholds::default() };
     let limits = thresholds.unwrap_or(&off);
     cluster::brokers(&mut findings, seen);
     reports::health(&mut findings, seen);
