@@ -14,6 +14,27 @@ export const tasks = ({ look }) => ({
     await hand.click("button", "Add", dialog);
     await seen(page.getByRole("table", { name: "Receivers" }), "Slack");
   },
+  "add a team for alerts": async (page, hand) => {
+    await hand.click("link", "Alerts");
+    await hand.click("button", "Add team");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("Name").fill("finance");
+    await dialog.getByLabel("Subjects").fill("ledger-*, invoices");
+    await look(page, "new-team");
+    await hand.click("button", "Save", dialog);
+    await seen(page.getByRole("table", { name: "Teams" }), "Subjects: ledger-*, invoices");
+  },
+  "add and end a silence": async (page, hand) => {
+    await hand.click("link", "Alerts");
+    await hand.click("button", "Add silence");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("Subjects").fill("backfill-*");
+    await look(page, "new-silence");
+    await hand.click("button", "Silence", dialog);
+    await seen(page.getByRole("table", { name: "Silences" }), "Subjects: backfill-*");
+    await hand.click("button", "End now");
+    await seen(page, "No silences");
+  },
 });
 
 export const screens = () => ({

@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use env::Env;
-use health::{ProblemList, Thresholds};
+use health::Thresholds;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell};
 
-use crate::alerts::{Alerts, Part, Shared};
+use crate::alerts::{Alerts, Shared};
 use crate::console::Console;
 use crate::metrics::{Metrics, Reading};
 use crate::survey::ClusterSnapshot;
@@ -46,9 +46,7 @@ pub(crate) struct Keeper {
     folder: Option<PathBuf>,
     kept: OnceCell<Kept>,
     /// What the consoles of other nodes know, if this one is beside a broker.
-    shared: Option<Shared>,
-    /// Whether the others do not know yet what was told here.
-    is_told_alone: AtomicBool,
+    shared: Option<Arc<Shared>>,
     /// Notified when a chart asks for metrics.
     watched: Notify,
 }
@@ -62,8 +60,8 @@ struct Kept {
 
 impl Keeper {
     pub(crate) fn new(env: &Env, folder: Option<PathBuf>, shared: Option<Shared>) -> Self {
-        let (env, kept, is_told_alone) = (env.clone(), OnceCell::new(), AtomicBool::new(false));
-        Self { env, folder, kept, shared, is_told_alone, watched: Notify::new() }
+        let (env, kept, shared) = (env.clone(), OnceCell::new(), shared.map(Arc::new));
+        Self { env, folder, kept, shared, watched: Notify::new() }
     }
 
     /// Whether settings are there after a restart.
@@ -74,11 +72,12 @@ impl Keeper {
     async fn kept(&self) -> &Kept {
         let open = || async {
             let day = self.read(DAY_FILE).await;
-            let alerts = self.read(ALERTS_FILE).await.and_then(|bytes| Alerts::read(&bytes));
+            let alerts = self.read(ALERTS_FILE).await;
+            let path = self.folder.as_ref().map(|it| it.join(ALERTS_FILE));
             let may_change = self.read(ASSISTANTS_FILE).await.is_some();
             Kept {
                 metrics: Mutex::new(Metrics::open(day.as_deref())),
-                alerts: alerts.unwrap_or_default(),
+                alerts: Alerts::new(&self.env, path, alerts.as_deref(), self.shared.clone()),
                 assistants_may_change: AtomicBool::new(may_change),
             }
         };
@@ -100,24 +99,14 @@ impl Keeper {
 
     /// The alerts as all nodes know them, or as this one knew them last.
     pub(crate) async fn alerts(&self) -> &Alerts {
-        let alerts = &self.kept().await.alerts;
-        let Some(shared) = &self.shared else { return alerts };
-        match shared.news().await {
-            Ok(news) => {
-                let is_new = !news.is_empty();
-                let saved = match alerts.learn(news) {
-                    true => {
-                        self.is_told_alone.store(true, Ordering::Relaxed);
-                        self.save_alerts(Part::Settings).await
-                    }
-                    false if is_new => self.write_alerts(alerts).await,
-                    false => Ok(()),
-                };
-                saved.unwrap_or_else(|error| tracing::warn!("{error}"));
-            }
-            Err(error) => tracing::warn!("cannot read the alerts of other nodes: {error}"),
-        }
+        let alerts = self.last_alerts().await;
+        alerts.refresh().await;
         alerts
+    }
+
+    /// The alerts without a request to the cluster.
+    pub(crate) async fn last_alerts(&self) -> &Alerts {
+        &self.kept().await.alerts
     }
 
     /// As this node last knew them.
@@ -137,7 +126,7 @@ impl Keeper {
 
     /// The node's own client, if the console is beside a broker.
     pub(crate) fn node_client(&self) -> Option<&client_core::Cluster> {
-        self.shared.as_ref().map(Shared::cluster)
+        self.shared.as_deref().map(Shared::cluster)
     }
 
     /// Whether the operator lets assistants change what their users may change.
@@ -229,33 +218,6 @@ impl Keeper {
         }
     }
 
-    /// Sends what has changed, unless another node does. Without receivers, the list is not read.
-    pub(crate) async fn notify(&self, console: &Console) -> Option<Arc<ProblemList>> {
-        if self.is_told_alone.load(Ordering::Relaxed) {
-            self.save_told().await;
-        }
-        if !self.alerts().await.has_receivers() {
-            return None;
-        }
-        // Every node reads it, so that each can continue from it when the evaluating one is lost.
-        let list = console.problems().await;
-        if let Some(shared) = &self.shared
-            && !shared.is_notifier().await
-        {
-            return Some(list);
-        }
-        if self.kept().await.alerts.notify(console, &list).await {
-            self.save_told().await;
-        }
-        Some(list)
-    }
-
-    async fn save_told(&self) {
-        let saved = self.save_alerts(Part::Told).await;
-        self.is_told_alone.store(saved.is_err(), Ordering::Relaxed);
-        saved.unwrap_or_else(|error| tracing::warn!("{error}"));
-    }
-
     async fn sample(&self, reading: Reading) {
         let add = |metrics: &mut Metrics| {
             let step = metrics.add(reading)?;
@@ -270,27 +232,5 @@ impl Keeper {
         // The next step writes it again.
         saved
             .unwrap_or_else(|error| tracing::warn!("cannot store the last day's metrics: {error}"));
-    }
-
-    /// Stores a part of the alerts, here and for the other nodes.
-    ///
-    /// # Errors
-    /// Why it will be gone after a restart, or why others do not know it.
-    pub(crate) async fn save_alerts(&self, part: Part) -> Result<(), String> {
-        let alerts = &self.kept().await.alerts;
-        self.write_alerts(alerts).await?;
-        let Some(shared) = &self.shared else { return Ok(()) };
-        let written = shared.write(part, alerts.part(part)).await;
-        written.map_err(|error| format!("cannot share the alerts with other nodes: {error}"))
-    }
-
-    async fn write_alerts(&self, alerts: &Alerts) -> Result<(), String> {
-        let Some(folder) = &self.folder else { return Ok(()) };
-        let written = alerts.write();
-        let (path, files) = (folder.join(ALERTS_FILE), self.env.files().clone());
-        let saved = self.env.blocking(move || files.write_secret(path, &written)).await;
-        saved.map_err(|error| {
-            format!("cannot store the alerts, so they last only until a restart: {error}")
-        })
     }
 }

@@ -59,6 +59,9 @@ struct Webhook(Arc<parking_lot::Mutex<Vec<Value>>>);
 
 impl Handler for Webhook {
     fn answer(&self, request: Request) -> Answering {
+        if request.path == "/hangs" {
+            return Box::pin(std::future::pending());
+        }
         let received = Arc::clone(&self.0);
         Box::pin(async move {
             let body = request.body.read(1 << 20).await.unwrap();
@@ -85,17 +88,32 @@ fn the_loss_of_any_broker_is_one_alert_within_30_seconds() {
                 env.spawn("phone", web::serve(env.clone(), listener, Default::default(), handler)),
             );
             let mut worlds = start_all(&hosts, true).await;
-            let alerts = r#"{"receivers": [{"channel": "webhook", "url": "http://phone/"}]}"#;
+            let alerts = r#"{"receivers": [
+                {"channel": "slack", "url": "http://phone/hangs"},
+                {"channel": "teams", "url": "http://phone/hangs"},
+                {"channel": "webhook", "url": "http://phone/", "severity": "error"}]}"#;
             let port = worlds[0].port("console");
             assert_eq!(
                 worlds[0].ask(port, None, (Method::PUT, "/api/alerts"), alerts).await.0,
                 204
             );
+            let silence = r#"{"match": {"kinds": ["lag"]}, "seconds": 600, "comment": "backfill"}"#;
+            let route = (Method::POST, "/api/alerts/silences");
+            assert_eq!(worlds[0].ask(port, None, route, silence).await.0, 200);
             env.sleep(Duration::from_secs(15)).await;
             hosts[lost - 1].kill();
             drop(worlds.remove(lost - 1));
             env.sleep(Duration::from_secs(30)).await;
             assert_eq!(*webhook.0.lock(), [json!(format!("broker/{lost}"))]);
+            env.sleep(Duration::from_secs(30)).await;
+            for world in &worlds {
+                let (_, page) =
+                    world.ask(world.port("console"), None, (Method::GET, "/api/alerts"), "").await;
+                let page: Value = serde_json::from_str(&page).unwrap();
+                assert_eq!(page["silences"][0]["comment"], "backfill");
+                let count = |list: &str| page[list].as_array().unwrap().len();
+                assert_eq!((count("history"), count("failures")), (3, 2), "{page}");
+            }
         });
     }
 }

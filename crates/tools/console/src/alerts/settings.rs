@@ -1,11 +1,18 @@
 //! What alerts are about, who gets them, and when nobody wants any.
 
-use health::{Kind, Thresholds};
+use std::collections::BTreeMap;
+
+use health::{Kind, Matcher, Problem, Severity, Team, Thresholds};
 use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::{Offset, TimeZone};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use web::client::Target as Address;
+use web::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
+use web::{Credentials, HeaderMap};
+
+use crate::error::Error;
 
 /// Alerts as an operator sets them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,11 +31,16 @@ pub(crate) struct Settings {
     pub(crate) partitions: bool,
     pub(crate) quiet: Option<Quiet>,
     pub(crate) receivers: Vec<Receiver>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) teams: Vec<Team>,
+    /// Where people open the console. Without it, notifications have no links.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) console_url: String,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        let Thresholds { lag_seconds, except_groups, disk_percent } = Thresholds::default();
+        let Thresholds { lag_seconds, except_groups, disk_percent, teams } = Thresholds::default();
         Self {
             lag_seconds,
             except_groups,
@@ -37,6 +49,8 @@ impl Default for Settings {
             partitions: true,
             quiet: None,
             receivers: Vec::new(),
+            teams,
+            console_url: String::new(),
         }
     }
 }
@@ -59,6 +73,8 @@ pub(crate) enum Channel {
     Webhook,
     Slack,
     PagerDuty,
+    /// Microsoft Teams.
+    Teams,
 }
 
 /// Who gets alerts.
@@ -75,6 +91,14 @@ pub(crate) struct Receiver {
     /// The integration key of PagerDuty; likewise.
     #[serde(default)]
     pub(crate) key: String,
+    /// Their values are secrets. If they are left out in a change, they stay as they were.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) headers: Option<BTreeMap<String, String>>,
+    /// Without a team or a severity, it gets every problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) team: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) severity: Option<Severity>,
 }
 
 /// PagerDuty's address for events, outside of the European Union.
@@ -83,6 +107,32 @@ const RECEIVERS_MAX: usize = 20;
 const EXCEPTIONS_MAX: usize = 1_000;
 const TEXT_BYTES_MAX: usize = 2_048;
 const LAG_SECONDS_MAX: u64 = 30 * 86_400;
+const TEAMS_MAX: usize = 50;
+const NAME_BYTES_MAX: usize = 256;
+/// For a matcher, and for a receiver's headers, as JSON.
+const JSON_BYTES_MAX: usize = 8_192;
+/// The HTTP client sets these.
+const RESERVED_HEADERS: [&str; 4] = ["host", "content-length", "transfer-encoding", "connection"];
+
+fn require(holds: bool, otherwise: &str) -> Result<(), Error> {
+    if holds { Ok(()) } else { Err(Error::bad_request(otherwise)) }
+}
+
+pub(super) fn check_matcher(matcher: &Matcher) -> Result<(), Error> {
+    if let Some(kind) = matcher.unknown_kind() {
+        let message =
+            format!("'{kind}' is not a kind or type of problem, such as lag or BrokerDown");
+        return Err(Error::bad_request(message));
+    }
+    require(
+        json!(matcher).to_string().len() <= JSON_BYTES_MAX,
+        "the patterns are longer than 8 KiB",
+    )?;
+    require(
+        *matcher != Matcher::default(),
+        "name a subject, owner, tenant or kind; the subject * matches every problem",
+    )
+}
 
 impl Receiver {
     /// Takes what is a secret from the receiver with the same id, if it is left out here.
@@ -95,31 +145,75 @@ impl Receiver {
             if self.key.is_empty() && self.url == known.url {
                 self.key.clone_from(&known.key);
             }
+            if self.headers.is_none() && self.url == known.url {
+                self.headers.clone_from(&known.headers);
+            }
         }
+        self.headers = self.headers.take().filter(|it| !it.is_empty());
         if self.url.is_empty() && self.channel == Channel::PagerDuty {
             PAGERDUTY.clone_into(&mut self.url);
         }
     }
 
-    pub(crate) fn check(&self) -> Result<(), String> {
-        if self.url.len() > TEXT_BYTES_MAX || self.key.len() > TEXT_BYTES_MAX {
-            return Err("the URL or the key is too long".to_owned());
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        require(
+            self.url.len().max(self.key.len()) <= TEXT_BYTES_MAX,
+            "the URL or the key is too long",
+        )?;
+        require(
+            Address::parse(&self.url).is_some(),
+            "the URL is not valid; expected http://host/path or https://host/path",
+        )?;
+        require(
+            self.channel != Channel::PagerDuty || !self.key.is_empty(),
+            "PagerDuty needs the integration key of a service",
+        )?;
+        require(
+            json!(self.headers).to_string().len() <= JSON_BYTES_MAX,
+            "the headers are longer than 8 KiB",
+        )?;
+        self.request_headers().map(drop)
+    }
+
+    /// The URL's `user:password`, and what follows it.
+    fn split_login(&self) -> Option<(&str, &str)> {
+        let rest = self.url.split_once("://")?.1;
+        let at = rest.split(['/', '?', '#']).next()?.rfind('@')?;
+        Some((&rest[..at], &rest[at + 1..]))
+    }
+
+    /// An error quotes neither a value nor an invalid name, which may be a misplaced secret.
+    pub(super) fn request_headers(&self) -> Result<HeaderMap, Error> {
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        for (name, value) in self.headers.iter().flatten() {
+            let (Ok(name), Ok(mut value)) =
+                (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(value))
+            else {
+                return Err(Error::bad_request("the name or value of a header is not valid"));
+            };
+            require(
+                !RESERVED_HEADERS.contains(&name.as_str()),
+                &format!("the header {name} cannot be set"),
+            )?;
+            value.set_sensitive(true);
+            headers.insert(name, value);
         }
-        if Address::parse(&self.url).is_none() {
-            return Err(
-                "the URL is not valid; expected http://host/path or https://host/path".to_owned()
-            );
+        if let Some((login, _)) = self.split_login() {
+            let decode = |text: &str| web::url::decode(text).as_deref().unwrap_or(text).to_owned();
+            let (name, password) = login.split_once(':').unwrap_or((login, ""));
+            let login = Credentials { name: decode(name), password: decode(password) };
+            let other = headers.insert(AUTHORIZATION, login.header());
+            require(other.is_none(), "use either a login in the URL or an Authorization header")?;
         }
-        if self.channel == Channel::PagerDuty && self.key.is_empty() {
-            return Err("PagerDuty needs the integration key of a service".to_owned());
-        }
-        Ok(())
+        Ok(headers)
     }
 
     /// The address without what is secret in it.
     pub(crate) fn shown(&self) -> String {
         let host = Address::parse(&self.url).map_or(String::new(), |address| address.host);
-        let secret = if self.key.is_empty() { &self.url } else { &self.key };
+        let url = self.split_login().map_or(self.url.as_str(), |it| it.1);
+        let secret = if self.key.is_empty() { url } else { self.key.as_str() };
         let end: String =
             secret.chars().rev().take(4).collect::<Vec<_>>().into_iter().rev().collect();
         format!("{host} …{end}")
@@ -128,22 +222,29 @@ impl Receiver {
 
 impl Settings {
     /// Completes new settings with what the old ones know, and checks them.
-    pub(crate) fn complete(&mut self, known: &Self) -> Result<(), String> {
-        if self.receivers.len() > RECEIVERS_MAX || self.except_groups.len() > EXCEPTIONS_MAX {
-            return Err(format!(
+    pub(crate) fn complete(&mut self, known: &Self) -> Result<(), Error> {
+        require(
+            self.receivers.len() <= RECEIVERS_MAX && self.except_groups.len() <= EXCEPTIONS_MAX,
+            &format!(
                 "at most {RECEIVERS_MAX} receivers and {EXCEPTIONS_MAX} exceptions are allowed"
-            ));
-        }
-        if self.disk_percent > 99 || self.lag_seconds > LAG_SECONDS_MAX {
-            return Err(
-                "the free disk space threshold can be at most 99 %, and the lag threshold at most \
-                 30 days"
-                    .to_owned(),
-            );
-        }
+            ),
+        )?;
+        require(
+            self.disk_percent <= 99 && self.lag_seconds <= LAG_SECONDS_MAX,
+            "the free disk space threshold can be at most 99 %, and the lag threshold at most \
+             30 days",
+        )?;
         if let Some(quiet) = &self.quiet {
-            quiet.read()?;
+            quiet.read().map_err(Error::bad_request)?;
         }
+        let url = &self.console_url;
+        let is_plain =
+            url.len() <= NAME_BYTES_MAX && !url.contains(['@', '?', '#', '|', ' ', '\n']);
+        require(
+            url.is_empty() || (is_plain && Address::parse(url).is_some()),
+            "the console URL is not valid; expected https://host/path, without a login or query",
+        )?;
+        self.check_teams()?;
         let used = known.receivers.iter().chain(&self.receivers).map(|receiver| receiver.id);
         let mut next = used.max().unwrap_or(0);
         for receiver in &mut self.receivers {
@@ -157,9 +258,75 @@ impl Settings {
         Ok(())
     }
 
+    fn check_teams(&self) -> Result<(), Error> {
+        require(self.teams.len() <= TEAMS_MAX, &format!("at most {TEAMS_MAX} teams are allowed"))?;
+        let count = |name: &str| self.teams.iter().filter(|it| it.name == name).count();
+        for team in &self.teams {
+            require(
+                (1..=NAME_BYTES_MAX).contains(&team.name.len()),
+                "a team's name is empty or too long",
+            )?;
+            require(count(&team.name) == 1, &format!("team {} exists already", team.name))?;
+            require(
+                team.lag_seconds <= Some(LAG_SECONDS_MAX),
+                "the lag threshold can be at most 30 days",
+            )?;
+            check_matcher(&team.matcher)?;
+        }
+        for name in self.receivers.iter().filter_map(|it| it.team.as_deref()) {
+            require(count(name) == 1, &format!("a receiver needs the team {name}"))?;
+        }
+        Ok(())
+    }
+
+    /// What 0.1.0 can read. It would send the wrong requests to the other receivers.
+    pub(super) fn for_older_releases(&self) -> Self {
+        let mut basic = Self { teams: Vec::new(), console_url: String::new(), ..self.clone() };
+        basic.receivers.retain(|it| {
+            it.channel != Channel::Teams
+                && it.headers.is_none()
+                && it.team.is_none()
+                && it.severity.is_none()
+        });
+        basic
+    }
+
+    /// The settings without their secrets.
+    pub(super) fn shown(&self) -> Value {
+        let receivers = self.receivers.iter().map(|it| {
+            let names = it.headers.as_ref().map(|all| all.keys().collect::<Vec<_>>());
+            let mut shown = json!({"id": it.id, "channel": it.channel, "to": it.shown()});
+            for (field, value) in [
+                ("team", json!(it.team)),
+                ("severity", json!(it.severity)),
+                ("header_names", json!(names)),
+            ] {
+                if !value.is_null() {
+                    shown[field] = value;
+                }
+            }
+            shown
+        });
+        let mut shown = json!(self);
+        shown["receivers"] = receivers.collect();
+        shown
+    }
+
+    pub(super) fn routes(&self, problem: &Problem, to: &Receiver) -> bool {
+        let team = self.teams.iter().find(|it| to.team.as_ref() == Some(&it.name));
+        self.wants(problem.kind)
+            && to.severity.is_none_or(|it| it == problem.severity)
+            && team.is_none_or(|it| it.matcher.is_affected_by(problem))
+    }
+
     pub(crate) fn thresholds(&self) -> Thresholds {
         let Self { lag_seconds, disk_percent, .. } = *self;
-        Thresholds { lag_seconds, disk_percent, except_groups: self.except_groups.clone() }
+        Thresholds {
+            lag_seconds,
+            disk_percent,
+            except_groups: self.except_groups.clone(),
+            teams: self.teams.clone(),
+        }
     }
 
     /// Whether problems of this kind are sent. They are listed either way.
@@ -170,7 +337,9 @@ impl Settings {
                 self.partitions
             }
             Kind::DiskOffline | Kind::DiskAlmostFull => self.disk_percent > 0,
-            Kind::GroupLate | Kind::JobBehind => self.lag_seconds > 0,
+            Kind::GroupLate | Kind::JobBehind => {
+                self.lag_seconds > 0 || self.teams.iter().any(|it| it.lag_seconds > Some(0))
+            }
             _ => kind.alerts(),
         }
     }
@@ -220,7 +389,7 @@ mod tests {
     use super::*;
 
     fn webhook(id: u32, url: &str) -> Receiver {
-        Receiver { id, channel: Channel::Webhook, url: url.to_owned(), key: String::new() }
+        serde_json::from_value(json!({"id": id, "channel": "webhook", "url": url})).unwrap()
     }
 
     #[test]

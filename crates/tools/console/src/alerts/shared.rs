@@ -1,5 +1,5 @@
 //! What the consoles of a cluster's nodes share about alerts: a compacted topic with a record for
-//! the settings, one for what was told, and one for whether AI agents may make changes.
+//! each [`Part`], and one for whether AI agents may make changes.
 //!
 //! Each node takes settings. The one that leads the topic tells people, or the next that is alive.
 
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client_core::{Cluster, Error, Placement, Replay, StateTopic};
+use serde_json::Value;
 use tokio::sync::Mutex;
 use wire::messages::ApiVersionsRequest;
 use wire::{ErrorCode, Str};
@@ -17,30 +18,55 @@ const AGENTS_KEY: &str = "agents-may-change";
 const REPLICATION_FACTOR: i16 = 3;
 /// The loss of the topic's leader must not hold up the alert about it.
 const LOOKUP_MAX_MS: u64 = 3_000;
-const READ_MAX: Duration = Duration::from_secs(5);
+const READ_MAX_MS: u64 = 5_000;
+const READ_MAX: Duration = Duration::from_millis(READ_MAX_MS);
 const WRITE_MAX: Duration = Duration::from_secs(10);
 /// How long another node may take to say that it is alive.
 const ALIVE_MAX: Duration = Duration::from_secs(5);
 
-/// A record of the topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
+/// The key of a record. Older releases ignore the last two.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
     Settings,
-    /// What each receiver knows.
+    /// The open alerts of all receivers.
     Told,
+    Silence(u32),
+    History(u32),
 }
 
 impl Part {
-    const fn key(self) -> &'static str {
+    fn key(self) -> String {
         match self {
-            Self::Settings => "settings",
-            Self::Told => "told",
+            Self::Settings => "settings".to_owned(),
+            Self::Told => "told".to_owned(),
+            Self::Silence(id) => format!("silence/{id}"),
+            Self::History(slot) => format!("history/{slot}"),
         }
     }
 
     fn of_key(key: &[u8]) -> Option<Self> {
-        [Self::Settings, Self::Told].into_iter().find(|part| part.key().as_bytes() == key)
+        let key = std::str::from_utf8(key).ok()?;
+        let number = key.split_once('/').and_then(|it| it.1.parse().ok()).unwrap_or(0);
+        let all = [Self::Settings, Self::Told, Self::Silence(number), Self::History(number)];
+        all.into_iter().find(|part| part.key() == key)
     }
+}
+
+pub(super) struct Record {
+    pub(super) part: Part,
+    pub(super) value: Option<Bytes>,
+}
+
+impl Record {
+    pub(super) fn new(part: Part, value: Option<Value>) -> Self {
+        Self { part, value: value.map(|it| it.to_string().into()) }
+    }
+}
+
+struct Reader {
+    replay: Replay,
+    /// The last record of each part. They wait here until the end is reached, since any may be outdated.
+    records: Vec<Record>,
 }
 
 /// The topic, as the console of one node uses it.
@@ -48,7 +74,7 @@ pub(crate) struct Shared {
     node: i32,
     topic: StateTopic,
     /// Reads the topic on from where it stopped.
-    reader: Mutex<Option<Replay>>,
+    reader: Mutex<Option<Reader>>,
 }
 
 impl Shared {
@@ -60,7 +86,7 @@ impl Shared {
     ///
     /// # Errors
     /// The topic cannot be read now.
-    pub(crate) async fn news(&self) -> Result<Vec<(Part, Bytes)>, Error> {
+    pub(super) async fn news(&self) -> Result<Vec<Record>, Error> {
         let mut reader = self.reader.lock().await;
         let ends = self.topic.end_offsets(vec![0], false);
         let Ok(ends) = tokio::time::timeout(Duration::from_millis(LOOKUP_MAX_MS), ends).await
@@ -77,31 +103,29 @@ impl Shared {
             Err(error) => return Err(error),
         };
         // A topic that is shorter than before was recreated.
-        drop(reader.take_if(|replay| replay.position() > end));
-        let replay = reader.get_or_insert_with(|| self.topic.replay());
+        drop(reader.take_if(|it| it.replay.position() > end));
+        let Reader { replay, records } = reader
+            .get_or_insert_with(|| Reader { replay: self.topic.replay(), records: Vec::new() });
         let env = self.topic.cluster().env();
         let give_up = env.now() + READ_MAX;
-        let mut news = Vec::new();
-        while env.now() < give_up
-            && let Some(records) = replay.next(end).await?
-        {
-            for record in records {
-                let part = record.key.as_deref().and_then(Part::of_key);
-                news.extend(part.zip(record.value));
+        while let Some(fetched) = replay.next(end).await? {
+            for record in fetched {
+                if let Some(part) = record.key.as_deref().and_then(Part::of_key) {
+                    records.retain(|it| it.part != part);
+                    records.push(Record { part, value: record.value });
+                }
+            }
+            if env.now() >= give_up && replay.position() < end {
+                let address = format!("the leader of {TOPIC}");
+                return Err(Error::TimedOut { address, timeout_ms: READ_MAX_MS });
             }
         }
-        Ok(news)
+        Ok(std::mem::take(records))
     }
 
-    /// Tells the other nodes.
-    ///
-    /// # Errors
-    /// Why they do not hear of it.
-    pub(crate) async fn write(&self, part: Part, value: Vec<u8>) -> Result<(), String> {
-        self.topic.ensure_compacted(REPLICATION_FACTOR).await.map_err(|error| error.to_string())?;
-        let key = Bytes::from_static(part.key().as_bytes());
-        let appended = self.topic.append(key, Some(value.into()), WRITE_MAX).await;
-        appended.map(drop).map_err(|error| error.to_string())
+    pub(super) async fn write(&self, record: &Record) -> Result<(), Error> {
+        self.topic.ensure_compacted(REPLICATION_FACTOR).await?;
+        self.topic.append(record.part.key().into(), record.value.clone(), WRITE_MAX).await.map(drop)
     }
 
     pub(crate) fn cluster(&self) -> &Cluster {

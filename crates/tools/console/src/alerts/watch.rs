@@ -5,6 +5,7 @@ use std::time::Duration;
 use env::Instant;
 use health::Kind;
 
+use super::delivery::notify;
 use crate::console::Console;
 
 const FIRST_DELAY: Duration = Duration::from_secs(10);
@@ -17,8 +18,13 @@ const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 const URGENT_PERIOD: Duration = Duration::from_secs(20);
 
 pub(crate) async fn watch(console: &Console) {
+    console.cluster().env().sleep(FIRST_DELAY).await;
+    let alerts = console.keeper().last_alerts().await;
+    tokio::join!(Box::pin(keep_checking(console)), alerts.keep_saving());
+}
+
+async fn keep_checking(console: &Console) {
     let env = console.cluster().env();
-    env.sleep(FIRST_DELAY).await;
     let (mut brokers, mut next_check) = (Vec::new(), env.now());
     let mut urgent_until: Option<Instant> = None;
     loop {
@@ -33,10 +39,14 @@ pub(crate) async fn watch(console: &Console) {
             brokers = live;
         }
         if env.now() >= next_check {
-            let pause = match Box::pin(console.keeper().notify(console)).await {
+            let pause = match Box::pin(notify(console)).await {
                 None => IDLE_INTERVAL,
                 Some(_) if urgent_until.is_some_and(|it| env.now() < it) => URGENT_INTERVAL,
-                Some(list) if list.pending().any(|it| it.kind == Kind::BrokerDown) => {
+                Some(list)
+                    if list
+                        .pending()
+                        .any(|it| matches!(it.kind, Kind::BrokerDown | Kind::NoController)) =>
+                {
                     PROBE_INTERVAL
                 }
                 Some(_) => CHECK_INTERVAL,

@@ -4,7 +4,7 @@ use serde_json::json;
 use web::Response;
 
 use super::authorization::{Right, has, need};
-use crate::alerts::{Part, Receiver, Settings, shown};
+use crate::alerts::{NewSilence, Receiver, Settings, send_test};
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 
@@ -13,33 +13,45 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let may_change = has(&call, Right::AlterConfigs).await?;
     let keeper = call.console.keeper();
     let alerts = keeper.alerts().await;
-    let settings = alerts.settings();
     let list = call.console.problems().await;
-    let failures = settings.receivers.iter().filter_map(|receiver| {
-        Some(json!({"id": receiver.id, "reason": alerts.failure(receiver.id)?}))
-    });
-    answer(&json!({
-        "settings": shown(&settings),
-        "failures": failures.collect::<Vec<_>>(),
-        "may_change": may_change,
-        "is_lasting": keeper.is_lasting(),
-        "problems": list.raised().collect::<Vec<_>>(),
-        "rules": alerts.rules(),
-    }))
+    // Whoever may add a receiver can learn of every problem anyway.
+    let mut shown = alerts.shown(&list, may_change);
+    shown["may_change"] = json!(may_change);
+    shown["is_lasting"] = json!(keeper.is_lasting());
+    shown["problems"] = json!(list.raised().collect::<Vec<_>>());
+    answer(&shown)
 }
 
 pub(crate) async fn change(mut call: Call) -> Result<Response, Error> {
     let settings: Settings = call.json().await?;
     need(&call, Right::AlterConfigs).await?;
     let keeper = call.console.keeper();
-    keeper.alerts().await.change(settings)?;
-    keeper.save_alerts(Part::Settings).await.map_err(|error| Error::new(500, error))?;
+    keeper.alerts().await.change(settings).await?;
     Ok(Response::empty())
 }
 
 pub(crate) async fn test(mut call: Call) -> Result<Response, Error> {
     let receiver: Receiver = call.json().await?;
     need(&call, Right::AlterConfigs).await?;
-    call.console.keeper().alerts().await.test(&call.console, receiver).await?;
+    Box::pin(send_test(&call.console, receiver)).await?;
+    Ok(Response::empty())
+}
+
+pub(crate) async fn add_silence(mut call: Call) -> Result<Response, Error> {
+    let new: NewSilence = call.json().await?;
+    need(&call, Right::AlterConfigs).await?;
+    let admin = call.admin();
+    // Apache Kafka does not tell a client its principal.
+    let author =
+        admin.whoami().await?.map_or_else(|| "unknown".to_owned(), |it| it.name.to_string());
+    let silence = new.begin(author, call.cluster().env().clock().wall_ms())?;
+    let id = call.console.keeper().alerts().await.add_silence(silence).await?;
+    answer(&json!({"id": id}))
+}
+
+pub(crate) async fn end_silence(call: Call) -> Result<Response, Error> {
+    need(&call, Right::AlterConfigs).await?;
+    let id: u32 = call.number(0)?;
+    call.console.keeper().alerts().await.end_silence(id).await?;
     Ok(Response::empty())
 }

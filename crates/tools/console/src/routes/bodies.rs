@@ -12,11 +12,41 @@ fn receiver() -> Value {
         "required": ["channel"],
         "properties": {
             "id": {"type": "integer"},
-            "channel": {"type": "string", "enum": ["webhook", "slack", "pagerduty"]},
+            "channel": {"type": "string", "enum": ["webhook", "slack", "pagerduty", "teams"]},
             "url": text,
             "key": text,
+            "headers": {"type": "object", "additionalProperties": text},
+            "team": text,
+            "severity": {"type": "string", "enum": ["error", "warning"]},
         },
     })
+}
+
+/// Selects problems.
+fn matcher() -> Value {
+    let list = json!({"type": "array", "items": {"type": "string"}});
+    json!({
+        "type": "object",
+        "properties": {"subjects": list, "owners": list, "tenants": list, "kinds": list},
+    })
+}
+
+fn alerts() -> Value {
+    let [text, integer, flag] = ["string", "integer", "boolean"].map(|it| json!({"type": it}));
+    let quiet = json!({
+        "type": "object", "required": ["from", "to", "zone"],
+        "properties": {"from": text, "to": text, "zone": text},
+    });
+    let team = json!({
+        "type": "object", "required": ["name", "match"],
+        "properties": {"name": text, "match": matcher(), "lag_seconds": integer},
+    });
+    json!({"type": "object", "properties": {
+        "lag_seconds": integer, "except_groups": {"type": "array", "items": text},
+        "disk_percent": integer, "connectors": flag, "partitions": flag, "quiet": quiet,
+        "receivers": {"type": "array", "items": receiver()},
+        "teams": {"type": "array", "items": team}, "console_url": text,
+    }})
 }
 
 /// The key or value of a record to produce.
@@ -111,13 +141,8 @@ fn resource_schemas() -> Value {
         })),
         "Receiver": receiver(),
         "AgentPermissions": object(&["may_change"], json!({"may_change": {"type": "boolean"}})),
-        "Alerts": object(&[], json!({
-            "lag_seconds": integer, "except_groups": {"type": "array", "items": text},
-            "disk_percent": integer, "connectors": {"type": "boolean"},
-            "partitions": {"type": "boolean"},
-            "quiet": object(&["from", "to", "zone"], json!({"from": text, "to": text, "zone": text})),
-            "receivers": {"type": "array", "items": receiver()},
-        })),
+        "Alerts": alerts(),
+        "Silence": object(&["match", "seconds"], json!({"match": matcher(), "seconds": integer, "comment": text})),
         "ChatRequest": object(&[], json!({
             "messages": {"type": "array", "items": {"type": "object"}}, "question": text,
             "decision": object(&["id", "approved"], json!({"id": text, "approved": {"type": "boolean"}})),

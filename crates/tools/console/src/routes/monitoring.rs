@@ -43,11 +43,15 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "Get throughput, latency and lag over time, of the cluster or one of its resources",
         METRICS,
     ),
-    get("/api/alerts", |call| Box::pin(alerts::show(call)), "Get alert rules and receivers"),
+    get(
+        "/api/alerts",
+        |call| Box::pin(alerts::show(call)),
+        "Get alert rules, receivers, silences and history",
+    ),
     change(
         ("PUT", "/api/alerts"),
         |call| Box::pin(alerts::change(call)),
-        "Update alerts; omitted URLs and keys are kept",
+        "Update alerts; omitted URLs, keys and headers are kept",
         Some("Alerts"),
         "",
     ),
@@ -56,6 +60,20 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         |call| Box::pin(alerts::test(call)),
         "Send a test alert to a receiver",
         Some("Receiver"),
+        "",
+    ),
+    change(
+        ("POST", "/api/alerts/silences"),
+        |call| Box::pin(alerts::add_silence(call)),
+        "Silence the matching alerts for a time",
+        Some("Silence"),
+        "Response",
+    ),
+    change(
+        ("DELETE", "/api/alerts/silences/{silence}"),
+        |call| Box::pin(alerts::end_silence(call)),
+        "End a silence",
+        None,
         "",
     ),
 ];
