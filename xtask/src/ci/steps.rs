@@ -362,6 +362,8 @@ pub(super) const STEPS: &[Step] = &[
     suite("console-actions", "console/test_actions.py", "console"),
     suite("console-tables", "console/test_tables.py", "console lakehouse"),
     suite("jmx-exporter", "console/test_jmx_exporter.py -k same_series", "jmx-exporter metrics").takes(2),
+    suite("problems", "console/test_problems.py", "health console deploy/ crates/ottla/src/services/").takes(10),
+    suite("lost-broker", "console/test_lost_broker.py", "health console").takes(3),
     suite("prometheus", "console/test_prometheus.py", "metrics deploy/ node").takes(2),
     suite("kubernetes", "kubernetes -k not test_day_two and not test_faults", "operator deploy/ crates/ottla/src/launch/ docs/guide/kubernetes-platform.md").takes(30),
     suite("kubernetes-changes", "kubernetes -k test_day_two or test_faults", "operator deploy/").takes(25),

@@ -1,0 +1,187 @@
+"""On three secure hosts, each failure raises one problem, the same everywhere, and no harmless situation raises any.
+
+The rows of problem_rows.py are played once, and then judged one by one. `-k` selects which are played.
+"""
+
+import contextlib
+import math
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from problem_rows import ALONE, TOGETHER, Expected, Row, group_late_throughout
+from problem_stage import CONSOLE, LAG_SECONDS, LINK, NAME, Stage
+from problem_views import View, Views
+
+from harness.plugin import kept_after_failure
+from harness.waiting import expect, succeed
+
+pytestmark = [
+    pytest.mark.namespaces,
+    pytest.mark.requires("ip", "prometheus", "prometheus-alertmanager"),
+    pytest.mark.timeout(2400),
+]
+ROWS = [*TOGETHER, *ALONE, group_late_throughout]
+#: How long after its threshold a problem must be everywhere, and how much before it the problem may appear.
+LATE_SECONDS, EARLY_SECONDS = 60, 10
+RESOLVE_SECONDS = 150
+#: More clients than this at once would overload two cores.
+SETUPS_AT_ONCE = 4
+
+
+class Play:
+    """One row, and when its steps happened."""
+
+    def __init__(self, row: Row, views: Views) -> None:
+        self.row, self.name, self.views, self.stage = row, row.__name__, views, views.stage
+        self.steps = row(self.stage, self.name)
+        self.expected: Expected | None = None
+        self.began = self.broken = self.repaired = self.ended = math.inf
+        self.errors: list[Exception] = []
+
+    @contextlib.contextmanager
+    def recording_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            self.errors.append(error)
+
+    def prepare(self) -> None:
+        with self.recording_errors():
+            self.expected = next(self.steps)
+
+    def cause(self) -> None:
+        self.began = time.monotonic()
+        with self.recording_errors():
+            next(self.steps, None)
+            self.broken = time.monotonic()
+            if self.expected:
+                succeed(lambda: self.expect_everywhere("firing"), self.expected.threshold + 2 * LATE_SECONDS)
+            elif self.row in TOGETHER:
+                time.sleep(LAG_SECONDS + LATE_SECONDS)
+
+    def repair(self) -> None:
+        self.repaired = time.monotonic()
+        with self.recording_errors():
+            next(self.steps, None)
+            if self.expected:
+                succeed(lambda: self.expect_everywhere("resolved"), RESOLVE_SECONDS)
+            if self.row in ALONE:
+                self.stage.cluster.wait_until_whole()
+        self.ended = time.monotonic()
+
+    def run(self) -> None:
+        self.cause()
+        self.repair()
+
+    def expect_everywhere(self, status: str) -> None:
+        assert self.expected
+        problem, is_firing = self.expected.id, status == "firing"
+        for view in self.views.watched():
+            recent = [it for it in view.samples[-1:] if it.began > (self.began if is_firing else self.repaired)]
+            shown = [problem in {id for _, id in it.problems} for it in recent]
+            expect(shown == [is_firing], f"{problem} is not {status} in {view.name}: {recent} {view.last_error}")
+        expect(("firing" in self.sent()[-1:]) == is_firing, f"{problem} is not {status} at the webhook")
+
+    def sent(self, receiver: str = "all") -> list[str]:
+        received = self.stage.outside.received(self.expected.id, receiver) if self.expected else []
+        return [it.alert["status"] for it in received if self.began <= it.time <= self.ended]
+
+    def check_view(self, view: View, expected: Expected) -> None:
+        """From its first appearance or its deadline until the repair, each sample has the problem."""
+        due = self.broken + expected.threshold + LATE_SECONDS
+        for sample in (it for it in view.samples if self.began < it.ended < self.repaired):
+            after = sample.ended - self.began
+            if (expected.type, expected.id) in sample.problems:
+                assert after > expected.threshold - EARLY_SECONDS, f"{view.name} has it after only {after:.0f} s"
+                due = min(due, sample.ended)
+            else:
+                assert sample.began < due, f"{view.name} lacks it after {after:.0f} s: {sample.problems}"
+
+    def check_webhook(self, expected: Expected) -> None:
+        both = ["firing", "resolved"]
+        assert self.sent() == both
+        firing, resolved, *_ = (it for it in self.stage.outside.received(expected.id) if it.time >= self.began)
+        assert firing.time - self.broken < expected.threshold + LATE_SECONDS
+        assert resolved.time > self.repaired
+        labels, notes = firing.alert["labels"], firing.alert["annotations"]
+        assert (labels["cluster_name"], notes["type"]) == (NAME, expected.type)
+        assert firing.alert["generatorURL"].startswith(f"{LINK}/")
+        assert notes.get("cause") and expected.affects in notes.get("affects", ""), notes
+        assert ("firing" in self.sent("pager")) == (labels["severity"] == "critical")
+        if self.row not in ALONE:
+            assert ("firing" in self.sent("team")) == self.name.startswith("team_")
+
+
+def unexplained(plays: dict[Row, Play]) -> Iterator[tuple[float, str]]:
+    """Yields each sighting of a problem that no row expected at that time."""
+    views = next(iter(plays.values())).views
+    seen = [(it.ended, view.name, problem) for view in views.all for it in view.samples for problem in it.problems]
+    for sent in views.stage.outside.notifications:
+        if sent.alert["status"] == "firing":
+            seen.append((sent.time, "the webhook", (sent.alert["annotations"]["type"], sent.alert["fingerprint"])))
+    windows = [((it.expected.type, it.expected.id), it.began, it.ended) for it in plays.values() if it.expected]
+    for at, place, problem in seen:
+        if not any(problem == expected and began <= at <= ended for expected, began, ended in windows):
+            yield at, f"{' '.join(problem)} in {place}"
+
+
+@pytest.fixture(scope="module")
+def plays(network: None, request: pytest.FixtureRequest) -> Iterator[dict[Row, Play]]:
+    selected = {it.name for it in request.session.items}
+    rows = [it for it in ROWS if f"test_row[{it.__name__}]" in selected] or ROWS
+    with kept_after_failure(request.session) as root, contextlib.ExitStack() as stack:
+        stage = Stage(root, stack)
+        stage.add_receivers()
+        with contextlib.ExitStack() as watching:
+            views = Views(stage, watching)
+            plays = {row: Play(row, views) for row in rows}
+            first = [it for it in plays.values() if it.row not in ALONE]
+            with ThreadPoolExecutor(SETUPS_AT_ONCE) as pool:
+                list(pool.map(Play.prepare, first))
+            with ThreadPoolExecutor(len(ROWS)) as pool:
+                list(pool.map(lambda it: it.run() if it.row in TOGETHER else it.cause(), first))
+            for play in plays.values():
+                if play.row in ALONE:
+                    play.prepare()
+                    play.run()
+                elif play.row is group_late_throughout:
+                    play.repair()
+        yield plays
+
+
+@pytest.mark.parametrize("row", ROWS, ids=lambda it: it.__name__)
+def test_row(plays: dict[Row, Play], row: Row, reports: list[Callable[[], str]]) -> None:
+    play = plays[row]
+    if play.errors:
+        raise play.errors[0]
+    others = {
+        text
+        for at, text in unexplained(plays)
+        if (play.began <= at <= play.ended if row in ALONE else play.name in text.lower())
+    }
+    assert sorted(others) == []
+    assert [it.name for it in play.views.all if not it.samples] == []
+    if expected := play.expected:
+        for view in play.views.all:
+            play.check_view(view, expected)
+        play.check_webhook(expected)
+        sent = next(it.time for it in play.stage.outside.received(expected.id) if it.time >= play.began)
+        reports.append(lambda: f"{play.name}: sent {sent - play.broken - expected.threshold:.0f} s after its threshold")
+
+
+def test_nothing_else_was_raised(plays: dict[Row, Play]) -> None:
+    assert sorted({text for _, text in unexplained(plays)}) == []
+
+
+def test_nodes_share_silences_and_history_but_show_no_secret(plays: dict[Row, Play]) -> None:
+    stage = next(iter(plays.values())).stage
+    silence = stage.call(CONSOLE, "POST", "/api/alerts/silences", {"match": {"kinds": ["lag"]}, "seconds": 600})
+    for host in stage.cluster.hosts:
+        page = stage.request(host, CONSOLE, "GET", "/api/alerts")
+        assert [(it["id"], it["author"].removeprefix("User:")) for it in page["silences"]] == [(silence["id"], "admin")]
+        assert page["history"] and page["failures"] == []
+        assert "s3cret" not in f"{page}{host.log.read_text()}"
+    stage.request(stage.cluster.hosts[1], CONSOLE, "DELETE", f"/api/alerts/silences/{silence['id']}")
+    assert stage.call(CONSOLE, "GET", "/api/alerts")["silences"] == []
