@@ -138,6 +138,9 @@ kinds! {
         rules ["ConsumerGroupFarBehind", "GroupLate"] by "consumergroup",
         "Consumer group {} is behind",
         "Start, fix or add consumers, or delete the group if it is unused.";
+    GroupNotCommitting: Warning in "lag" after 0, rules [] by "",
+        "Consumer group {} has never committed an offset",
+        "Its consumers are stuck at their first records, unless they do not commit by design.";
     DeadLetters: Warning in "queue" after 0, rules ["DeadLetters"] by "group",
         "Queue {} has dead letters",
         "Fix the cause, then redrive or purge them.";

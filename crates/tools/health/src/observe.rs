@@ -38,6 +38,8 @@ pub(crate) struct Observations {
     pub(crate) hosts: BTreeSet<i32>,
     /// Only those that lack a leader or an in-sync replica.
     pub(crate) partitions: Vec<Partition>,
+    /// The replicas that reassignments are adding, by topic and partition.
+    pub(crate) adding: BTreeMap<(String, i32), Vec<i32>>,
     pub(crate) nodes: Nodes,
     pub(crate) reports: Reports,
     pub(crate) consumers: Consumers,
@@ -46,6 +48,7 @@ pub(crate) struct Observations {
 
 pub(crate) struct Partition {
     pub(crate) topic: String,
+    pub(crate) index: i32,
     pub(crate) is_offline: bool,
     /// The replicas that are out of sync; all, if it is offline.
     pub(crate) missing: Vec<i32>,
@@ -88,6 +91,8 @@ pub(crate) struct Consumers {
 pub(crate) struct Group {
     pub(crate) is_queue: bool,
     pub(crate) has_members: bool,
+    /// No broker can tell whether its consumers are stuck, or keep their offsets elsewhere.
+    pub(crate) has_never_committed: bool,
     pub(crate) lag: TimeLag,
     pub(crate) topics: BTreeSet<String>,
 }
@@ -129,6 +134,12 @@ impl Observer<'_> {
             Box::pin(self.reports(&live, reads_reports)),
             Box::pin(self.consumers_without_delays()),
         );
+        let is_catching_up = |it: &Partition| it.missing.iter().any(|id| live.contains(id));
+        if describes && seen.partitions.iter().any(is_catching_up) {
+            for (at, it) in self.in_time(self.slow.list_reassignments()).await.unwrap_or_default() {
+                seen.adding.insert((at.0.to_string(), at.1), it.adding_replicas);
+            }
+        }
         seen
     }
 
@@ -149,7 +160,7 @@ impl Observer<'_> {
                     let mut missing = it.replica_nodes.clone();
                     missing.retain(|id| is_offline || !it.isr_nodes.contains(id));
                     let topic = topic.name.as_deref().unwrap_or_default().to_owned();
-                    seen.partitions.push(Partition { topic, is_offline, missing });
+                    seen.partitions.push(Partition { topic, index: it.partition_index, is_offline, missing });
                 }
             }
         }
@@ -235,7 +246,7 @@ impl Observer<'_> {
         let mut consumers = Consumers { is_partial: true, ..Consumers::default() };
         let (lags, queues) = tokio::join!(
             self.in_time(self.admin.cluster().lag_meter().groups(self.admin.cluster(), None)),
-            self.in_time(queue_admin::list(self.admin)),
+            self.in_time(queue_admin::count_dead_letters(self.admin)),
         );
         if let Some(lags) = lags {
             consumers.is_partial = !lags.is_complete || queues.is_none();
@@ -243,14 +254,13 @@ impl Observer<'_> {
                 let mut topics = BTreeSet::new();
                 topics.extend(it.partitions.keys().map(|at| at.0.to_string()));
                 let is_queue = it.kind.as_str() == "share";
-                let group = Group { is_queue, has_members: it.has_members, lag: it.time(), topics };
+                let has_never_committed =
+                    !is_queue && !it.is_sink && it.partitions.values().all(|at| at.offset.is_none());
+                let group = Group { is_queue, has_never_committed, has_members: it.has_members, lag: it.time(), topics };
                 consumers.groups.insert(it.id.to_string(), group);
             }
         }
-        for queue in queues.into_iter().flatten() {
-            let count = queue.dead_letters.or_else(|| queue.errors.is_empty().then_some(0));
-            consumers.dead_letters.push((queue.name, count));
-        }
+        consumers.dead_letters = queues.unwrap_or_default();
         consumers
     }
 

@@ -52,6 +52,7 @@ impl Site {
         for topic in ["t", "u"] {
             self.seen.partitions.push(Partition {
                 topic: topic.into(),
+                index: 0,
                 is_offline: topic == "t",
                 missing: vec![2],
             });
@@ -278,4 +279,27 @@ fn the_rule_files_and_the_guide_are_current() {
     for row in KINDS {
         assert!(guide.contains(&format!("`{}`", row.name)), "the guide lacks {}", row.name);
     }
+}
+
+#[test]
+fn a_group_that_never_commits_is_listed_but_alerts_nobody() {
+    let mut site = Site::default();
+    site.group("g", TimeLag::since(0));
+    for has_never_committed in [true, false] {
+        site.seen.consumers.groups.get_mut("g").unwrap().has_never_committed = has_never_committed;
+        assert_eq!(site.at(400), ["lag/g Firing []"]);
+        assert_ne!(site.list.problems[0].kind.alerts(), has_never_committed);
+    }
+}
+
+#[test]
+fn a_long_reassignment_is_not_under_replication() {
+    let mut site = Site::default();
+    for (topic, missing) in [("t", vec![3]), ("u", vec![2, 3])] {
+        site.seen.adding.insert((topic.into(), 0), vec![3]);
+        site.seen.partitions.push(Partition { topic: topic.into(), index: 0, is_offline: false, missing });
+    }
+    site.at(0);
+    site.at(150);
+    assert_eq!(site.at(300), ["replica/partitions Firing [u]"]);
 }

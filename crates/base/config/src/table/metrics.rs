@@ -9,7 +9,7 @@ pub(super) const ROWS: &[Setting] = &[
         "Whether `/metrics` shows the names of topics, groups, users and tenants without a \
          login. If false, a request with credentials gets the names that its user may describe. \
          `--secure` makes false the default. Where Connect and SQL need a login, the names of \
-         connectors, queries and problems do too, unless this is set to true explicitly.",
+         connectors and queries do too, unless this is set to true explicitly.",
     ),
     int("metrics.entities.max", 100_000).at_least(0).own().works().doc(
         "Maximum number of topics, partitions, groups and committed offsets (each) that get their \

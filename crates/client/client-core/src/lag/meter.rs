@@ -131,6 +131,7 @@ impl LagMeter {
             let now_ms = cluster.env().clock().wall_ms();
             self.set_times(groups, &starts, &lookups, now_ms);
             self.keep_first_ends(groups);
+            super::delays::subtract(cluster, groups, &lookups).await;
         })
     }
 
@@ -177,7 +178,7 @@ impl LagMeter {
         for (at, lookup) in lookups {
             let topic = snapshot.topics.get(&at.0).filter(|topic| at.1 < topic.count());
             if let (Some(topic), Some((leader, epoch))) = (topic, snapshot.leader(&at.0, at.1)) {
-                lookup.identity = (topic.id, epoch);
+                (lookup.leader, lookup.identity) = (leader, (topic.id, epoch));
                 by_leader.entry(leader).or_default().insert(at.clone(), lookup);
             } else if topic.is_none() && !snapshot.errors.contains_key(&at.0) {
                 // The topic was deleted.

@@ -3,6 +3,7 @@
 //! The console, the command line and the brokers' metrics all measure it here, with Kafka's own
 //! requests. A group would get what a `read_committed` consumer reads from its committed offset.
 
+mod delays;
 mod groups;
 mod log_times;
 mod members;

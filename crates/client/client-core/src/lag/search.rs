@@ -34,6 +34,7 @@ const BISECTIONS: usize = 14;
 pub(super) struct Lookup {
     /// The offsets of the groups.
     pub(super) offsets: BTreeSet<i64>,
+    pub(super) leader: i32,
     /// The topic ID and the leader epoch.
     pub(super) identity: (Uuid, i32),
     pub(super) high_watermark: Option<i64>,

@@ -270,3 +270,21 @@ fn an_undone_purge_delivers_the_unfinished_records_and_trimming_bypasses_the_tra
         assert_eq!(one_by_one(&world).await, ["1", "2", "3"]);
     });
 }
+
+#[test]
+fn time_lag_begins_when_a_record_is_due() {
+    for setting in [("queue.delay.ms", "60000"), ("queue.headers.enable", "true")] {
+        with_queue(1, &[setting], async |world| {
+            let due_ms = world.env.clock().wall_ms() + 60_000;
+            world.send([record("a", &[(DELAY_MS, "60000")])]).await;
+            let _worker = world.worker(10);
+            for expected in [None, Some(0)] {
+                world.env.sleep(seconds(35)).await;
+                let all = world.cluster.lag_meter().groups(&world.cluster, None).await;
+                let lag = all.expect("groups").groups[0].time();
+                let error = lag.since_ms.map(|ms| (ms - due_ms) / 2_000);
+                assert_eq!((error, lag.is_unknown), (expected, false), "{setting:?}");
+            }
+        });
+    }
+}

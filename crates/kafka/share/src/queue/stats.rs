@@ -4,6 +4,9 @@ use super::entry::Status;
 use super::limits::Limit;
 use super::window::Queue;
 
+/// The records of each state whose due times are compared, under the partition's lock.
+const DUE_SAMPLES: usize = 8;
+
 /// Numbers of unfinished records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
@@ -17,6 +20,10 @@ pub struct Stats {
     pub dead_letters: usize,
     /// The timestamp of the first one, if it is in memory.
     pub oldest_timestamp: Option<i64>,
+    /// When the first of the scanned ones was or will be due.
+    pub due_ms: Option<i64>,
+    /// The first offset that is not scanned, unless that is the end of the log.
+    pub unscanned_offset: Option<i64>,
     pub limit: Option<Limit>,
 }
 
@@ -33,8 +40,24 @@ impl Queue {
             timers: self.timers.len(),
             dead_letters: self.index.dead.len(),
             oldest_timestamp: self.entries.get(&self.start_offset()).map(|it| it.record.timestamp),
+            due_ms: self.first_due_ms(),
+            unscanned_offset: Some(self.scan_offset()).filter(|offset| *offset < end_offset),
             limit: self.limit(end_offset),
         }
+    }
+
+    fn first_due_ms(&self) -> Option<i64> {
+        let index = &self.index;
+        // Higher priorities can starve the lowest.
+        let lowest = index.ready.last().and_then(|it| index.ready.range((it.0, 0)..).next());
+        let ready = index.ready.iter().take(DUE_SAMPLES).chain(lowest).map(|it| it.1);
+        let timed = [&index.locks, &index.backoffs, &index.delays];
+        let timed = timed.into_iter().flat_map(|it| it.iter().take(DUE_SAMPLES)).map(|it| it.1);
+        let times = ready.chain(timed).chain(index.dead.first().copied()).filter_map(|offset| {
+            let record = &self.entries.get(&offset)?.record;
+            Some(record.timestamp.max(self.settings.due_ms(record).unwrap_or(0)))
+        });
+        times.chain(self.timers.pages.first().map(|((at_ms, _), _)| at_ms)).min()
     }
 
     /// The known unfinished records in order, with their delivery counts.

@@ -120,6 +120,7 @@ fn resource_schemas() -> Value {
             json!({"principal": text, "permission": text, "operation": text, "resource": text,
                    "name": text, "pattern": text, "host": text}),
         ),
+        "NewTenant": object(&["name"], json!({"name": text})),
         "NewUser": object(&["name"], json!({"name": text, "password": text, "prefixes": {"type": "array", "items": text}})),
         "Password": object(&["password"], json!({"password": text})),
         "RoleAssignment": object(

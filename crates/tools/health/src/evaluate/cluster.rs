@@ -86,6 +86,12 @@ pub(super) fn disks(findings: &mut Findings<'_>, seen: &Observations, limits: &T
 
 pub(super) fn partitions(findings: &mut Findings<'_>, seen: &Observations) {
     for partition in &seen.partitions {
+        // As in Kafka's metric, a replica that is being added is not missing.
+        if let Some(adding) = seen.adding.get(&(partition.topic.clone(), partition.index))
+            && partition.missing.iter().all(|id| adding.contains(id))
+        {
+            continue;
+        }
         let kind = if partition.is_offline {
             Kind::PartitionsOffline
         } else {

@@ -50,6 +50,11 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
             }
             continue;
         }
+        if group.has_never_committed {
+            let problem = Problem::new(Kind::GroupNotCommitting, name, resource, now_ms);
+            findings.fold(root, Problem { tenant: tenant.map(str::to_owned), ..problem });
+            continue;
+        }
         let oldest_ms = group.lag.since_ms.unwrap_or(now_ms);
         let mut problem = Problem::new(kind, name, resource, oldest_ms.saturating_add(limit_ms));
         problem.tenant = tenant.map(str::to_owned);

@@ -10,7 +10,7 @@ use replication::Partition;
 use share::ShareKey;
 use share::coordinator::Summary;
 use share::partition::RecordState;
-use share::queue::{Cause, Limit, Stats};
+use share::queue::{Cause, Limit, Settings, Stats};
 use wire::extensions::QueueStats;
 use wire::{ErrorCode, Str};
 
@@ -66,10 +66,8 @@ fn summarized(replica: &Partition, start_offset: i64, finished: i64) -> (i64, St
     let first = start_offset.max(replica.log_start_offset());
     let finished = with_jumps(replica, start_offset, finished);
     let finished = (finished - (first - start_offset)).max(skipped(replica, first..i64::MAX));
-    (
-        first,
-        Stats { depth: (replica.high_watermark() - first - finished).max(0), ..Stats::default() },
-    )
+    let depth = (replica.high_watermark() - first - finished).max(0);
+    (first, Stats { depth, unscanned_offset: Some(first), ..Stats::default() })
 }
 
 /// The number of committed offsets in a range that a restore has skipped.
@@ -96,6 +94,19 @@ fn complete(replica: &Partition, (start_offset, stats): (i64, Stats)) -> QueueSt
         dead_letters: stats.dead_letters as i64,
         oldest_timestamp: (stats.depth > 0).then(oldest).flatten().unwrap_or(-1),
         ..QueueStats::default()
+    }
+}
+
+/// When the first unfinished record was or will be due; `None` if that is unknown.
+fn due_ms(replica: &Partition, settings: &Settings, stats: &Stats, now_ms: i64) -> Option<i64> {
+    if settings.delay_ms == 0 && !settings.has_header_times {
+        return Some(0);
+    }
+    let scanned_ms = stats.due_ms.unwrap_or(i64::MAX);
+    match stats.unscanned_offset.filter(|_| stats.depth > 0 && scanned_ms > now_ms) {
+        None => Some(scanned_ms),
+        Some(_) if settings.has_header_times => None,
+        Some(offset) => Some(replica.time_at(offset)?.saturating_add(settings.delay_ms)),
     }
 }
 
@@ -151,7 +162,9 @@ impl Broker {
             _ => QueueSettings::of(&image, &self.config(), &key.group_id).machine,
         };
         let has_consumers = self.shares.sessions().has_multiplexed(&key.group_id);
-        let complete = |stats| QueueStats {
+        let now_ms = self.env.clock().wall_ms();
+        let complete = |stats: (i64, Stats)| QueueStats {
+            due_timestamp: due_ms(&replica, &settings, &stats.1, now_ms).map_or(-1, |ms| ms.max(1)),
             has_consumers,
             lacks_dead_letter_topic: !settings.has_dead_letters,
             ..complete(&replica, stats)

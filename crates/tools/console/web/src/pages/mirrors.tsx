@@ -23,7 +23,7 @@ interface Link {
   name: string;
   source: string;
   phase: Phase;
-  options: { throttle: number | null };
+  options: { throttle: number | null; deletions?: boolean };
   lag_records: number;
   lag_ms: number;
   groups: number;
@@ -101,6 +101,7 @@ function LinkSection({ link, now, mayStart, onChange }: { link: Link; now: numbe
           { name: hasEnded ? "Missing" : "A failover now loses", value: link.contact_ms === null ? "Unknown" : plural(link.lag_records, "record"), tone: link.lag_records > 0 ? "warn" : undefined, note: "Plus any since the last contact" },
           { name: "Time lag", value: isFirstCopy ? "Unknown" : duration(link.lag_ms), note: isFirstCopy ? "First copy unfinished" : undefined },
           { name: "Groups", value: count(link.groups) },
+          { name: "Follows deletions", value: link.options.deletions ? "All" : "Only by SQL" },
         ]}
       />
       <Table name={`Topics of ${link.name}`} columns={COLUMNS} rows={link.topics} id={({ name }) => name} sort="-lag" localSort empty="No topic of the source matches the link." />
