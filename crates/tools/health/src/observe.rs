@@ -160,7 +160,12 @@ impl Observer<'_> {
                     let mut missing = it.replica_nodes.clone();
                     missing.retain(|id| is_offline || !it.isr_nodes.contains(id));
                     let topic = topic.name.as_deref().unwrap_or_default().to_owned();
-                    seen.partitions.push(Partition { topic, index: it.partition_index, is_offline, missing });
+                    seen.partitions.push(Partition {
+                        topic,
+                        index: it.partition_index,
+                        is_offline,
+                        missing,
+                    });
                 }
             }
         }
@@ -254,9 +259,16 @@ impl Observer<'_> {
                 let mut topics = BTreeSet::new();
                 topics.extend(it.partitions.keys().map(|at| at.0.to_string()));
                 let is_queue = it.kind.as_str() == "share";
-                let has_never_committed =
-                    !is_queue && !it.is_sink && it.partitions.values().all(|at| at.offset.is_none());
-                let group = Group { is_queue, has_never_committed, has_members: it.has_members, lag: it.time(), topics };
+                let has_never_committed = !is_queue
+                    && !it.is_sink
+                    && it.partitions.values().all(|at| at.offset.is_none());
+                let group = Group {
+                    is_queue,
+                    has_never_committed,
+                    has_members: it.has_members,
+                    lag: it.time(),
+                    topics,
+                };
                 consumers.groups.insert(it.id.to_string(), group);
             }
         }

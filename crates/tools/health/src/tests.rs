@@ -297,7 +297,12 @@ fn a_long_reassignment_is_not_under_replication() {
     let mut site = Site::default();
     for (topic, missing) in [("t", vec![3]), ("u", vec![2, 3])] {
         site.seen.adding.insert((topic.into(), 0), vec![3]);
-        site.seen.partitions.push(Partition { topic: topic.into(), index: 0, is_offline: false, missing });
+        site.seen.partitions.push(Partition {
+            topic: topic.into(),
+            index: 0,
+            is_offline: false,
+            missing,
+        });
     }
     site.at(0);
     site.at(150);

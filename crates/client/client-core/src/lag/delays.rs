@@ -28,7 +28,11 @@ struct Backlog<'a> {
     lag: &'a mut TimeLag,
 }
 
-pub(super) async fn subtract(cluster: &Cluster, groups: &mut [GroupLag], lookups: &Partitions<Lookup>) {
+pub(super) async fn subtract(
+    cluster: &Cluster,
+    groups: &mut [GroupLag],
+    lookups: &Partitions<Lookup>,
+) {
     let mut by_leader: BTreeMap<i32, Vec<Backlog<'_>>> = BTreeMap::new();
     for group in groups.iter_mut().filter(|group| group.kind == "share") {
         for (at, position) in &mut group.partitions {
@@ -55,7 +59,11 @@ pub(super) async fn subtract(cluster: &Cluster, groups: &mut [GroupLag], lookups
     run_until(cluster.env(), cluster.env().now() + TIMEOUT, requests).await;
 }
 
-async fn subtract_at(cluster: &Cluster, leader: i32, backlogs: &mut [Backlog<'_>]) -> Result<(), Error> {
+async fn subtract_at(
+    cluster: &Cluster,
+    leader: i32,
+    backlogs: &mut [Backlog<'_>],
+) -> Result<(), Error> {
     let mut groups = Vec::new();
     for of_group in backlogs.chunk_by(|a, b| a.group == b.group) {
         let topics = of_group.chunk_by(|a, b| a.at.0 == b.at.0).map(|of_topic| {

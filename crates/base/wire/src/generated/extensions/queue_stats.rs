@@ -18,6 +18,7 @@ pub struct QueueStats {
     pub lacks_dead_letter_topic: bool,
     pub is_estimate: bool,
     pub has_consumers: bool,
+    pub due_timestamp: i64,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -42,6 +43,7 @@ impl QueueStats {
         let mut lacks_dead_letter_topic = false;
         let mut is_estimate = false;
         let mut has_consumers = false;
+        let mut due_timestamp = 0;
         let mut unknown_tagged_fields = TaggedFields::new();
         for _ in 0..r.tag_count()? {
             let (tag, end) = r.tag()?;
@@ -49,6 +51,7 @@ impl QueueStats {
                 0 => lacks_dead_letter_topic = r.bool()?,
                 1 => is_estimate = r.bool()?,
                 2 => has_consumers = r.bool()?,
+                3 => due_timestamp = r.i64()?,
                 _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
             }
             r.end_tag(tag, end)?;
@@ -64,6 +67,7 @@ impl QueueStats {
             lacks_dead_letter_topic,
             is_estimate,
             has_consumers,
+            due_timestamp,
             unknown_tagged_fields,
         })
     }
@@ -93,6 +97,11 @@ impl QueueStats {
         if self.has_consumers {
             w.tag(&mut tags, 2, &self.unknown_tagged_fields)?;
             w.bool(self.has_consumers);
+            w.end_tag(&tags);
+        }
+        if self.due_timestamp != 0 {
+            w.tag(&mut tags, 3, &self.unknown_tagged_fields)?;
+            w.i64(self.due_timestamp);
             w.end_tag(&tags);
         }
         w.end_tags(tags, &self.unknown_tagged_fields);

@@ -7609,6 +7609,7 @@ impl Filled for extensions::queue_stats::QueueStats {
         let is_estimate = if f.present("is_estimate") { f.bool("is_estimate") } else { false };
         let has_consumers =
             if f.present("has_consumers") { f.bool("has_consumers") } else { false };
+        let due_timestamp = if f.present("due_timestamp") { f.i64("due_timestamp") } else { 0 };
         let unknown_tagged_fields = f.tags();
         Self {
             start_offset,
@@ -7621,6 +7622,7 @@ impl Filled for extensions::queue_stats::QueueStats {
             lacks_dead_letter_topic,
             is_estimate,
             has_consumers,
+            due_timestamp,
             unknown_tagged_fields,
         }
     }

@@ -54,7 +54,10 @@ pub(crate) async fn test(env: &Env, plan: Plan, mut format: Box<dyn Format>) -> 
         report.warning("changes", warnings.join("; "))
     }
     let (sender, mut batches) = mpsc::channel(1);
-    drop(env.spawn("mongodb reader", reader::run(connection, plan, Start::Snapshot(None), sender)));
+    drop(env.spawn(
+        "mongodb reader",
+        reader::run(connection, plan, Start::Snapshot(None), sender, Default::default()),
+    ));
     match tokio::time::timeout(SAMPLES_TIMEOUT, batches.recv()).await {
         Ok(Some(batch)) => match batch.and_then(|batch| samples(&batch, format.as_mut())) {
             Ok(samples) => {
