@@ -7,6 +7,7 @@ use amqp_server::{Config, Definitions, Management, ReadCheck, Server};
 use client_core::{ClientConfig, Cluster};
 use config::ServerConfig;
 use env::{Env, ListenOptions};
+use job_status::{JobState, JobStatus, Viewer};
 use metadata::TenantState;
 use node::http_address::resolve_any;
 use node::{BrokerView, StartError};
@@ -173,6 +174,29 @@ impl ClusterService for Amqp {
             _ = env.spawn("amqp stop", stopped.stop()).await;
         });
         Ok(server)
+    }
+
+    /// A binding is listed only while it is suspended, because it then loses messages.
+    fn jobs(server: &Server, viewer: &dyn Viewer) -> Vec<JobStatus> {
+        let mut jobs = Vec::new();
+        for (exchange, owner) in server.suspended_sources() {
+            let mut job = JobStatus {
+                kind: "binding".to_owned(),
+                name: exchange.to_string(),
+                owner: Some(format!("User:{owner}")),
+                state: JobState::Blocked,
+                reason: Some(format!(
+                    "it routes no messages, because {owner} has lost Read on the exchange; grant \
+                     it, or repeat the bind as another user"
+                )),
+                ..JobStatus::default()
+            };
+            if !viewer.may_on_topic(Operation::DescribeConfigs, &exchange) {
+                job.hide_details();
+            }
+            jobs.extend(viewer.may_on_topic(Operation::Describe, &exchange).then_some(job));
+        }
+        jobs
     }
 
     async fn hold(&self, server: &Server, reason: &str) {

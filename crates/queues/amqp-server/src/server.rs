@@ -1,11 +1,12 @@
 //! Starts and stops the server, and accepts connections.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::definitions::Definitions;
 use amqp_core::{Code, Exception};
-use client_core::{ClientConfig, Cluster, UserLogins, Users};
+use client_core::{ClientConfig, Cluster, Str, UserLogins, Users};
 use env::{Backoff, Env, Listener, Task};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -124,6 +125,15 @@ impl Server {
     /// reason of [`hold`](Self::hold).
     pub fn standby(system: &Cluster, access: Access, config: Config) -> Self {
         Self::new(system, (access, config), mpsc::unbounded_channel().0, Phase::Stopping)
+    }
+
+    /// The exchanges with a suspended binding, by their names in ACLs, each with one such owner.
+    pub fn suspended_sources(&self) -> BTreeMap<Str, Str> {
+        // A review of a half-loaded topology would replace the one before the first message.
+        if *self.0.phase.borrow() != Phase::Serving {
+            return BTreeMap::new();
+        }
+        self.0.node.catalog.reviewed().suspended_sources()
     }
 
     /// Accepts no more connections and deletes no more queues. Clients get this reason.

@@ -44,6 +44,15 @@ impl Topology {
         known.is_some_and(|it| it.owner.is_some() && !self.is_suspended(it))
     }
 
+    /// The exchanges with a suspended binding, by their names in ACLs, each with one such owner.
+    pub fn suspended_sources(&self) -> BTreeMap<Str, Str> {
+        let mut sources = BTreeMap::new();
+        for (vhost, source, _, owner) in &self.suspended {
+            sources.insert(names::resource(vhost, source), owner.name.clone());
+        }
+        sources
+    }
+
     /// Suspends and resumes bindings. Returns those that it has newly suspended.
     pub fn review_bindings(&mut self, may_read: &MayRead) -> Vec<Arc<Binding>> {
         let (mut suspended, mut new) = (BTreeSet::new(), Vec::new());

@@ -134,7 +134,9 @@ async fn is_routed(world: &World, ann: &mut Peer) -> bool {
     world.env.sleep(seconds(10)).await;
     ann.publish_with(("events", ""), Properties::default(), "event").await;
     assert_eq!(ann.next().await.id, id::BASIC_ACK);
-    !ann.drain("bob.q").await.is_empty()
+    let has_arrived = !ann.drain("bob.q").await.is_empty();
+    assert_eq!(world.suspended().join(" "), if has_arrived { "" } else { "amqp.events" });
+    has_arrived
 }
 
 #[test]

@@ -96,6 +96,11 @@ impl World {
         String::from_utf8(text.take()).expect("text")
     }
 
+    pub(crate) fn suspended(&self) -> Vec<String> {
+        let server = self.server.lock().expect("a lock").clone().expect("a server");
+        server.suspended_sources().keys().map(ToString::to_string).collect()
+    }
+
     pub(crate) fn address(&self, id: usize) -> SocketAddr {
         SocketAddr::new(self.hosts[id - 1].address(), PORT)
     }
