@@ -10,9 +10,9 @@ import os
 import time
 from collections.abc import Callable, Iterator
 
-from confluent_kafka import Producer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
-from problem_stage import CONNECT, LAG_SECONDS, NO_RESPONSE, RECORD, SECONDS, TEAM_LAG_SECONDS, Stage
+from problem_stage import BACKUP_SECONDS, CONNECT, LAG_SECONDS, NO_RESPONSE, RECORD, SECONDS, TEAM_LAG_SECONDS, Stage
 
 from harness.formation import start
 from harness.hosts import Fault
@@ -20,6 +20,7 @@ from harness.waiting import until
 
 #: The delays of docs/guide/problems.md. That of a crash includes the broker's session.
 RETRY_SECONDS, CRASH_SECONDS, QUORUM_SECONDS = 120, 19, 30
+BACKUP_GRACE_SECONDS = 300
 BRIEF_SECONDS = 8
 AS_TEXT = {"value.converter": "org.apache.kafka.connect.storage.StringConverter"}
 AS_JSON = {"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false"}
@@ -133,6 +134,34 @@ def consumer_stuck(stage: Stage, name: str) -> Steps:
         stage.write(name)
         yield None
         consumer.commit(consumer.poll(SECONDS), asynchronous=False)
+
+
+@together
+def first_record_blocks_consumer(stage: Stage, name: str) -> Steps:
+    stage.topic(name)
+    for _ in range(2000):
+        stage.producer.produce(name, RECORD, timestamp=int(time.time() - 3600) * 1000)
+    stage.producer.flush(SECONDS)
+    yield Expected("GroupNotCommitting", f"lag/{name}", LAG_SECONDS)
+    config = {"group.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    with contextlib.closing(Consumer(stage.kafka | config)) as consumer:
+        consumer.subscribe([name])
+        assert consumer.poll(SECONDS).offset() == 0
+        yield None
+        consumer.commit(offsets=[TopicPartition(name, 0, 2000)], asynchronous=False)
+
+
+@together
+def backup_location_lost(stage: Stage, name: str) -> Steps:
+    location = stage.root / "backups"
+    until("a backup has begun", location.exists)
+    # The newest backup is up to one of the two intervals old already.
+    yield Expected("BackupsBehind", "storage/backups", BACKUP_SECONDS + BACKUP_GRACE_SECONDS)
+    moved = location.rename(stage.root / name)
+    location.touch()
+    yield None
+    location.unlink()
+    moved.rename(location)
 
 
 @together
@@ -356,6 +385,15 @@ def controller_hangs(stage: Stage, name: str) -> Steps:
 
 
 @alone
+def network_partition(stage: Stage, name: str) -> Steps:
+    """The sender keeps running, but reaches neither its peers nor the webhook."""
+    host = stage.sender()
+    yield Expected("BrokerDown", f"broker/{stage.cluster.node_id(host)}", CRASH_SECONDS)
+    with stage.unwatched(host), host.silenced(Fault.PACKET_LOSS):
+        yield None
+
+
+@alone
 def quorum_lost(stage: Stage, name: str) -> Steps:
     _, second, third = stage.cluster.hosts
     yield Expected("NoController", "broker/quorum", QUORUM_SECONDS)
@@ -421,6 +459,25 @@ def unread_topic_deleted(stage: Stage, name: str) -> Steps:
 
 @together
 def consumer_starts_at_the_end(stage: Stage, name: str) -> Steps:
+    """Only its commit tells it from a consumer that is stuck."""
+    stage.topic(name)
+    stage.write(name)
+    yield None
+    with contextlib.closing(stage.member(name)) as consumer:
+        consumer.commit(offsets=[TopicPartition(name, 0, 1)], asynchronous=False)
+        yield None
+
+
+@together
+def consumer_of_an_empty_topic(stage: Stage, name: str) -> Steps:
+    stage.topic(name)
+    yield None
+    with contextlib.closing(stage.member(name)):
+        yield None
+
+
+@together
+def ignored_consumer_never_commits(stage: Stage, name: str) -> Steps:
     stage.topic(name)
     stage.write(name)
     yield None

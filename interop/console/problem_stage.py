@@ -25,6 +25,7 @@ CONSOLE, CONNECT, KSQL, METRICS = 8080, 8083, 8088, 9404
 SECONDS = 60
 NAME, LINK = "production", "https://kafka1:8080"
 LAG_SECONDS, TEAM_LAG_SECONDS = 40, 90
+BACKED_UP, BACKUP_SECONDS = "backed_up", 10
 RECORD = '{"a": 1}'
 #: In place of a status: the connection is closed without a response.
 NO_RESPONSE = 0
@@ -89,6 +90,9 @@ class Stage:
             "services.expose": "true",
             "console.cluster.name": NAME,
             "iceberg.warehouse.url": f"file://{root}/warehouse",
+            "backup.url": f"file://{root}/backups",
+            "backup.topics": BACKED_UP,
+            "backup.interval.ms": str(BACKUP_SECONDS * 1000),
             "push.allowed.urls": self.url(""),
             "connect.offset.flush.interval.ms": "5000",
             "offsets.topic.num.partitions": "6",
@@ -119,6 +123,7 @@ class Stage:
             "log_level": 0,
         }
         self.admin, self.producer = AdminClient(self.kafka), Producer(self.kafka)
+        self.topic(BACKED_UP)
 
     def add_receivers(self) -> None:
         def receiver(name: str, **route: str) -> dict[str, object]:

@@ -53,12 +53,18 @@ def of_labels(labels: dict[str, str]) -> tuple[str, str]:
     return labels["type"], f"{labels['kind']}/{labels['subject']}"
 
 
+def stable(title: str) -> str:
+    """Removes what changes while a problem lasts."""
+    return title.removesuffix(" (cannot be checked now)").partition(" was completed for ")[0]
+
+
 class Views:
     def __init__(self, stage: Stage, stack: contextlib.ExitStack) -> None:
         self.stage, self.stopped = stage, threading.Event()
         self.prometheus, self.alertmanager = (f"127.0.0.1:{free_port()}" for _ in range(2))
         #: `ottla doctor` prints only titles.
         self.by_title: dict[str, tuple[str, str]] = {}
+        self.exit_codes: dict[Host, int] = {}
         self.start_servers(stack)
         self.all = [View("Alertmanager", None, self.alerts)]
         for host in stage.cluster.hosts:
@@ -113,7 +119,7 @@ class Views:
                 view.last_error = repr(error)
 
     def of_overview(self, overview: dict[str, Any]) -> Problems:
-        self.by_title |= {it["title"]: of_labels(it) for it in overview["problems"] + overview["pending"]}
+        self.by_title |= {stable(it["title"]): of_labels(it) for it in overview["problems"] + overview["pending"]}
         return {of_labels(it) for it in overview["problems"]}
 
     def console(self, host: Host) -> Problems:
@@ -127,8 +133,9 @@ class Views:
 
     def doctor(self, host: Host) -> Problems:
         cluster = self.stage.cluster
-        findings = json.loads(cluster.client.attempt(f"ottla doctor --format json {cluster.options(host)}").stdout)
-        titles = [it["finding"].removesuffix(" (cannot be checked now)") for it in findings]
+        done = cluster.client.attempt(f"ottla doctor --format json {cluster.options(host)}")
+        self.exit_codes[host] = done.returncode
+        titles = [stable(it["finding"]) for it in json.loads(done.stdout)]
         return {self.by_title[it] for it in titles if it in self.by_title}
 
     def metric(self, host: Host) -> Problems:

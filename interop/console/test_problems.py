@@ -26,6 +26,8 @@ ROWS = [*TOGETHER, *ALONE, group_late_throughout]
 #: How long after its threshold a problem must be everywhere, and how much before it the problem may appear.
 LATE_SECONDS, EARLY_SECONDS = 60, 10
 RESOLVE_SECONDS = 150
+#: `ottla doctor` exits with 1 for these, and with 0 for the problems of jobs, groups and backups.
+SERIOUS = {"BrokerDown", "NoController"}
 #: More clients than this at once would overload two cores.
 SETUPS_AT_ONCE = 4
 
@@ -83,6 +85,8 @@ class Play:
             shown = [problem in {id for _, id in it.problems} for it in recent]
             expect(shown == [is_firing], f"{problem} is not {status} in {view.name}: {recent} {view.last_error}")
         expect(("firing" in self.sent()[-1:]) == is_firing, f"{problem} is not {status} at the webhook")
+        codes = {self.views.exit_codes.get(it.host) for it in self.views.watched() if it.host}
+        expect(codes == {int(is_firing and self.expected.type in SERIOUS)}, f"ottla doctor exits with {codes}")
 
     def sent(self, receiver: str = "all") -> list[str]:
         received = self.stage.outside.received(self.expected.id, receiver) if self.expected else []
