@@ -25,4 +25,4 @@ pub use peek::{Peeked, peek, peek_dead_letters};
 pub use purge::Purge;
 pub use push::{PUSH_CLIENT_ID, Push, PushStatus, new_secret, push_statuses};
 pub use redrive::Redrive;
-pub use settings::{Changes, Settings, read as read_settings};
+pub use settings::{Changes, Settings};

@@ -62,10 +62,7 @@ pub(crate) fn is_amqp(name: &str) -> bool {
 }
 
 /// Returns the settings of each group, or why they cannot be read.
-///
-/// # Errors
-/// No broker can be reached.
-pub async fn read(
+pub(crate) async fn read(
     admin: &Admin,
     groups: &[Str],
 ) -> Result<BTreeMap<Str, Result<Settings, client_core::Error>>, Error> {

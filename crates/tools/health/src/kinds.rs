@@ -138,9 +138,14 @@ kinds! {
         rules ["ConsumerGroupFarBehind", "GroupLate"] by "consumergroup",
         "Consumer group {} is behind",
         "Start, fix or add consumers, or delete the group if it is unused.";
-    GroupNotCommitting: Warning in "lag" after 0, rules [] by "",
+    GroupNotCommitting: Warning in "lag" after 0, rules ["GroupNotCommitting"] by "consumergroup",
         "Consumer group {} has never committed an offset",
-        "Its consumers are stuck at their first records, unless they do not commit by design.";
+        "Check whether its consumers are stuck. If they do not commit by design, or began at the \
+         end of an idle topic, add the group to those to ignore on the Alerts page.";
+    LagUnknown: Warning in "lag" after 600, rules ["LagUnknown"] by "consumergroup",
+        "The lag of group {} cannot be measured",
+        "It may be behind. Check its offsets and its records' timestamps, or add the group to \
+         those to ignore on the Alerts page.";
     DeadLetters: Warning in "queue" after 0, rules ["DeadLetters"] by "group",
         "Queue {} has dead letters",
         "Fix the cause, then redrive or purge them.";

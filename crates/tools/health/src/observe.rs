@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client_core::lag::TimeLag;
+use client_core::lag::{GroupLag, TimeLag};
 use client_core::{Admin, BoxFuture, ClusterHealth, Error, ErrorCode};
 use env::Instant;
 use futures_util::future::join_all;
@@ -97,6 +97,25 @@ pub(crate) struct Group {
     pub(crate) topics: BTreeSet<String>,
 }
 
+impl Group {
+    pub(crate) fn new(measured: &GroupLag) -> Self {
+        let (is_queue, partitions) = (measured.kind.as_str() == "share", &measured.partitions);
+        let may_begin_at_end = !is_queue && !measured.is_sink && measured.error.is_none();
+        let commits = partitions.values().any(|it| it.offset.is_some());
+        let (mut lag, mut topics) = (measured.time(), BTreeSet::new());
+        if may_begin_at_end && commits {
+            // librdkafka commits nothing for a partition until it gets a record from it. The older
+            // records there would keep the lag unknown, and an alert open, forever.
+            lag.is_unknown = partitions
+                .values()
+                .any(|it| it.time.is_unknown && (it.offset.is_some() || it.end.is_none()));
+        }
+        topics.extend(partitions.keys().map(|at| at.0.to_string()));
+        let has_never_committed = may_begin_at_end && !commits;
+        Self { is_queue, has_members: measured.has_members, has_never_committed, lag, topics }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Jobs {
     pub(crate) all: Vec<JobStatus>,
@@ -132,7 +151,7 @@ impl Observer<'_> {
             Box::pin(self.jobs(&live)),
             Box::pin(self.nodes(&live, describes)),
             Box::pin(self.reports(&live, reads_reports)),
-            Box::pin(self.consumers_without_delays()),
+            Box::pin(self.consumers()),
         );
         let is_catching_up = |it: &Partition| it.missing.iter().any(|id| live.contains(id));
         if describes && seen.partitions.iter().any(is_catching_up) {
@@ -256,45 +275,10 @@ impl Observer<'_> {
         if let Some(lags) = lags {
             consumers.is_partial = !lags.is_complete || queues.is_none();
             for it in &lags.groups {
-                let mut topics = BTreeSet::new();
-                topics.extend(it.partitions.keys().map(|at| at.0.to_string()));
-                let is_queue = it.kind.as_str() == "share";
-                let has_never_committed = !is_queue
-                    && !it.is_sink
-                    && it.partitions.values().all(|at| at.offset.is_none());
-                let group = Group {
-                    is_queue,
-                    has_never_committed,
-                    has_members: it.has_members,
-                    lag: it.time(),
-                    topics,
-                };
-                consumers.groups.insert(it.id.to_string(), group);
+                consumers.groups.insert(it.id.to_string(), Group::new(it));
             }
         }
         consumers.dead_letters = queues.unwrap_or_default();
-        consumers
-    }
-
-    /// A queue's record begins to wait when the queue's delay is over.
-    async fn consumers_without_delays(&self) -> Consumers {
-        let mut consumers = Box::pin(self.consumers()).await;
-        let waiting =
-            consumers.groups.iter().filter(|it| it.1.is_queue && it.1.lag.since_ms.is_some());
-        let names: Vec<_> = waiting.map(|it| wire::Str::copy_from(it.0)).collect();
-        let all = self.in_time(Box::pin(queue_admin::read_settings(self.admin, &names))).await;
-        let now_ms = self.admin.cluster().env().clock().wall_ms();
-        for name in &names {
-            let Some(group) = consumers.groups.get_mut(name.as_str()) else { continue };
-            let Some(settings) = all.as_ref().and_then(|it| it.get(name)) else {
-                group.lag = TimeLag::UNKNOWN;
-                continue;
-            };
-            let delay = settings.as_ref().ok().and_then(|it| it.get("queue.delay.ms"));
-            let delay_ms: i64 = delay.and_then(|it| it.parse().ok()).unwrap_or(0);
-            let since_ms = group.lag.since_ms.map(|it| it.saturating_add(delay_ms));
-            group.lag.since_ms = since_ms.filter(|it| *it <= now_ms);
-        }
         consumers
     }
 

@@ -1,6 +1,6 @@
 //! Observations in, lists out.
 
-use client_core::lag::TimeLag;
+use client_core::lag::{GroupLag, Position, TimeLag};
 use job_status::{Endpoint, JobState, JobStatus};
 
 use crate::evaluate::evaluate;
@@ -281,15 +281,57 @@ fn the_rule_files_and_the_guide_are_current() {
     }
 }
 
-#[test]
-fn a_group_that_never_commits_is_listed_but_alerts_nobody() {
-    let mut site = Site::default();
-    site.group("g", TimeLag::since(0));
-    for has_never_committed in [true, false] {
-        site.seen.consumers.groups.get_mut("g").unwrap().has_never_committed = has_never_committed;
-        assert_eq!(site.at(400), ["lag/g Firing []"]);
-        assert_ne!(site.list.problems[0].kind.alerts(), has_never_committed);
+/// The group `g`, with the committed offset and the lag of each partition.
+fn measured(site: &mut Site, positions: &[(Option<i64>, TimeLag)]) {
+    let mut group = GroupLag { has_members: true, ..GroupLag::default() };
+    for (index, it) in (0..).zip(positions) {
+        let position = Position { offset: it.0, lag: None, end: Some(2_000), time: it.1 };
+        group.partitions.insert(("t".into(), index), position);
     }
+    site.seen.consumers.groups.insert("g".into(), Group::new(&group));
+}
+
+#[test]
+fn a_consumer_stuck_at_its_first_record_alerts_unless_it_is_ignored() {
+    for lag in [TimeLag::UNKNOWN, TimeLag::since(0)] {
+        let mut site = Site::default();
+        measured(&mut site, &[(None, lag)]);
+        for seconds in [0, 150, 299] {
+            assert_eq!(site.at(seconds), NONE);
+        }
+        assert_eq!(site.at(301), ["lag/g Firing []"]);
+        let kind = site.list.problems[0].kind;
+        assert!(kind == crate::Kind::GroupNotCommitting && kind.alerts());
+        site.thresholds.except_groups.push("g".into());
+        site.at(310);
+        assert!(site.list.is_resolved("lag/g"));
+    }
+}
+
+#[test]
+fn an_idle_partition_without_an_offset_keeps_no_alert_open() {
+    let mut site = Site::default();
+    measured(&mut site, &[(Some(1), TimeLag::since(0)), (None, TimeLag::UNKNOWN)]);
+    assert_eq!(site.at(400), ["lag/g Firing []"]);
+    measured(&mut site, &[(Some(2_000), TimeLag::NONE), (None, TimeLag::UNKNOWN)]);
+    site.at(410);
+    assert!(site.list.is_resolved("lag/g"));
+}
+
+#[test]
+fn lag_that_stays_unknown_alerts_also_for_a_running_job() {
+    let mut site = Site::default();
+    measured(&mut site, &[(Some(1), TimeLag::UNKNOWN)]);
+    for (name, state) in [("paused", JobState::Paused), ("running", JobState::Running)] {
+        site.job("sink", name, state, "t");
+        site.group(name, TimeLag::UNKNOWN);
+    }
+    for seconds in [0, 150, 300, 450, 599] {
+        assert_eq!(site.at(seconds), NONE);
+    }
+    assert_eq!(site.at(600), ["lag/g Firing []", "lag/running Firing []"]);
+    site.group("g", TimeLag::NONE);
+    assert_eq!(site.at(610), ["lag/running Firing []"]);
 }
 
 #[test]

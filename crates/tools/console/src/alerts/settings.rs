@@ -337,7 +337,7 @@ impl Settings {
                 self.partitions
             }
             Kind::DiskOffline | Kind::DiskAlmostFull => self.disk_percent > 0,
-            Kind::GroupLate | Kind::JobBehind => {
+            Kind::GroupLate | Kind::GroupNotCommitting | Kind::LagUnknown | Kind::JobBehind => {
                 self.lag_seconds > 0 || self.teams.iter().any(|it| it.lag_seconds > Some(0))
             }
             _ => kind.alerts(),

@@ -1,11 +1,11 @@
 //! The problems of consumer groups and queues.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use job_status::JobStatus;
+use job_status::JobState;
 
 use super::Findings;
-use crate::observe::Observations;
+use crate::observe::{Group, Observations};
 use crate::teams::Labels;
 use crate::words::{count, duration};
 use crate::{Kind, Problem, Resource, Thresholds};
@@ -20,8 +20,8 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         findings.unknown_prefix("lag/");
         findings.unknown_prefix("queue/");
     }
-    let (mut of_jobs, now_ms) = (BTreeSet::new(), findings.now_ms);
-    of_jobs.extend(seen.jobs.all.iter().filter_map(JobStatus::group));
+    let (mut of_jobs, now_ms) = (BTreeMap::new(), findings.now_ms);
+    of_jobs.extend(seen.jobs.all.iter().filter_map(|it| Some((it.group()?, it.state))));
     for (name, group) in &seen.consumers.groups {
         let id = format!("lag/{name}");
         findings.list.checked.insert(id.clone());
@@ -31,7 +31,7 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         let limit_ms =
             limits.lag_ms(Labels { kind, area: "lag", subject: name, owner: None, tenant });
         let is_excepted = limit_ms == i64::MAX || limits.excepts(name);
-        if waits_on_purpose || of_jobs.contains(name.as_str()) || is_excepted {
+        if waits_on_purpose || is_excepted {
             continue;
         }
         let resource = if group.is_queue {
@@ -41,18 +41,27 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         };
         let root = group.topics.iter().find_map(|it| findings.offline.get(it).cloned());
         let is_late = group.lag.exceeds(limit_ms, now_ms);
+        if let Some(state) = of_jobs.get(name.as_str()) {
+            // The job's own problems cover everything else.
+            let is_unmeasured = is_late.is_none() && root.is_none() && !group.has_never_committed;
+            if *state != JobState::Running || !is_unmeasured {
+                continue;
+            }
+        }
         if is_late != Some(true) {
             if let Some(root) = root {
                 findings.affect(&root, resource);
                 findings.list.folded.insert(id);
             } else if is_late.is_none() {
                 findings.list.unknown.insert(id);
+                unknown_lag(findings, seen, group, resource, limit_ms);
             }
             continue;
         }
         if group.has_never_committed {
             let problem = Problem::new(Kind::GroupNotCommitting, name, resource, now_ms);
-            findings.fold(root, Problem { tenant: tenant.map(str::to_owned), ..problem });
+            let problem = Problem { tenant: tenant.map(str::to_owned), ..problem };
+            findings.fold(root, problem.because("records have arrived since it joined".to_owned()));
             continue;
         }
         let oldest_ms = group.lag.since_ms.unwrap_or(now_ms);
@@ -73,6 +82,31 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         }
         let waited = duration(now_ms.abs_diff(oldest_ms));
         findings.fold(root, problem.because(format!("{state}; a record has waited {waited}")));
+    }
+}
+
+/// Lag that stays unknown for longer than its threshold may hide a late group.
+fn unknown_lag(
+    findings: &mut Findings<'_>,
+    seen: &Observations,
+    group: &Group,
+    resource: Resource,
+    limit_ms: i64,
+) {
+    let (kind, cause) = if group.has_never_committed {
+        (Kind::GroupNotCommitting, "its partitions have records from before it joined")
+    } else {
+        (Kind::LagUnknown, "its offsets or the age of its next record cannot be read")
+    };
+    let name = resource.name().unwrap_or_default();
+    let mut problem = Problem::new(kind, &name, resource, findings.now_ms);
+    problem.due_ms = problem.due_ms.max(findings.now_ms.saturating_add(limit_ms));
+    problem.tenant = tenant_of(&name, seen).map(str::to_owned);
+    let before = findings.before.get(&problem.id());
+    let has_other_alert = before.is_some_and(|it| it.is_raised() && it.kind != kind);
+    // A broker that does not respond is one problem, not one for each group.
+    if !has_other_alert && !seen.consumers.is_partial {
+        findings.add(problem.because(cause.to_owned()));
     }
 }
 
