@@ -19,8 +19,9 @@ use crate::Properties;
 use crate::api::audit::PUBLIC;
 
 pub(crate) const SEALED_CONFIG: &str = "ottla.sealed.config";
-/// The key of the record with the [`SealKey`]. Kafka Connect logs it and skips it.
-pub(super) const SEAL_KEY: &str = "ottla-history-key";
+/// The key of the record with the [`SealKey`]. Kafka Connect logs it and skips it. By its prefix,
+/// mirror links of earlier releases also know that it is not a connector.
+pub(super) const SEAL_KEY: &str = "session-key-ottla-history";
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct SealKey {
@@ -112,4 +113,13 @@ pub(super) fn state_change(name: &str, old: Target, new: Target) -> Change {
     let [old, new] = [old, new].map(|it| Some(words(it).0.to_owned()));
     let inverse = Some(Inverse::request("PUT", path, String::new()));
     Change { inverse, ..Change::new(part_of(name, "state"), old, new) }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_key_does_not_keep_a_cluster_from_becoming_a_standby() {
+        let topic = system_topics::find(system_topics::CONNECT_CONFIGS).unwrap();
+        assert!(topic.bookkeeping.iter().any(|prefix| super::SEAL_KEY.starts_with(*prefix)));
+    }
 }
