@@ -75,3 +75,31 @@ fn with_the_option_any_deletion_is_followed_but_not_a_rebuilt_source() {
         assert_eq!(b.values("kept").await, ["old"]);
     });
 }
+
+#[test]
+fn a_drop_that_was_undone_does_not_cover_a_later_accident() {
+    run(3, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create(COMMANDS, 1, &[]).await;
+        for topic in ["declared", "restored"] {
+            a.create(topic, 1, &[]).await;
+            a.write(topic, &["old"]).await;
+        }
+        let ids = [id_of(&a, "declared").await, id_of(&a, "restored").await];
+        let dropped = json!({"base": 0, "dropped_topics": ids});
+        let undone = json!({"base": 1, "added_topics": [id_of(&a, "declared").await]});
+        a.write(COMMANDS, &[&dropped.to_string(), &undone.to_string()]).await;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        a.delete("restored").await;
+        until(&world.env, "it is in the trash", async || trashed(&b).await == ["restored"]).await;
+        let deleted = a.admin().list_trash().await.expect("a list").topics.remove(0);
+        a.admin().restore_topic(deleted.id, &deleted.name, false).await.expect("a restore");
+        world.env.sleep(SECOND * 30).await;
+        for topic in ["declared", "restored"] {
+            a.delete(topic).await;
+            world.env.sleep(SECOND * 30).await;
+            assert_eq!(b.values(topic).await, ["old"], "{topic}");
+        }
+    });
+}

@@ -163,7 +163,10 @@ fn a_statement_names_what_it_drops_for_mirror_links() {
         sql("DROP STREAM t DELETE TOPIC;").await;
         let name = "_confluent-ksql-default__command_topic";
         let (topic, end) = (StateTopic::new(&cluster, name.into()), end(&world, name).await);
-        let record = topic.replay().next(end).await.unwrap().unwrap().pop().unwrap();
+        let mut records = topic.replay().next(end).await.unwrap().unwrap();
+        let (record, creation) = (records.pop().unwrap(), records.pop().unwrap());
+        let creation: serde_json::Value = serde_json::from_slice(&creation.value.unwrap()).unwrap();
+        assert_eq!(creation["added_topics"], json!([id]));
         let entry: serde_json::Value = serde_json::from_slice(&record.value.unwrap()).unwrap();
         assert_eq!(entry["base"], record.offset);
         assert_eq!(entry["dropped_topics"], json!([id]));

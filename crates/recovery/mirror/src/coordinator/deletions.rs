@@ -28,6 +28,8 @@ struct Statement {
     dropped_topics: Vec<String>,
     #[serde(default)]
     dropped_groups: Vec<String>,
+    #[serde(default)]
+    added_topics: Vec<String>,
 }
 
 /// What has been read of the mirror of a command topic.
@@ -113,6 +115,12 @@ impl Deletions {
                 );
                 let deleted = admin.delete_topics(std::slice::from_ref(name)).await;
                 let deleted = deleted.and_then(|all| all.into_iter().try_for_each(|it| it.1));
+                if deleted.is_ok() {
+                    // The source can restore the topic with its ID.
+                    for statements in self.statements.values_mut() {
+                        statements.dropped_topic_ids.remove(&topic.source_id);
+                    }
+                }
                 notes.not_copied.extend(failure("topic", name, deleted));
             }
         }
@@ -172,6 +180,9 @@ impl Statements {
                 && statement.base == self.version
             {
                 self.version = record.offset + 1;
+                for id in &statement.added_topics {
+                    self.dropped_topic_ids.remove(id);
+                }
                 self.dropped_topic_ids.extend(statement.dropped_topics);
                 let groups = statement.dropped_groups.iter().map(|id| format!("{prefix}{id}"));
                 self.dropped_groups.extend(groups);

@@ -35,12 +35,15 @@ pub(crate) struct Entry {
     /// Set if it only adds the effect to an old command, as of this version of the catalog.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) migrates: Option<i64>,
-    /// The IDs of the topics that it deletes. Mirror links read this, `dropped_groups` and `base`.
+    /// The IDs of the topics that it deletes. Mirror links read the fields from here on, and `base`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) dropped_topics: Vec<String>,
     /// The groups of the queries that it terminates.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) dropped_groups: Vec<String>,
+    /// The IDs of the topics that it adds to the catalog, for which an earlier drop no longer counts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) added_topics: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -85,6 +88,7 @@ impl Entry {
             migrates: None,
             dropped_topics: Vec::new(),
             dropped_groups: Vec::new(),
+            added_topics: Vec::new(),
         }
     }
 

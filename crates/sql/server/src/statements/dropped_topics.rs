@@ -49,6 +49,14 @@ pub(super) async fn record_drops(
         let ids = facts::topic_ids(&server.own.cluster, &names).await?;
         entry.dropped_topics = ids.values().map(ToString::to_string).collect();
     }
+    // An undo brings a dropped topic back with its ID.
+    let added: Vec<Str> =
+        after.topics().difference(&before.topics()).map(|name| Str::copy_from(name)).collect();
+    if !added.is_empty() {
+        // A new topic may have no leader yet, which must not fail the statement.
+        let ids = facts::topic_ids(&server.own.cluster, &added).await.unwrap_or_default();
+        entry.added_topics = ids.values().map(ToString::to_string).collect();
+    }
     Ok(())
 }
 
