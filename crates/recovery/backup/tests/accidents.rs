@@ -117,15 +117,18 @@ fn the_plan_names_the_backup_before_a_retention_typo() {
 }
 
 #[test]
-fn another_history_of_the_topic_or_the_cluster_needs_a_choice() {
+fn another_history_of_the_topic_or_the_cluster_is_named_and_stops_no_restore() {
     run(4, async |world| {
         let (site, good) = backed_up(world).await;
         delete(&site).await;
         site.create("orders", 1, &[]).await;
         fill(&site.producer(None), "orders", 9, 9, 1).await;
         let last = world.backup(&site).await.id;
-        let error = world.restore(&site, &renamed("orders", "copy")).await.expect_err("a choice");
-        assert!(error.to_string().contains(&good), "{error}");
+        let newest = renamed("orders", "newest");
+        let warnings = plan(world, &site, &newest).await.warnings.concat();
+        assert!(warnings.contains(&good) && warnings.contains("re-created"), "{warnings}");
+        world.restore(&site, &newest).await.expect("a restore");
+        assert_eq!(site.read("newest", 0).await.len(), 9);
         let chosen = RestoreOptions { backup: Some(good), ..renamed("orders", "copy") };
         world.restore(&site, &chosen).await.expect("a restore");
         assert_eq!(site.read("copy", 0).await.len(), 5);
@@ -135,8 +138,9 @@ fn another_history_of_the_topic_or_the_cluster_needs_a_choice() {
         world.env.sleep(SECOND).await;
         world.backup(&discarded).await;
         let new = world.site("new", 1, &[]).await;
-        let error = world.restore(&new, &RestoreOptions::default()).await.expect_err("a choice");
-        assert!(error.to_string().contains(&last), "{error}");
+        let whole = plan(world, &new, &RestoreOptions::default()).await;
+        assert!(whole.warnings.concat().contains(&last), "{:?}", whole.warnings);
+        whole.check().expect("only a warning");
     });
 }
 

@@ -17,15 +17,8 @@ use crate::{Error, topics};
 /// No further manifest of the same cluster is compared after this many bytes of them.
 const COMPARED_BYTES_MAX: u64 = 64 << 20;
 
-#[derive(Default)]
-pub(super) struct Alternatives {
-    pub(super) warnings: Vec<String>,
-    /// Set if two backups have different histories of what is restored.
-    pub(super) ambiguity: Option<String>,
-}
-
 /// Why a later backup lacks records of a topic.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Loss {
     Deleted,
     Recreated,
@@ -40,30 +33,26 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
+    /// Returns warnings.
     pub(super) async fn run(
         &self,
         own: &History,
         rebuilds: &[&Summary],
-    ) -> Result<Alternatives, Error> {
+    ) -> Result<Vec<String>, Error> {
         let mut found = self.in_same_cluster().await?;
         if let Some(other) = self.other_cluster(own, rebuilds).await? {
-            found.ambiguity = Some(self.choice(&other, "clusters"));
+            found.push(format!(
+                "the older backup {other} is of another cluster, and may have records that this one \
+                 lacks; --backup chooses it"
+            ));
         }
         Ok(found)
     }
 
-    fn choice(&self, older: &str, things: &str) -> String {
-        format!(
-            "backups {older} and {} are of different {things}, and the older one may have records that \
-             the newer one lacks; choose with --backup",
-            self.chosen.summary.id
-        )
-    }
-
     /// Names the newest backup that has the lost records of each topic.
-    async fn in_same_cluster(&self) -> Result<Alternatives, Error> {
+    async fn in_same_cluster(&self) -> Result<Vec<String>, Error> {
         let (history, chosen) = (History::from(&self.chosen.summary), &self.chosen.summary.id);
-        let (mut found, mut named, mut bytes) = (Alternatives::default(), BTreeSet::new(), 0);
+        let (mut found, mut named, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
         for entry in self.all.iter().rev() {
             if entry.id >= *chosen || !entry.is_of(&history) {
                 continue;
@@ -71,18 +60,13 @@ impl Comparison<'_> {
             if bytes > COMPARED_BYTES_MAX {
                 let text =
                     format!("backup {} and older ones were not checked for lost records", entry.id);
-                found.warnings.push(text);
+                found.push(text);
                 break;
             }
             bytes += entry.object.size;
             let Some(older) = entry.load_if_intact(self.store).await? else { continue };
             let mut lost = BTreeSet::new();
             for (name, loss) in self.losses(&older) {
-                // The state of a whole cluster goes with the new topic.
-                if loss == Loss::Recreated && !self.options.topics.is_empty() {
-                    let things = format!("topics named {name}");
-                    found.ambiguity.get_or_insert_with(|| self.choice(&entry.id, &things));
-                }
                 let why = match loss {
                     Loss::Deleted => "deleted",
                     Loss::Recreated => "re-created",
@@ -91,7 +75,7 @@ impl Comparison<'_> {
                 lost.extend(named.insert(name.to_owned()).then(|| format!("{name} ({why})")));
             }
             if !lost.is_empty() {
-                found.warnings.push(format!(
+                found.push(format!(
                     "the older backup {} has records that this one lacks; --backup chooses it: {}",
                     entry.id,
                     listed(&lost)

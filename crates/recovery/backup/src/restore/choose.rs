@@ -7,7 +7,7 @@ use object_storage::Store;
 use sorting::{CollectMap as _, SharedSort as _};
 
 use super::RestoreOptions;
-use super::alternatives::{Alternatives, Comparison};
+use super::alternatives::Comparison;
 use super::mark::{Mark, Marks};
 use crate::Error;
 use crate::brokers::retrying;
@@ -21,7 +21,6 @@ pub(super) struct Choice {
     pub(super) at_ms: Option<i64>,
     pub(super) warnings: Vec<String>,
     pub(super) is_own: bool,
-    pub(super) ambiguity: Option<String>,
 }
 
 /// An unfinished restore keeps its choice. Otherwise it is the best backup with the wanted topics.
@@ -69,20 +68,11 @@ pub(super) async fn backups(
             continue;
         }
         warnings.append(&mut passed_over(&all, &rebuilds, &backup.summary, options));
-        let (is_own, mut others) = (listed.is_of(&own), Alternatives::default());
         if resumed.is_none() && options.backup.is_none() && at_ms.is_none() {
             let comparison = Comparison { store, all: &all, chosen: &backup, options };
-            others = Box::pin(comparison.run(&own, &rebuilds)).await?;
+            warnings.extend(Box::pin(comparison.run(&own, &rebuilds)).await?);
         }
-        warnings.append(&mut others.warnings);
-        return Ok(Choice {
-            backup,
-            earlier,
-            at_ms,
-            warnings,
-            is_own,
-            ambiguity: others.ambiguity,
-        });
+        return Ok(Choice { backup, earlier, at_ms, warnings, is_own: listed.is_of(&own) });
     }
     Err(match (lacking, &options.backup) {
         (Some(name), Some(id)) => Error::Rejected(format!("backup {id} has no topic {name}")),

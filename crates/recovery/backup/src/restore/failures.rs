@@ -13,11 +13,8 @@ type Step<'a> = dyn Fn(&'a TopicPlan) -> BoxFuture<'a, Result<(), Error>> + Sync
 
 impl Plan {
     /// # Errors
-    /// The backup has to be named, or a topic or group is in the way, so that nothing is restored.
+    /// A topic or group is in the way, so that nothing is restored.
     pub fn check(&self) -> Result<(), Error> {
-        if let Some(ambiguity) = &self.ambiguity {
-            return Err(Error::Rejected(ambiguity.clone()));
-        }
         let conflict = self.topics.iter().find_map(|topic| match topic.state {
             TargetState::Conflict(reason) => Some((topic, reason)),
             _ => None,

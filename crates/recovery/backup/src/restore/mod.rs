@@ -93,8 +93,6 @@ pub struct Plan {
     is_whole: bool,
     /// Whether the backup is of this cluster's own history.
     is_own: bool,
-    /// Why the user has to name the backup.
-    ambiguity: Option<String>,
     groups: Vec<Group>,
     /// The IDs of the cluster's groups that have members.
     active_groups: BTreeSet<String>,
@@ -187,7 +185,6 @@ impl Plan {
                     .collect(),
                 is_whole: options.topics.is_empty(),
                 is_own: choice.is_own,
-                ambiguity: choice.ambiguity,
                 groups: Vec::new(),
                 active_groups: BTreeSet::new(),
                 aborted: BTreeSet::new(),
