@@ -459,12 +459,10 @@ def unread_topic_deleted(stage: Stage, name: str) -> Steps:
 
 @together
 def consumer_starts_at_the_end(stage: Stage, name: str) -> Steps:
-    """Only its commit tells it from a consumer that is stuck."""
     stage.topic(name)
     stage.write(name)
     yield None
-    with contextlib.closing(stage.member(name)) as consumer:
-        consumer.commit(offsets=[TopicPartition(name, 0, 1)], asynchronous=False)
+    with contextlib.closing(stage.member(name)):
         yield None
 
 
@@ -481,7 +479,10 @@ def ignored_consumer_never_commits(stage: Stage, name: str) -> Steps:
     stage.topic(name)
     stage.write(name)
     yield None
-    with contextlib.closing(stage.member(name)):
+    config = {"group.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    with contextlib.closing(Consumer(stage.kafka | config)) as consumer:
+        consumer.subscribe([name])
+        assert consumer.poll(SECONDS).offset() == 0
         yield None
 
 

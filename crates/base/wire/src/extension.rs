@@ -147,6 +147,9 @@ pub mod tag {
     /// DescribeCluster: empty in a request. The response has the cluster's problems as JSON, which the
     /// crate `health` defines.
     pub const PROBLEMS: u32 = 10_153;
+    /// ListOffsets: a client ID in a request. Each partition of the response that has served records
+    /// to that client has the seconds since then, as a big-endian `u32`.
+    pub const LAST_SERVED: u32 = 10_154;
     /// DescribeCluster: an HTTP request to a service of the node. It requires ClusterAction.
     pub const SERVICE: u32 = 10_155;
     /// DescribeConfigs, empty: Ottla's client wants the sources that other clients get.

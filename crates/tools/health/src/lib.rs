@@ -4,12 +4,14 @@
 //! previous list to the next list. `kinds` is the table of what can be wrong, from which
 //! [`prometheus`] generates rules. A [`Monitor`] gets the list from a broker, or else evaluates it.
 
+mod backlogs;
 mod evaluate;
 mod kinds;
 mod monitor;
 mod observe;
 mod problem;
 pub mod prometheus;
+mod quorum;
 mod resource;
 pub mod storage;
 mod teams;
@@ -24,6 +26,7 @@ pub use kinds::{Kind, Severity};
 pub use monitor::{Evaluator, Monitor, Query};
 pub use observe::{Absence, Absences};
 pub use problem::{Problem, ProblemList, State};
+pub use quorum::has_controller;
 pub use resource::Resource;
 pub use teams::{Matcher, Team};
 pub use thresholds::Thresholds;

@@ -11,6 +11,7 @@ use wire::ApiKey;
 use wire::extension::tag::PROBLEMS;
 use wire::messages::DescribeClusterRequest;
 
+use crate::backlogs::Backlogs;
 use crate::evaluate::evaluate;
 use crate::observe::Observer;
 use crate::thresholds::StoredThresholds;
@@ -60,6 +61,7 @@ struct Cache {
     taken: Option<Instant>,
     reuse: Duration,
     stored: StoredThresholds,
+    backlogs: Backlogs,
 }
 
 impl Cache {
@@ -140,6 +142,7 @@ impl Monitor {
             }
         };
         let (mut seen, ()) = tokio::join!(observer.observe(), refresh);
+        Box::pin(cache.backlogs.settle(cluster, &mut seen.consumers, &cache.list)).await;
         seen.absences.clone_from(&query.absences);
         seen.tenants.clone_from(&query.tenants);
         let thresholds = query.thresholds.as_ref().or(cache.stored.latest.as_ref());

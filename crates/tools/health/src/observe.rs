@@ -12,6 +12,7 @@ use security::Operation;
 use tokio::time::timeout_at;
 use wire::extension::report::STORAGE;
 
+use crate::backlogs::Backlog;
 use crate::kinds::VOTER_SILENCE_MS;
 use crate::storage::Storage;
 
@@ -93,6 +94,8 @@ pub(crate) struct Group {
     pub(crate) has_members: bool,
     /// No broker can tell whether its consumers are stuck, or keep their offsets elsewhere.
     pub(crate) has_never_committed: bool,
+    /// Set if its lag is unknown only because its consumers may have begun at the end.
+    pub(crate) backlog: Option<Backlog>,
     pub(crate) lag: TimeLag,
     pub(crate) topics: BTreeSet<String>,
 }
@@ -112,7 +115,9 @@ impl Group {
         }
         topics.extend(partitions.keys().map(|at| at.0.to_string()));
         let has_never_committed = may_begin_at_end && !commits;
-        Self { is_queue, has_members: measured.has_members, has_never_committed, lag, topics }
+        let backlog = has_never_committed.then(|| Backlog::of(measured)).flatten();
+        let has_members = measured.has_members;
+        Self { is_queue, has_members, has_never_committed, backlog, lag, topics }
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use log::TimestampOffset;
 use replication::{ListAsk, Listed, OffsetSpec, Visibility};
 use requests::{Operation, Resource};
+use wire::extension::tag::LAST_SERVED;
 use wire::messages::{
     ListOffsetsRequest, ListOffsetsResponse,
     list_offsets_request::ListOffsetsPartition,
@@ -89,7 +90,30 @@ pub(crate) async fn handle(
             () = expired => {}
         }
     }
+    let tags = message.unknown_tagged_fields.as_slice();
+    if let Some(tag) = tags.iter().find(|it| it.0 == LAST_SERVED) {
+        add_last_served(&request, &tag.1, &mut responses);
+    }
     ListOffsetsResponse { topics: responses, ..ListOffsetsResponse::default() }
+}
+
+#[cold]
+fn add_last_served(request: &Request, client_id: &[u8], topics: &mut [ListOffsetsTopicResponse]) {
+    // No request header has a longer one.
+    if i16::try_from(client_id.len()).is_err() {
+        return;
+    }
+    let now_ms = request.broker.env.clock().wall_ms();
+    for topic in topics {
+        for partition in topic.partitions.iter_mut().filter(|it| it.error_code == 0) {
+            if let Ok(replica) = request.broker.replicas.get(&topic.name, partition.partition_index)
+                && let Some(seconds) = replica.seconds_since_served(client_id, now_ms)
+            {
+                let value = seconds.to_be_bytes().to_vec();
+                partition.unknown_tagged_fields.push(LAST_SERVED, value.into());
+            }
+        }
+    }
 }
 
 /// Counts each partition's occurrences in the request; duplicates fail (kafka-semantics 81).

@@ -5,12 +5,21 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::AddAssign;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use metrics::Counter;
 use wire::Str;
 
 use super::Partition;
 use crate::replicas::{Replicas, Slot};
+
+/// Client IDs share this many slots, so a client may be taken for another.
+const CLIENT_SLOTS: usize = 17;
+
+fn client_slot(client_id: &[u8]) -> usize {
+    let mix = |hash: usize, byte: &u8| hash.wrapping_mul(31).wrapping_add(usize::from(*byte));
+    client_id.iter().fold(0, mix) % CLIENT_SLOTS
+}
 
 /// The counters of one partition, allocated on first use.
 #[derive(Debug, Default)]
@@ -29,6 +38,8 @@ struct Counters {
     failed_produces: Counter,
     failed_fetches: Counter,
     bytes_rejected: Counter,
+    /// When consumers last got records, in seconds since the Unix epoch; 0 means never.
+    served: [AtomicU32; CLIENT_SLOTS],
 }
 
 macro_rules! counts {
@@ -125,6 +136,18 @@ impl Traffic {
 }
 
 impl Partition {
+    /// Notes that a consumer has got records.
+    pub fn note_served(&self, client_id: &[u8], now_ms: i64) {
+        let slot = &self.traffic.counters().served[client_slot(client_id)];
+        slot.store(u32::try_from(now_ms / 1_000).unwrap_or(0), Ordering::Relaxed);
+    }
+
+    /// `None` if the client has got no records since this replica was opened.
+    pub fn seconds_since_served(&self, client_id: &[u8], now_ms: i64) -> Option<u32> {
+        let served = self.traffic.0.get()?.served[client_slot(client_id)].load(Ordering::Relaxed);
+        (served > 0).then(|| u32::try_from(now_ms / 1_000 - i64::from(served)).unwrap_or(0))
+    }
+
     /// This replica's traffic since it was opened.
     pub fn traffic_counts(&self) -> TrafficCounts {
         self.traffic.counts()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use client_core::lag::{GroupLag, Position};
-use client_core::{ClientConfig, Cluster, Security};
+use client_core::{ClientConfig, Cluster, Consumer, ConsumerConfig, OffsetReset, Security};
 use env::Sim;
 use job_status::{
     Cause, Endpoint, Fault, History, JobState, JobStatus, MAX_LAG_MS, RecordCounts, assess,
@@ -169,5 +169,42 @@ fn time_lag_needs_only_describe() {
         let now_ms = world.env.clock().wall_ms();
         let tens = groups.map(|it| it.time().ms(now_ms).map(|ms| (ms + 5_000) / 10_000));
         assert_eq!(tens, [Some(2), Some(1), None, Some(0)]);
+    });
+}
+
+#[test]
+fn only_a_consumer_that_got_the_backlog_is_expected_to_commit() {
+    with_tenants(async |world| {
+        let node = super_user(&world.env);
+        append(&node, "t", "v").await;
+        let (monitor, mut consumers) = (health::Monitor::new(&node), Vec::new());
+        // Both have the same client ID.
+        for (name, offset_reset, count) in
+            [("stuck", OffsetReset::Earliest, 1), ("idle", OffsetReset::Latest, 0)]
+        {
+            let config = ConsumerConfig {
+                group_id: Some(name.into()),
+                offset_reset,
+                auto_commit_interval: None,
+                ..ConsumerConfig::default()
+            };
+            let mut consumer = Consumer::new(&super_user(&world.env), config);
+            consumer.subscribe(&["t".into()]);
+            assert_eq!(consumer.poll(SETTLE).await.unwrap().len(), count);
+            consumers.push(consumer);
+            world.env.sleep(SETTLE).await;
+            let list = monitor.list(health::Query::default()).await;
+            let kinds = ["lag/stuck", "lag/idle"].map(|id| list.get(id).map(|it| it.kind));
+            assert_eq!(kinds, [Some(health::Kind::GroupNotCommitting), None], "{name}");
+        }
+    });
+}
+
+#[test]
+fn only_a_response_of_its_leader_refutes_a_loss_of_the_quorum() {
+    with_tenants(async |world| {
+        assert!(health::has_controller(&super_user(&world.env)).await);
+        let closed = ClientConfig::new("broker:1", "test").unwrap();
+        assert!(!health::has_controller(&Cluster::new(&world.env, closed)).await);
     });
 }

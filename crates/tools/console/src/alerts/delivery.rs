@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client_core::Cluster;
 use env::Env;
-use health::ProblemList;
+use health::{Kind, ProblemList};
 use jiff::fmt::rfc2822::DateTimeParser;
 use web::Method;
 use web::client::{Client, ClientRequest, ClientResponse, Target, Unreachable};
@@ -33,6 +34,8 @@ const TEAMS_ERROR: &str = "Microsoft Teams endpoint returned HTTP error ";
 pub(super) enum Failure {
     #[error("the URL or a header is not valid")]
     Invalid,
+    #[error("the quorum has a leader")]
+    Outdated,
     #[error(transparent)]
     NotConnected(Unreachable),
     /// The receiver may have accepted the request.
@@ -88,7 +91,18 @@ pub(super) async fn notify(console: &Console) -> Option<Arc<ProblemList>> {
 async fn deliver(console: Console, id: u32) {
     let (env, alerts) = (console.cluster().env(), console.keeper().last_alerts().await);
     while let Some((to, events, body)) = next_request(&console, alerts, id) {
-        let failure = Box::pin(send(env, &to, body)).await.err();
+        let is_of_quorum = events
+            .iter()
+            .filter_map(|it| it.problem.as_ref())
+            .any(|it| it.kind == Kind::NoController);
+        let leaderless = is_of_quorum.then(|| console.cluster());
+        let failure = Box::pin(send(env, &to, body, leaderless)).await.err();
+        if matches!(failure, Some(Failure::Outdated)) {
+            if let Some(list) = &mut alerts.sending.lock().list {
+                withdraw_lost_quorum(Arc::make_mut(list));
+            }
+            continue;
+        }
         alerts.state.lock().sent(&to, &events, failure.as_ref(), env.clock().wall_ms());
         alerts.changed.notify_one();
         if let Some(failure) = failure {
@@ -99,6 +113,12 @@ async fn deliver(console: Console, id: u32) {
         env.sleep(REQUEST_INTERVAL).await;
     }
     alerts.sending.lock().busy.remove(&id);
+}
+
+/// Makes it unknown, so that it is neither sent nor resolved before the next list.
+pub(super) fn withdraw_lost_quorum(list: &mut ProblemList) {
+    let lost = list.problems.extract_if(.., |it| it.kind == Kind::NoController);
+    list.unknown.extend(lost.map(|it| it.id()));
 }
 
 fn next_request(
@@ -139,15 +159,20 @@ pub(crate) async fn send_test(console: &Console, mut to: Receiver) -> Result<(),
     // An alert that stays open would wake somebody up.
     events.extend((to.channel == Channel::PagerDuty).then_some(resolved));
     while let Some((count, body)) = message::first(&to, &origin, &events) {
-        let sent = Box::pin(send(console.cluster().env(), &to, body)).await;
+        let sent = Box::pin(send(console.cluster().env(), &to, body, None)).await;
         sent.map_err(|failure| Error::new(502, failure.to_string()))?;
         events.drain(..count);
     }
     Ok(())
 }
 
-/// Redirects are not followed.
-async fn send(env: &Env, to: &Receiver, body: String) -> Result<(), Failure> {
+/// Redirects are not followed. `leaderless` is the cluster, if the body says that it has no controller.
+async fn send(
+    env: &Env,
+    to: &Receiver,
+    body: String,
+    leaderless: Option<&Cluster>,
+) -> Result<(), Failure> {
     let Target { host, port, path, is_tls } = Target::parse(&to.url).ok_or(Failure::Invalid)?;
     let headers = to.request_headers().map_err(|_| Failure::Invalid)?;
     let request = ClientRequest { method: Method::POST, target: path, headers, body: body.into() };
@@ -156,6 +181,12 @@ async fn send(env: &Env, to: &Receiver, body: String) -> Result<(), Failure> {
     let connected = tokio::time::timeout(REQUEST_TIMEOUT, client.connect()).await;
     let silent = Unreachable::Silent { host: host.clone(), limit: REQUEST_TIMEOUT };
     connected.unwrap_or(Err(silent)).map_err(Failure::NotConnected)?;
+    // Only after connecting: that may have succeeded because this node's own network has healed.
+    if let Some(cluster) = leaderless
+        && health::has_controller(cluster).await
+    {
+        return Err(Failure::Outdated);
+    }
     let response = client.send(&request).await.map_err(Failure::NoResponse)?;
     outcome(host, &response, env.clock().wall_ms())
 }

@@ -4,7 +4,7 @@ use health::{Kind, Problem, ProblemList, Resource, Severity};
 use serde_json::{Value, from_value, json};
 use web::client::{ClientResponse, Unreachable};
 
-use super::delivery::{Failure, outcome};
+use super::delivery::{Failure, outcome, withdraw_lost_quorum};
 use super::events::due;
 use super::message::{self, Origin};
 use super::shared::Part;
@@ -246,4 +246,15 @@ fn logins_and_headers_are_sent_but_not_shown_and_stay_with_their_url() {
         let error = from_value::<Settings>(wrong).unwrap().complete(&known).unwrap_err();
         assert!(!error.message.contains("zz"), "{error}");
     }
+}
+
+#[test]
+fn a_withdrawn_loss_of_the_quorum_is_neither_sent_nor_resolved() {
+    let (mut state, mut lost) = (plain(), late("a"));
+    lost.problems.push(problem(Kind::NoController, "quorum"));
+    let mut withdrawn = lost.clone();
+    withdraw_lost_quorum(&mut withdrawn);
+    assert_eq!(send(&mut state, &withdrawn), ["firing lag/a"]);
+    assert_eq!(send(&mut state, &lost), ["firing broker/quorum"]);
+    assert_eq!(send(&mut state, &withdrawn), NONE);
 }

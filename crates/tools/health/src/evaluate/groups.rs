@@ -94,7 +94,7 @@ fn unknown_lag(
     limit_ms: i64,
 ) {
     let (kind, cause) = if group.has_never_committed {
-        (Kind::GroupNotCommitting, "its partitions have records from before it joined")
+        (Kind::GroupNotCommitting, "it has fetched records from before it joined")
     } else {
         (Kind::LagUnknown, "its offsets or the age of its next record cannot be read")
     };

@@ -283,6 +283,10 @@ impl Fetch {
                 return Reply::Throttled(respond::throttled(context), wait);
             }
         }
+        // A probe for time lag does not wait.
+        if !self.wait.longest.is_zero() {
+            plan.note_served(request, &outcomes);
+        }
         let failure = self.explains.then(|| plan.remote_read_failure()).flatten();
         let mut response = respond::to_wire(request, context, plan, outcomes);
         if let Some(failure) = failure {

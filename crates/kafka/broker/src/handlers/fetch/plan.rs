@@ -198,6 +198,19 @@ impl Plan {
         }
     }
 
+    /// Notes which partitions have served records to a consumer.
+    pub(super) fn note_served(&self, request: &Request, outcomes: &[Outcome]) {
+        let mut now_ms = None;
+        for (entry, outcome) in self.entries.iter().zip(outcomes) {
+            if outcome.bytes() > 0
+                && let Ok(replica) = &entry.replica
+            {
+                let now_ms = *now_ms.get_or_insert_with(|| request.broker.env.clock().wall_ms());
+                replica.note_served(request.client_id.as_str().as_bytes(), now_ms);
+            }
+        }
+    }
+
     /// Reads all partitions in order. The first batch found is returned whole, whatever its size
     /// (kafka-apis 38). With a negative byte limit, a partition that has records gets an error.
     pub(super) fn read(&self, max_bytes: i32) -> Vec<Outcome> {
