@@ -255,14 +255,19 @@ impl Broker {
         let _ = self.groups.call_shard(origin.partition, resolved).await;
     }
 
-    /// Applies a metadata update after the replicas have: shards follow partition leadership
-    /// (kafka-semantics 110), and offsets of deleted topics are removed (kafka-semantics 121).
+    /// Has the shards follow partition leadership (kafka-semantics 110). Call it after `show`:
+    /// replicas are looked up in the shown image.
+    pub fn follow_group_leaders(&self, update: &Update) {
+        self.follow_topic(&self.groups, update);
+    }
+
+    /// Tells the shards of a metadata update, and removes the offsets of erased topics
+    /// (kafka-semantics 121).
     pub fn follow_groups(&self, update: &Update) {
         let changed = cluster_changed(update, self.node_id);
         if let Some(changed) = &changed {
             self.groups.set_cluster(changed.cluster.clone());
         }
-        self.follow_topic(&self.groups, update);
         // The former name of a topic in the trash may be another topic's.
         let name = |id| update.before.topics.by_id(id).map(|it| it.name.clone());
         let erased = update.erased_topics().into_iter();

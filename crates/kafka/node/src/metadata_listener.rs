@@ -74,6 +74,7 @@ impl MetadataListener {
             // First, so that no request knows of a topic that its group coordinator does not.
             self.broker.follow_groups(&update);
             self.broker.show(Arc::clone(&update.after));
+            self.broker.follow_group_leaders(&update);
             if !update.changes.brokers.is_empty() {
                 self.replicas.brokers_changed();
                 if !self.replicas.log_reports().is_empty() {
