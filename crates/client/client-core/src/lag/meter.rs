@@ -108,7 +108,7 @@ impl LagMeter {
             let (mut groups, error) = list_groups(cluster, &brokers, &wanted, LIST_TIMEOUT).await;
             groups.retain(|group| wanted(group.id.as_str()));
             self.measure(cluster, &mut groups).await;
-            let shards = snapshot.topics.get("__consumer_offsets");
+            let shards = snapshot.topics.get(system_topics::CONSUMER_OFFSETS);
             let is_complete = error.is_none()
                 && only.is_none_or(|ids| ids.len() == groups.len())
                 && shards.is_none_or(|topic| topic.partitions.iter().all(|it| it.leader_id >= 0));

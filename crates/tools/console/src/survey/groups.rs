@@ -55,7 +55,7 @@ pub(super) async fn survey(
             _ => Group { denied, ..group(found, snapshot) },
         });
     }
-    let shards = snapshot.topic("__consumer_offsets");
+    let shards = snapshot.topic(system_topics::CONSUMER_OFFSETS);
     if failure.is_some() || shards.is_some_and(|topic| topic.without_leader() > 0) {
         // The sort is stable, so only the groups that no broker lists are added.
         all.extend(known.iter().map(unavailable));
