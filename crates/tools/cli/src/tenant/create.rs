@@ -51,7 +51,7 @@ impl Create {
             )));
         }
         let login = format!("{name}/{admin}");
-        let password = NewPassword::generate(context, &login, self.save.as_deref())?;
+        let password = NewPassword::generate(context, &login, self.save.as_deref()).await?;
         let mut changes = self.limits.changes();
         changes.push(("super.users".to_owned(), Some(format!("User:{admin}"))));
         if let Err(error) = creation.execute(&context.admin, changes).await {

@@ -89,7 +89,7 @@ impl Create {
         let existing = authorization::all(context).await?;
         let (rules, ops) = self.permissions(context, &existing).await?;
         let undo = Undo::of(context, &user, (&existing, &rules), &ops).await?;
-        let password = NewPassword::generate(context, name, self.save.as_deref())?;
+        let password = NewPassword::generate(context, name, self.save.as_deref()).await?;
         if let Err(error) = self.grant(context, &rules, ops).await {
             password.discard(context);
             undo.run(context).await;

@@ -131,7 +131,7 @@ async fn change_password(
     if !has_password(context, name).await? {
         return Err(no_such_user(name));
     }
-    NewPassword::generate(context, name, save)?.activate(context).await?;
+    NewPassword::generate(context, name, save).await?.activate(context).await?;
     if let Some(path) = save {
         context.terminal.print_error(format!(
             "changed the password of user {name}; client properties saved to {path}"

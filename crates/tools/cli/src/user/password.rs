@@ -11,6 +11,7 @@ use super::connection::Connection;
 pub(crate) struct NewPassword<'a> {
     user: &'a str,
     password: String,
+    connection: Connection,
     /// The file of `--save`; without one the password is printed.
     save: Option<&'a str>,
 }
@@ -18,12 +19,14 @@ pub(crate) struct NewPassword<'a> {
 impl<'a> NewPassword<'a> {
     /// Generates a password. With `--save` it is written beside that file now, so that a path that
     /// is not writable fails before the cluster changes, and an existing file stays until it has.
-    pub(crate) fn generate(
+    pub(crate) async fn generate(
         context: &Context<'_>,
         user: &'a str,
         save: Option<&'a str>,
     ) -> Result<Self, Error> {
         let password = random(context);
+        // Now, because a new password can end this command's own login.
+        let connection = Box::pin(Connection::new(context, user, password.clone())).await;
         if let Some(path) = save {
             let files = context.env.files();
             let failed = |reason: &dyn std::fmt::Display| {
@@ -32,10 +35,10 @@ impl<'a> NewPassword<'a> {
             if path.is_empty() || files.metadata(path).is_ok_and(|found| found.is_dir) {
                 return Err(failed(&"--save requires a file name"));
             }
-            let text = Connection::new(context, user, password.clone()).java();
+            let text = connection.java();
             files.write_secret(staged(path), text.as_bytes()).map_err(|error| failed(&error))?;
         }
-        Ok(Self { user, password, save })
+        Ok(Self { user, password, connection, save })
     }
 
     /// Removes what [`NewPassword::generate`] has written.
@@ -59,7 +62,7 @@ impl<'a> NewPassword<'a> {
             return Err(error.into());
         }
         let Some(path) = self.save else {
-            return Connection::new(context, self.user, self.password).print(context);
+            return self.connection.print(context);
         };
         context.env.files().rename(staged(path), path).map_err(|error| {
             let staged = staged(path);
