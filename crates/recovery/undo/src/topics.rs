@@ -1,7 +1,8 @@
 //! Plans the undo of a topic's deletion or creation.
 
 use change_history::{Change, Entry, Target, Topic};
-use client_core::{Admin, DeletedTopic};
+use client_core::{Admin, BoxFuture, DeletedTopic};
+use system_topics::appending;
 use wire::Str;
 
 use crate::current::Current;
@@ -52,9 +53,23 @@ pub(crate) async fn plan(
     for change in changes {
         let Target::Topic(topic) = &change.target else { continue };
         match (&change.old, &change.new, current.topics.get(&topic.id)) {
-            (_, None, None) => restore(topic, &trash, current, options, plan),
+            (_, None, None) => {
+                restore(topic, &trash, current, options, plan);
+                if options.append {
+                    let conflict = append_conflict(admin, &topic.name).await?;
+                    plan.conflicts.extend(conflict);
+                }
+            }
             (_, None, Some(name)) => {
-                plan.notes.push(format!("topic {} has been restored as {name}", topic.name))
+                let old = topic.name.as_str();
+                if appending::is_temporary(name)
+                    && let Some(id) = admin.unfinished_append(old).await?
+                {
+                    let step = Step::AppendTo(id, Str::copy_from(old));
+                    plan.add(format!("finish the interrupted append to topic {old}"), step);
+                } else {
+                    plan.notes.push(format!("topic {old} has been restored as {name}"));
+                }
             }
             (Some(_), Some(_), _) => plan
                 .conflicts
@@ -69,6 +84,33 @@ pub(crate) async fn plan(
         }
     }
     Ok(())
+}
+
+/// Names the running consumer groups with offsets in a topic that an append would replace. They
+/// would keep their positions, which then belong to other records.
+///
+/// # Errors
+/// The groups or their offsets cannot be read.
+pub fn append_conflict<'a>(
+    admin: &'a Admin,
+    topic: &'a str,
+) -> BoxFuture<'a, Result<Option<String>, client_core::Error>> {
+    Box::pin(async move {
+        let mut running = Vec::new();
+        for group in admin.list_groups(&[], &[]).await? {
+            if group.protocol_type.as_str() != "consumer" || group.group_state.as_str() == "Empty" {
+                continue;
+            }
+            let offsets = admin.group_offsets(&group.group_id, None).await?;
+            if offsets.keys().any(|it| it.0.as_str() == topic) {
+                running.push(group.group_id.to_string());
+            }
+        }
+        Ok((!running.is_empty()).then(|| {
+            let groups = running.join(", ");
+            format!("running consumers of {topic} may skip records; stop these groups: {groups}")
+        }))
+    })
 }
 
 fn restore(
@@ -98,8 +140,9 @@ fn restore(
         let text = format!(
             "restore topic {old} from the trash, append the records of the new topic {old}, and delete the new topic"
         );
-        plan.notes
-            .push(format!("stop the consumers of {old} first; its producers wait during the copy"));
+        plan.notes.push(format!(
+            "stop the consumers of {old} first; its producers wait during the copy, and idempotent ones may need a restart"
+        ));
         plan.add(text, Step::AppendTo(deleted.id, name));
     } else {
         plan.is_name_in_use = true;

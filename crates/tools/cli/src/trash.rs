@@ -25,6 +25,9 @@ pub enum TrashCommand {
         /// If the name is in use, appends that topic's records to the restored ones, and replaces it.
         #[arg(long, conflicts_with = "new_name")]
         append: bool,
+        /// Appends although consumer groups are reading the topic. They may skip records.
+        #[arg(long, requires = "append")]
+        force: bool,
     },
     /// Lists, restores or erases the records that a deletion, a purge or a shorter retention removed.
     Records(TrashedRecordsOptions),
@@ -46,7 +49,7 @@ pub(super) async fn run(
     let trash = context.admin.list_trash().await?;
     match command.unwrap_or(TrashCommand::List) {
         TrashCommand::List => list(context, &trash.topics, trash.retention_ms),
-        TrashCommand::Restore { topic, new_name, append } => {
+        TrashCommand::Restore { topic, new_name, append, force } => {
             if append && let Some(id) = context.admin.unfinished_append(&topic).await? {
                 return restore_appending(context, id, &Str::from(topic)).await;
             }
@@ -60,6 +63,9 @@ pub(super) async fn run(
             if append {
                 let name = only.name.strip_suffix(system_topics::appending::OLD);
                 let name = name.map_or_else(|| only.name.clone(), Str::copy_from);
+                if !force && let Some(text) = undo::append_conflict(&context.admin, &name).await? {
+                    return Err(Error::Refused(format!("{text}; or add --force")));
+                }
                 return restore_appending(context, only.id, &name).await;
             }
             restore(context, only, new_name).await

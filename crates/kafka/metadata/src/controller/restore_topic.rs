@@ -77,7 +77,12 @@ impl Controller {
         }
         if name != entry.name.as_str() {
             TopicPolicy::new(self).check_name(name)?;
-            if system_topics::find(name).is_some() || name == system_topics::CLUSTER_METADATA {
+            // An append gives a service's topic its name back. The brokers' own topics have `__`.
+            let ends_append = entry.name.strip_suffix(system_topics::appending::OLD) == Some(name)
+                && !name.starts_with("__");
+            let is_system =
+                system_topics::find(name).is_some() || name == system_topics::CLUSTER_METADATA;
+            if is_system && !ends_append {
                 return refuse("The new name is that of a system topic.".to_owned());
             }
         }

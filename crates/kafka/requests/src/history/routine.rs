@@ -3,7 +3,7 @@
 //! A client chooses its ID, so an ID can make a change automatic, but does not leave it out.
 
 use change_history::{Change, Target};
-use system_topics::{jobs, settings};
+use system_topics::{appending, jobs, settings};
 use wire::extension::{DEGRADED_PREFIX, USER_ID_PREFIX};
 
 /// The node's own clients that never act on a person's request, without their prefix.
@@ -59,6 +59,8 @@ pub(super) fn is_automatic(client: &str, change: &Change) -> bool {
         // Serializers register schemas.
         Target::Subject { part, .. } => change.old.is_none() && part.starts_with("version"),
         target if target.is_of_service() => false,
+        Target::Topic(topic) if appending::is_temporary(&topic.name) => true,
+        Target::Offset { group, .. } if appending::is_temporary(group) => true,
         _ if is_background(client) => true,
         _ if SERVICES.iter().any(|prefix| client.starts_with(*prefix)) => true,
         Target::TopicSetting { key, .. } | Target::Setting { key, .. } => {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use client_core::{
-    Admin, ClientConfig, Cluster, ConfigChange, GroupOffset, NewTopic, Partitions, QuotaOp,
-    Security,
+    Admin, ClientConfig, Cluster, ConfigChange, Consumer, ConsumerConfig, GroupOffset, NewTopic,
+    Partitions, QuotaOp, Security,
 };
 use env::{Env, Sim};
 use serde_json::{Value, json};
@@ -21,6 +21,11 @@ use super::{PLAINTEXT, World, allow, start, start_node};
 
 const NODE: &str = "node:of node";
 const SECOND: Duration = Duration::from_secs(1);
+const TRANSACTIONS: [(&str, &str); 3] = [
+    ("transaction.state.log.num.partitions", "1"),
+    ("transaction.state.log.replication.factor", "1"),
+    ("transaction.state.log.min.isr", "1"),
+];
 
 fn client(env: &Env, server: &str, id: &str) -> Admin {
     Admin::new(&Cluster::new(env, ClientConfig::new(server, id).unwrap()))
@@ -89,12 +94,7 @@ async fn undo_in_console(world: &World, admin: &Admin) {
 
 #[test]
 fn one_command_brings_back_a_topic_and_its_records() {
-    let transactions = [
-        ("transaction.state.log.num.partitions", "1"),
-        ("transaction.state.log.replication.factor", "1"),
-        ("transaction.state.log.min.isr", "1"),
-    ];
-    on_one_node(&transactions, async |world, admin| {
+    on_one_node(&TRANSACTIONS, async |world, admin| {
         run(&world, "record write t a b c").await;
         admin.delete_records([(("t".into(), 0), 2)].into()).await.unwrap();
         run(&world, "undo").await;
@@ -120,6 +120,47 @@ fn one_command_brings_back_a_topic_and_its_records() {
         run(&world, "undo --append --execute").await;
         // The record and its transaction marker.
         assert_eq!(span(&admin).await, (0, 5));
+    });
+}
+
+#[test]
+fn an_interrupted_append_to_a_system_topic_is_finished() {
+    on_one_node(&TRANSACTIONS, async |world, admin| {
+        let name = "other_ksql_processing_log";
+        assert!(system_topics::find(name).is_some());
+        let id = async || admin.describe_topics(&[name.into()], 10).await.unwrap()[0].id;
+        create(&admin, name).await;
+        let before = id().await;
+        admin.delete_topics(&[name.into()]).await.unwrap();
+        create(&admin, name).await;
+        // The first step of an append.
+        admin.restore_topic(before, &format!("{name}.ottla-old").into(), false).await.unwrap();
+        run(&world, "undo --append --execute").await;
+        assert_eq!(id().await, before);
+        let all = summaries(&admin).await;
+        assert!(!all.iter().any(|it| it.contains(".ottla-")), "{all:?}");
+    });
+}
+
+#[test]
+fn running_consumers_are_a_conflict_for_an_append() {
+    on_one_node(&[], async |world, admin| {
+        admin.delete_topics(&["t".into()]).await.unwrap();
+        let id = Some(plan_of_last(&admin).await.change.id);
+        let options = undo::Options { id, append: true, ..undo::Options::default() };
+        create(&admin, "t").await;
+        run(&world, "record write t a").await;
+        let at = GroupOffset { offset: 0, leader_epoch: -1, metadata: Str::new() };
+        admin.alter_group_offsets(&"g".into(), &[(("t".into(), 0), at)].into()).await.unwrap();
+        assert!(undo::plan(&admin, &options).await.unwrap().conflicts.is_empty());
+
+        let config = ConsumerConfig { group_id: Some("g".into()), ..ConsumerConfig::default() };
+        let reader = client(&world.env, "broker:9092", "reader");
+        let mut consumer = Consumer::new(reader.cluster(), config);
+        consumer.subscribe(&["t".into()]);
+        assert_eq!(consumer.poll(30 * SECOND).await.unwrap().len(), 1);
+        let conflicts = undo::plan(&admin, &options).await.unwrap().conflicts;
+        assert!(conflicts[0].ends_with("stop these groups: g"), "{conflicts:?}");
     });
 }
 
