@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use crate::kinds::KINDS;
 use crate::{Kind, Problem, Resource};
 
+/// How the IDs that SQL generates begin, as in `MV_REVENUE_4`.
+const QUERY_PREFIXES: [&str; 4] = ["MV_", "CSAS_", "CTAS_", "CST_"];
+
 /// Each list that is not empty must have an entry that matches.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -49,6 +52,18 @@ pub(crate) fn is_match(pattern: &str, name: &str) -> bool {
     pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix))
 }
 
+/// A query also matches by the name of its view, stream or table, which its ID has in upper case.
+fn is_subject_match(pattern: &str, subject: &str) -> bool {
+    let by_name = || {
+        let (tenant, id) = subject.split_at(subject.find('/').map_or(0, |at| at + 1));
+        let numbered = QUERY_PREFIXES.into_iter().find_map(|it| id.strip_prefix(it))?;
+        let (name, number) = numbered.rsplit_once('_')?;
+        let wanted = pattern.strip_prefix(tenant)?.to_ascii_uppercase();
+        Some(number.parse::<u64>().is_ok() && is_match(&wanted, name))
+    };
+    is_match(pattern, subject) || by_name() == Some(true)
+}
+
 fn user_name(principal: &str) -> &str {
     principal.strip_prefix("User:").unwrap_or(principal)
 }
@@ -87,7 +102,7 @@ impl Matcher {
 
     pub(crate) fn matches_labels(&self, labels: Labels<'_>) -> bool {
         let owner = labels.owner.map(user_name);
-        allows(&self.subjects, &|it| is_match(it, labels.subject))
+        allows(&self.subjects, &|it| is_subject_match(it, labels.subject))
             && allows(&self.owners, &|it| owner.is_some_and(|name| is_match(user_name(it), name)))
             && allows(&self.tenants, &|it| labels.tenant.is_some_and(|name| is_match(it, name)))
             && allows(&self.kinds, &|it| it == labels.area || it == labels.kind.row().name)

@@ -124,6 +124,23 @@ fn a_receiver_gets_the_problems_of_its_team_and_severity() {
 }
 
 #[test]
+fn a_team_gets_the_problems_of_a_view_that_it_names() {
+    for (pattern, id, count) in [
+        ("shop_sales", "MV_SHOP_SALES_4", 1),
+        ("shop*", "CTAS_SHOP_SALES_12", 1),
+        ("MV_SHOP_4", "MV_SHOP_4", 1),
+        ("acme/shop", "acme/MV_SHOP_4", 1),
+        ("shop", "acme/MV_SHOP_4", 0),
+        ("shop", "MV_SHOP_SALES_4", 0),
+        ("shop", "MV_SHOP_SALES", 0),
+    ] {
+        let mut state = state_with(&json!({"team": "t"}), &json!({"subjects": [pattern]}));
+        let sent = send(&mut state, &list(vec![problem(Kind::QueryFailed, id)]));
+        assert_eq!(sent.len(), count, "{pattern} {id}");
+    }
+}
+
+#[test]
 fn a_silence_holds_back_new_alerts_until_it_ends_and_resolves_nothing() {
     let mut state = plain();
     send(&mut state, &late("a1 a2"));
