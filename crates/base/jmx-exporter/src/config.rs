@@ -4,9 +4,11 @@ use crate::object_name::ObjectName;
 use crate::rule::Rule;
 use crate::yaml::{self, Node};
 
-/// Keys that only say how to reach a JVM, or what to read of the JVM itself.
-const WITHOUT_EFFECT: [&str; 9] = [
+/// Keys that only say how to reach a JVM, or what to read of the JVM itself. Earlier versions of
+/// Confluent's files also have `cacheRules`.
+const WITHOUT_EFFECT: [&str; 10] = [
     "autoExcludeObjectNameAttributes",
+    "cacheRules",
     "excludeJvmMetrics",
     "hostPort",
     "jmxUrl",

@@ -92,6 +92,11 @@ fn a_label_can_be_part_of_the_domain() {
 }
 
 #[test]
+fn keys_without_effect_are_accepted() {
+    Exporter::new("startDelaySeconds: 120\ncacheRules: true", Version::V0).unwrap();
+}
+
+#[test]
 fn mistakes_are_rejected_by_name() {
     for (yaml, message) in [
         ("lowercase: true", "the key lowercase is not"),
