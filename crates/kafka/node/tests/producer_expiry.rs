@@ -160,3 +160,68 @@ fn crash_recovery_does_not_restore_evicted_ids() {
         }
     });
 }
+
+/// Sends one record of the producer `id`. Returns its offset, or the error code.
+async fn send(env: &Env, id: i64, base_sequence: i32, value: &str) -> Result<i64, i16> {
+    let mut batch =
+        BatchBuilder::new(0).producer(records::Producer { id, epoch: 0, base_sequence });
+    // The same for each batch of a test, so that only the value tells a retry.
+    let timestamp = env.clock().wall_ms() / 3_600_000 * 3_600_000;
+    batch.push_key_value(timestamp, None, Some(value.as_bytes()));
+    let data =
+        PartitionProduceData { records: Some(Records::Bytes(batch.build())), ..Default::default() };
+    let topic_data =
+        vec![TopicProduceData { name: TOPIC, partition_data: vec![data], ..Default::default() }];
+    let request = ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() };
+    // The broker applies the last metadata change meanwhile.
+    env.sleep(Duration::from_secs(1)).await;
+    let cluster = Cluster::new(env, ClientConfig::new("broker:9092", "test").expect("an address"));
+    let connection = cluster.any().await.expect("a connection");
+    let response = connection.call_version(&request, PRODUCE, LIMIT).await.expect("a response");
+    let result = &response.responses[0].partition_responses[0];
+    if result.error_code == 0 { Ok(result.base_offset) } else { Err(result.error_code) }
+}
+
+#[test]
+fn a_sequence_may_jump_once_after_a_restore_only_if_another_topic_had_the_name() {
+    for way in ["plain", "deleted namesake", "erased namesake", "renamed"] {
+        on_a_node(1, async |broker, user| {
+            let (node, env) = (support::start(&broker.start()).await, user.start());
+            let cluster = client(&env);
+            let admin = Admin::new(&cluster);
+            create_topic(&cluster, "9223372036854775807").await;
+            for (id, sequence) in [(1, 0), (2, 0), (3, 0), (3, 1)] {
+                send(&env, id, sequence, "old").await.expect("appended");
+            }
+            admin.delete_topics(&[TOPIC]).await.expect("deleted");
+            let id = admin.list_trash().await.expect("the trash").topics[0].id;
+            if way.ends_with("namesake") {
+                create_topic(&cluster, "9223372036854775807").await;
+            }
+            match way {
+                "deleted namesake" => _ = admin.delete_topics(&[TOPIC]).await.expect("deleted"),
+                "erased namesake" => _ = admin.erase_topics(&[TOPIC]).await.expect("erased"),
+                "renamed" => {
+                    admin.restore_topic(id, &"t.ottla-old".into(), false).await.expect("restored");
+                    admin.hold_in_trash(id, "t.ottla-old".into()).await.expect("held");
+                }
+                _ => {}
+            }
+            admin.restore_topic(id, &TOPIC, false).await.expect("restored");
+            let out_of_order = Err(ErrorCode::OutOfOrderSequenceNumber.code());
+            assert_eq!(send(&env, 1, 0, "old").await, Ok(0), "{way}: a retry");
+            if way == "plain" {
+                assert_eq!(send(&env, 2, 7, "new").await, out_of_order);
+                return;
+            }
+            for (sequence, offset) in [(0, 4), (1, 5), (0, 4)] {
+                assert_eq!(send(&env, 3, sequence, "new").await, Ok(offset), "{way}");
+            }
+            node.stop().await;
+            broker.kill();
+            let _node = support::start(&broker.start()).await;
+            assert_eq!(send(&env, 2, 7, "new").await, Ok(6), "{way}");
+            assert_eq!(send(&env, 2, 9, "new").await, out_of_order, "{way}");
+        });
+    }
+}

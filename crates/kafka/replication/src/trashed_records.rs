@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use log::{CleanupSettings, LogDir, TrashItem, TrashJob, TrashedSegment};
-use metadata::{Image, OldRetention, TrashedRecordsImage};
+use metadata::{Image, OldRetention, TrashImage, TrashedRecordsImage};
 use parking_lot::Mutex;
 use replica::EpochEntry;
 use tokio::sync::Notify;
@@ -20,6 +20,8 @@ use crate::replicas::Replicas;
 pub(crate) struct RecordTrash {
     /// Unlike the published image, never older than the replicas' settings.
     pub(crate) entries: ArcSwap<TrashedRecordsImage>,
+    /// The deleted and restored topics, never older than the replicas' roles.
+    pub(crate) topics: ArcSwap<TrashImage>,
     /// Older rows are ignored, in case a controller without a trash has taken over.
     expired_ms: AtomicI64,
     static_retention: OnceLock<OldRetention>,
@@ -31,6 +33,7 @@ pub(crate) struct RecordTrash {
 impl RecordTrash {
     pub(crate) fn follow(&self, image: &Image) {
         self.entries.store(Arc::clone(&image.trashed_records));
+        self.topics.store(Arc::clone(&image.trash));
     }
 
     pub(crate) fn is_in_use(&self) -> bool {

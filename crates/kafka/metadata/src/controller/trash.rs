@@ -62,6 +62,7 @@ impl Controller {
         decision: &mut Decision<Vec<DeletedTopic>>,
         entry_of: &dyn Fn(&Topic) -> Option<TrashedTopic>,
     ) -> usize {
+        self.note_namesakes(decision);
         if self.trash_retention_ms() == 0 || self.image.broker_without_trash().is_some() {
             return 0;
         }
@@ -90,6 +91,13 @@ impl Controller {
             count += 1;
         }
         count
+    }
+
+    fn note_namesakes(&self, decision: &mut Decision<Vec<DeletedTopic>>) {
+        let deleted = decision.response.iter().filter(|it| it.result.is_ok());
+        for topic in deleted.filter_map(|it| self.image.topics.by_id(it.topic.id)) {
+            decision.records.extend(self.image.trash.namesake_records(&topic.name));
+        }
     }
 
     fn trash_entry(&self, topic: &Topic, by: &Str, now_ms: i64) -> Option<TrashedTopic> {
@@ -136,6 +144,7 @@ impl Controller {
         decision: &mut Decision<Vec<DeletedTopic>>,
         rights: &dyn Fn(&str) -> TopicRights,
     ) {
+        self.note_namesakes(decision);
         let erased = decision.response.iter().filter(|it| it.result.is_ok());
         for topic in erased.filter_map(|it| self.image.topics.by_id(it.topic.id)).take(TOPICS_MAX) {
             let mut brokers = topic.partitions().flat_map(|it| it.1.replicas.iter().copied());

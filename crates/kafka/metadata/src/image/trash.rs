@@ -9,6 +9,7 @@ use std::sync::Arc;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
+use super::trashed_topic::NAMESAKE_FIELD;
 use super::{ConfigMap, Image, ResourceType, TransactionOutcome, TrashState, TrashedTopic};
 
 const PREFIX: &str = "trash.topic.";
@@ -62,10 +63,19 @@ impl TrashImage {
         name: &'a str,
         producer_id: i64,
     ) -> impl Iterator<Item = &'a Arc<TrashedTopic>> {
+        self.named(name).filter(move |it| it.lacks_outcome(producer_id))
+    }
+
+    /// The records that tell the deleted topics of this name that a later topic had it.
+    pub(crate) fn namesake_records(&self, name: &str) -> Vec<MetadataRecord> {
+        let all =
+            self.named(name).filter(|it| it.state != TrashState::Restored && !it.had_namesake);
+        all.map(|it| Self::record(it.id, NAMESAKE_FIELD, Some(Str::from_static("true")))).collect()
+    }
+
+    fn named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<TrashedTopic>> {
         let ids = self.by_name[self.position(name, Uuid::ZERO)..].iter();
-        ids.filter_map(move |id| self.entry(*id))
-            .take_while(move |it| it.name.as_str() == name)
-            .filter(move |it| it.lacks_outcome(producer_id))
+        ids.filter_map(move |id| self.entry(*id)).take_while(move |it| it.name.as_str() == name)
     }
 
     fn position(&self, name: &str, id: Uuid) -> usize {

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `state` | The format version, the state, its time, and the leader epoch |
 //! | `0`, `1`, … | The description, split because a value has at most 32,767 bytes |
+//! | `namesake` | Present if a later topic had the name |
 //! | `pPRODUCER_ID` | How that producer's transaction ended |
 //! | `qPRODUCER_ID_EPOCH` | The same for an earlier deletion, which was undone in that leader epoch |
 
@@ -18,6 +19,7 @@ use super::{ConfigMap, Partition};
 use crate::ids::BrokerIds;
 
 pub(crate) const STATE_FIELD: &str = "state";
+pub(super) const NAMESAKE_FIELD: &str = "namesake";
 const VERSION: u8 = 1;
 /// A character has at most four bytes.
 const CHARS_PER_FIELD: usize = 8_000;
@@ -44,6 +46,8 @@ pub struct TrashedTopic {
     pub state: TrashState,
     /// A topic in use is here to be renamed. It neither expires nor is evicted. False once restored.
     pub is_held: bool,
+    /// Another topic has had the name since the deletion, and was deleted too.
+    pub had_namesake: bool,
     /// When the state last changed.
     pub changed_ms: i64,
     /// At least that of every partition. Each attempt to restore the topic takes the next one.
@@ -173,6 +177,7 @@ impl TrashedTopic {
             state: [Deleted, Restoring, Restored].into_iter().find(|it| it.name() == state_name)?,
             changed_ms: state.value()?,
             leader_epoch: state.value()?,
+            had_namesake: fields.contains_key(NAMESAKE_FIELD),
             ..Self::default()
         };
         for mut line in lines {

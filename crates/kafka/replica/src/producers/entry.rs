@@ -181,6 +181,12 @@ impl Producer {
         self.enter_epoch(batch.producer_epoch());
         self.last_timestamp = batch.max_timestamp();
         self.idle_since_s = None;
+        let last = self.last_sequence();
+        if (0..=last).contains(&batch.base_sequence()) && last != i32::MAX {
+            // The leader has let the sequence restart, so the old numbers will be used again.
+            self.batch_count = 0;
+            self.inherited = Box::default();
+        }
         self.enter_leader_epoch(batch.partition_leader_epoch());
         self.remember(Appended {
             last_sequence: batch.last_sequence(),

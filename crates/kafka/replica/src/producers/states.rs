@@ -285,6 +285,11 @@ impl ProducerStates {
         self.get(producer_id).is_some_and(|producer| producer.current_txn_first_offset.is_some())
     }
 
+    /// The offset of the last record of the producer's current epoch.
+    pub fn last_offset(&self, producer_id: i64) -> Option<i64> {
+        Some(self.get(producer_id)?.batches().last()?.last_offset)
+    }
+
     /// Forgets producers without an open transaction that have written nothing for
     /// `producer.id.expiration.ms` (kafka-semantics 36). The timestamps of their batches decide,
     /// because a snapshot keeps only these.

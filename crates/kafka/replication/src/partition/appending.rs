@@ -5,7 +5,9 @@ use records::{StampedBatch, ValidBatch};
 use replica::{AppendOrigin, ProducerCheck, Refusal, TransactionEnd, VerificationGuard, Verified};
 use tier::METADATA_TOPIC;
 
-use super::{ALL, Appended, Partition, State, TransactionalBatch, Visibility, transactions};
+use super::{
+    ALL, Appended, Partition, State, TransactionalBatch, Visibility, restored, transactions,
+};
 use crate::error::AppendError;
 
 /// The origin of an append and its requirements.
@@ -139,8 +141,20 @@ impl Partition {
         let header = batch.header();
         let mut is_new_producer = false;
         if header.has_producer_id() {
-            let State { log, verifications, .. } = &mut *state;
-            let check = log.producers().check(&header, by.origin, verifications, by.verified)?;
+            let State { log, verifications, .. } = &*state;
+            let check = match log.producers().check(&header, by.origin, verifications, by.verified)
+            {
+                Ok(check @ (ProducerCheck::Append | ProducerCheck::AppendFirst)) => check,
+                other => restored::recheck(
+                    self,
+                    &state,
+                    &batch,
+                    log_append_time >= 0,
+                    by.verified,
+                    other,
+                )?,
+            };
+            let log = &mut state.log;
             is_new_producer = matches!(check, ProducerCheck::AppendFirst);
             let follows_abort = match by.connection {
                 Some(connection) if header.is_transactional() => {

@@ -14,6 +14,7 @@ mod importing;
 mod list_offsets;
 mod log_view;
 mod reading;
+mod restored;
 mod restoring;
 mod resuming;
 mod state;

@@ -1,9 +1,10 @@
 //! Transaction verification and markers in one partition (KIP-98, KIP-890).
 
-use log::ReadRequest;
+use log::{Log, ReadRequest};
 use parking_lot::MutexGuard;
 use records::{BatchView, StampedBatch};
 use replica::{ProducerError, Refusal, TransactionEnd, VerificationGuard};
+use wire::Bytes;
 
 use super::state::State;
 use crate::error::AppendError;
@@ -59,9 +60,7 @@ pub(super) fn check_duplicate(
         return Ok(());
     }
     // The lock keeps a truncation from replacing the batch. It is recent, so it is in the page cache.
-    let request = ReadRequest { offset, bound: offset + 1, max_bytes: 1, at_least_one_batch: true };
-    let stored = state.log.reader().read(request)?.read_bytes();
-    let stored = stored.map_err(|source| log::Error::Io { path: state.log.path(), source })?;
+    let stored = stored_batch(&state.log, offset)?;
     drop(state);
     let is_retry = have_same_records(&stored, &batch.to_bytes(), max_decompressed_bytes);
     if is_retry.map_err(log::Error::InvalidBatch)? {
@@ -75,8 +74,18 @@ pub(super) fn check_duplicate(
     }))
 }
 
+pub(super) fn stored_batch(log: &Log, offset: i64) -> Result<Bytes, AppendError> {
+    let request = ReadRequest { offset, bound: offset + 1, max_bytes: 1, at_least_one_batch: true };
+    let stored = log.reader().read(request)?.read_bytes();
+    Ok(stored.map_err(|source| log::Error::Io { path: log.path(), source })?)
+}
+
 /// Compares only keys and values: a client may set timestamps and tracing headers anew for a retry.
-fn have_same_records(a: &[u8], b: &[u8], max_bytes: usize) -> Result<bool, records::Error> {
+pub(super) fn have_same_records(
+    a: &[u8],
+    b: &[u8],
+    max_bytes: usize,
+) -> Result<bool, records::Error> {
     let (Some(a), Some(b)) = (BatchView::first(a)?, BatchView::first(b)?) else { return Ok(false) };
     let (of_a, of_b) = (a.records(max_bytes)?, b.records(max_bytes)?);
     for (left, right) in of_a.iter().zip(&of_b) {
