@@ -248,6 +248,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let (node, advice, _renewal) = node?;
         let completing = async {
             let services = Services::start(SERVICES, &serving, &config, &node, &loggers).await?;
+            node.progress().hold(false);
             health::started(&config, node.watched_at());
             greeting.print(&node, &config, &services, began.elapsed());
             warn_of_strangers(&node, &config, is_secure);
@@ -306,7 +307,8 @@ async fn start_node(
     generated: Option<Secure>,
 ) -> Result<(Node, String, Option<Task<()>>), StartError> {
     let (progress, settings) = (Progress::new(env), options.config.static_config().clone());
-    progress.hold(is_secure);
+    // Until the services listen. They reach the cluster only later, so this waits for no other node.
+    progress.hold(true);
     let node = Node::start_with_progress(env, options, None, None, progress.clone()).await?;
     // A full disk must not keep a node from serving reads.
     if is_secure && let Err(error) = guard::remember(env.files(), &settings) {
@@ -322,7 +324,6 @@ async fn start_node(
         };
         renewal = Some(secure.keep_renewed(env));
     }
-    progress.hold(false);
     Ok((node, advice, renewal))
 }
 
@@ -457,6 +458,43 @@ fn warn_of_strangers(node: &Node, config: &ServerConfig, is_secure: bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_is_not_ready_before_its_services_start() {
+        let mut settings = StaticConfig::new();
+        for (name, value) in [
+            ("process.roles", "broker,controller"),
+            ("node.id", "1"),
+            ("listeners", "PLAINTEXT://broker:9092,CONTROLLER://broker:9093"),
+            ("controller.listener.names", "CONTROLLER"),
+            ("controller.quorum.voters", "1@broker:9093"),
+            ("log.dirs", "/data"),
+            ("metrics.listeners", "http://0.0.0.0:9404"),
+        ] {
+            settings.set(name, value, Origin::CommandLine);
+        }
+        service_config::join();
+        let (config, loggers) = (ServerConfig::new(settings).unwrap(), node::Loggers::none());
+        let options = NodeOptions { config, cluster_id: None, data_threads: 1, loggers };
+        let sim = env::Sim::new(1);
+        let broker = sim.node("broker");
+        sim.block_on(Box::pin(async {
+            let env = broker.start();
+            let (node, ..) = Box::pin(start_node(&env, options, false, None)).await.unwrap();
+            for status in [503, 200] {
+                let request = web::client::ClientRequest {
+                    method: web::Method::GET,
+                    target: "/ready".to_owned(),
+                    headers: web::HeaderMap::new(),
+                    body: bytes::Bytes::new(),
+                };
+                let asked =
+                    web::client::ask_over(&env, None, ("broker", 9404), request, STOP_TIMEOUT);
+                assert_eq!(asked.await.unwrap().status, status);
+                node.progress().hold(false);
+            }
+        }));
+    }
 
     #[test]
     fn only_a_file_that_describes_no_node_adds_to_the_defaults() {
