@@ -5,8 +5,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use env::Env;
 use wire::Str;
 
-use crate::{AclRule, ResourcePattern};
+use crate::{AclRule, BoxFuture, Cluster, ResourcePattern};
 
+/// Brokers are added to the bootstrap servers up to this number.
+const SERVERS_WANTED: usize = 3;
 const PREFIXED: i8 = 4;
 const ALL: i8 = 2;
 const ALLOW: i8 = 3;
@@ -49,6 +51,32 @@ pub fn on_prefix(prefix: &str, principal: &Str) -> Vec<(ResourcePattern, AclRule
         pattern_type: PREFIXED,
     };
     TYPES.map(|of_type| (pattern(of_type), rule.clone())).into()
+}
+
+/// Adds other brokers to the bootstrap servers, so that a client can start while one is down. Any other
+/// address, such as a load balancer's, may outlive the brokers' own and gets no additions.
+pub fn with_other_brokers<'a>(cluster: &'a Cluster, servers: &'a str) -> BoxFuture<'a, String> {
+    Box::pin(async move {
+        // The given servers work without the others.
+        let brokers = cluster.metadata(Some(&[])).await.map(|it| it.brokers).unwrap_or_default();
+        extended(servers, &Vec::from_iter(brokers.iter().map(|it| address(&it.host, it.port))))
+    })
+}
+
+fn address(host: &str, port: i32) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+fn extended(servers: &str, brokers: &[String]) -> String {
+    let mut all = Vec::from_iter(servers.split(',').map(str::trim));
+    if brokers.iter().any(|it| all.contains(&it.as_str())) {
+        for broker in brokers.iter().map(String::as_str) {
+            if all.len() < SERVERS_WANTED && !all.contains(&broker) {
+                all.push(broker);
+            }
+        }
+    }
+    all.join(",")
 }
 
 /// A listener with SCRAM-SHA-512, as its clients have to know it. Logins are not escaped.
@@ -117,4 +145,18 @@ impl ClientListener {
 /// PEM as a value of a properties file, or in a string of most languages.
 fn one_line(pem: &str) -> String {
     pem.trim_end().lines().collect::<Vec<_>>().join("\\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_does_not_depend_on_one_broker() {
+        let brokers = ["a", "b", "::1", "d"].map(|host| address(host, 9));
+        assert_eq!(extended("b:9", &brokers), "b:9,a:9,[::1]:9");
+        assert_eq!(extended(&brokers.join(","), &brokers), "a:9,b:9,[::1]:9,d:9");
+        assert_eq!(extended("a:9", &[]), "a:9");
+        assert_eq!(extended("balancer:9", &brokers), "balancer:9");
+    }
 }

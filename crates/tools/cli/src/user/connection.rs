@@ -1,14 +1,11 @@
 //! How a new user connects, for the clients that people use.
 
-use client_core::new_user::ClientListener;
+use client_core::new_user::{ClientListener, with_other_brokers};
 use config::endpoint::HostPort;
 use kafka_tools::error::Error;
 use serde_json::json;
 
 use super::super::{Context, Format};
-
-/// Brokers are added to the bootstrap servers up to this number.
-const SERVERS_WANTED: usize = 3;
 
 /// What a client has to know.
 pub(super) struct Connection {
@@ -22,19 +19,16 @@ impl Connection {
     pub(super) async fn new(context: &Context<'_>, user: &str, password: String) -> Self {
         let properties = &context.properties;
         let cluster = context.admin.cluster();
-        // The given servers work without the others.
-        let brokers = cluster.metadata(Some(&[])).await.map(|it| it.brokers).unwrap_or_default();
-        let brokers: Vec<_> = brokers
-            .iter()
-            .filter_map(|it| Some((it.host.to_string(), u16::try_from(it.port).ok()?)))
-            .collect();
+        let servers = cluster.config().bootstrap_servers.clone().into_iter();
+        let servers =
+            Vec::from_iter(servers.map(|(host, port)| HostPort { host, port }.to_string()));
         let given = properties.get("security.protocol").unwrap_or_default();
         let protocol = if given.ends_with("SSL") { "SASL_SSL" } else { "SASL_PLAINTEXT" };
         let trust = properties.pairs().filter(|(name, _)| {
             name.starts_with("ssl.truststore.") && *name != "ssl.truststore.certificates"
         });
         let listener = ClientListener {
-            servers: servers(&cluster.config().bootstrap_servers, &brokers),
+            servers: with_other_brokers(cluster, &servers.join(",")).await,
             protocol: protocol.to_owned(),
             authority: properties.get("ssl.truststore.certificates").map(str::to_owned),
             trust: trust.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
@@ -74,28 +68,9 @@ impl Connection {
     }
 }
 
-/// Adds other brokers to the `given` ones, so that a client can start while one is down. Any other
-/// address, such as a load balancer's, may outlive the brokers' own and gets no additions.
-fn servers(given: &[(String, u16)], brokers: &[(String, u16)]) -> String {
-    let names_broker = given.iter().any(|it| brokers.contains(it));
-    let room = if names_broker { SERVERS_WANTED.saturating_sub(given.len()) } else { 0 };
-    let others = brokers.iter().filter(|it| !given.contains(it)).take(room);
-    let all = given.iter().chain(others).cloned();
-    all.map(|(host, port)| HostPort { host, port }.to_string()).collect::<Vec<_>>().join(",")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_login_does_not_depend_on_one_broker() {
-        let brokers = ["a", "b", "::1", "d"].map(|host| (host.to_owned(), 9));
-        assert_eq!(servers(&brokers[1..2], &brokers), "b:9,a:9,[::1]:9");
-        assert_eq!(servers(&brokers, &brokers), "a:9,b:9,[::1]:9,d:9");
-        assert_eq!(servers(&brokers[..1], &[]), "a:9");
-        assert_eq!(servers(&[("balancer".to_owned(), 9)], &brokers), "balancer:9");
-    }
 
     #[test]
     fn clients_get_the_same_facts_in_their_own_words() {

@@ -1,6 +1,6 @@
 //! Creates a user as `ottla user create` does: with ACLs on prefixes, and with client settings.
 
-use client_core::new_user::{name_problem, on_prefix, random_password};
+use client_core::new_user::{name_problem, on_prefix, random_password, with_other_brokers};
 use client_core::{Admin, Error as ClientError};
 use security::Operation;
 use serde::Deserialize;
@@ -109,12 +109,16 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
         Some(tenant) => format!("{tenant}/{}", new.name),
         None => new.name,
     };
-    answer(&client_settings(&call, &user, generated.as_deref()))
+    answer(&client_settings(&call, &user, generated.as_deref()).await)
 }
 
-pub(super) fn client_settings(call: &Call, user: &str, generated: Option<&str>) -> Value {
+pub(super) async fn client_settings(call: &Call, user: &str, generated: Option<&str>) -> Value {
     let password = generated.unwrap_or("PASSWORD");
-    let clients = call.console.settings().client_listener.as_ref().map(|listener| {
+    let mut listener = call.console.settings().client_listener.clone();
+    if let Some(listener) = &mut listener {
+        listener.servers = with_other_brokers(call.cluster(), &listener.servers).await;
+    }
+    let clients = listener.map(|listener| {
         json!({
             "java": listener.java(user, password),
             "librdkafka": listener.librdkafka(user, password),

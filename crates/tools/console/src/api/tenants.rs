@@ -61,7 +61,7 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
     creation.execute(&admin, settings).await?;
     let (user, password) = (format!("{name}/admin"), random_password(call.cluster().env()));
     admin.set_password(&Str::copy_from(&user), &password).await?;
-    let mut created = client_settings(&call, &user, Some(password.as_str()));
+    let mut created = client_settings(&call, &user, Some(password.as_str())).await;
     created["outsiders"] = json!(creation.outsiders);
     answer(&created)
 }
