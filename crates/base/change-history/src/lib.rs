@@ -48,6 +48,9 @@ pub struct Change {
     /// The values are masked or unknown, so they can be neither compared nor written back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_masked: bool,
+    /// The topic has come back from the trash.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restore: bool,
     /// Never displayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inverse: Option<Inverse>,
@@ -73,7 +76,7 @@ impl Inverse {
 
 impl Change {
     pub fn new(target: Target, old: Option<String>, new: Option<String>) -> Self {
-        Self { target, old, new, is_masked: false, inverse: None }
+        Self { target, old, new, is_masked: false, is_restore: false, inverse: None }
     }
 }
 

@@ -9,3 +9,11 @@ pub const NEW: &str = ".ottla-new";
 pub fn is_temporary(name: &str) -> bool {
     name.ends_with(OLD) || name.ends_with(NEW)
 }
+
+/// The name without its temporary suffixes.
+pub fn original(mut name: &str) -> &str {
+    while let Some(rest) = name.strip_suffix(OLD).or_else(|| name.strip_suffix(NEW)) {
+        name = rest;
+    }
+    name
+}

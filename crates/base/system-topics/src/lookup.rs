@@ -104,13 +104,15 @@ impl Names {
     /// Whether a topic is declared to hold secrets. The authorizer asks, so an application's topic
     /// is ruled out without a search of the table.
     pub fn holds_secrets(&self, name: &str) -> bool {
+        let name = crate::appending::original(name);
         (is_reserved(name) || name == CONNECT_CONFIGS || self.0.iter().any(|it| it.0 == name))
             && self.known(name).is_some_and(|row| row.holds_secrets)
     }
 
     /// Also counts the usual names of the topics of workers and servers outside the nodes.
     pub fn may_hold_secrets(&self, name: &str) -> bool {
-        self.classify(name, false, 0).is_some_and(|row| row.holds_secrets)
+        self.classify(crate::appending::original(name), false, 0)
+            .is_some_and(|row| row.holds_secrets)
     }
 
     /// A wrong guess costs an application's topic only the last moment before the cut.
@@ -166,7 +168,10 @@ mod tests {
         for row in all() {
             let of_tenant = row.per_tenant.map(|kind| for_tenant(kind, "acme"));
             for name in of_tenant.into_iter().chain([row.name.replace('*', "x")]) {
-                assert_eq!(Names::default().holds_secrets(&name), row.holds_secrets, "{name}");
+                for suffix in ["", crate::appending::OLD, crate::appending::NEW] {
+                    let name = format!("{name}{suffix}");
+                    assert_eq!(Names::default().holds_secrets(&name), row.holds_secrets, "{name}");
+                }
             }
         }
         assert!(Names::default().holds_secrets(ICEBERG_TOKEN_KEY));

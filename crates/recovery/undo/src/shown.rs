@@ -41,7 +41,10 @@ impl ShownEntry {
             }
         }
         changes.extend(others.into_iter().map(ShownChange::of));
-        let mut summary = changes.first().map(ShownChange::summary).unwrap_or_default();
+        let mut summary = match entry.changes.first() {
+            Some(first) if first.is_restore => format!("restored {}", first.target),
+            _ => changes.first().map(ShownChange::summary).unwrap_or_default(),
+        };
         if changes.len() > 1 {
             summary += &format!(", and {} more", changes.len() - 1);
         }

@@ -3,7 +3,7 @@
 use change_history::{Change, Entry, Target, Topic};
 use client_core::{Admin, BoxFuture, DeletedTopic};
 use system_topics::appending;
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use crate::current::Current;
 use crate::spans::spans;
@@ -58,6 +58,9 @@ pub(crate) async fn plan(
                 if options.append {
                     let conflict = append_conflict(admin, &topic.name).await?;
                     plan.conflicts.extend(conflict);
+                    if current.topics.values().any(|it| it.as_str() == topic.name) {
+                        plan.conflicts.extend(append_rejection(admin, topic).await);
+                    }
                 }
             }
             (_, None, Some(name)) => {
@@ -113,6 +116,18 @@ pub fn append_conflict<'a>(
     })
 }
 
+/// Why the controller would not let an append replace the newer topic, such as its protection.
+async fn append_rejection(admin: &Admin, topic: &Topic) -> Option<String> {
+    let id: wire::Uuid = topic.id.parse().ok()?;
+    let name = Str::from([topic.name.as_str(), appending::NEW].concat());
+    match admin.restore_topic(id, &name, true).await {
+        Err(client_core::Error::Refused { code: ErrorCode::PolicyViolation, message }) => {
+            Some(message)
+        }
+        _ => None,
+    }
+}
+
 fn restore(
     topic: &Topic,
     trash: &[DeletedTopic],
@@ -140,9 +155,8 @@ fn restore(
         let text = format!(
             "restore topic {old} from the trash, append the records of the new topic {old}, and delete the new topic"
         );
-        plan.notes.push(format!(
-            "stop the consumers of {old} first; its producers wait during the copy, and idempotent ones may need a restart"
-        ));
+        plan.notes
+            .push(format!("stop the consumers of {old} first; its producers wait during the copy"));
         plan.add(text, Step::AppendTo(deleted.id, name));
     } else {
         plan.is_name_in_use = true;

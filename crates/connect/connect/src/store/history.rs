@@ -105,7 +105,14 @@ pub(super) fn config_change(
         }),
     };
     let (old, new) = (old.map(|it| difference(it, new)), new.map(|it| difference(it, old)));
-    Change { target: part_of(name, "config"), old, new, is_masked: true, inverse }
+    Change {
+        target: part_of(name, "config"),
+        old,
+        new,
+        is_masked: true,
+        is_restore: false,
+        inverse,
+    }
 }
 
 pub(super) fn state_change(name: &str, old: Target, new: Target) -> Change {

@@ -52,6 +52,13 @@ impl Controller {
             return Ok(Decision::read_only(Err(pending)));
         }
         if request.validate_only {
+            // An append validates this name before its first change, and will delete the namesake.
+            if let Some(namesake) = name.strip_suffix(system_topics::appending::NEW)
+                && !is_restoring
+                && self.image.topics.id(namesake).is_some()
+            {
+                self.guard_deletion(namesake)?;
+            }
             return Ok(Decision::read_only(Ok(())));
         }
         let (mut records, state, response) = if is_restoring {
@@ -85,6 +92,13 @@ impl Controller {
             if is_system && !ends_append {
                 return refuse("The new name is that of a system topic.".to_owned());
             }
+            if self.holds_secrets(&entry.name) && !self.holds_secrets(name) {
+                return refuse(format!(
+                    "The topic holds secrets, which only its name protects. Restore it as {}{}.",
+                    system_topics::appending::original(&entry.name),
+                    system_topics::appending::OLD
+                ));
+            }
         }
         if self.tenant_with_topic(name) != entry.tenant {
             return refuse("A restore cannot move a topic into or out of a tenant.".to_owned());
@@ -92,6 +106,16 @@ impl Controller {
         self.check_restored_key(name, &entry.configs)?;
         let added = [(Counted::Topics, 1), (Counted::Partitions, entry.partitions.len())];
         TenantUsage::new(&self.image).add(self.image.tenants.owner(name), &added)
+    }
+
+    fn holds_secrets(&self, topic: &str) -> bool {
+        let mut names = system_topics::Names::default();
+        for setting in system_topics::all().filter_map(|row| row.setting) {
+            if let Some(value) = self.settings.server.static_config().get(setting) {
+                names.add(setting, value);
+            }
+        }
+        names.holds_secrets(topic)
     }
 
     /// Every broker reports partition 0, which shows that its group coordinator knows of the restore.

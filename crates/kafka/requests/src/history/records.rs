@@ -74,7 +74,8 @@ pub fn changes_of(api: ApiKey, image: &Image, records: &[MetadataRecord]) -> Vec
         let old = before.map(|it| it.partition_count());
         let target = Target::Topic(Topic { name: name.to_string(), id: id.to_string() });
         let new = old.unwrap_or(0) + count;
-        changes.push(Change::new(target, old.map(|it| it.to_string()), Some(new.to_string())));
+        let change = Change::new(target, old.map(|it| it.to_string()), Some(new.to_string()));
+        changes.push(Change { is_restore: image.trash.contains(id), ..change });
     }
     changes
 }

@@ -25,7 +25,9 @@ pub(super) fn is_interactive(client: &str) -> bool {
 /// Whether a change is left out, whoever makes it.
 pub(super) fn is_bookkeeping(change: &Change) -> bool {
     match &change.target {
-        Target::Topic(topic) => change.old.is_none() && system_topics::find(&topic.name).is_some(),
+        Target::Topic(topic) => {
+            change.old.is_none() && !change.is_restore && system_topics::find(&topic.name).is_some()
+        }
         Target::Records { topic, .. } => jobs::is_repartition(&topic.name),
         Target::TopicSetting { key, .. } | Target::Setting { key, .. } => {
             [USER_ID_PREFIX, DEGRADED_PREFIX, settings::BALANCER_JOURNAL]

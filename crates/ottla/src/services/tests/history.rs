@@ -120,6 +120,39 @@ fn one_command_brings_back_a_topic_and_its_records() {
         run(&world, "undo --append --execute").await;
         // The record and its transaction marker.
         assert_eq!(span(&admin).await, (0, 5));
+        assert_eq!(
+            summaries(&admin).await.iter().filter(|it| *it == "restored topic t").count(),
+            2
+        );
+    });
+}
+
+#[test]
+fn a_protected_namesake_stops_an_append_before_its_first_change() {
+    on_one_node(&[], async |_world, admin| {
+        admin.delete_topics(&["t".into()]).await.unwrap();
+        let id = Some(plan_of_last(&admin).await.change.id);
+        let options = undo::Options { id, append: true, ..undo::Options::default() };
+        create(&admin, "t").await;
+        set(&admin, 2, "t", "deletion.protection", "true").await;
+        let conflicts = undo::plan(&admin, &options).await.unwrap().conflicts;
+        assert!(conflicts[0].contains("deletion.protection=false"), "{conflicts:?}");
+        let id = admin.list_trash().await.unwrap().topics[0].id;
+        admin.restore_topic_appending(id, &"t".into(), false).await.unwrap_err();
+        assert_eq!(admin.unfinished_append("t").await.unwrap(), None);
+    });
+}
+
+#[test]
+fn secrets_are_restored_only_under_a_name_that_protects_them() {
+    on_one_node(&[("deletion.protection.services.enable", "false")], async |_world, admin| {
+        let name = "_confluent-ksql-other__command_topic";
+        create(&admin, name).await;
+        admin.delete_topics(&[name.into()]).await.unwrap();
+        let id = admin.list_trash().await.unwrap().topics[0].id;
+        let error = admin.restore_topic(id, &"open".into(), false).await.unwrap_err();
+        assert!(error.to_string().contains("holds secrets"), "{error}");
+        admin.restore_topic(id, &format!("{name}.ottla-old").into(), false).await.unwrap();
     });
 }
 

@@ -124,6 +124,7 @@ async fn add_topics(
         let mut topic = empty_topic(&name, layout, &settings);
         let row = system.classify(&name, topic.is_compacted, layout.partitions.len());
         topic.is_secret = row.is_some_and(|row| row.holds_secrets)
+            || system.holds_secrets(&name)
             || (*name != *CONSUMER_OFFSETS && matches_any(&options.secret_topics, &name));
         // A suffix after a colon is the state of the link.
         let link = settings.get(MIRROR_LINK).split(':').next();

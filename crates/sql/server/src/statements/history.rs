@@ -139,6 +139,7 @@ fn change(name: &str, old: Option<&Object<'_>>, new: Option<&Object<'_>>) -> Opt
         old,
         new,
         is_masked: true,
+        is_restore: false,
         inverse,
     })
 }
