@@ -38,7 +38,7 @@ pub(super) async fn survey(
     for group in listed.iter_mut().filter(|group| group.error.is_none()) {
         add_expected(group, snapshot, connectors);
         for (at, position) in &mut group.partitions {
-            position.end = bounds(snapshot, at).1;
+            position.end = current_end(snapshot, at);
         }
     }
     meter.measure(cluster, &mut listed).await;
@@ -88,6 +88,11 @@ fn bounds(snapshot: &ClusterSnapshot, at: &TopicPartition) -> (Option<i64>, Opti
     partition.map_or((None, None), |partition| (partition.start, partition.end))
 }
 
+/// An end offset from an earlier survey does not prove that a group has caught up.
+fn current_end(snapshot: &ClusterSnapshot, at: &TopicPartition) -> Option<i64> {
+    snapshot.topic(&at.0)?.partition(at.1).filter(|it| it.is_end_current)?.end
+}
+
 fn group(found: &GroupLag, snapshot: &ClusterSnapshot) -> Group {
     let lags = lag::by_partition(&found.partitions, found.is_sink, |at| bounds(snapshot, at));
     Group {
@@ -109,4 +114,21 @@ fn unavailable(known: &Group) -> Group {
         progress.time = TimeLag::UNKNOWN;
     }
     group
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::snapshot::Topic;
+    use super::super::topics::keep_slow_part;
+    use super::*;
+
+    #[test]
+    fn the_last_known_end_counts_for_offset_lag_but_not_for_time_lag() {
+        let before = ClusterSnapshot::of_topics(0, vec![Topic::with_records("t", 12)]);
+        let at: TopicPartition = ("t".into(), 0);
+        assert_eq!(current_end(&before, &at), Some(12));
+        let mut next = before.clone();
+        keep_slow_part(&mut next, &before);
+        assert_eq!((bounds(&next, &at).1, current_end(&next, &at)), (Some(12), None));
+    }
 }

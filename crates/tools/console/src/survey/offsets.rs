@@ -43,6 +43,7 @@ pub(super) async fn survey(
                         let known = &mut topic.partitions[at];
                         let offset = if spec == LATEST { &mut known.end } else { &mut known.start };
                         *offset = Some(found.offset);
+                        known.is_end_current |= spec == LATEST;
                     }
                 }
             }

@@ -75,6 +75,8 @@ pub(crate) struct Partition {
     pub(crate) isr: Arc<[i32]>,
     pub(crate) start: Option<i64>,
     pub(crate) end: Option<i64>,
+    /// The leader reported `end` in this survey. Otherwise it is the last known one.
+    pub(crate) is_end_current: bool,
     /// The size of the leader's log.
     pub(crate) bytes: Option<i64>,
 }
@@ -205,6 +207,7 @@ impl Topic {
             isr: alone,
             start: Some(0),
             end: Some(end),
+            is_end_current: true,
             bytes: Some(end),
         };
         Self {

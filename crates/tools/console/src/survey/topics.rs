@@ -90,6 +90,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
         isr: sets.share(partition.isr_nodes),
         start: None,
         end: None,
+        is_end_current: false,
         bytes: None,
     });
     let mut partitions: Vec<Partition> = partitions.collect();
@@ -121,7 +122,7 @@ pub(super) fn keep_slow_part(snapshot: &mut ClusterSnapshot, before: &ClusterSna
         topic.bytes = known.bytes;
         for (partition, known) in topic.partitions.iter_mut().zip(&known.partitions) {
             partition.start = known.start;
-            partition.end = known.end;
+            (partition.end, partition.is_end_current) = (known.end, false);
             partition.bytes = known.bytes;
         }
     }
