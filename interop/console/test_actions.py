@@ -14,6 +14,10 @@ from harness.local_cluster import ottla
 
 pytestmark = pytest.mark.requires("node", "npm", "Chromium")
 
+SHARE_STATE: dict[str, object] = {
+    f"share.coordinator.state.topic.{name}": 1 for name in ("num.partitions", "replication.factor", "min.isr")
+}
+
 
 def browse(site: Site, directory: Path, scenario: str) -> str:
     shots = nodes.fresh(nodes.CACHE / "console" / "shots" / scenario)
@@ -24,7 +28,7 @@ def browse(site: Site, directory: Path, scenario: str) -> str:
 
 
 def test_actions(stack: ExitStack, directory: Path) -> None:
-    site = Site(stack, directory / "node")
+    site = Site(stack, directory / "node", SHARE_STATE)
 
     def jobs() -> list[list[str]]:
         """The values in the queue, and those of its dead letters."""
