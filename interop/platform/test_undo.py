@@ -25,7 +25,7 @@ from harness.waiting import expect, succeed, until
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "unshare", "curl", "root")]
 
-PAYMENTS, BOOKINGS, GROUP = "payments", "bookings", "bookkeeper"
+PAYMENTS, BOOKINGS, GROUP = "card-payments", "bookings", "bookkeeper"
 SETTINGS = {
     "ksql.listeners": f"http://0.0.0.0:{SQL}",
     "ksql.advertised.listener": f"http://{{host}}:{SQL}",
