@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use coordination::{Coordinator, Error, Linger, Settings, ShardLog};
+use coordination::{Coordinator, Error, Linger, Settings, ShardLog, Status};
 use coordinator::{Call, Shard};
 use metadata::{Image, Update};
 use records::Compression;
@@ -60,7 +60,31 @@ pub(crate) async fn call_shards<C: Call>(
     answers
 }
 
+/// Counts the partitions whose shard has failed, or never started.
+fn count_failed(led: &[i32], shards: &[(i32, Status)]) -> usize {
+    let runs = |index: i32| shards.iter().any(|it| it.0 == index && it.1 != Status::Failed);
+    led.iter().filter(|index| !runs(**index)).count()
+}
+
 impl Broker {
+    /// For each coordinator's topic, how many partitions this broker leads without serving them.
+    /// ListGroups omits their groups without an error.
+    pub(crate) fn failed_shards(&self) -> [(&'static str, usize); 3] {
+        [
+            self.failed(&self.groups),
+            self.failed(&self.transactions),
+            self.failed(&self.share_states),
+        ]
+    }
+
+    fn failed<S: Shard>(&self, coordinator: &Coordinator<S>) -> (&'static str, usize) {
+        let image = self.image();
+        let Some(topic) = image.topics.by_name(S::TOPIC) else { return (S::TOPIC, 0) };
+        let led: Vec<i32> =
+            topic.partitions().filter(|it| it.1.leader == self.node_id).map(|it| it.0).collect();
+        (S::TOPIC, count_failed(&led, &coordinator.shards()))
+    }
+
     /// Applies a metadata update to the coordinator's shards. The replicas must apply it first.
     pub(crate) fn follow_topic<S: Shard>(&self, coordinator: &Coordinator<S>, update: &Update) {
         let deleted = update.changes.deleted_topics.iter();
@@ -107,5 +131,18 @@ impl Broker {
                 ),
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_led_partition_needs_a_shard_that_loads_or_serves() {
+        let loading = Status::Loading { next_offset: 0, log_end_offset: 9 };
+        let shards = [(0, Status::Active), (1, loading), (2, Status::Failed)];
+        assert_eq!(count_failed(&[0, 1], &shards), 0);
+        assert_eq!(count_failed(&[0, 1, 2, 3], &shards), 2);
     }
 }

@@ -4,6 +4,8 @@
 //! - `remote.NAME`, for each tiered topic with partitions led here: `BYTES LAG_BYTES LAG_MS`.
 //! - `damaged.NAME:PARTITION:START`, for each range known to be unreadable: `END IS_REBUILDABLE REASON`.
 //! - `tiering.error`, while this broker does not use its store, for all partitions or for one.
+//! - `coordinator.NAME`, for each internal topic with partitions that are led here but whose state
+//!   is not loaded or loading: `BROKER PARTITIONS`.
 
 use wire::Str;
 use wire::extension::report::STORAGE;
@@ -34,5 +36,8 @@ pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> Vec<(String, 
         entries.push((format!("remote.{topic}"), format!("{bytes} {lag_bytes} {lag_ms}")));
     }
     entries.extend(refusal.map(|refusal| ("tiering.error".to_owned(), refusal)));
+    for (topic, count) in broker.failed_shards().into_iter().filter(|it| it.1 > 0) {
+        entries.push((format!("coordinator.{topic}"), format!("{} {count}", broker.node_id)));
+    }
     entries
 }

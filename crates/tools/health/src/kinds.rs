@@ -103,6 +103,10 @@ kinds! {
         rules ["OfflinePartitions", "PartitionsWithoutLeader"] by "",
         "Partitions are offline (no leader)",
         "Producing and consuming fail until an in-sync replica returns.";
+    CoordinatorsFailed: Error in "leader" after 45, rules ["CoordinatorsFailed"] by "",
+        "Coordinators are not running",
+        "Their groups, transactions or queues are unavailable. See the broker's log for the error, \
+         and restart the broker.";
     PartitionsUnderReplicated: Warning in "replica" after 300,
         rules ["UnderReplicatedPartitions", "PartitionsLackCopies"] by "",
         "Partitions are under-replicated",

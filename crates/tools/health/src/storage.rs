@@ -25,6 +25,15 @@ pub struct Storage {
     pub refusal: Option<String>,
     /// `None` if no broker has a schedule.
     pub backups: Option<Backups>,
+    pub(crate) failed_shards: Vec<FailedShards>,
+}
+
+/// The partitions of a coordinator's topic that a broker leads, but does not serve.
+#[derive(Clone, Debug)]
+pub(crate) struct FailedShards {
+    pub(crate) broker: i32,
+    pub(crate) topic: String,
+    pub(crate) partitions: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -150,6 +159,13 @@ impl Storage {
                     count,
                     is_running,
                     ..Backups::default()
+                });
+            } else if let Some(topic) = name.strip_prefix("coordinator.") {
+                let (broker, partitions) = (number()?.try_into().ok()?, number()?);
+                self.failed_shards.push(FailedShards {
+                    broker,
+                    topic: topic.to_owned(),
+                    partitions,
                 });
             } else if name == "tiering.error" {
                 self.refusal = Some(value.to_owned());

@@ -93,6 +93,27 @@ fn a_lost_broker_is_one_problem_and_its_consequences_get_time_to_pass() {
 }
 
 #[test]
+fn failed_coordinators_are_one_problem_and_their_groups_are_unknown() {
+    let mut site = Site::default();
+    site.group("g", TimeLag::since(0));
+    site.at(400);
+    site.seen = Observations::default();
+    for value in ["1 2", "2 4"] {
+        site.seen.reports.storage.add([("coordinator.__consumer_offsets", value)].into_iter());
+    }
+    assert_eq!(site.at(410), ["lag/g Unknown []"]);
+    assert_eq!(
+        site.at(455),
+        ["leader/coordinators Firing [__consumer_offsets]", "lag/g Unknown []"]
+    );
+    site.seen = Observations::default();
+    site.seen.reports.is_partial = true;
+    assert_eq!(site.at(460), ["leader/coordinators Unknown [__consumer_offsets]"]);
+    site.seen.reports.is_partial = false;
+    assert_eq!(site.at(470), NONE);
+}
+
+#[test]
 fn a_team_has_its_own_lag_threshold() {
     let teams = r#"{"teams": [
         {"name": "all", "match": {"subjects": ["*"]}},

@@ -54,6 +54,7 @@ pub(crate) fn evaluate(
     cluster::partitions(&mut findings, seen);
     reports::balancer(&mut findings, seen);
     reports::storage(&mut findings, seen);
+    reports::coordinators(&mut findings, seen);
     jobs::check(&mut findings, seen, limits);
     groups::lag(&mut findings, seen, limits);
     groups::dead_letters(&mut findings, seen);

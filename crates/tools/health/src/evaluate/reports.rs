@@ -1,8 +1,8 @@
-//! The problems in the reports of Ottla's brokers: their health, the balancer, tiering and backups.
+//! The problems in the reports of Ottla's brokers: health, coordinators, balancer, tiering, backups.
 
 use super::Findings;
 use crate::observe::Observations;
-use crate::words::duration;
+use crate::words::{count, duration};
 use crate::{Kind, Problem, Resource};
 
 fn new(kind: Kind, subject: &str, topic: Option<&String>, now_ms: i64) -> Problem {
@@ -11,7 +11,7 @@ fn new(kind: Kind, subject: &str, topic: Option<&String>, now_ms: i64) -> Proble
 
 pub(super) fn health(findings: &mut Findings<'_>, seen: &Observations) {
     if seen.reports.is_partial {
-        for prefix in ["broker/health/", "replica/balancer/", "storage/"] {
+        for prefix in ["broker/health/", "leader/coordinators", "replica/balancer/", "storage/"] {
             findings.unknown_prefix(prefix);
         }
     }
@@ -27,6 +27,21 @@ pub(super) fn health(findings: &mut Findings<'_>, seen: &Observations) {
                 findings.brokers.entry(*id).or_insert(root);
             }
         }
+    }
+}
+
+pub(super) fn coordinators(findings: &mut Findings<'_>, seen: &Observations) {
+    for it in &seen.reports.storage.failed_shards {
+        let partitions = count(it.partitions, "partition", "partitions");
+        let cause = format!("broker {} has not loaded {partitions} of {}", it.broker, it.topic);
+        let problem = new(Kind::CoordinatorsFailed, "coordinators", None, findings.now_ms);
+        // A warning must not hide an outage.
+        let root = findings.brokers.get(&it.broker).cloned();
+        let root = root.filter(|id| findings.found.get(id).is_some_and(Problem::is_error));
+        let root = findings.fold(root, problem.because(cause));
+        findings.affect(&root, Resource::topic(&it.topic));
+        // As with an offline partition, a group that is not listed may exist.
+        findings.offline.entry(it.topic.clone()).or_insert(root);
     }
 }
 
