@@ -163,6 +163,26 @@ impl State {
         self.silences.values().any(|it| now_ms < it.ends_ms && it.matcher.matches(problem))
     }
 
+    /// Why nobody is, or was yet, notified of a raised problem.
+    pub(super) fn delivery_note(&self, problem: &Problem, now_ms: i64) -> Option<&'static str> {
+        let (settings, id) = (&self.settings, problem.id());
+        if !problem.kind.alerts() {
+            Some("Not sent: this type is only listed")
+        } else if self.is_silenced(problem, now_ms) {
+            Some("Silenced")
+        } else if self.told.values().flatten().any(|it| it.name == id && !it.is_in_doubt) {
+            None
+        } else if !settings.wants(problem.kind) {
+            Some("Not sent: its rule is turned off")
+        } else if !settings.receivers.iter().any(|to| settings.routes(problem, to)) {
+            Some("Not sent: no receiver matches")
+        } else if settings.is_quiet(now_ms) {
+            Some("Not sent: quiet hours")
+        } else {
+            Some("Not sent yet")
+        }
+    }
+
     fn last_slot(&self, to: &Receiver) -> Option<u32> {
         let shown = to.shown();
         let own = self.history.iter().filter(|it| it.1.receiver == to.id && it.1.to == shown);

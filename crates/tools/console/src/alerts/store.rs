@@ -73,11 +73,18 @@ impl Alerts {
             shown["firing"] = list.raised().filter(|it| silence.matcher.matches(it)).count().into();
             silences.push(shown);
         }
+        let mut problems = Vec::new();
+        for problem in list.raised() {
+            let mut shown = json!(problem);
+            shown["delivery_note"] = json!(state.delivery_note(problem, now_ms));
+            problems.push(shown);
+        }
         let mut history: Vec<_> = state.history.values().filter(|_| with_history).collect();
         history.shared_sort_by_key(|it| std::cmp::Reverse(it.time_ms));
         let rules = health::prometheus::exported_rules(&|kind| state.settings.wants(kind));
         json!({
             "settings": state.settings.shown(),
+            "problems": problems,
             "failures": failures,
             "silences": silences,
             "history": history,

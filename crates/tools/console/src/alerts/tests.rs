@@ -141,6 +141,25 @@ fn a_team_gets_the_problems_of_a_view_that_it_names() {
 }
 
 #[test]
+fn a_problem_that_notifies_nobody_says_why() {
+    let mut state = state_with(&json!({"team": "t"}), &json!({"subjects": ["a*"]}));
+    send(&mut state, &late("a1"));
+    let new: NewSilence = from_value(json!({"match": {"subjects": ["a2"]}, "seconds": 1})).unwrap();
+    state.silences.insert(7, new.begin("ann".to_owned(), 0).unwrap());
+    state.settings.connectors = false;
+    for (kind, name, now_ms, note) in [
+        (Kind::GroupLate, "a1", 0, None),
+        (Kind::GroupLate, "a2", 0, Some("Silenced")),
+        (Kind::GroupLate, "a2", 1_000, Some("Not sent yet")),
+        (Kind::GroupLate, "b", 0, Some("Not sent: no receiver matches")),
+        (Kind::ConnectorFailed, "a3", 0, Some("Not sent: its rule is turned off")),
+        (Kind::JobPaused, "a4", 0, Some("Not sent: this type is only listed")),
+    ] {
+        assert_eq!(state.delivery_note(&problem(kind, name), now_ms), note, "{name}");
+    }
+}
+
+#[test]
 fn a_silence_holds_back_new_alerts_until_it_ends_and_resolves_nothing() {
     let mut state = plain();
     send(&mut state, &late("a1 a2"));

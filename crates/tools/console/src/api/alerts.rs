@@ -18,7 +18,6 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let mut shown = alerts.shown(&list, may_change);
     shown["may_change"] = json!(may_change);
     shown["is_lasting"] = json!(keeper.is_lasting());
-    shown["problems"] = json!(list.raised().collect::<Vec<_>>());
     answer(&shown)
 }
 

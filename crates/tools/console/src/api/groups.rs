@@ -30,6 +30,7 @@ fn summary(group: &Group, now_ms: i64) -> Value {
         "lag": group.lag(),
         "lag_ms": time.ms(now_ms),
         "lag_unknown": time.is_unknown,
+        "deleted": group.deleted(),
         "growth": group.growth,
         "uncommitted": group.uncommitted(),
         "rate": group.rate(),

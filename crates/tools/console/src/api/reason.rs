@@ -39,6 +39,17 @@ const GROWTH: f64 = 0.5;
 const COMMIT_INTERVAL_MS: i64 = 30_000;
 
 pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64) -> Reason {
+    let of_lag = lag_reason(group, parts, members, now_ms);
+    if group.deleted() == 0 {
+        return of_lag;
+    }
+    // Some of the offsets may be transaction markers.
+    let records = count(group.deleted(), "unread record was", "unread records were");
+    let text = format!("Up to {records} deleted, by retention or on request. {}", of_lag.text);
+    Reason { is_good: false, text }
+}
+
+fn lag_reason(group: &Group, parts: &[Part], members: usize, now_ms: i64) -> Reason {
     let unknown: Vec<&Part> = parts.iter().filter(|part| part.lag_unknown).collect();
     let Some(first) = unknown.first() else { return known_reason(group, parts, members, now_ms) };
     let why = match (first.end, first.committed, first.waiting_since_ms) {
@@ -141,6 +152,14 @@ mod tests {
 
     fn told(growth: Option<f64>, lags: &[i64], members: usize) -> String {
         told_of(("billing", "classic"), growth, lags, members)
+    }
+
+    #[test]
+    fn a_group_is_told_of_records_that_were_deleted_unread() {
+        let mut group = Group::default();
+        group.topics.entry("orders".into()).or_default().deleted = 7;
+        let Reason { is_good, text } = reason(&group, &[], 0, 0);
+        assert!(!is_good && text.starts_with("Up to 7 unread records were deleted"), "{text}");
     }
 
     #[test]

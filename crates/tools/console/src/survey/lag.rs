@@ -18,6 +18,8 @@ pub(crate) struct PartitionLag {
     pub(crate) end: Option<i64>,
     pub(crate) lag: Option<i64>,
     pub(crate) time: TimeLag,
+    /// The part of the lag that is below the start offset.
+    deleted: i64,
     /// It has records, but no committed offset.
     is_uncommitted: bool,
 }
@@ -41,7 +43,8 @@ pub(crate) fn by_partition(
         let lag = position.lag.or_else(|| Some((end? - from?).max(0)));
         let is_uncommitted = position.offset.is_none() && end > start;
         let Position { offset: committed, time, .. } = *position;
-        PartitionLag { at: at.clone(), committed, end, lag, time, is_uncommitted }
+        let deleted = start.zip(committed).map_or(0, |it| it.0 - it.1).min(lag.unwrap_or(0)).max(0);
+        PartitionLag { at: at.clone(), committed, end, lag, time, deleted, is_uncommitted }
     });
     lags.collect()
 }
@@ -55,6 +58,7 @@ pub(crate) fn by_topic(partitions: &[PartitionLag]) -> BTreeMap<Str, Progress> {
             progress.partitions += 1;
             progress.uncommitted += u32::from(partition.is_uncommitted);
             progress.lag += partition.lag.unwrap_or(0);
+            progress.deleted += partition.deleted;
             progress.time = progress.time.merge(partition.time);
             progress.committed += partition.committed.unwrap_or(0);
         }
@@ -92,6 +96,16 @@ mod tests {
         assert_eq!(lag(&[(Some(95), None), (None, None)], false), (95, 1));
         assert_eq!(lag(&[(None, None), (None, None)], true), (180, 2));
         assert_eq!(lag(&[(None, None), (None, None)], false), (0, 2), "it may never commit");
+    }
+
+    #[test]
+    fn unread_offsets_below_the_start_count_as_deleted() {
+        for (offset, deleted) in [(Some(3), 7), (Some(10), 0), (Some(50), 0), (None, 0)] {
+            let mut positions = Positions::new();
+            positions.entry(("t".into(), 0)).or_default().offset = offset;
+            let topics = by_topic(&by_partition(&positions, true, |_| (Some(10), Some(100))));
+            assert_eq!(Group { topics, ..Group::default() }.deleted(), deleted);
+        }
     }
 
     #[test]

@@ -106,6 +106,8 @@ pub(crate) struct Progress {
     /// Partitions that have records but no committed offset. With any, the lag is an estimate.
     pub(crate) uncommitted: u32,
     pub(crate) lag: i64,
+    /// The part of the lag that is below the start offsets.
+    pub(crate) deleted: i64,
     pub(crate) time: client_core::lag::TimeLag,
     /// The sum of the committed offsets.
     pub(crate) committed: i64,
@@ -171,6 +173,11 @@ impl Topic {
 impl Group {
     pub(crate) fn lag(&self) -> i64 {
         self.topics.values().map(|progress| progress.lag).sum()
+    }
+
+    /// The offsets that were deleted before the group committed them.
+    pub(crate) fn deleted(&self) -> i64 {
+        self.topics.values().map(|progress| progress.deleted).sum()
     }
 
     pub(crate) fn uncommitted(&self) -> u32 {

@@ -16,6 +16,8 @@ export interface GroupRow {
   lag_unknown: boolean;
   /** Partitions without a committed offset, whose lag is counted from the earliest one. */
   uncommitted?: number;
+  /** The part of the lag that is below the partitions' start offsets. */
+  deleted?: number;
   growth: number | null;
   rate: number | null;
   topics: [string, number][];
@@ -51,6 +53,7 @@ export function LagTrend({ group }: { group: GroupRow }): JSX.Element {
   const growth = group.growth ?? 0;
   if (group.topics.length === 0 || (group.lag === 0 && group.uncommitted)) return <span class="quiet">No committed offsets</span>;
   if (group.lag === 0 && group.lag_unknown) return <span class="warn">Unknown</span>;
+  if (group.deleted) return <span class="warn">Unread records deleted</span>;
   if (group.lag === 0 || group.lag_ms === 0) return <span class="quiet">Up to date</span>;
   if (!hasMembers(group)) return <span class="warn">No active members</span>;
   if (growth > GROWTH_MIN) return <span class="warn">Growing {rate(growth)}</span>;

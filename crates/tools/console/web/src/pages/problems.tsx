@@ -16,11 +16,12 @@ function affected(affects: Problem["affects"]): string {
 export function ProblemList({ problems, label = "Problems" }: { problems: Problem[]; label?: string }): JSX.Element {
   return (
     <ul class="problem-list" aria-label={label}>
-      {problems.map(({ kind, subject, level, state, title, cause, affects, advice, since_ms, link }) => (
+      {problems.map(({ kind, subject, level, state, title, cause, affects, advice, since_ms, link, delivery_note }) => (
         <li key={`${kind} ${subject}`}>
           <span class={level === "error" ? "bad" : "warn"} role="img" aria-label={level}><Icon name={level === "error" ? "error" : "alert"} size={17} /></span>
           <div>
             <a href={link}>{title}</a>
+            {delivery_note && <p><strong>{delivery_note}</strong></p>}
             {state === "unknown" && <p>Unknown: it cannot be checked now. This is its last known state.</p>}
             {cause !== null && <p>Cause: {cause}</p>}
             {affects.length > 0 && <p>Affects {affected(affects)}.</p>}

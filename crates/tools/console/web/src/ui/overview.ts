@@ -17,6 +17,8 @@ export interface Problem {
   title: string;
   advice: string;
   link: string;
+  /** On the Alerts page: why nobody is notified. */
+  delivery_note?: string | null;
 }
 
 export interface Overview {
