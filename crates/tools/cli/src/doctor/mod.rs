@@ -55,6 +55,8 @@ pub struct DoctorOptions {
 enum Level {
     Good,
     Warning,
+    /// An error in the list of problems that does not change the exit code.
+    Error,
     Bad,
 }
 
@@ -63,6 +65,7 @@ impl Level {
         match self {
             Self::Good => "good",
             Self::Warning => "warning",
+            Self::Error => "error",
             Self::Bad => "bad",
         }
     }
@@ -71,7 +74,7 @@ impl Level {
         match self {
             Self::Good => Tint::Good,
             Self::Warning => Tint::Warning,
-            Self::Bad => Tint::Bad,
+            Self::Error | Self::Bad => Tint::Bad,
         }
     }
 }

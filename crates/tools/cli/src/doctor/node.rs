@@ -13,7 +13,7 @@ use kafka_tools::transactions::hanging;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
-use super::{Finding, Findings, access, tiered};
+use super::{Finding, Findings, Level, access, tiered};
 use crate::show::counted;
 use crate::{TIMEOUT, reach};
 
@@ -79,11 +79,17 @@ async fn problems(admin: &Admin, findings: &mut Findings) {
             State::Firing => problem.title.clone(),
             State::Unknown => format!("{} (cannot be checked now)", problem.title),
         };
-        if is_serious(problem) {
-            findings.bad(text, problem.description());
-        } else {
-            findings.warning(text, problem.description());
-        }
+        findings.add(level(problem), text, Some(problem.description()));
+    }
+}
+
+fn level(problem: &Problem) -> Level {
+    if is_serious(problem) {
+        Level::Bad
+    } else if problem.is_error() {
+        Level::Error
+    } else {
+        Level::Warning
     }
 }
 
@@ -156,12 +162,13 @@ mod tests {
     fn the_exit_code_is_about_nodes_and_partitions() {
         let job = Resource::Job { kind: "sink".into(), tenant: None, name: "s".into() };
         for (kind, resource, expected) in [
-            (Kind::BrokerDown, Resource::Cluster, true),
-            (Kind::PartitionsUnderReplicated, Resource::Partitions, true),
-            (Kind::ConnectorFailed, job, false),
-            (Kind::BackupsBehind, Resource::Report { topic: None }, false),
+            (Kind::BrokerDown, Resource::Cluster, Level::Bad),
+            (Kind::PartitionsUnderReplicated, Resource::Partitions, Level::Bad),
+            (Kind::JobBehind, job.clone(), Level::Warning),
+            (Kind::ConnectorFailed, job, Level::Error),
+            (Kind::BackupsBehind, Resource::Report { topic: None }, Level::Error),
         ] {
-            assert_eq!(is_serious(&Problem::new(kind, "s", resource, 0)), expected, "{kind:?}");
+            assert_eq!(level(&Problem::new(kind, "s", resource, 0)), expected, "{kind:?}");
         }
     }
 }
