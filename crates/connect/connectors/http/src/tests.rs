@@ -114,7 +114,7 @@ fn a_task_gives_up_when_the_settings_say_so() {
         let mut task = task(&env, aiven::read(&settings(&given)).expect("a plan"), &errors);
         assert!(matches!(task.put(&[number(1)]).await, Err(Error::Retry(_))));
         let error = task.put(&[number(1)]).await.expect_err("given up").to_string();
-        assert_eq!(error, "server returned HTTP 500: ; giving up after the configured 1 retries");
+        assert_eq!(error, "server returned HTTP 500; giving up after the configured 1 retries");
     });
 }
 
@@ -198,7 +198,7 @@ fn only_the_rejected_record_of_a_batch_is_blamed() {
         ];
         let mut task = task(&env, confluent::read(&settings(&given)).expect("valid"), &errors);
         task.put(&[number(1), number(2), number(3), number(4)]).await.expect("done");
-        assert_eq!(errors.take(), [(2, "server returned HTTP 400: ".to_owned())]);
+        assert_eq!(errors.take(), [(2, "server returned HTTP 400".to_owned())]);
         let sizes: Vec<_> =
             server.seen().iter().map(|seen| seen.body.matches('n').count()).collect();
         assert_eq!(sizes, [2, 1, 1, 2]);

@@ -27,7 +27,10 @@ impl Error {
     /// Classifies an HTTP response from `server` by its status. Returns `None` for a success.
     pub fn from_status(server: &str, response: &Response) -> Option<Self> {
         let status = response.status;
-        let text = || format!("{server} returned HTTP {status}: {}", response.summary());
+        let text = || match response.summary().as_str() {
+            "" => format!("{server} returned HTTP {status}"),
+            body => format!("{server} returned HTTP {status}: {body}"),
+        };
         match status {
             200..=299 => None,
             300..=399 => Some(Error::Fatal(format!(
