@@ -132,7 +132,7 @@ impl Refill {
         {
             // The index of a later segment does not know where these transactions began.
             for (producer_id, first_offset) in aborted.into_iter().filter(|it| it.1 < end) {
-                let (last_offset, last_stable_offset) = (end - 1, 0);
+                let (last_offset, last_stable_offset) = (end - 1, txn_index::NO_MARKER);
                 output.append_aborted(&[AbortedTransaction {
                     producer_id,
                     first_offset,

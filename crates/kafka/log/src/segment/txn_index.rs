@@ -12,6 +12,8 @@ use crate::{Error, SegmentFile};
 
 const SIZE: usize = 34;
 const VERSION: i16 = 0;
+/// The last stable offset of an entry that ends with a restored range, and not at its marker.
+pub(crate) const NO_MARKER: i64 = -1;
 /// This many entries fill a page.
 const READ_AT_ONCE: u64 = 120;
 
@@ -38,7 +40,9 @@ fn decode_entry(bytes: &[u8; SIZE]) -> Option<AbortedTransaction> {
         last_stable_offset: fields.next()?,
     };
     // The marker comes after the first record; zeros are what a power loss may leave.
-    let valid = bytes[..2] == VERSION.to_be_bytes() && entry.first_offset < entry.last_offset;
+    let is_ordered = entry.first_offset < entry.last_offset
+        || (entry.first_offset == entry.last_offset && entry.last_stable_offset == NO_MARKER);
+    let valid = bytes[..2] == VERSION.to_be_bytes() && is_ordered;
     valid.then_some(entry)
 }
 
