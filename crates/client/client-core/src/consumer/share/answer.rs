@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use env::Env;
 use sorting::CollectMap as _;
 use tokio::sync::mpsc;
 use wire::messages::share_fetch_response::{AcquiredRecords, PartitionData};
@@ -25,6 +26,8 @@ pub(super) struct LeaderRequest {
     pub(super) sent: Waiting,
     pub(super) request: ShareFetchRequest,
     pub(super) timeout: Duration,
+    /// The pause after a failure that has neither records nor results for the caller.
+    pub(super) backoff: Duration,
 }
 
 /// The response of a leader.
@@ -35,15 +38,24 @@ pub(super) struct Answer {
 }
 
 impl LeaderRequest {
-    pub(super) async fn ask(self, connection: Connection, sender: mpsc::Sender<Answer>) {
-        let Self { leader, sent, request, timeout } = self;
+    pub(super) async fn ask(self, env: Env, connection: Connection, sender: mpsc::Sender<Answer>) {
+        let Self { leader, sent, request, timeout, backoff } = self;
         let response = match connection.version(ApiKey::ShareFetch, i16::MAX) {
             Ok(version) => connection.call_version(&request, version, timeout).await,
             Err(error) => Err(error),
         };
+        if sent.is_empty() && !response.as_ref().is_ok_and(is_progress) {
+            env.sleep(backoff).await;
+        }
         // The consumer may have been dropped.
         let _ = sender.send(Answer { leader, sent, response }).await;
     }
+}
+
+fn is_progress(response: &ShareFetchResponse) -> bool {
+    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    (response.error_code == 0 && is_flawless(response))
+        || partitions.any(|it| !it.acquired_records.is_empty())
 }
 
 fn result(

@@ -307,7 +307,7 @@ impl ShareConsumer {
             let sent = self.take_waiting(leader);
             let ids = self.ids();
             let Some(session) = self.sessions.get_mut(&leader) else { continue };
-            if wanted.is_empty() && sent.is_empty() && !session.is_open() {
+            if wanted.is_empty() && sent.is_empty() && session.is_idle() {
                 continue;
             }
             let sent = if session.is_open() {
@@ -319,9 +319,10 @@ impl ShareConsumer {
             let request = session.fetch(&asker, &self.config, &wanted, (&sent, &ids));
             session.is_waiting = true;
             let timeout = self.cluster.config().request_timeout + self.config.fetch_wait_max;
-            let question = answer::LeaderRequest { leader, sent, request, timeout };
+            let backoff = self.config.retry_backoff;
+            let question = answer::LeaderRequest { leader, sent, request, timeout, backoff };
             let (sender, connection) = (self.answers.0.clone(), session.leader(&ids));
-            let ask = question.ask(connection, sender);
+            let ask = question.ask(self.cluster.env().clone(), connection, sender);
             drop(self.cluster.env().spawn("share fetch", Box::pin(ask)));
         }
     }

@@ -60,6 +60,11 @@ impl Session {
         self.epoch != OPENING && self.connection.is_open()
     }
 
+    /// Returns whether the leader has no partitions in the session.
+    pub(super) fn is_idle(&self) -> bool {
+        !self.is_open() || self.partitions.is_empty()
+    }
+
     /// Returns whether the last fetch had all these partitions.
     pub(super) fn has(&self, partitions: &Partitions) -> bool {
         partitions.is_subset(&self.partitions)
