@@ -54,7 +54,9 @@ const JOB_LABELS: &[&str] = &[
 const JOB_SERIES: &[&str] = &[
     "debezium_",
     "kafka_connect_",
-    "kafka_consumer_",
+    "kafka_consumer_connection_",
+    "kafka_consumer_incoming_",
+    "kafka_consumer_outgoing_",
     "kafka_producer_",
     "ottla_connect_",
     "ottla_problem{type=\"Connector",
