@@ -248,7 +248,9 @@ impl Node {
 
     pub(crate) fn publish(&self) {
         let (machine, election) = (&self.machine, self.machine.election());
-        let vote = election.voted.map_or(-1, |it| it.id);
+        // A leader has voted for itself, which its election state does not keep.
+        let own = machine.leader().filter(|_| machine.is_leader());
+        let vote = election.voted.map(|it| it.id).or(own).unwrap_or(-1);
         self.recorder.statistics.vote.store(vote, Ordering::Relaxed);
         let status = Status {
             epoch: election.epoch,
