@@ -84,6 +84,8 @@ fn remedy(code: ErrorCode, message: &str) -> &'static str {
             "Use a topic name of up to 249 letters, digits, dots, hyphens and underscores."
         }
         ErrorCode::InvalidConfig => "docs/reference/config.md lists all settings and their values.",
+        // The message has its own remedy.
+        _ if message.contains("`ottla ") => "",
         other => other.advice(),
     }
 }
