@@ -129,7 +129,10 @@ async fn use_each_node(worlds: &[World], user: &str) {
 
 /// Each node's REST Proxy registers a schema, which two of the three registries must forward.
 async fn produce_through_each_node(worlds: &[World], user: &str) {
-    let topics = format!("POST /v3/clusters/{}/topics", worlds[0].node.cluster_id());
+    // A tenant has its own cluster ID.
+    let clusters = call(&worlds[0], "rest", user, "GET /v3/clusters", Value::Null).await;
+    let id = clusters["data"][0]["cluster_id"].as_str().unwrap();
+    let topics = format!("POST /v3/clusters/{id}/topics");
     for (world, host) in worlds.iter().zip(HOSTS) {
         call(world, "rest", user, &topics, json!({"topic_name": host})).await;
         world.env.sleep(Duration::from_secs(1)).await;

@@ -149,23 +149,23 @@ fn a_read_of_a_view_names_the_source_only_to_those_who_may_see_it() {
 fn time_lag_needs_only_describe() {
     with_tenants(async |world| {
         let node = super_user(&world.env);
-        allow(&node, "bob", 8, "t").await;
+        allow(&node, "eve", 8, "t").await;
         for _ in 0..3 {
             append(&node, "t", "v").await;
             world.env.sleep(Duration::from_secs(10)).await;
         }
         let login = "org.apache.kafka.common.security.plain.PlainLoginModule required \
-                     username=bob password=pw;";
+                     username=eve password=pw;";
         let mut config = ClientConfig::new("broker:9092", "test").unwrap();
         config.security =
             Security::new("SASL_PLAINTEXT", tls::Settings::default(), "PLAIN", "", Some(login))
                 .unwrap();
-        let bob = Cluster::new(&world.env, config);
+        let eve = Cluster::new(&world.env, config);
         let mut groups = [0, 1, 2, 3].map(|offset| {
             let position = Position { offset: Some(offset), ..Position::default() };
             GroupLag { partitions: [(("t".into(), 0), position)].into(), ..GroupLag::default() }
         });
-        bob.lag_meter().measure(&bob, &mut groups).await;
+        eve.lag_meter().measure(&eve, &mut groups).await;
         let now_ms = world.env.clock().wall_ms();
         let tens = groups.map(|it| it.time().ms(now_ms).map(|ms| (ms + 5_000) / 10_000));
         assert_eq!(tens, [Some(2), Some(1), None, Some(0)]);
