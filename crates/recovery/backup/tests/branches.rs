@@ -25,7 +25,8 @@ fn is_shared(site: &Site, node: usize, replica: &str, base_offset: i64) -> bool 
 #[test]
 fn every_replica_shares_the_closed_segments_and_both_topics_go_their_own_way() {
     run(1, async |world| {
-        let mut site = world.site("site", 3, &[]).await;
+        // Removed segments stay linked while they are in the trash.
+        let mut site = world.site("site", 3, &[("trash.retention.ms", "20000")]).await;
         site.create("orders", 1, &[SEGMENTS]).await;
         let (early, late) = (site.producer(None), site.producer(None));
         fill(&early, "orders", 12, 12, RECORD_BYTES).await;
