@@ -66,11 +66,22 @@ fn with_queue_on(
     settings: Pairs<'_>,
     test: impl AsyncFnOnce(World<'_>),
 ) {
+    with_node_and_queue(&[], partitions, configs, settings, test);
+}
+
+/// The same with more settings of the node.
+fn with_node_and_queue(
+    of_node: Pairs<'_>,
+    partitions: i32,
+    configs: Pairs<'_>,
+    settings: Pairs<'_>,
+    test: impl AsyncFnOnce(World<'_>),
+) {
     on_a_node(1, async |host, user| {
         let (broker, env) = (host.start(), user.start());
         let keys = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
         broker.files().write_atomically("/keys", keys).expect("a key file");
-        std::mem::forget(start_with(&broker, SETTINGS).await);
+        std::mem::forget(start_with(&broker, &[SETTINGS, of_node].concat()).await);
         let cluster = client(&env);
         let world = World { host, broker, env, admin: Admin::new(&cluster), cluster };
         world.create(&TOPIC, partitions, configs).await;

@@ -30,7 +30,8 @@ async fn requests(world: &World<'_>, api: &str) -> u64 {
 
 #[test]
 fn idle_streams_have_one_connection_and_send_nothing() {
-    with_queue(1, QUEUE, async |world| {
+    // Otherwise each scrape measures the time lag of the group, as one more client.
+    with_node_and_queue(&[("metrics.entities.max", "0")], 1, &[], QUEUE, async |world| {
         let connections =
             || metric_sum(&world.broker, "kafka_server_socket_server_metrics_connection_count");
         let sent = async || [requests(&world, "Share").await, requests(&world, "Metadata").await];
