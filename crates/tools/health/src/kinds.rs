@@ -135,7 +135,7 @@ kinds! {
     BackupsBehind: Error in "storage" after 0, rules ["BackupsBehind"] by "",
         "Scheduled backups are behind",
         "Test the store with ottla doctor, and check the brokers' logs.";
-    BackupLacksTopic: Error in "storage" after 0, rules ["BackupLacksTopic"] by "topic",
+    BackupLacksTopic: Error in "storage" after 120, rules ["BackupLacksTopic"] by "topic",
         "The backup of topic {} failed",
         "Fix the cause. The next backup tries again.";
     GroupLate: Warning in "lag" after 0,

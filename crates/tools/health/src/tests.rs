@@ -114,6 +114,17 @@ fn failed_coordinators_are_one_problem_and_their_groups_are_unknown() {
 }
 
 #[test]
+fn a_backup_that_missed_a_topic_gets_time_for_its_retry() {
+    let mut site = Site::default();
+    let entries = [("backups", "1000 20 2 false file:///b"), ("backups.failed.t", "refused")];
+    site.seen.reports.storage.add(entries.into_iter());
+    for seconds in [0, 119] {
+        assert_eq!(site.at(seconds), NONE);
+    }
+    assert_eq!(site.at(120), ["storage/backup/t Firing []"]);
+}
+
+#[test]
 fn a_team_has_its_own_lag_threshold() {
     let teams = r#"{"teams": [
         {"name": "all", "match": {"subjects": ["*"]}},
