@@ -296,10 +296,11 @@ def query_skips_records(stage: Stage, name: str) -> Steps:
 @together
 def query_cannot_write(stage: Stage, name: str) -> Steps:
     yield Expected("QueryFailed", f"query/{query(stage, name)}")
-    stage.ottla(f"config set topic {name}_out max.message.bytes=20")
+    # The record has no key. One that is too large would be skipped instead.
+    stage.ottla(f"config set topic {name}_out cleanup.policy=compact")
     stage.write(name)
     yield None
-    stage.ottla(f"config set topic {name}_out max.message.bytes=1000000")
+    stage.ottla(f"config set topic {name}_out cleanup.policy=delete")
 
 
 @together

@@ -199,7 +199,9 @@ class Stage:
 
         def attempt() -> None:
             offsets = ConsumerGroupTopicPartitions(name, [TopicPartition(name, 0, offset)])
-            future = self.admin.alter_consumer_group_offsets([offsets])[name]
+            # A new client has no cached coordinator, and no connection from before a node's failure.
+            admin = AdminClient(self.kafka)
+            future = admin.alter_consumer_group_offsets([offsets], request_timeout=SECONDS / 3)[name]
             error = future.exception() or future.result().topic_partitions[0].error
             expect(not error, f"{name}: {error}")
 

@@ -1,6 +1,7 @@
 """On three secure hosts, each failure raises one problem, the same everywhere, and no harmless situation raises any.
 
 The rows of problem_rows.py are played once, and then judged one by one. `-k` selects which are played.
+`-s` shows each row's own result as soon as it ends.
 """
 
 import contextlib
@@ -48,6 +49,10 @@ class Play:
             yield
         except Exception as error:
             self.errors.append(error)
+            self.show(repr(error))
+
+    def show(self, text: str) -> None:
+        print(f"{time.strftime('%X')} {self.name}: {text}", flush=True)
 
     def prepare(self) -> None:
         with self.recording_errors():
@@ -72,6 +77,10 @@ class Play:
             if self.row in ALONE:
                 self.stage.cluster.wait_until_whole()
         self.ended = time.monotonic()
+        if self.expected and not self.errors:
+            with self.recording_errors():
+                self.check(self.expected)
+        self.show("failed" if self.errors else "played")
 
     def run(self) -> None:
         self.cause()
@@ -91,6 +100,11 @@ class Play:
     def sent(self, receiver: str = "all") -> list[str]:
         received = self.stage.outside.received(self.expected.id, receiver) if self.expected else []
         return [it.alert["status"] for it in received if self.began <= it.time <= self.ended]
+
+    def check(self, expected: Expected) -> None:
+        for view in self.views.all:
+            self.check_view(view, expected)
+        self.check_webhook(expected)
 
     def check_view(self, view: View, expected: Expected) -> None:
         """From its first appearance or its deadline until the repair, each sample has the problem."""
@@ -148,6 +162,7 @@ def plays(network: None, request: pytest.FixtureRequest) -> Iterator[dict[Row, P
                 list(pool.map(lambda it: it.run() if it.row in TOGETHER else it.cause(), first))
             for play in plays.values():
                 if play.row in ALONE:
+                    play.show(f"unexplained before it: {sorted({text for _, text in unexplained(plays)})}")
                     play.prepare()
                     play.run()
                 elif play.row is group_late_throughout:
@@ -168,9 +183,6 @@ def test_row(plays: dict[Row, Play], row: Row, reports: list[Callable[[], str]])
     assert sorted(others) == []
     assert [it.name for it in play.views.all if not it.samples] == []
     if expected := play.expected:
-        for view in play.views.all:
-            play.check_view(view, expected)
-        play.check_webhook(expected)
         sent = next(it.time for it in play.stage.outside.received(expected.id) if it.time >= play.began)
         reports.append(lambda: f"{play.name}: sent {sent - play.broken - expected.threshold:.0f} s after its threshold")
 
