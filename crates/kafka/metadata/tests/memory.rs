@@ -11,10 +11,11 @@ use wire::{Str, Uuid};
 
 const PARTITIONS: i32 = 10_000;
 
+/// Without the pages of the program file, whose number depends on where it is loaded.
 fn resident() -> usize {
     let status = std::fs::read_to_string("/proc/self/statm").unwrap();
-    let pages: usize = status.split(' ').nth(1).unwrap().parse().unwrap();
-    pages * 4096
+    let pages = |field| status.split(' ').nth(field).unwrap().parse::<usize>().unwrap();
+    (pages(1) - pages(2)) * 4096
 }
 
 /// Creates an image with 10,000 partitions of three replicas, spread over `topics` topics.
@@ -50,5 +51,5 @@ fn ten_thousand_partitions_take_little() {
     let image = image(PARTITIONS);
     let taken = resident().saturating_sub(before);
     assert_eq!(image.topics.partition_count(), PARTITIONS as usize);
-    assert!(taken < 8 << 20, "{taken} bytes");
+    assert!(taken < 8_000_000, "{taken} bytes");
 }
