@@ -45,6 +45,8 @@ pub(super) const GATE: &[Step] = &[
          security/test_secure_round_trip.py \
          security/test_tenants.py::test_client_in_two_tenants[kcat]"),
     cases("gate-three-hosts", 4, "security tenants", "security/access/test_three_hosts.py"),
+    cases("gate-health", 2, "health", "console/test_time_lag.py::test_three_nodes"),
+    cases("gate-undo", 3, "platform", "platform/test_undo.py"),
     cases("gate-identity", 1, "security",
         "security/identity/test_ldap.py::test_roles_of_groups \
          security/identity/test_oidc.py::test_single_sign_on"),
