@@ -55,7 +55,7 @@ def fill_keyed(node, topic, count):
 
 def latency(node_class, scale):
     settings = {"log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 100, "log.retention.check.interval.ms": 500,
-                "log.initial.task.delay.ms": 100}
+                "log.initial.task.delay.ms": 100, "trash.retention.ms": 0}
     node, figures = start(node_class, "latency", settings), {}
     try:
         count = int(150_000 * scale)

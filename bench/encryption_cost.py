@@ -22,6 +22,7 @@ def measure(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     node = nodes.Ottla(directory / "node")
     node.settings = {
         **nodes.NO_HTTP, "encryption.key.file": directory / "keys", "log.segment.delete.delay.ms": 0,
+        "trash.retention.ms": 0,
         "listeners": f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{port},CONTROLLER://127.0.0.1:{node.controller_port}",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
         "ssl.keystore.type": "PEM", "ssl.keystore.location": authority.sign("node")}

@@ -20,7 +20,7 @@ Figures = dict[str, float]
 Watch = Callable[[], contextlib.AbstractContextManager[object]]
 
 #: The files of deleted topics go at once, so that no run pays for the writeback of an earlier one.
-SETTINGS = {"log.segment.delete.delay.ms": 0, "log.initial.task.delay.ms": 0}
+SETTINGS = {"log.segment.delete.delay.ms": 0, "log.initial.task.delay.ms": 0, "trash.retention.ms": 0}
 
 
 class Apache(nodes.Apache):

@@ -229,7 +229,7 @@ class Figures:
 class Benchmark:
     def __init__(self, example: str) -> None:
         self.example, self.metrics = example, f"http://127.0.0.1:{nodes.free_port()}"
-        self.broker = nodes.Ottla(FOLDER / "broker", {"metrics.listeners": self.metrics})
+        self.broker = nodes.Ottla(FOLDER / "broker", {"metrics.listeners": self.metrics, "trash.retention.ms": 0})
         self.results: dict[str, dict[str, str]] = {}
         self.events: dict[str, int] = {}
 

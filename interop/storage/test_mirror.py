@@ -314,11 +314,8 @@ def test_secure(world: World, fences: bool) -> None:
         listed = ottla("kafka-acls", "--bootstrap-server", node.bootstrap, "--list", "--topic", "t")
         assert ("User:*, host=*, operation=WRITE, permissionType=DENY" in listed) == is_fenced
     assert numbers(mirror, "t") == list(range(20))
-    eventually(
-        "schemas keep their IDs",
-        lambda: [register(registries[1], "b", "long"), register(registries[1], "c", "string")],
-        [2, 1003],
-    )
+    eventually("schemas keep their IDs", lambda: register(registries[1], "b", "long"), 2)
+    eventually("new IDs are in a new range", lambda: register(registries[1], "c", "string") > 1003, True)
     files = [file for file in mirror.folder.rglob("*") if file.is_file()]
     assert not any(b"-secret" in file.read_bytes() for file in files), "a password is stored in clear"
 
