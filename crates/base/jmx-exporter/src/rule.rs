@@ -148,8 +148,6 @@ impl Rule {
             {
                 name.truncate(name.len() - suffix.len());
             }
-        } else if kind == COUNTER && !name.ends_with("_total") {
-            name.push_str("_total");
         }
         let mut series = Series {
             family: name,
@@ -162,7 +160,7 @@ impl Rule {
             uses_value: !self.ignores_value && used_end > name_end,
             is_own: false,
         };
-        series.is_own = series.name(kind) == input.sample.name;
+        series.is_own = series.name(kind, config.version) == input.sample.name;
         series.labels = labels(config, &parts[LABELS..], input.sample, series.is_own);
         Ok(Some(series))
     }

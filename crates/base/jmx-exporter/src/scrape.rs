@@ -29,7 +29,12 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    pub(crate) fn name(&self, kind: &str) -> String {
+    /// The name of the samples. Version 0 adds a counter's `_total` only in `# HELP` and `# TYPE`.
+    pub(crate) fn name(&self, kind: &str, version: Version) -> String {
+        if version == Version::V0 { self.family.clone() } else { self.declared_name(kind) }
+    }
+
+    fn declared_name(&self, kind: &str) -> String {
         let needs_suffix = kind == COUNTER && !self.family.ends_with("_total");
         format!("{}{}", self.family, if needs_suffix { "_total" } else { "" })
     }
@@ -57,14 +62,18 @@ impl Scrape {
             let Some((first, _)) = samples.first() else { continue };
             let is_mixed = samples.iter().any(|it| it.0.kind != first.kind);
             let kind = if is_mixed && version == Version::V1 { UNTYPED } else { first.kind };
-            let name = first.name(kind);
+            let (name, declared) = (first.name(kind, version), first.declared_name(kind));
             if name == ERROR || is_taken(&name) {
                 continue;
             }
-            if !first.help.is_empty() {
-                _ = writeln!(out, "# HELP {name} {}", first.help);
+            // A page may declare a name only once.
+            if !is_taken(&declared) && (declared == name || !self.families.contains_key(&declared))
+            {
+                if !first.help.is_empty() {
+                    _ = writeln!(out, "# HELP {declared} {}", first.help);
+                }
+                _ = writeln!(out, "# TYPE {declared} {kind}");
             }
-            _ = writeln!(out, "# TYPE {name} {kind}");
             let mut seen = BTreeSet::new();
             let needs_origin =
                 version == Version::V1 && !samples.iter().all(|it| seen.insert(&it.0.labels));

@@ -44,9 +44,8 @@ fn the_versions_differ_in_suffixes_and_equal_series() {
     );
     let yaml = "blacklistObjectNames: ['kafka.*:partition=0,name=S?z*,*']\n\
                 rules: [&a {pattern: No, name: c, type: COUNTER}, {<<: *a, pattern: Size}]";
-    for version in [Version::V0, Version::V1] {
-        assert_eq!(exported(yaml, version, SIZES), ["c_total 6"]);
-    }
+    assert_eq!(exported(yaml, Version::V0, SIZES), ["c 6"]);
+    assert_eq!(exported(yaml, Version::V1, SIZES), ["c_total 6"]);
 }
 
 #[test]
