@@ -84,18 +84,18 @@ impl Controller {
         }
         if name != entry.name.as_str() {
             TopicPolicy::new(self).check_name(name)?;
-            // An append gives a service's topic its name back. The brokers' own topics have `__`.
-            let ends_append = entry.name.strip_suffix(system_topics::appending::OLD) == Some(name)
+            // An append adds and removes a suffix. The brokers' own topics have `__`.
+            let original = system_topics::appending::original(&entry.name);
+            let is_append = system_topics::appending::original(name) == original
                 && !name.starts_with("__");
             let is_system =
                 system_topics::find(name).is_some() || name == system_topics::CLUSTER_METADATA;
-            if is_system && !ends_append {
+            if is_system && !is_append {
                 return refuse("The new name is that of a system topic.".to_owned());
             }
             if self.holds_secrets(&entry.name) && !self.holds_secrets(name) {
                 return refuse(format!(
-                    "The topic holds secrets, which only its name protects. Restore it as {}{}.",
-                    system_topics::appending::original(&entry.name),
+                    "The topic holds secrets, which only its name protects. Restore it as {original}{}.",
                     system_topics::appending::OLD
                 ));
             }

@@ -133,8 +133,11 @@ async fn revoke(world: &World, prefix: &'static str) {
 async fn is_routed(world: &World, ann: &mut Peer) -> bool {
     world.env.sleep(seconds(10)).await;
     ann.publish_with(("events", ""), Properties::default(), "event").await;
-    assert_eq!(ann.next().await.id, id::BASIC_ACK);
+    let first = ann.next().await.id;
+    let is_returned = first == id::BASIC_RETURN;
+    assert_eq!(if is_returned { ann.next().await.id } else { first }, id::BASIC_ACK);
     let has_arrived = !ann.drain("bob.q").await.is_empty();
+    assert_ne!(has_arrived, is_returned);
     assert_eq!(world.suspended().join(" "), if has_arrived { "" } else { "amqp.events" });
     has_arrived
 }
