@@ -34,6 +34,8 @@ class Pipeline:
             self.metrics = f"{worker.address}:{worker.port}"
             worker.settings = {"metrics.jmx.exporter.config": file, "metrics.jmx.exporter.version": major}
         started(stack, worker)
+        # Apache Kafka's worker may take a minute to shut down.
+        stack.callback(worker.kill)
         worker.create("shop", self.database.connector("shop", worker.bootstrap))
         worker.wait_running("shop")
         worker.create("copy", {"connector.class": "FileStreamSink", "topics": "shop.public.orders", "file": copy})

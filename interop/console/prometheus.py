@@ -38,7 +38,8 @@ def prometheus(folder, targets, port, interval="1s"):
     shutil.copy(ROOT / "deploy" / "prometheus" / "rules.yml", folder / "rules.yml")
     labels = "".join(f"          {name}: '{value}'\n" for name, value in ADDED.items())
     (folder / "prometheus.yml").write_text(
-        f"global: {{scrape_interval: {interval}, evaluation_interval: 1s}}\nrule_files: [rules.yml]\nscrape_configs:\n"
+        f"global: {{scrape_interval: {interval}, scrape_timeout: {interval}, evaluation_interval: 1s}}\n"
+        "rule_files: [rules.yml]\nscrape_configs:\n"
         f"  - job_name: ottla\n    static_configs:\n      - targets: {json.dumps(targets)}\n        labels:\n{labels}")
     return subprocess.Popen(["prometheus", f"--config.file={folder / 'prometheus.yml'}", f"--web.listen-address=127.0.0.1:{port}",
                              f"--storage.tsdb.path={folder / 'tsdb'}"], stdout=subprocess.DEVNULL,

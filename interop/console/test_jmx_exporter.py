@@ -42,6 +42,7 @@ def exported(node: ExportedApache | ExportedOttla, major: int) -> tuple[dict[Ser
             producer.produce("orders", b"order", partition=number % 3)
         assert producer.flush(60) == 0
         text = page(node.metrics)
+    (node.folder / "metrics.txt").write_text(text)
     found = {series: value for series, value in samples(text).items() if series[0].startswith(EXPORTED)}
     assert ("x_start" if major else "x_start_total") in {name for name, _ in found}
     return found, {line for line in re.findall(r"# TYPE (.*)", text) if line.startswith(EXPORTED)}
@@ -65,7 +66,9 @@ def scraped(node: ExportedApache | ExportedOttla) -> Iterator[int]:
         stack.callback(loading.join)
         stack.callback(stopped.set)
         until("the group commits", lambda: re.search(r"requests\w*\{.*OffsetCommit", page(node.metrics)))
-        process = prometheus.prometheus(node.folder, [node.metrics], port, interval="10s")
+        # The JMX exporter takes 8 s or more for rules without `cache`.
+        interval = "20s" if isinstance(node, ExportedApache) else "5s"
+        process = prometheus.prometheus(node.folder, [node.metrics], port, interval)
         stack.callback(process.wait, 30)
         stack.callback(process.terminate)
         until("three scrapes", lambda: has_data(port, "sum_over_time(up[1m]) >= 3"), tolerate=(OSError,))
@@ -125,5 +128,6 @@ def check_share(title: str, expected: list[str], missing: list[str], reports: li
     share = 1 - len(missing) / len(expected)
     series = sorted({name for query in missing for name in re.findall(r"\b(?:kafka|debezium)_\w+_\w+", query)})
     summary = f"{title}: {len(expected) - len(missing)} of {len(expected)} ({share:.0%}); missing: {series}"
+    print(summary, *missing, sep="\n", flush=True)
     reports.append(lambda: summary)
     assert share >= SHARE_MIN, missing
