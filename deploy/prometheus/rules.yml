@@ -4,7 +4,8 @@ groups:
   - name: ottla
     rules:
       - alert: NodeDown
-        expr: up{job="ottla"} == 0
+        # While other nodes serve the list of problems, it gets two more minutes to name the cause.
+        expr: up{job="ottla"} == 0 unless on (job) ottla_problems{type=~"BrokerDown|ControllerDown|NoController"} > 0 unless (max_over_time(up[2m]) == 1 and on (job) ottla_problems)
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} is down"}
@@ -13,7 +14,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "An unclean leader election occurred; records may have been lost"}
       - alert: UnderMinIsrPartitionCount
-        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0 unless on (job) ottla_problems{type=~"BrokerDown|NoController|DiskOffline"} > 0
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are below min.insync.replicas and reject writes with acks=all"}
@@ -32,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The metrics of {{ $labels.instance }} omit some {{ $labels.kind }}, so no alert covers those"}
       - alert: TooLargeConsumerGroupLag
-        expr: sum by (consumergroup, topic) (kafka_consumergroup_lag) > 100000
+        expr: sum by (consumergroup, topic) (kafka_consumergroup_lag) > 100000 unless on (consumergroup) label_replace(ottla_problem{type="GroupLate"}, "consumergroup", "$1", "subject", "(.*)")
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a lag of {{ $value }} records on {{ $labels.topic }}"}
@@ -90,6 +91,10 @@ groups:
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsOffline"}) or on (type) max by (type) (ottla_problems{type="PartitionsOffline"}) > 0
         labels: {severity: critical}
         annotations: {summary: "Partitions are offline (no leader)", description: "Producing and consuming fail until an in-sync replica returns."}
+      - alert: CoordinatorsFailed
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="CoordinatorsFailed"}) or on (type) max by (type) (ottla_problems{type="CoordinatorsFailed"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Coordinators are not running", description: "Their groups, transactions or queues are unavailable. See the broker's log for the error, and restart the broker."}
       - alert: UnderReplicatedPartitions
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsUnderReplicated"}) or on (type) max by (type) (ottla_problems{type="PartitionsUnderReplicated"}) > 0
         labels: {severity: warning}
@@ -130,6 +135,14 @@ groups:
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="GroupLate"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="GroupLate"}) > 0
         labels: {severity: warning}
         annotations: {summary: "Consumer group {{ $labels.subject }} is behind", description: "Start, fix or add consumers, or delete the group if it is unused."}
+      - alert: GroupNotCommitting
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="GroupNotCommitting"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="GroupNotCommitting"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Consumer group {{ $labels.subject }} has never committed an offset", description: "Check whether its consumers are stuck. If they do not commit by design, or began at the end of an idle topic, add the group to those to ignore on the Alerts page."}
+      - alert: LagUnknown
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="LagUnknown"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="LagUnknown"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The lag of group {{ $labels.subject }} cannot be measured", description: "It may be behind. Check its offsets and its records' timestamps, or add the group to those to ignore on the Alerts page."}
       - alert: DeadLetters
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DeadLetters"}), "group", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="DeadLetters"}) > 0
         labels: {severity: warning}
