@@ -15,6 +15,11 @@ use crate::snapshot_source::{SnapshotImage, SnapshotSource};
 const RETENTION_INTERVAL_MS: u64 = 60_000;
 /// The retry backoff if there was no image to snapshot, in milliseconds.
 const RETRY_MS: u64 = 1_000;
+/// The smallest burst of changes that gets a snapshot. An idle quorum appends less in an hour.
+const BURST_BYTES_MIN: u64 = 768 << 10;
+/// A burst has ended when the log grows by less than this in [`QUIET_MS`].
+const QUIET_BYTES: u64 = 16 << 10;
+const QUIET_MS: u64 = 5_000;
 
 /// What has happened since the last snapshot.
 pub(crate) struct SnapshotCycle {
@@ -24,6 +29,10 @@ pub(crate) struct SnapshotCycle {
     new_bytes: u64,
     /// When the last snapshot was taken (or the node started), on the state machine's clock.
     taken_ms: u64,
+    /// `new_bytes` when `burst_end_ms` was set.
+    burst_bytes: u64,
+    /// When the current burst of changes ends, unless it continues.
+    burst_end_ms: Option<u64>,
     /// A snapshot is being written.
     is_writing: bool,
     /// The earliest time of the next attempt.
@@ -38,6 +47,8 @@ impl SnapshotCycle {
             source: None,
             new_bytes,
             taken_ms: 0,
+            burst_bytes: 0,
+            burst_end_ms: None,
             is_writing: false,
             retry_ms: 0,
             next_retention_ms: RETENTION_INTERVAL_MS,
@@ -56,6 +67,18 @@ impl SnapshotCycle {
     pub(crate) fn snapshot_taken(&mut self, now_ms: u64) {
         self.new_bytes = 0;
         self.taken_ms = now_ms;
+        self.burst_bytes = 0;
+        self.burst_end_ms = None;
+    }
+
+    /// Schedules a snapshot for the end of a burst of changes, so that a start does not replay it.
+    /// The burst must be as large as the last snapshot, which bounds the write amplification.
+    fn track_burst(&mut self, snapshot_size: u64, now_ms: u64) {
+        let threshold = BURST_BYTES_MIN.max(snapshot_size).max(self.burst_bytes + QUIET_BYTES);
+        if self.new_bytes >= threshold && !self.is_writing {
+            self.burst_bytes = self.new_bytes;
+            self.burst_end_ms = Some(now_ms + QUIET_MS);
+        }
     }
 
     /// When the next snapshot is due; `None` if elapsed time alone will not trigger one.
@@ -66,7 +89,8 @@ impl SnapshotCycle {
         let SnapshotSettings { new_record_bytes_max, interval_ms_max, .. } = self.settings;
         let has_enough = (self.new_bytes >= new_record_bytes_max).then_some(0);
         let interval = (interval_ms_max > 0 && self.new_bytes > 0)
-            .then(|| self.taken_ms.saturating_add(interval_ms_max));
+            .then(|| self.taken_ms.saturating_add(interval_ms_max))
+            .map(|due| due.min(self.burst_end_ms.unwrap_or(due)));
         has_enough.or(interval).map(|due| due.max(self.retry_ms))
     }
 
@@ -124,6 +148,10 @@ impl Node {
     /// Writes a snapshot if one is due, and applies retention.
     pub(crate) async fn drive_snapshots(&mut self) -> Result<(), Error> {
         let now_ms = self.now().ms;
+        if self.cycle.new_bytes >= BURST_BYTES_MIN {
+            let latest = self.machine.log().snapshots().max();
+            self.cycle.track_burst(latest.map_or(0, |(_, size)| size), now_ms);
+        }
         if self.cycle.due_ms().is_some_and(|due| due <= now_ms) {
             self.start_snapshot(now_ms);
         }
@@ -202,6 +230,36 @@ impl Node {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    struct NoImage;
+
+    impl SnapshotSource for NoImage {
+        fn image(&self) -> Option<SnapshotImage> {
+            None
+        }
+    }
+
+    #[test]
+    fn a_snapshot_is_due_at_the_end_of_a_burst() {
+        let settings = SnapshotSettings::default();
+        let hour = settings.interval_ms_max;
+        let mut cycle = SnapshotCycle::new(settings, 0);
+        cycle.set_source(Arc::new(NoImage));
+        let append = |cycle: &mut SnapshotCycle, bytes, snapshot_size, now_ms| {
+            cycle.appended(bytes);
+            cycle.track_burst(snapshot_size, now_ms);
+            cycle.due_ms()
+        };
+        assert_eq!(append(&mut cycle, 600_000, 0, 0), Some(hour), "too small");
+        assert_eq!(append(&mut cycle, 600_000, 0, 1_000), Some(6_000));
+        assert_eq!(append(&mut cycle, 20_000, 0, 2_000), Some(7_000), "the burst continues");
+        assert_eq!(append(&mut cycle, 100, 0, 3_000), Some(7_000), "a trickle does not delay it");
+        cycle.snapshot_taken(7_000);
+        assert_eq!(append(&mut cycle, 900_000, 1_000_000, 8_000), Some(7_000 + hour));
+        assert_eq!(append(&mut cycle, 100_000, 1_000_000, 9_000), Some(14_000));
+        cycle.settings.interval_ms_max = 0;
+        assert_eq!(cycle.due_ms(), None, "time-based snapshots are disabled");
+    }
 
     #[test]
     fn snapshots_go_by_age_and_size_but_never_the_last() {
