@@ -182,8 +182,9 @@ impl Producer {
         self.last_timestamp = batch.max_timestamp();
         self.idle_since_s = None;
         let last = self.last_sequence();
-        if (0..=last).contains(&batch.base_sequence()) && last != i32::MAX {
-            // The leader has let the sequence restart, so the old numbers will be used again.
+        let restarts = (0..=last).contains(&batch.base_sequence()) && last != i32::MAX;
+        if restarts && self.leader_epoch != batch.partition_leader_epoch() {
+            // The leader of a restored topic has allowed this, and the old numbers will be used again.
             self.batch_count = 0;
             self.inherited = Box::default();
         }
