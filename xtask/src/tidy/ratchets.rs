@@ -14,13 +14,13 @@ const RATCHETS: &[Ratchet] = &[
         what: "tuple parameters",
         instead: "use separate parameters or a struct",
         count: tuple_parameters,
-        allowed: 505,
+        allowed: 501,
     },
     Ratchet {
         what: "results with a `String` as error",
         instead: "use an error type",
         count: string_errors,
-        allowed: 489,
+        allowed: 483,
     },
 ];
 

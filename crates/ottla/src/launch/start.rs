@@ -267,7 +267,6 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         };
         systemd.ready("serves clients");
         let (life, mut outcome) = (node.life(), Ok(()));
-        let giving_back = free_memory::give_back(&serving, node.threads.clone());
         tokio::select! {
             signal = termination => match signal {
                 Ok(reason) => tracing::info!(?reason, "stopping"),
@@ -276,7 +275,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
             reason = node.failed() => return Err(StartError::Failed(reason)),
             error = clients(serving.clone()) => outcome = Err(error),
             () = tell_of(&life, &systemd) => {}
-            never = giving_back => match never {},
+            never = free_memory::give_back(&serving, node.threads.clone()) => match never {},
         }
         systemd.stopping();
         node.keep_replicas_in_memory();

@@ -86,8 +86,8 @@ impl Controller {
             TopicPolicy::new(self).check_name(name)?;
             // An append adds and removes a suffix. The brokers' own topics have `__`.
             let original = system_topics::appending::original(&entry.name);
-            let is_append = system_topics::appending::original(name) == original
-                && !name.starts_with("__");
+            let is_append =
+                system_topics::appending::original(name) == original && !name.starts_with("__");
             let is_system =
                 system_topics::find(name).is_some() || name == system_topics::CLUSTER_METADATA;
             if is_system && !is_append {
