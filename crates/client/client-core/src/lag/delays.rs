@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use wire::Str;
 use wire::extension::Extension as _;
 use wire::extensions::{QueueStats, QueueStatsRequest};
-use wire::messages::DescribeShareGroupOffsetsRequest;
 use wire::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
 };
+use wire::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
+use wire::{ErrorCode, Str};
 
 use super::search::Lookup;
 use super::{GroupLag, TimeLag, run_until};
@@ -82,16 +82,9 @@ async fn subtract_at(
     let unknown_tagged_fields = QueueStatsRequest::default().to_tags()?;
     let request = DescribeShareGroupOffsetsRequest { groups, unknown_tagged_fields };
     let response = cluster.broker(leader).await?.call(&request).await?;
-    let stats_of = |backlog: &Backlog<'_>| {
-        let group = response.groups.iter().find(|it| it.group_id == backlog.group)?;
-        let topic = group.topics.iter().find(|it| it.topic_name == backlog.at.0)?;
-        let partition = topic.partitions.iter().find(|it| it.partition_index == backlog.at.1)?;
-        QueueStats::from_tags(&partition.unknown_tagged_fields)?.ok()
-    };
     let now_ms = cluster.env().clock().wall_ms();
     for backlog in backlogs {
-        // Apache Kafka has neither these statistics nor delays.
-        let stats = stats_of(backlog).unwrap_or_default();
+        let Some(stats) = stats_of(&response, &backlog.group, &backlog.at) else { continue };
         *backlog.lag = match stats.due_timestamp {
             0 if stats.delayed == 0 => backlog.age,
             ..=0 => TimeLag::UNKNOWN,
@@ -100,4 +93,46 @@ async fn subtract_at(
         };
     }
     Ok(())
+}
+
+/// `None` while the partition's state cannot be read. Apache Kafka has neither these statistics nor
+/// delays, and responds only as the group's coordinator.
+fn stats_of(
+    response: &DescribeShareGroupOffsetsResponse,
+    group: &Str,
+    at: &TopicPartition,
+) -> Option<QueueStats> {
+    let group = response.groups.iter().find(|it| it.group_id == *group)?;
+    if group.error_code == ErrorCode::NotCoordinator.code() {
+        return Some(QueueStats::default());
+    }
+    let topic = group.topics.iter().find(|it| it.topic_name == at.0)?;
+    let partition = topic.partitions.iter().find(|it| it.partition_index == at.1)?;
+    match QueueStats::from_tags(&partition.unknown_tagged_fields) {
+        Some(stats) => stats.ok().filter(|stats| stats.start_offset >= 0),
+        None => (partition.start_offset >= 0).then(QueueStats::default),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_state_that_cannot_be_read_is_not_taken_for_one_without_delays() {
+        for (start_offset, has_stats) in [(-1, false), (-1, true), (0, false), (0, true)] {
+            let mut response = DescribeShareGroupOffsetsResponse::default();
+            response.groups.push(Default::default());
+            response.groups[0].topics.push(Default::default());
+            response.groups[0].topics[0].partitions.push(Default::default());
+            let partition = &mut response.groups[0].topics[0].partitions[0];
+            partition.start_offset = start_offset;
+            if has_stats {
+                let stats = QueueStats { start_offset, ..QueueStats::default() };
+                partition.unknown_tagged_fields = stats.to_tags().unwrap();
+            }
+            let stats = stats_of(&response, &Str::default(), &(Str::default(), 0));
+            assert_eq!(stats.is_some(), start_offset == 0);
+        }
+    }
 }
