@@ -93,6 +93,17 @@ fn a_lost_broker_is_one_problem_and_its_consequences_get_time_to_pass() {
 }
 
 #[test]
+fn a_job_that_stops_after_an_outage_of_its_topic_gets_no_time_to_recover() {
+    let mut site = Site::default();
+    site.lose_broker(0, false);
+    site.job("table", "a", JobState::Running, "t");
+    assert_eq!(site.at(1), NONE);
+    site.repair_broker();
+    site.seen.jobs.all[0].state = JobState::Failed;
+    assert_eq!(site.at(20), ["table/a Firing []"]);
+}
+
+#[test]
 fn failed_coordinators_are_one_problem_and_their_groups_are_unknown() {
     let mut site = Site::default();
     site.group("g", TimeLag::since(0));

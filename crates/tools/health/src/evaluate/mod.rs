@@ -129,7 +129,13 @@ impl<'a> Findings<'a> {
         let id = problem.id();
         let is_continuous = self.now_ms - self.previous.time_ms <= CONTINUITY_MS;
         let was_paused = problem.kind == Kind::JobBehind && self.previous.paused.contains(&id);
-        let was_excused = was_paused || self.previous.folded.contains(&id);
+        // Of the jobs that have failed, only a query restarts by itself.
+        let has_stopped = matches!(problem.resource, Resource::Job { .. })
+            && problem.is_error()
+            && problem.kind != Kind::QueryFailed
+            && problem.due_ms <= problem.since_ms;
+        let is_recovering = !has_stopped && self.previous.folded.contains(&id);
+        let was_excused = was_paused || is_recovering;
         let before = self.before.get(&id).filter(|it| it.kind.alerts() || it.kind == problem.kind);
         match before.filter(|_| is_continuous) {
             Some(before) if before.is_raised() => {
@@ -138,7 +144,6 @@ impl<'a> Findings<'a> {
             }
             Some(before) if before.kind == problem.kind => {
                 // Only a recovery has the right to more time than the problem itself asks for.
-                let is_recovering = self.previous.folded.contains(&id);
                 self.list.folded.extend(is_recovering.then(|| id.clone()));
                 problem.since_ms = problem.since_ms.min(before.since_ms);
                 problem.due_ms =
