@@ -28,7 +28,7 @@ pub fn for_tenant(kind: &str, tenant: &str) -> String {
 
 /// The tenant for which a service keeps this topic.
 pub fn tenant_of(name: &str) -> Option<&str> {
-    split(name).map(|(_, tenant)| tenant)
+    split(crate::appending::original(name)).map(|(_, tenant)| tenant)
 }
 
 fn split(name: &str) -> Option<(&'static SystemTopic, &str)> {
@@ -160,6 +160,7 @@ mod tests {
                 assert_eq!((find(&name).unwrap().name, tenant_of(&name)), (row.name, Some("acme")));
             }
         }
+        assert_eq!(tenant_of("_schemas.tenant.acme.ottla-old"), Some("acme"));
         assert_eq!(tenant_of("orders.tenant.acme"), None);
     }
 

@@ -17,7 +17,6 @@ use web::client::{ClientRequest, ClientResponse};
 pub use self::list::{Listing, list};
 pub use self::plan::{Options, Plan, plan};
 pub use self::shown::{ShownChange, ShownEntry};
-pub use self::topics::append_conflict;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

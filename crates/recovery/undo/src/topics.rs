@@ -1,7 +1,7 @@
 //! Plans the undo of a topic's deletion or creation.
 
 use change_history::{Change, Entry, Target, Topic};
-use client_core::{Admin, BoxFuture, DeletedTopic};
+use client_core::{Admin, DeletedTopic};
 use system_topics::appending;
 use wire::{ErrorCode, Str};
 
@@ -56,7 +56,7 @@ pub(crate) async fn plan(
             (_, None, None) => {
                 restore(topic, &trash, current, options, plan);
                 if options.append {
-                    let conflict = append_conflict(admin, &topic.name).await?;
+                    let conflict = admin.append_conflict(&topic.name).await?;
                     plan.conflicts.extend(conflict);
                     if current.topics.values().any(|it| it.as_str() == topic.name) {
                         plan.conflicts.extend(append_rejection(admin, topic).await);
@@ -68,6 +68,8 @@ pub(crate) async fn plan(
                 if appending::is_temporary(name)
                     && let Some(id) = admin.unfinished_append(old).await?
                 {
+                    let conflict = admin.append_conflict(old).await?;
+                    plan.conflicts.extend(conflict);
                     let step = Step::AppendTo(id, Str::copy_from(old));
                     plan.add(format!("finish the interrupted append to topic {old}"), step);
                 } else {
@@ -87,33 +89,6 @@ pub(crate) async fn plan(
         }
     }
     Ok(())
-}
-
-/// Names the running consumer groups with offsets in a topic that an append would replace. They
-/// would keep their positions, which then belong to other records.
-///
-/// # Errors
-/// The groups or their offsets cannot be read.
-pub fn append_conflict<'a>(
-    admin: &'a Admin,
-    topic: &'a str,
-) -> BoxFuture<'a, Result<Option<String>, client_core::Error>> {
-    Box::pin(async move {
-        let mut running = Vec::new();
-        for group in admin.list_groups(&[], &[]).await? {
-            if group.protocol_type.as_str() != "consumer" || group.group_state.as_str() == "Empty" {
-                continue;
-            }
-            let offsets = admin.group_offsets(&group.group_id, None).await?;
-            if offsets.keys().any(|it| it.0.as_str() == topic) {
-                running.push(group.group_id.to_string());
-            }
-        }
-        Ok((!running.is_empty()).then(|| {
-            let groups = running.join(", ");
-            format!("running consumers of {topic} may skip records; stop these groups: {groups}")
-        }))
-    })
 }
 
 /// Why the controller would not let an append replace the newer topic, such as its protection.

@@ -51,7 +51,7 @@ pub(super) async fn run(
         TrashCommand::List => list(context, &trash.topics, trash.retention_ms),
         TrashCommand::Restore { topic, new_name, append, force } => {
             if append && let Some(id) = context.admin.unfinished_append(&topic).await? {
-                return restore_appending(context, id, &Str::from(topic)).await;
+                return restore_appending(context, id, &Str::from(topic), force).await;
             }
             let found = find(trash.topics, &topic)?;
             let [only] = &found[..] else {
@@ -63,10 +63,7 @@ pub(super) async fn run(
             if append {
                 let name = only.name.strip_suffix(system_topics::appending::OLD);
                 let name = name.map_or_else(|| only.name.clone(), Str::copy_from);
-                if !force && let Some(text) = undo::append_conflict(&context.admin, &name).await? {
-                    return Err(Error::Refused(format!("{text}; or add --force")));
-                }
-                return restore_appending(context, only.id, &name).await;
+                return restore_appending(context, only.id, &name, force).await;
             }
             restore(context, only, new_name).await
         }
@@ -148,7 +145,15 @@ fn list(
     titled_table(context, &columns, rows.collect())
 }
 
-async fn restore_appending(context: &mut Context<'_>, id: Uuid, name: &Str) -> Result<(), Error> {
+async fn restore_appending(
+    context: &mut Context<'_>,
+    id: Uuid,
+    name: &Str,
+    force: bool,
+) -> Result<(), Error> {
+    if !force && let Some(text) = context.admin.append_conflict(name).await? {
+        return Err(Error::Refused(format!("{text}; or add --force")));
+    }
     let appended = counted(context.admin.restore_topic_appending(id, name, false).await?, "record");
     context.terminal.print_error(format!("restored {name}, and appended {appended}"));
     Ok(())

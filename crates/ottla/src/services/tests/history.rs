@@ -194,6 +194,12 @@ fn running_consumers_are_a_conflict_for_an_append() {
         assert_eq!(consumer.poll(30 * SECOND).await.unwrap().len(), 1);
         let conflicts = undo::plan(&admin, &options).await.unwrap().conflicts;
         assert!(conflicts[0].ends_with("stop these groups: g"), "{conflicts:?}");
+
+        // The first step of an append, which is then resumed.
+        let deleted = admin.list_trash().await.unwrap().topics[0].id;
+        admin.restore_topic(deleted, &"t.ottla-old".into(), false).await.unwrap();
+        let resumed = undo::plan(&admin, &options).await.unwrap().conflicts;
+        assert!(resumed.contains(&conflicts[0]), "{resumed:?}");
     });
 }
 

@@ -68,6 +68,9 @@ impl Plan {
                 "topic {name} is the one in the backup or a restored one, so --append would repeat records"
             )));
         }
+        if let Some(conflict) = admin.append_conflict(&name).await? {
+            return Err(Error::Rejected(conflict));
+        }
         if admin.list_trash().await?.retention_ms == 0 {
             let text = "--append renames topics by way of the trash; see trash.retention.ms";
             return Err(Error::Rejected(text.to_owned()));

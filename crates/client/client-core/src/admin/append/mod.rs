@@ -60,6 +60,33 @@ impl Admin {
         })
     }
 
+    /// Names the running groups with offsets in a topic that an append would replace. Their consumers
+    /// would keep their positions, which then belong to other records.
+    ///
+    /// # Errors
+    /// The groups or their offsets cannot be read.
+    pub fn append_conflict<'a>(&'a self, topic: &'a str) -> CallFuture<'a, Option<String>> {
+        Box::pin(async move {
+            let mut running = Vec::new();
+            for group in self.list_groups(&[], &[]).await? {
+                let has_positions = matches!(group.protocol_type.as_str(), "consumer" | "streams");
+                if !has_positions || group.group_state.as_str() == "Empty" {
+                    continue;
+                }
+                let offsets = self.group_offsets(&group.group_id, None).await?;
+                if offsets.keys().any(|it| it.0.as_str() == topic) {
+                    running.push(group.group_id.to_string());
+                }
+            }
+            Ok((!running.is_empty()).then(|| {
+                let groups = running.join(", ");
+                format!(
+                    "running consumers of {topic} may skip records; stop these groups: {groups}"
+                )
+            }))
+        })
+    }
+
     /// Returns the ID of the topic that an interrupted append was restoring as `name`.
     ///
     /// # Errors
