@@ -45,7 +45,7 @@ pub use server::{
     ConnectionOverrides, DynamicSettings, FetchConfig, GroupCoordinatorConfig, ListenerLimits,
     Listeners, LogManagerConfig, MetadataLogConfig, MetricsConfig, MigrationPolicy, NetworkConfig,
     NodeConfig, ProductsConfig, QuorumConfig, QuotaConfig, RemoteLogConfig, ReplicationConfig,
-    Roles, ServerConfig, ShareConfig, ThrottleConfig, TransactionConfig,
+    Roles, ServerConfig, ShareConfig, ThrottleConfig, TransactionConfig, parse_protocol_map,
 };
 pub use setting::{DefaultValue, Effect, Importance, Kind, Mode, Setting, Synonym};
 pub use static_config::{Origin, Sources, StaticConfig, built_in};

@@ -1,5 +1,6 @@
 //! The listeners of the application under test, from the options and from Kafka's settings.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use config::StaticConfig;
@@ -43,7 +44,8 @@ pub(crate) fn take(
     let controllers = remove("controller.listener.names");
     let advertised = parse(&remove("advertised.listeners"), &controllers)?;
     let mut bound = parse(&remove("listeners"), &controllers)?;
-    let (protocols, port) = (remove("listener.security.protocol.map"), remove("port"));
+    let protocols = config::parse_protocol_map(&remove("listener.security.protocol.map"))?;
+    let port = remove("port");
     let of_brokers = remove("inter.broker.listener.name").trim().to_uppercase();
     let is_local = |host: &str| matches!(host, "" | "0.0.0.0" | "::") || is_loopback(host);
     if let Some((_, address)) = bound.iter().find(|it| !is_local(&it.1.host)) {
@@ -103,15 +105,13 @@ fn parse(list: &str, controllers: &str) -> Result<Vec<(String, HostPort)>, Error
     Ok(listeners)
 }
 
-fn protocol(listener: &str, map: &str) -> Result<SecurityProtocol, Error> {
-    let mut entries = map.split(',').filter_map(|it| it.split_once(':'));
-    let name = match entries.find(|it| it.0.trim().eq_ignore_ascii_case(listener)) {
-        Some((_, name)) => name.trim(),
-        // Kafka's test kit, on which `@EmbeddedKafka` runs, defines this one.
-        None if listener == "EXTERNAL" => "PLAINTEXT",
-        None => listener,
-    };
-    SecurityProtocol::from_name(name).ok_or_else(|| {
+fn protocol(
+    listener: &str,
+    map: &BTreeMap<String, SecurityProtocol>,
+) -> Result<SecurityProtocol, Error> {
+    // Kafka's test kit, on which `@EmbeddedKafka` runs, defines this one.
+    let implied = if listener == "EXTERNAL" { "PLAINTEXT" } else { listener };
+    map.get(listener).copied().or_else(|| SecurityProtocol::from_name(implied)).ok_or_else(|| {
         Error::Invalid(format!("listener.security.protocol.map has no protocol for {listener}"))
     })
 }
@@ -191,6 +191,11 @@ mod tests {
             ),
             ("listeners=PLAINTEXT://10.0.0.1:10", "only on loopback"),
             ("listeners=A://:10", "no protocol for A"),
+            (
+                "listeners=EXTERNAL://:10 listener.security.protocol.map=EXTERNAL=SSL",
+                "EXTERNAL=SSL is not of the form",
+            ),
+            ("listeners=A://:10 listener.security.protocol.map=A:PLAINTEXT,a:SSL", "] SSL A://"),
             ("port=65535", "too high"),
             ("port=x", "is not a listener"),
         ] {

@@ -123,7 +123,10 @@ fn take<T: Typed + Default>(values: &Values, name: &str) -> T {
 }
 
 /// Reads `NAME:PROTOCOL,...`; names in upper case.
-fn parse_protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtocol>, Error> {
+///
+/// # Errors
+/// An entry has another form, or an unknown protocol.
+pub fn parse_protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtocol>, Error> {
     let mut protocols = BTreeMap::new();
     for item in text.split(',').map(str::trim).filter(|item| !item.is_empty()) {
         let Some((listener, protocol)) = item.rsplit_once(':') else {

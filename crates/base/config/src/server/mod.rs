@@ -19,7 +19,7 @@ pub use areas::{
     QuotaConfig, RemoteLogConfig, ReplicationConfig, Roles, ShareConfig, ThrottleConfig,
     TransactionConfig,
 };
-pub use listeners::{ListenerLimits, Listeners};
+pub use listeners::{ListenerLimits, Listeners, parse_protocol_map};
 
 use crate::encryption::EncryptionConfig;
 use crate::error::Error;
