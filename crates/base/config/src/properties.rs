@@ -4,6 +4,8 @@
 //! odd number of backslashes. `#` and `!` start a comment. `\t`, `\n`, `\r`, `\f` and `\uXXXX` are
 //! escapes; any other escaped character stands for itself.
 
+use std::fmt::Write as _;
+
 use crate::text;
 
 /// One logical line.
@@ -32,6 +34,39 @@ pub struct Malformed {
 pub fn parse(bytes: &[u8]) -> Result<Vec<Property>, Malformed> {
     let text = text::decode(bytes);
     logical_lines(&text).into_iter().map(|(line, text)| parse_line(&text, line)).collect()
+}
+
+/// Returns a properties file. It is ASCII, since Java reads it as Latin-1.
+pub fn write<'a>(entries: impl IntoIterator<Item = (&'a String, &'a String)>) -> String {
+    let mut file = String::new();
+    for (name, value) in entries {
+        append(&mut file, name, value);
+    }
+    file
+}
+
+/// Adds a line to a properties file, escaped so that the name and the value are read back exactly.
+pub fn append(file: &mut String, name: &str, value: &str) {
+    escape(file, name, true);
+    file.push('=');
+    escape(file, value, false);
+    file.push('\n');
+}
+
+fn escape(file: &mut String, text: &str, is_name: bool) {
+    for (at, c) in text.chars().enumerate() {
+        match c {
+            '\\' => file.push_str("\\\\"),
+            ' ' if is_name || at == 0 => file.push_str("\\ "),
+            '=' | ':' | '#' | '!' if is_name => file.extend(['\\', c]),
+            ' '..='~' => file.push(c),
+            _ => {
+                for unit in c.encode_utf16(&mut [0; 2]) {
+                    let _ = write!(file, "\\u{unit:04x}");
+                }
+            }
+        }
+    }
 }
 
 /// Joins continued lines; drops empty lines and comments.
@@ -141,6 +176,17 @@ mod tests {
         let expected: Vec<_> =
             expected.iter().map(|(n, v)| (n.to_string(), v.to_string())).collect();
         assert_eq!(pairs(text), expected, "{text:?}");
+    }
+
+    #[test]
+    fn what_was_written_is_read_back() {
+        for text in ["a\nsuper.users=User:x", " a ", "#a", "a\\", "=a=b:c d", "é\u{1f600}\r\t", "!"]
+        {
+            let owned = text.to_owned();
+            let file = write([(&owned, &owned); 2]);
+            assert!(file.is_ascii(), "{file}");
+            check(&file, &[(text, text); 2]);
+        }
     }
 
     #[test]

@@ -26,7 +26,6 @@ mod outage;
 mod pass;
 pub mod pki;
 pub mod pod;
-pub mod properties;
 mod queue;
 pub mod rebalance;
 mod round;
@@ -41,6 +40,7 @@ pub mod topic;
 pub mod user;
 
 pub use call::{Answers, Call, Effect, Failure, Random, Write};
+pub use config::properties;
 pub use kinds::Kind;
 pub use object::{Key, Object};
 pub use pass::{Pass, Settings, Step, Stop, all};

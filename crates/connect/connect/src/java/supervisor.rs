@@ -146,7 +146,7 @@ impl JavaWorker {
         let address = RestAddress::parse(&format!("https://{LOOPBACK}:{port}"));
         let address = address.ok_or_else(|| failed("its port is invalid"))?;
         let files = [
-            (WORKER_FILE, worker_file::encode(&values)),
+            (WORKER_FILE, config::properties::write(&values).into_bytes()),
             (worker_file::KEYSTORE, identity.keystore),
             (worker_file::TRUSTSTORE, identity.truststore),
             (RULES_FILE, RULES.to_vec()),

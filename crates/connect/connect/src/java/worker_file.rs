@@ -81,22 +81,6 @@ pub(super) fn set_listener(values: &mut Values, host: &str, port: u16, directory
     }
 }
 
-/// Java reads the file as Latin-1, so it has only ASCII.
-pub(super) fn encode(values: &Values) -> Vec<u8> {
-    let mut file = Vec::new();
-    for (text, end) in values.iter().flat_map(|(name, value)| [(name, b'='), (value, b'\n')]) {
-        for unit in text.encode_utf16() {
-            match u8::try_from(unit) {
-                Ok(byte) if b"\\=:#! ".contains(&byte) => file.extend([b'\\', byte]),
-                Ok(byte) if byte.is_ascii_graphic() => file.push(byte),
-                _ => file.extend(format!("\\u{unit:04x}").bytes()),
-            }
-        }
-        file.push(end);
-    }
-    file
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,11 +111,5 @@ mod tests {
         ] {
             assert_eq!(all[name], value);
         }
-    }
-
-    #[test]
-    fn any_text_survives_the_file() {
-        let all = Values::from([("#a b=".to_owned(), " x\\\n\"ü:".to_owned())]);
-        assert_eq!(parse(&encode(&all)), all);
     }
 }

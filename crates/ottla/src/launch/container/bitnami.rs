@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use config::properties;
 use node::Declared;
 use security::{LoginModule, ScramHash};
 
 use super::jaas::{self, ENABLED, OF_CONTROLLERS};
-use super::setup::{CONTROLLER_NAMES, Setup, add_property};
+use super::setup::{CONTROLLER_NAMES, Setup};
 use crate::launch::start::read;
 
 const USERS: &str = "KAFKA_CLIENT_USERS";
@@ -110,18 +111,18 @@ fn client_properties(setup: &mut Setup<'_>, client: &User) -> Option<String> {
     let (login, mechanism) = mechanisms.find_map(|it| Some((module(&it, Some(client))?.0, it)))?;
     let has_tls = setup.listeners_with("ssl").contains(&listener);
     let mut text = GENERATED.to_owned();
-    add_property(
+    properties::append(
         &mut text,
         "security.protocol",
         if has_tls { "SASL_SSL" } else { "SASL_PLAINTEXT" },
     );
-    add_property(&mut text, "sasl.mechanism", &mechanism.to_uppercase());
-    add_property(&mut text, "sasl.jaas.config", &login.to_line());
+    properties::append(&mut text, "sasl.mechanism", &mechanism.to_uppercase());
+    properties::append(&mut text, "sasl.jaas.config", &login.to_line());
     for (name, value) in setup.settings.iter() {
         if has_tls
             && ["ssl.key", "ssl.truststore.", "ssl.endpoint."].iter().any(|it| name.starts_with(it))
         {
-            add_property(&mut text, name, value);
+            properties::append(&mut text, name, value.trim());
         }
     }
     Some(text)

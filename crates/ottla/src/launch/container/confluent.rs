@@ -7,7 +7,6 @@ use std::process::Command;
 use config::{Origin, StaticConfig};
 use node::StartError;
 
-use super::setup::add_property;
 use crate::launch::secure;
 use crate::launch::start::{Beginning, read};
 
@@ -62,7 +61,7 @@ pub(super) fn write_properties(root: &Path, settings: &StaticConfig) -> Result<(
     for name in STORAGE_SETTINGS {
         let synonym = settings.get("broker.id").filter(|_| name == "node.id");
         if let Some(value) = settings.get(name).or(synonym) {
-            add_property(&mut text, name, value);
+            config::properties::append(&mut text, name, value.trim());
         }
     }
     let path = root.join(PROPERTIES);

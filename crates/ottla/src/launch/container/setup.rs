@@ -4,7 +4,6 @@
 //! it honours, and the node's warning about unknown settings names the rest. Steps only fill in what
 //! the user has not set. What they cannot read is a warning; the node fails if it needs it.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use config::{Origin, StaticConfig};
@@ -74,17 +73,4 @@ impl Setup<'_> {
         });
         names
     }
-}
-
-/// Adds a line to a properties file.
-pub(super) fn add_property(text: &mut String, name: &str, value: &str) {
-    _ = write!(text, "{name}=");
-    for unit in value.trim().encode_utf16() {
-        match u8::try_from(unit) {
-            Ok(b'\\') => text.push_str(r"\\"),
-            Ok(byte @ b' '..=b'~') => text.push(char::from(byte)),
-            _ => _ = write!(text, "\\u{unit:04x}"),
-        }
-    }
-    text.push('\n');
 }
