@@ -107,7 +107,7 @@ fn with_arguments(
 /// Reads the configuration of a container whose entry point is `called`.
 fn begin(called: &Path, environment: &[(String, String)]) -> Result<Beginning, StartError> {
     let mut warnings = Vec::new();
-    let evaluated = scripts::evaluate(environment, &mut warnings);
+    let evaluated = scripts::evaluate(environment, &mut warnings)?;
     let environment = evaluated.as_slice();
     let get = |name| variable(environment, name);
     let of_confluent = called.components().any(|part| part.as_os_str() == "confluent");

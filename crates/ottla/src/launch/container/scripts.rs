@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use node::{Declared, DeclaredTopic};
+use node::{Declared, DeclaredTopic, StartError};
 
 use super::setup::Setup;
 use crate::launch::start::variable;
@@ -57,34 +57,61 @@ fn shell(script: &str, environment: &[(String, String)]) -> Command {
 }
 
 /// Returns the standard output, unless the command inherits it.
-fn run(what: &str, command: &mut Command, warnings: &mut Vec<String>) -> Option<String> {
+fn run(what: &str, command: &mut Command) -> Result<String, StartError> {
     match command.output() {
         Ok(output) if output.status.success() => {
-            return Some(String::from_utf8_lossy(&output.stdout).trim().to_owned());
+            Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
         }
-        Ok(output) => warnings.push(format!("{what} failed: {}", output.status)),
-        Err(error) => warnings.push(format!("cannot run {what}: {error}")),
+        Ok(output) => Err(StartError::Unsupported(format!("{what} failed: {}", output.status))),
+        Err(error) => Err(StartError::Unsupported(format!("cannot run {what}: {error}"))),
     }
-    None
+}
+
+/// Whether a variable is set, given its name without `KAFKA_` or `KAFKA_CFG_`.
+fn is_set(variables: &[(String, String)], name: &str) -> bool {
+    ["KAFKA_", "KAFKA_CFG_"].iter().any(|it| variable(variables, &format!("{it}{name}")).is_some())
+}
+
+/// Whether the default of `target` would apply, and make this another node or another cluster.
+fn lacks_identity(variables: &[(String, String)], target: &str) -> bool {
+    match target {
+        "BROKER_ID" | "NODE_ID" => !is_set(variables, "BROKER_ID") && !is_set(variables, "NODE_ID"),
+        "CONTROLLER_QUORUM_VOTERS" => !is_set(variables, target),
+        _ => false,
+    }
 }
 
 /// Returns the variables with the output of each command, which also replaces `_{NAME}` in them.
+/// A failed command is only a warning if the node can do without its output.
 pub(super) fn evaluate(
     given: &[(String, String)],
     warnings: &mut Vec<String>,
-) -> Vec<(String, String)> {
+) -> Result<Vec<(String, String)>, StartError> {
     let mut variables = given.to_vec();
     for (name, target) in COMMANDS {
         let Some(script) = variable(given, name) else { continue };
-        let Some(output) = run(name, &mut shell(script, given), warnings) else { continue };
+        let placeholder = format!("_{{{name}}}");
+        let is_used =
+            given.iter().any(|it| it.0.starts_with("KAFKA_") && it.1.contains(&placeholder));
+        let is_identity = target.is_some_and(|it| lacks_identity(&variables, it));
+        let output = match run(name, &mut shell(script, given)) {
+            // A pipeline has the status of its last command, which hides a failure.
+            Ok(output) if is_identity && output.is_empty() => {
+                return Err(StartError::Unsupported(format!("{name} printed nothing")));
+            }
+            Ok(output) => output,
+            Err(error) if is_identity || is_used => return Err(error),
+            Err(error) => {
+                warnings.push(error.to_string());
+                continue;
+            }
+        };
         variables.retain(|(known, _)| known != name);
         for (_, value) in &mut variables {
-            *value = value.replace(&format!("_{{{name}}}"), &output);
+            *value = value.replace(&placeholder, &output);
         }
-        let Some(target) = target else { continue };
-        let (plain, of_bitnami) = (format!("KAFKA_{target}"), format!("KAFKA_CFG_{target}"));
-        if variable(&variables, &plain).is_none() && variable(&variables, &of_bitnami).is_none() {
-            variables.push((plain, output));
+        if let Some(target) = target.filter(|it| !is_set(&variables, it)) {
+            variables.push((format!("KAFKA_{target}"), output));
         }
     }
     let names = given.iter().map(|(name, _)| name.as_str());
@@ -92,7 +119,7 @@ pub(super) fn evaluate(
     if !ignored.is_empty() {
         warnings.push(format!("ignoring variables of other Kafka images: {}", ignored.join(", ")));
     }
-    variables
+    Ok(variables)
 }
 
 pub(super) fn initialize(
@@ -105,11 +132,9 @@ pub(super) fn initialize(
     for (what, script) in [(custom, variable(environment, custom)), (INIT_DIR, once)] {
         if let Some(script) = script {
             // With a pipe, this would wait for what a script leaves in the background.
-            run(
-                what,
-                shell(script, environment).current_dir(root).stdout(Stdio::inherit()),
-                warnings,
-            );
+            let result =
+                run(what, shell(script, environment).current_dir(root).stdout(Stdio::inherit()));
+            warnings.extend(result.err().map(|error| error.to_string()));
         }
     }
 }

@@ -270,6 +270,24 @@ fn bitnamis_client_files_get_the_first_user_unless_they_are_the_users_own() {
 }
 
 #[test]
+fn a_node_does_not_start_without_the_output_of_a_command_that_it_needs() {
+    let entry = "/etc/kafka/docker/run";
+    let advertised = ["KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://k:_{PORT_COMMAND}"];
+    let error = begun(entry, &advertised, &[("PORT_COMMAND", "false")]).err().unwrap();
+    assert!(error.to_string().contains("PORT_COMMAND failed"), "{error}");
+    for name in
+        ["BROKER_ID_COMMAND", "KAFKA_NODE_ID_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND"]
+    {
+        for script in ["false", "false | true"] {
+            let error = begun(entry, &[], &[(name, script)]).err().unwrap();
+            assert!(error.to_string().contains(name), "{error}");
+        }
+    }
+    let node = container(entry, &["KAFKA_NODE_ID=7"], &[("BROKER_ID_COMMAND", "false")]);
+    check(&node, &[("node.id", Some("7"))]);
+}
+
+#[test]
 fn variables_for_scripts_are_honoured_or_named() {
     let variables = [
         ("HOSTNAME_COMMAND", "echo k"),
