@@ -1,8 +1,11 @@
 //! The everyday tasks of the short commands, in the words of `rpk` and Kafka's tools.
 
-use std::io::{BufRead, BufReader, Write};
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Command, Output, Stdio};
 
+use rustix::fs::{Mode, OFlags, open};
+use rustix::pty;
 use serde_json::{Value, json};
 
 use crate::process::{BINARY, Process};
@@ -23,21 +26,25 @@ impl User {
         std::fs::write(self.0.folder.join(name), text).expect("a file");
     }
 
-    fn command(&self, line: &str) -> Command {
-        let mut command = self.program(BINARY);
-        command.args(line.split(' '));
-        command
-    }
-
     /// Returns what the command prints on a terminal.
     fn seen(&self, line: &str) -> String {
-        let words = ["-qc", &format!("'{BINARY}' {line}"), "/dev/null"];
-        let output = self.program("script").args(words).output().expect("script of util-linux");
-        String::from_utf8(output.stdout).expect("UTF-8")
+        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let screen = open("/dev/ptmx", flags, Mode::empty()).expect("a pseudoterminal");
+        pty::grantpt(&screen).and_then(|()| pty::unlockpt(&screen)).expect("access to it");
+        let name = pty::ptsname(&screen, Vec::<u8>::new()).expect("its name");
+        let terminal = open(name, flags, Mode::empty()).expect("its other end");
+        let child = self.command(line).stdout(terminal).spawn().expect("ottla starts");
+        let mut shown = Vec::new();
+        // Linux reports the end of a terminal's output as EIO.
+        _ = File::from(screen).read_to_end(&mut shown);
+        let output = child.wait_with_output().expect("ottla ends");
+        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(shown).expect("UTF-8")
     }
 
-    fn program(&self, path: &str) -> Command {
-        let mut command = Command::new(path);
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(BINARY);
+        command.args(line.split(' '));
         command.current_dir(&self.0.folder);
         for name in ["OTTLA_SERVER", "OTTLA_CONFIG", "OTTLA_PROFILE", "OTTLA_SCHEMA_REGISTRY"] {
             command.env_remove(name);
