@@ -44,7 +44,7 @@ pub(crate) struct Secure {
     names: Vec<String>,
 }
 
-pub(super) fn log_dirs(settings: &StaticConfig) -> impl Iterator<Item = PathBuf> {
+pub(crate) fn log_dirs(settings: &StaticConfig) -> impl Iterator<Item = PathBuf> {
     let dirs = settings.get("log.dirs").or_else(|| settings.get("log.dir")).unwrap_or_default();
     dirs.split(',').map(str::trim).filter(|dir| !dir.is_empty()).map(PathBuf::from)
 }
