@@ -10,6 +10,7 @@ use iceberg::{Field, Properties, Schema, Type};
 const COLUMNS: &str = "ottla.columns";
 const KEY: &str = "ottla.key.columns";
 const LAYOUT: &str = "ottla.layout";
+const PRESENT_LAYOUT: &str = "2";
 /// Takes the place of [`KEY`] from the second layout on.
 const KEY_IDS: &str = "ottla.key.ids";
 /// Earlier releases would write wrong rows. With this as [`KEY`], they stop and quote it.
@@ -49,7 +50,7 @@ pub fn is_legacy(properties: &Properties) -> bool {
 
 /// Marks a new table as one of the present layout.
 pub(crate) fn set_layout(properties: &mut Properties) {
-    properties.insert(LAYOUT.to_owned(), "2".to_owned());
+    properties.insert(LAYOUT.to_owned(), PRESENT_LAYOUT.to_owned());
     properties.insert(KEY.to_owned(), FENCE.to_owned());
 }
 
@@ -116,6 +117,11 @@ pub(crate) struct Columns {
 
 impl Columns {
     pub(crate) fn read(properties: &Properties, last_id: i32) -> Result<Self, String> {
+        if let Some(layout) = properties.get(LAYOUT).filter(|it| it.as_str() != PRESENT_LAYOUT) {
+            return Err(format!(
+                "the table property {LAYOUT}={layout} is not supported; upgrade this broker"
+            ));
+        }
         let text = |name: &str, empty: &'static str| properties.get(name).map_or(empty, |it| it);
         let invalid = |name, error| format!("the table property {name} is not valid: {error}");
         let key = key_property(is_legacy(properties));

@@ -13,6 +13,7 @@ use topic_rows::infer::{EXACT_MAX, JsonType};
 use crate::cell::{Cell, exact};
 use crate::columns::{Columns, Note, Role, TOP, position};
 use crate::sample::Sample;
+use crate::table::Table;
 
 /// Further fields, and those with longer names, stay in `_rest`.
 const FIELDS_MAX: usize = 200;
@@ -191,12 +192,39 @@ pub(crate) fn declare(declared: &[DeclaredColumn], columns: &mut Columns, fields
     }
 }
 
+/// Says why a column that records have filled lacks its declared type, if it does.
+pub(crate) fn unapplied(declared: &DeclaredColumn, table: &Table) -> Option<String> {
+    let (columns, fields) = (&table.columns, &table.schema.fields);
+    let find = |name: &str| {
+        let mut all = columns.top_fields(Role::Field).chain(columns.top_fields(Role::Key));
+        all.find(|it| it.0.eq_ignore_ascii_case(name)).and_then(|it| position(fields, it.1))
+    };
+    let Some(at) = find(&declared.name) else {
+        let parent = find(declared.name.split_once('.')?.0);
+        return parent.map(|_| format!("{} is not a top-level column", declared.name));
+    };
+    let (column, wanted) = (&fields[at], Cell::declared(declared.ty).ty);
+    // A wider type holds every declared value.
+    if column.ty == wanted || wanted.widens_to(&column.ty) {
+        return None;
+    }
+    let reason = if columns.key.contains(&column.id) {
+        "as in the records' keys"
+    } else if table.has_plain_json() {
+        "until you run `ottla table rebuild`"
+    } else {
+        "since the values are not JSON without a schema"
+    };
+    Some(format!("{} stays {}, {reason}", column.name, column.ty))
+}
+
 fn can_retype(columns: &Columns, column: &Field) -> bool {
     let is_fixed = columns.pinned.contains(&column.id) || columns.key.contains(&column.id);
     !is_fixed && column.ty.is_primitive() && column.ty != Type::Binary
 }
 
-/// Changes how the column of the member `name` takes its values, if it can change.
+/// Changes how the column of the member `name` takes its values. [`unapplied`] reports a declared
+/// column that cannot change.
 fn retype(columns: &mut Columns, name: &str, column: &mut Field, to: &Cell) {
     let from = Cell::stored(columns, name, column);
     if (&from.ty, from.is_json) != (&to.ty, to.is_json) {

@@ -83,7 +83,7 @@ impl Mapper {
         let table = &self.table;
         match table.formats {
             _ if !table.exists => self.create(),
-            Some(formats) if formats.value == Format::Json && table.rest.is_some() => {
+            Some(formats) if table.has_plain_json() => {
                 let (mut schema, mut columns) = (table.schema.clone(), table.columns.clone());
                 json::declare(&self.declared, &mut columns, &mut schema.fields);
                 if schema == table.schema {
@@ -94,6 +94,13 @@ impl Mapper {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns a warning with the columns that [`Mapper::declare`] could not give their types.
+    pub fn unapplied_columns(&self) -> Option<String> {
+        let all = self.options.columns.iter().filter_map(|it| json::unapplied(it, &self.table));
+        let reasons = all.collect::<Vec<_>>().join("; ");
+        (!reasons.is_empty()).then(|| format!("iceberg.columns is not fully applied: {reasons}"))
     }
 
     /// Asks for a table if its columns and its key are known.

@@ -9,7 +9,7 @@ use crate::columns::{Columns, KAFKA, WHOLE_KEY, set_layout};
 use crate::formats::Formats;
 use crate::json::{Hints, JsonColumns, JsonKey};
 use crate::row::{Content, Rejected, RowPlan};
-use crate::{Change, Evolution, Record, Unmapped};
+use crate::{Change, Evolution, Format, Record, Unmapped};
 
 /// Beyond this many, all plans are compiled again.
 const PLANS_MAX: usize = 256;
@@ -28,6 +28,11 @@ pub(crate) struct Table {
 }
 
 impl Table {
+    /// Whether it has had values of JSON without a schema.
+    pub(crate) fn has_plain_json(&self) -> bool {
+        self.formats.is_some_and(|it| it.value == Format::Json) && self.rest.is_some()
+    }
+
     /// Without `hints`, JSON only fills the columns that exist.
     pub(crate) fn change(
         &mut self,

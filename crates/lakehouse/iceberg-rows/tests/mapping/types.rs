@@ -170,3 +170,35 @@ fn hidden_fractions_of_the_first_layout_are_found_and_recovered() {
     assert_eq!(row[0], Value::Float64(10.5));
     assert!(!mapper.has_rest(&row));
 }
+
+#[test]
+fn an_unknown_layout_stops_the_table() {
+    let mut lake = Lake::default();
+    lake.show(b"", br#"{"n":1}"#);
+    lake.properties.insert("ottla.layout".to_owned(), "3".to_owned());
+    let bound = Mapper::new(lake.options).bind(&lake.schema, lake.last_id, &lake.properties);
+    assert!(bound.unwrap_err().contains("ottla.layout=3"));
+}
+
+#[test]
+fn a_declared_type_that_cannot_apply_is_reported() {
+    let warning = |lake: &Lake, declared: &str| {
+        let columns = config::iceberg::declared_columns(declared).unwrap();
+        let mut mapper = Mapper::new(Options { columns, ..lake.options.clone() });
+        mapper.pin(Vec::from_iter(lake.schema.find("day").map(|it| it.id)));
+        mapper.bind(&lake.schema, lake.last_id, &lake.properties).unwrap();
+        assert_eq!(mapper.declare(), Ok(()), "{declared}");
+        mapper.unapplied_columns().unwrap_or_default()
+    };
+    let mut lake = Lake::new(Format::Json, Mode::Upsert);
+    lake.show(br#"{"id":1}"#, br#"{"id":1,"day":"2026-01-01","o":{"n":1}}"#);
+    assert_eq!(warning(&lake, "id int, day string, o json"), "");
+    assert!(warning(&lake, "id string").contains("id stays long, as in the records' keys"));
+    assert!(warning(&lake, "day date").contains("day stays string, until"));
+    assert!(warning(&lake, "o.n int").contains("o.n is not a top-level column"));
+
+    let mut lake = Lake::default();
+    lake.show_avro(&[("b", "'bytes'"), ("l", "{'type':'array','items':'int'}")], &[0, 0]);
+    let found = warning(&lake, "b string, l json");
+    assert!(found.contains("b stays binary") && found.contains("l stays list<int>"), "{found}");
+}
