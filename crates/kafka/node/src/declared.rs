@@ -8,7 +8,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use broker::Broker;
-use env::{Env, Task};
+use env::{Backoff, Env, Task};
 use requests::RequestContext;
 use security::{ITERATIONS_MIN, ScramHash};
 use wire::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -138,10 +138,9 @@ pub(crate) async fn create(env: Env, broker: Weak<Broker>, all: Vec<Declared>) -
     let mut pending = attempt_all(&env, &broker, all).await;
     let retrying = env.clone();
     env.spawn("declared topics and users", async move {
-        let mut backoff = BACKOFF_MIN;
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         while !pending.is_empty() {
-            retrying.sleep(backoff).await;
-            backoff = BACKOFF_MAX.min(backoff * 2);
+            retrying.sleep(backoff.next(retrying.random())).await;
             pending = attempt_all(&retrying, &broker, pending).await;
         }
     })
