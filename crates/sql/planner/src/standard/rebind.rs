@@ -26,7 +26,65 @@ pub(super) fn bind(context: &Context<'_>, request: &Request<'_>) -> Result<Bound
             return Err(Error::Sql(error));
         }
     };
-    if context.command.is_some() { Ok(bound) } else { widened(context, request, bound) }
+    if context.command.is_some() {
+        return Ok(bound);
+    }
+    widened(context, request, without_unused_subjects(context, request, bound)?)
+}
+
+/// A column that one topic has only by its subject must not change what `*` means for the others.
+fn without_unused_subjects(
+    context: &Context<'_>,
+    request: &Request<'_>,
+    bound: Bound,
+) -> Result<Bound> {
+    if !context.reads_unframed.get() {
+        return Ok(bound);
+    }
+    let text = text_with_views(context, request, &bound);
+    // Such a join uses columns without naming them.
+    if has_word(&text, "natural") {
+        return Ok(bound);
+    }
+    for source in bound.scope.sources() {
+        let is_declared = context.catalog.sources().any(|it| it.name == source.name);
+        let Some(shape) = source.shape.as_ref().filter(|_| !is_declared) else { continue };
+        context.reads_unframed.set(false);
+        let plain = table::topic(context, &source.topic);
+        context.reads_unframed.set(true);
+        let Ok(Some(plain)) = plain else { continue };
+        let plain = Shape::clone(&Shape::of(&plain));
+        // A binding alone cannot tell, since a subquery would take the name from its outer query.
+        let needs_subject = shape.columns.iter().any(|column| {
+            column.name != HEADERS
+                && has_word(&text, &column.name.to_lowercase())
+                && !plain.columns.iter().any(|it| it.name == column.name && it.ty == column.ty)
+        });
+        if !needs_subject {
+            context.shapes.borrow_mut().insert(source.topic.clone(), plain);
+            if bind_once(context, request).is_err() {
+                context.shapes.borrow_mut().remove(&source.topic);
+            }
+        }
+    }
+    bind_once(context, request)
+}
+
+/// Returns the statement and the definitions that it uses, in lower case.
+fn text_with_views(context: &Context<'_>, request: &Request<'_>, bound: &Bound) -> String {
+    let mut text = request.parsed.text().to_lowercase();
+    for name in bound.scope.declared() {
+        text.push(' ');
+        text.extend(context.catalog.declaration(name).map(|it| it.statement.to_lowercase()));
+    }
+    text
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    let is_inner = |it: char| it.is_alphanumeric() || it == '_';
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(is_inner) && !text[at + word.len()..].starts_with(is_inner)
+    })
 }
 
 /// A member of JSON that is whole in a sample may have fractions elsewhere. So it is read as
@@ -64,10 +122,7 @@ fn whole_columns(
     for source in bound.scope.sources() {
         let Some(shape) = &source.shape else { continue };
         let Some(guessed) = shape.guessed_columns() else { continue };
-        let mut text = request.parsed.text().to_lowercase();
-        for name in bound.scope.declared() {
-            text.extend(context.catalog.declaration(name).map(|it| it.statement.to_lowercase()));
-        }
+        let text = text_with_views(context, request, bound);
         for at in guessed {
             let column = &shape.columns[at];
             if column.ty == Type::Int8 && text.contains(&column.name.to_lowercase()) {

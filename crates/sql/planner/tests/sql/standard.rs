@@ -177,3 +177,25 @@ fn only_a_statement_that_names_its_fields_reads_a_topic_by_its_subject() {
         assert!(uses_subject || !stored.contains("bare-value"), "{statement}");
     }
 }
+
+#[test]
+fn a_field_of_one_subject_does_not_change_the_columns_of_another_topic() {
+    for (field, query, by_subject) in [
+        ("m", "SELECT a.n, b.* FROM a, b", 1),
+        ("m", "SELECT n, m FROM a, b", 2),
+        ("n", "SELECT n FROM a WHERE n IN (SELECT n FROM b)", 2),
+    ] {
+        let mut world = World::new();
+        for (topic, field) in [("a", "n"), ("b", field)] {
+            let schema = format!("syntax = \"proto3\"; message M {{ int32 {field} = 1; }}");
+            world.registry.register(&format!("{topic}-value"), "PROTOBUF", &schema, Vec::new());
+            world.append(
+                topic,
+                RawRecord { value: Some("\x08\x07".into()), ..RawRecord::default() },
+            );
+        }
+        let statement = format!("CREATE VIEW v AS {query}");
+        let stored = define(world, &[statement.as_str()]).commands.concat();
+        assert_eq!(stored.matches("unframed").count(), by_subject, "{stored}");
+    }
+}
