@@ -1,7 +1,7 @@
 //! How to authenticate and whom to trust, whichever server the shell talks to.
 
 use cli::client_file::{self, Properties};
-use cli::discovery::Service;
+use cli::discovery::{ClusterFlags, Service};
 use env::Env;
 use sql_client::Server;
 use web::Credentials;
@@ -27,10 +27,10 @@ impl Access {
         let given = arguments.user.clone().zip(arguments.password.clone());
         let given = given.map(|(name, password)| Credentials { name, password });
         let file = arguments.config_file.as_ref().map(|path| path.to_string_lossy());
-        if arguments.url.is_none()
-            && let Some(own) = Service::by_default(env, file.as_deref(), &system_topics::SQL)
-                .map_err(|error| Error::Usage(error.to_string()))?
-        {
+        let profile = arguments.profile.as_deref();
+        let flags = ClusterFlags { server: None, config: file.as_deref(), profile };
+        let own = Service::by_default(env, arguments.url.as_deref(), flags, &system_topics::SQL);
+        if let Some(own) = own.map_err(|error| Error::Usage(error.to_string()))? {
             let is_saved = file.is_none() && given.is_none();
             let credentials = given.or(own.login);
             return Ok(Access { properties: own.properties, credentials, is_saved, url: own.url });

@@ -11,8 +11,8 @@ pub(crate) const LOCAL_URL: &str = "http://localhost:8088";
 /// Example: ottla sql --dialect postgres -e "SHOW TABLES"
 #[derive(Debug, Parser)]
 pub struct Arguments {
-    /// The URL of the SQL server. The default is that of the secure node on this host, or port 8088
-    /// of localhost.
+    /// The URL of the SQL server. The default is that of the profile, of OTTLA_SERVER or of the
+    /// secure node on this host, or port 8088 of localhost.
     #[arg(value_name = "URL", env = "OTTLA_SQL_URL")]
     pub(crate) url: Option<String>,
     /// The language of the statements: standard SQL as in PostgreSQL, or that of ksqlDB.
@@ -57,6 +57,9 @@ pub struct Arguments {
     /// A properties file with ssl.* settings, and a login in sasl.jaas.config.
     #[arg(long, value_name = "FILE", env = "OTTLA_CONFIG", hide_env = true)]
     pub(crate) config_file: Option<PathBuf>,
+    /// A saved cluster, instead of the URL and --config-file (or OTTLA_PROFILE).
+    #[arg(long, value_name = "NAME")]
+    pub(crate) profile: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

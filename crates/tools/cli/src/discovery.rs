@@ -1,6 +1,6 @@
 //! Finds a node's HTTP service in its broker's settings, and decides whether it gets the login.
 
-use client_core::{Admin, Cluster, ConfigEntry};
+use client_core::{Admin, ClientConfig, Cluster, ConfigEntry};
 use config::endpoint::{is_loopback, parse_host_port};
 use config::services;
 use env::Env;
@@ -28,40 +28,85 @@ pub struct Service {
     is_local: bool,
 }
 
+/// The flags that name a cluster. Their environment variables apply where they are absent.
+#[derive(Clone, Copy, Default)]
+pub struct ClusterFlags<'a> {
+    pub server: Option<&'a str>,
+    pub config: Option<&'a str>,
+    pub profile: Option<&'a str>,
+}
+
 impl Service {
-    /// Finds the service of the profile's cluster. Without a profile, finds that of a node on this
-    /// host, with the client properties in `file`, in `OTTLA_CONFIG`, or saved by `ottla start --secure`.
+    /// Unless there is a `url`, finds the service in the cluster of the profile or the server. Without
+    /// those, finds that of a node on this host, with the given client properties or those saved by
+    /// `ottla start --secure`.
     ///
     /// # Errors
-    /// A profile applies and its service is not found. The caller's default may be another cluster's.
+    /// The service of a profile or of another host is not found. The caller's default may be another
+    /// cluster's.
     pub fn by_default(
         env: &Env,
-        file: Option<&str>,
+        url: Option<&str>,
+        flags: ClusterFlags<'_>,
         service: &Declaration,
     ) -> Result<Option<Self>, Error> {
-        let mut to = options(None, file);
-        let Some(name) = profile::selected(env, &to)? else {
-            // `OTTLA_SERVER` only turns the current profile off.
-            to.server = None;
-            let path = to.config.clone().or_else(|| client_file::of_secure_node(env));
-            let found = path.and_then(|path| Self::of_file(env, &to, &path, service));
-            return Ok(found.filter(|it| it.is_local));
-        };
-        Self::of_file(env, &to, &profile::path(env, &name)?, service).map(Some).ok_or_else(|| {
+        match (url, flags.profile) {
+            (Some(_), Some(name)) => {
+                return Err(Error::Refused(format!(
+                    "profile {name} cannot be combined with the service's URL or its variable"
+                )));
+            }
+            (Some(_), None) => return Ok(None),
+            (None, _) => {}
+        }
+        let missing = |cluster: &str| {
             Error::Refused(format!(
-                "cannot find the service in the cluster of profile {name}; pass its URL, or check \
-                 the connection with `ottla cluster`"
+                "cannot find the service in the cluster of {cluster}; pass its URL, or check the \
+                 connection with `ottla cluster`"
             ))
-        })
+        };
+        let mut to = options(flags);
+        if let Some(name) = profile::selected(env, &to)? {
+            let found = Self::of_file(env, &to, &profile::path(env, &name)?, service);
+            return found.map(Some).ok_or_else(|| missing(&format!("profile {name}")));
+        }
+        if let Some(server) = to.server.as_deref().filter(|it| !it.is_empty()) {
+            let properties = client_file::properties(env, to.config.as_deref())?;
+            let connection = client_file::connection(&to, &properties)?;
+            let mut servers = connection.bootstrap_servers.iter();
+            let port = servers.find(|it| env.block_on(is_this_host(env, &it.0))).map(|it| it.1);
+            let has_saved_login = to.config.is_none() && port.is_some() && port == secure_port(env);
+            if !has_saved_login {
+                let found = Self::of_cluster(env, connection, &properties, service);
+                // Beside a broker on this host, the service may be a process of its own.
+                if found.is_some() || port.is_none() {
+                    return found
+                        .map(Some)
+                        .ok_or_else(|| missing(&format!("OTTLA_SERVER={server}")));
+                }
+            }
+        }
+        to.server = None;
+        let path = to.config.clone().or_else(|| client_file::of_secure_node(env));
+        let found = path.and_then(|path| Self::of_file(env, &to, &path, service));
+        Ok(found.filter(|it| it.is_local))
     }
 
     fn of_file(env: &Env, to: &ClusterOptions, path: &str, service: &Declaration) -> Option<Self> {
         let properties = client_file::properties(env, Some(path)).ok();
         let properties = properties.filter(|it| it.has("bootstrap.servers"))?;
-        let connection = client_file::connection(to, &properties).ok()?;
+        Self::of_cluster(env, client_file::connection(to, &properties).ok()?, &properties, service)
+    }
+
+    fn of_cluster(
+        env: &Env,
+        connection: ClientConfig,
+        properties: &Properties,
+        service: &Declaration,
+    ) -> Option<Self> {
         env.block_on(Box::pin(async {
             let admin = Admin::new(&Cluster::new(env, connection));
-            Self::find(&admin, &properties, service, None).await
+            Self::find(&admin, properties, service, None).await
         }))
     }
 
@@ -140,26 +185,28 @@ async fn is_this_host(env: &Env, host: &str) -> bool {
     addresses.into_iter().any(|address| env.network().bind_datagrams(address, None).is_ok())
 }
 
-fn options(server: Option<&str>, file: Option<&str>) -> ClusterOptions {
+/// The broker's port in the file that `ottla start --secure` has saved.
+fn secure_port(env: &Env) -> Option<u16> {
+    let saved = client_file::properties(env, client_file::of_secure_node(env).as_deref()).ok()?;
+    saved.get("bootstrap.servers")?.rsplit_once(':')?.1.trim().parse().ok()
+}
+
+fn options(flags: ClusterFlags<'_>) -> ClusterOptions {
     let variable = |name: &str| std::env::var(name).ok();
     ClusterOptions {
-        server: server.map(str::to_owned).or_else(|| variable("OTTLA_SERVER")),
-        config: file.map(str::to_owned).or_else(|| variable("OTTLA_CONFIG")),
-        profile: variable("OTTLA_PROFILE"),
+        server: flags.server.map(str::to_owned).or_else(|| variable("OTTLA_SERVER")),
+        config: flags.config.map(str::to_owned).or_else(|| variable("OTTLA_CONFIG")),
+        profile: flags.profile.map(str::to_owned).or_else(|| variable("OTTLA_PROFILE")),
         format: Format::Table,
     }
 }
 
-/// Connects to the cluster that the other commands use with this `--server` and `--config`.
+/// Connects to the cluster that the other commands use with these flags.
 ///
 /// # Errors
 /// The file is not valid, or no broker responds.
-pub async fn cluster(
-    env: &Env,
-    server: Option<&str>,
-    file: Option<&str>,
-) -> Result<client_core::Cluster, Error> {
-    let to = options(server, file);
+pub async fn cluster(env: &Env, flags: ClusterFlags<'_>) -> Result<client_core::Cluster, Error> {
+    let to = options(flags);
     let properties = client_file::properties(env, client_file::path(env, &to)?.as_deref())?;
     let config = client_file::connection(&to, &properties)?;
     let cluster = Box::pin(crate::reach::connect(env, config, &properties)).await;

@@ -1,5 +1,6 @@
 //! `ottla connector move` for Apache Iceberg's sink connector: the brokers go on with its table.
 
+use cli::discovery::ClusterFlags;
 use client_core::{Admin, Cluster, ConfigChange, Str, TOPIC_RESOURCE};
 use table_admin::Sink;
 use web::Method;
@@ -34,8 +35,7 @@ pub(super) async fn move_sink(
     name: &str,
     from: &Worker,
     to: &Worker,
-    server: Option<&str>,
-    client_file: Option<&str>,
+    flags: ClusterFlags<'_>,
 ) -> Result<Option<String>, Error> {
     let (env, from) = (&to.env, Side::new(from, name));
     let config = from.ask(Method::GET, "/config", None).await.map_err(Error::Worker)?;
@@ -47,7 +47,7 @@ pub(super) async fn move_sink(
         return Ok(None);
     }
     let mut sink = translate(name, &config)?;
-    let cluster = cli::discovery::cluster(env, server, client_file).await?;
+    let cluster = cli::discovery::cluster(env, flags).await?;
     let (own, theirs) = (cluster.metadata(Some(&[])).await?.cluster_id, cluster_id(&from).await);
     if theirs.is_none_or(|it| it.as_str() != own.as_deref()) {
         return Err(Error::OtherCluster);

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use cli::client_file::{credentials, tls_settings};
-use cli::discovery::Service;
+use cli::discovery::{ClusterFlags, Service};
 use connect::{ConnectorFile, RestAddress};
 use connector_exec::{EXAMPLES, PATH};
 use env::{Env, OsOptions};
@@ -24,8 +24,9 @@ use web::url::encode;
 
 use crate::launch::start::read;
 
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// A worker may first scan its Java plugins and start a JVM.
-const LIMIT: Duration = Duration::from_secs(250);
+const PLUGIN_TIMEOUT: Duration = Duration::from_secs(250);
 const LOCAL_URL: &str = "http://localhost:8083";
 const INVALID_URL: &str =
     "invalid Kafka Connect URL: expected http://host:port or http://name:password@host:port";
@@ -37,22 +38,33 @@ const INVALID_URL: &str =
 pub struct ConnectorArguments {
     #[command(subcommand)]
     command: Option<ConnectorCommand>,
-    /// The URL of the Kafka Connect REST API (or OTTLA_CONNECT). The default is that of the secure
-    /// node on this host, or port 8083 of localhost.
+    /// The URL of the Kafka Connect REST API (or OTTLA_CONNECT). The default is that of the profile,
+    /// of OTTLA_SERVER or of the secure node on this host, or port 8083 of localhost.
     #[arg(long, global = true, env = "OTTLA_CONNECT", hide_env = true, value_name = "URL")]
     connect: Option<String>,
     /// A client properties file with the truststore and the login for --connect.
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<String>,
+    /// A saved cluster, instead of --connect and --config (or OTTLA_PROFILE).
+    #[arg(long, global = true, value_name = "NAME")]
+    profile: Option<String>,
 }
 
 impl ConnectorArguments {
+    fn flags(&self) -> ClusterFlags<'_> {
+        ClusterFlags {
+            server: None,
+            config: self.config.as_deref(),
+            profile: self.profile.as_deref(),
+        }
+    }
+
     fn local_service(&self, env: &Env) -> Result<Option<Service>, kafka_tools::error::Error> {
         let is_offline = matches!(self.command, Some(ConnectorCommand::New { class: None, .. }));
-        if is_offline || self.connect.is_some() {
+        if is_offline {
             return Ok(None);
         }
-        Service::by_default(env, self.config.as_deref(), &system_topics::CONNECT)
+        Service::by_default(env, self.connect.as_deref(), self.flags(), &system_topics::CONNECT)
     }
 }
 
@@ -114,17 +126,16 @@ enum ConnectorCommand {
 }
 
 /// Runs a command. The exit code is 1 after an error, and after a test that found one.
-pub fn run(arguments: ConnectorArguments) -> ExitCode {
+pub fn run(mut arguments: ConnectorArguments) -> ExitCode {
     let result =
         Env::os(&OsOptions::default()).map_err(|error| error.to_string()).and_then(|env| {
             let own = arguments.local_service(&env).map_err(|error| error.to_string())?;
             let (url, file) = (arguments.connect.as_deref(), arguments.config.as_deref());
             let at = worker_address(&env, own, url, file).map_err(|error| error.to_string())?;
             let worker = Worker { env: env.clone(), at };
-            env.block_on(worker.run(
-                arguments.command.unwrap_or(ConnectorCommand::List { available: false }),
-                file,
-            ))
+            let command = arguments.command.take();
+            let command = command.unwrap_or(ConnectorCommand::List { available: false });
+            env.block_on(worker.run(command, arguments.flags()))
         });
     match result {
         Ok((text, is_good)) => {
@@ -173,7 +184,7 @@ impl Worker {
     async fn run(
         &self,
         command: ConnectorCommand,
-        client_file: Option<&str>,
+        flags: ClusterFlags<'_>,
     ) -> Result<(String, bool), String> {
         let of = |name: &str, more: &str| format!("/connectors/{}{more}", encode(name));
         let text = match command {
@@ -227,7 +238,8 @@ impl Worker {
             ConnectorCommand::Move { name, from, to, server, java } => {
                 let goes_away = to.is_some();
                 let other = Worker::new(&self.env, &from.or(to).unwrap_or_default())?;
-                let sink = iceberg::move_sink(&name, &other, self, server.as_deref(), client_file);
+                let flags = ClusterFlags { server: server.as_deref(), ..flags };
+                let sink = iceberg::move_sink(&name, &other, self, flags);
                 let moved = if goes_away || java { Ok(None) } else { Box::pin(sink).await };
                 if let Some(text) = moved.map_err(|it| it.to_string())? {
                     return Ok((text, true));
@@ -274,7 +286,8 @@ impl Worker {
     ) -> Result<Value, String> {
         let body = body.unwrap_or_default().into();
         let is_about_connector = target.starts_with("/connectors/");
-        let reply = self.at.ask(&self.env, (method, target), body, LIMIT).await;
+        let timeout = timeout(&method, &target);
+        let reply = self.at.ask(&self.env, (method, target), body, timeout).await;
         let reply = reply.map_err(|error| {
             format!(
                 "{error}. Check that Kafka Connect is running there, or pass its URL with \
@@ -308,6 +321,14 @@ impl Worker {
         }
         Ok(value)
     }
+}
+
+/// Any change may need a plugin, but of the reads only those of plugins and offsets do.
+fn timeout(method: &Method, target: &str) -> Duration {
+    let needs_plugin = *method != Method::GET
+        || target.starts_with("/connector-plugins")
+        || target.ends_with("/offsets");
+    if needs_plugin { PLUGIN_TIMEOUT } else { READ_TIMEOUT }
 }
 
 fn connector(path: &Path) -> Result<ConnectorFile, String> {
@@ -465,6 +486,15 @@ fn tested(report: &Value) -> (String, bool) {
 
 #[cfg(test)]
 mod tests {
+    use super::{Method, PLUGIN_TIMEOUT, READ_TIMEOUT, timeout};
+
+    #[test]
+    fn only_a_request_that_may_need_a_plugin_waits_for_a_jvm() {
+        assert_eq!(timeout(&Method::GET, "/connectors?expand=status"), READ_TIMEOUT);
+        assert_eq!(timeout(&Method::GET, "/connector-plugins?expand=about"), PLUGIN_TIMEOUT);
+        assert_eq!(timeout(&Method::PUT, "/connectors/c/config"), PLUGIN_TIMEOUT);
+    }
+
     #[test]
     fn skipped_records_are_added_up_unless_a_task_has_no_count() {
         for (second, end) in [(Some(3), " 5\n"), (None, " -\n")] {

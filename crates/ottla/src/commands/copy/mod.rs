@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use cli::discovery::Service;
+use cli::discovery::{ClusterFlags, Service};
 use connect::RestAddress;
 use env::{Env, OsOptions};
 use serde_json::Value;
@@ -28,13 +28,16 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 pub struct CopyArguments {
     #[command(subcommand)]
     command: Option<CopyCommand>,
-    /// The URL of the Kafka Connect REST API (or OTTLA_CONNECT). The default is that of the secure
-    /// node on this host, or port 8083 of localhost.
+    /// The URL of the Kafka Connect REST API (or OTTLA_CONNECT). The default is that of the profile,
+    /// of OTTLA_SERVER or of the secure node on this host, or port 8083 of localhost.
     #[arg(long, global = true, env = "OTTLA_CONNECT", hide_env = true, value_name = "URL")]
     connect: Option<String>,
     /// A client properties file with the truststore and the login for --connect.
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<String>,
+    /// A saved cluster, instead of --connect and --config (or OTTLA_PROFILE).
+    #[arg(long, global = true, value_name = "NAME")]
+    profile: Option<String>,
     /// The output format.
     #[arg(long, global = true, value_enum, default_value_t = Format::Table)]
     format: Format,
@@ -100,10 +103,8 @@ pub fn run(arguments: CopyArguments) -> ExitCode {
 fn execute(arguments: CopyArguments) -> Result<bool, Box<dyn std::error::Error>> {
     let env = Env::os(&OsOptions::default())?;
     let (url, file) = (arguments.connect.as_deref(), arguments.config.as_deref());
-    let own = match url {
-        None => Service::by_default(&env, file, &system_topics::CONNECT)?,
-        Some(_) => None,
-    };
+    let flags = ClusterFlags { server: None, config: file, profile: arguments.profile.as_deref() };
+    let own = Service::by_default(&env, url, flags, &system_topics::CONNECT)?;
     let at = worker_address(&env, own, url, file)?;
     let client = Client { env, at, format: arguments.format };
     let command = arguments.command.unwrap_or(CopyCommand::List);
