@@ -6,7 +6,7 @@ use table_admin::Sink;
 use web::Method;
 use wire::ErrorCode;
 
-use super::iceberg_config::{Unsupported, translate};
+use super::iceberg_config::{Translation, Unsupported, translate};
 use super::moving::{OWN, Side, cluster_id, resumption};
 use super::{Worker, array};
 
@@ -46,7 +46,7 @@ pub(super) async fn move_sink(
     if array(&plugins.map_err(Error::Worker)?).iter().any(|it| it["class"] == CLASS) {
         return Ok(None);
     }
-    let mut sink = translate(name, &config)?;
+    let Translation { mut sink, warnings } = translate(name, &config)?;
     let cluster = cli::discovery::cluster(env, flags).await?;
     let (own, theirs) = (cluster.metadata(Some(&[])).await?.cluster_id, cluster_id(&from).await);
     if theirs.is_none_or(|it| it.as_str() != own.as_deref()) {
@@ -75,7 +75,7 @@ pub(super) async fn move_sink(
     Box::pin(switch(&cluster, &from, &sink)).await.map_err(|it| Error::Unfinished(it.into()))?;
     let lines = Vec::from_iter(sink.settings.iter().map(|it| format!("  {}={}", it.0, it.1)));
     Ok(Some(format!(
-        "moved {name} into the settings of topic {}; see `ottla table status`\n{}\n",
+        "moved {name} into the settings of topic {}; see `ottla table status`\n{}\n{warnings}",
         sink.topic,
         lines.join("\n")
     )))

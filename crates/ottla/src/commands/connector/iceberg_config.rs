@@ -34,6 +34,13 @@ pub(super) struct Unsupported {
     reason: &'static str,
 }
 
+#[derive(Debug)]
+pub(super) struct Translation {
+    pub(super) sink: Sink,
+    /// Lines about the settings that the table follows only approximately.
+    pub(super) warnings: String,
+}
+
 fn unsupported(setting: &str, reason: &'static str) -> Unsupported {
     Unsupported { setting: setting.to_owned(), reason }
 }
@@ -53,7 +60,7 @@ fn is_accepted(name: &str, value: &str) -> bool {
     }
 }
 
-pub(super) fn translate(connector: &str, config: &Value) -> Result<Sink, Unsupported> {
+pub(super) fn translate(connector: &str, config: &Value) -> Result<Translation, Unsupported> {
     let get = |name: &str| config[name].as_str().map(str::trim).filter(|it| !it.is_empty());
     let names = config.as_object().into_iter().flatten().map(|it| it.0.as_str());
     let others = Vec::from_iter(names.filter(|it| !is_accepted(it, get(it).unwrap_or_default())));
@@ -82,8 +89,12 @@ pub(super) fn translate(connector: &str, config: &Value) -> Result<Sink, Unsuppo
     };
     let interval = "iceberg.control.commit.interval-ms";
     let interval_ms = get(interval).map_or(Ok(300_000), str::parse::<i64>);
-    let interval_ms = interval_ms.map_err(|_| unsupported(interval, "it is not a number"))?;
-    let interval_ms = interval_ms.clamp(1_000, 43_200_000).to_string();
+    let given_ms = interval_ms.map_err(|_| unsupported(interval, "it is not a number"))?;
+    let interval_ms = given_ms.clamp(1_000, 43_200_000);
+    let clamped = (interval_ms != given_ms).then(|| {
+        format!("warning: {interval}={given_ms} is out of range; the table uses {interval_ms}\n")
+    });
+    let interval_ms = interval_ms.to_string();
     let group_of =
         |name: &str| get(name).map_or_else(|| format!("connect-{connector}"), str::to_owned);
     let group = group_of("consumer.override.group.id");
@@ -91,6 +102,10 @@ pub(super) fn translate(connector: &str, config: &Value) -> Result<Sink, Unsuppo
         return Err(unsupported("iceberg.connect.group-id", "it is not the group of the tasks"));
     }
     let tolerates = get("errors.tolerance").is_some_and(|it| it.eq_ignore_ascii_case("all"));
+    let dead_letters = get("errors.deadletterqueue.topic.name").map(|name| {
+        let outcome = if tolerates { "go to the errors table" } else { "stop the table" };
+        format!("warning: dead letter topic {name} gets no more records; bad records {outcome}\n")
+    });
     let settings = [
         ("iceberg.enable", "true"),
         ("iceberg.table", table),
@@ -103,17 +118,31 @@ pub(super) fn translate(connector: &str, config: &Value) -> Result<Sink, Unsuppo
         // The sink has none, and it would expire the table's history.
         ("iceberg.maintenance.enable", "false"),
     ];
-    Ok(Sink {
+    let sink = Sink {
         topic: topic.to_owned(),
         group,
         control_topic: get("iceberg.control.topic").unwrap_or("control-iceberg").to_owned(),
         settings: settings.map(|it| (it.0.to_owned(), it.1.to_owned())).into(),
-    })
+    };
+    Ok(Translation { sink, warnings: clamped.into_iter().chain(dead_letters).collect() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_dead_letter_topic_and_a_changed_interval_are_warnings() {
+        let mut config = serde_json::json!({
+            "topics": "t", "iceberg.tables": "db.t", "value.converter": REGISTRY_CONVERTERS[0],
+            "iceberg.tables.evolve-schema-enabled": "true", "errors.tolerance": "all",
+        });
+        assert_eq!(translate("c", &config).unwrap().warnings, "");
+        config["errors.deadletterqueue.topic.name"] = "dlq".into();
+        config["iceberg.control.commit.interval-ms"] = "500".into();
+        let warnings = translate("c", &config).unwrap().warnings;
+        assert!(warnings.contains("topic dlq") && warnings.contains("uses 1000"), "{warnings}");
+    }
 
     #[test]
     fn a_setting_without_an_equivalent_is_rejected_by_its_name() {
@@ -122,7 +151,7 @@ mod tests {
             "iceberg.tables.evolve-schema-enabled": "true", "iceberg.catalog.type": "rest",
             "iceberg.table.db.t.partition-by": "day(at)", "iceberg.tables.dynamic-enabled": "false",
         });
-        assert_eq!(translate("c", &config).unwrap().group, "connect-c");
+        assert_eq!(translate("c", &config).unwrap().sink.group, "connect-c");
         for (name, value) in [
             ("topics", "a,b"),
             ("topics.regex", ".*"),
