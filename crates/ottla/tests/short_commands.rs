@@ -145,6 +145,9 @@ fn binary_records_are_copied_exactly() {
     user.run("record write b --from-json --keep-partitions", read.as_bytes(), 0);
     assert_eq!(user.ok("record read b --raw --format json"), read);
     assert_eq!(user.run("record read b --values", b"", 0).stdout, b"\x01\xff\n\n\n");
+    user.run("record write b -p 1", b"[1.10]\n", 0);
+    let values = user.ok("record read b --values --format json");
+    assert_eq!(values, "{\"value_base64\":\"Af8=\"}\n\"\"\nnull\n[1.10]\n");
     assert!(user.ok("record read b").contains("\\xff"));
     user.fails(r#"record write b --from-json {"key":"k"}"#, &["record 1: value must be"]);
     user.fails(r#"record write b --from-json {"valu":""}"#, &["unknown field"]);

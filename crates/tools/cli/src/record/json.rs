@@ -36,6 +36,16 @@ pub(super) fn of(record: &ConsumedRecord, decoded: &[Part]) -> Value {
     object
 }
 
+/// Returns a value alone as one line of JSON. A value that is JSON keeps its text, and so its digits.
+pub(super) fn of_value(bytes: Option<&[u8]>) -> String {
+    let Some(bytes) = bytes else { return "null".to_owned() };
+    match std::str::from_utf8(bytes) {
+        Ok(text) if serde_json::from_str::<Value>(text).is_ok() => text.replace(['\n', '\r'], " "),
+        Ok(text) => json!(text).to_string(),
+        Err(_) => json!({"value_base64": BASE64_STANDARD.encode(bytes)}).to_string(),
+    }
+}
+
 fn put(object: &mut Value, name: &str, bytes: Option<&[u8]>) {
     object[name] = json!(bytes.map(String::from_utf8_lossy));
     if let Some(bytes) = bytes.filter(|it| std::str::from_utf8(it).is_err()) {

@@ -53,7 +53,7 @@ pub struct ReadArguments {
     /// schema (Avro, JSON Schema, Protobuf) are printed as JSON.
     #[arg(long)]
     raw: bool,
-    /// Prints only the bytes of each value, and a newline.
+    /// Prints only the bytes of each value, and a newline. With `--format json`, each line is JSON.
     #[arg(long)]
     values: bool,
     #[command(flatten)]
@@ -326,7 +326,11 @@ fn show(
     output: &mut Output,
     records: &[Printable],
 ) -> Result<(), Error> {
-    if arguments.values {
+    if arguments.values && context.format == Format::Json {
+        for Printable { record, .. } in records {
+            context.terminal.print(super::json::of_value(record.value.as_deref()))?;
+        }
+    } else if arguments.values {
         for Printable { record, .. } in records {
             let is_line = record
                 .value
