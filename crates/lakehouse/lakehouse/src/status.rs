@@ -68,6 +68,8 @@ pub struct Status {
     pub erasure_overdue: Option<String>,
     /// See [`iceberg_rows::may_hide_fractions`].
     pub may_hide_fractions: bool,
+    /// See [`iceberg_rows::Mapper::unapplied_columns`].
+    pub unapplied_columns: Option<String>,
     /// What a running table is busy with or waits for.
     pub notice: Option<String>,
     /// The bad records since the last commit that had a good one.
@@ -129,6 +131,7 @@ impl Status {
         let notice = rejection.map(|it| format!("every record is rejected: {it}")).or(self.notice);
         let notice =
             notice.or_else(|| self.may_hide_fractions.then(|| HIDDEN_FRACTIONS.to_owned()));
+        let notice = notice.or(self.unapplied_columns);
         let is_loaded = self.location.is_some();
         let (last_error_ms, last_error) = self.last_error.filter(|_| with_details).unzip();
         TableStatus {

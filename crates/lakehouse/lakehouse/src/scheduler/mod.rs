@@ -134,6 +134,9 @@ impl Runner for Tables {
         if let Some(reason) = status.erasure_overdue.take() {
             job.warnings.insert(JobStatus::ERASURE_OVERDUE.to_owned(), reason);
         }
+        if let Some(reason) = &status.unapplied_columns {
+            job.warnings.insert("columns".to_owned(), reason.clone());
+        }
         if status.may_hide_fractions {
             job.warnings.insert("fractions".to_owned(), status::HIDDEN_FRACTIONS.to_owned());
         }
@@ -194,6 +197,15 @@ pub fn write_metrics(scheduler: &Scheduler<Tables>, text: &mut Text) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unapplied_columns_are_a_warning() {
+        let status = SharedStatus::default();
+        status.lock().unapplied_columns = Some("id stays long".to_owned());
+        let job = Tables::health(&status, 0);
+        assert_eq!(job.warnings["columns"], "id stays long");
+        assert_eq!(job.reason.as_ref(), job.warnings.get("columns"));
+    }
 
     #[test]
     fn hidden_fractions_are_a_warning_with_its_remedy() {

@@ -137,6 +137,10 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
+    pub(super) fn unapplied_columns(&self) -> Option<String> {
+        self.mapper.unapplied_columns()
+    }
+
     /// Adds the records that follow the partition's last one. This may commit.
     pub(super) async fn add(&mut self, fetched: &PartitionRecords) -> Result<(), Error> {
         let (partition, at) = (fetched.partition.1, fetched.partition.1 as usize);

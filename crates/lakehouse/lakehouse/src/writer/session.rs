@@ -267,6 +267,7 @@ impl<'a> Session<'a> {
         if !status.is_rebuilding {
             status.erasure_overdue = overdue;
             status.may_hide_fractions = self.maintenance[0].may_hide_fractions();
+            status.unapplied_columns = self.batch.unapplied_columns();
         }
         has_more
     }
