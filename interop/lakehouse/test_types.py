@@ -14,6 +14,7 @@ import pytest
 
 from harness import nodes
 from harness.eventually import eventually
+from harness.local_cluster import ottla
 from harness.servers import LOOPBACK
 from lake import Lake
 
@@ -154,6 +155,9 @@ def test_create_table_names_the_setting_that_it_leaves_to_the_user(stack: ExitSt
     engines = Engines(stack, directory)
     notices: list[str] = []
     engines.sql.add_notice_handler(lambda it: notices.append(str(it.message_primary)))
+    ottla("kafka-topics", "--bootstrap-server", engines.lake.bootstrap, "--create", "--topic", "plain")
+    engines.sql.execute("CREATE TABLE over_plain (n int) WITH (topic = 'plain')")
+    assert not any("iceberg" in it for it in notices), notices
     for topic, settings in {"later": {"iceberg.enable": "false"}, "chosen": {"iceberg.columns": "n long"}}.items():
         engines.lake.create(topic, {**settings})
         engines.sql.execute(f"CREATE TABLE over_{topic} (n int, id numeric) WITH (topic = '{topic}')")

@@ -39,11 +39,15 @@ fn columns(catalog: &Catalog, topic: &str) -> Option<String> {
     sources.find_map(|it| it.shape.as_ref()?.iceberg_columns())
 }
 
-/// Returns false if the user has chosen other types, or if the topic has no table: Apache Kafka
-/// rejects the setting, and Terraform sees it as drift.
+/// Returns false if the user needs advice: the topic has other types, or its table is not enabled.
+/// Only a topic with a table gets the setting: Apache Kafka rejects it, and Terraform sees it as drift.
 async fn set(session: &Session, topic: Str, old: Option<&str>, new: &str) -> Result<bool, Error> {
     let own = Admin::new(&session.server.own.cluster);
     let entries = own.describe_config_synonyms(TOPIC_RESOURCE, &topic).await?;
+    // A broker lists these settings only if somebody has set them.
+    if !entries.iter().any(|it| it.name.as_str().starts_with("iceberg.")) {
+        return Ok(true);
+    }
     let [enabled, current] = [ICEBERG_TABLE.enabled_by, COLUMNS].map(|name| {
         let entry = entries.iter().find(|it| it.name.as_str() == name);
         entry.and_then(|it| it.value.as_deref()).unwrap_or_default().trim()
