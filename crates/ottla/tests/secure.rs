@@ -334,3 +334,27 @@ fn commands_find_the_services_with_their_ca_and_login() {
         assert!(!ottla(home, &other.split(' ').collect::<Vec<_>>()).0, "{other}");
     }
 }
+
+#[test]
+#[cfg(all(feature = "sql", feature = "connect"))]
+fn commands_find_the_services_of_the_profile_or_of_the_server_variable() {
+    let kept: [_; 2] = std::array::from_fn(|_| kept_ports());
+    let [sql, connect] = kept.each_ref().map(|it| format!("http://127.0.0.1:{}", it.0));
+    let settings = format!("ksql.listeners={sql}\nconnect.listeners={connect}\n");
+    let node = Process::start_with("named-services", &settings);
+    let server = format!("127.0.0.1:{}", node.port);
+    let run = |words: &[&str], server: Option<&str>| {
+        let mut command = Command::new(BINARY);
+        command.args(words).env_clear().env("HOME", &node.folder);
+        let output = command.envs(server.map(|it| ("OTTLA_SERVER", it))).output().expect("it ends");
+        (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    assert_eq!(run(&["profile", "create", "own"], Some(&server)), None);
+    assert_eq!(run(&["profile", "clear"], None), None);
+    for words in [&["sql", "-e", "SHOW STREAMS;"][..], &["connector", "list"], &["copy", "list"]] {
+        assert_eq!(run(words, Some(&server)), None, "{words:?}");
+        assert_eq!(run(&[words, &["--profile", "own"][..]].concat(), None), None, "{words:?}");
+    }
+    let error = run(&["connector", "--profile", "own", "--connect", connect.as_str()], None);
+    assert!(error.is_some_and(|it| it.contains("cannot be combined")));
+}
