@@ -23,10 +23,26 @@ const SECRETS_KEY: &str = "session-key-ottla-java";
 struct Content {
     connectors: BTreeMap<String, Properties>,
     targets: BTreeMap<String, Target>,
-    secrets: Option<Secrets>,
+    secrets: Option<Result<Secrets, InvalidSecrets>>,
+}
+
+/// It omits the parser's message, which can quote a secret.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error(
+    "cannot parse the record {SECRETS_KEY} at offset {offset} of its config topic; write its earlier \
+     value again, or a tombstone to get new secrets, after which earlier changes of Java connectors \
+     cannot be undone"
+)]
+struct InvalidSecrets {
+    offset: i64,
 }
 
 impl Content {
+    /// `None` if secrets may be generated.
+    fn stored_secrets(&self) -> Result<Option<Secrets>, ApiError> {
+        self.secrets.clone().transpose().map_err(|error| ApiError::internal(error.to_string()))
+    }
+
     fn apply(&mut self, entry: &Entry) {
         let key = String::from_utf8_lossy(&entry.key);
         match (key.strip_prefix("connector-"), entry.value.as_deref()) {
@@ -40,7 +56,8 @@ impl Content {
                 self.connectors.insert(name.to_owned(), config.collect());
             }
             (None, value) if key == SECRETS_KEY => {
-                self.secrets = value.and_then(|it| serde_json::from_slice(it).ok());
+                let invalid = InvalidSecrets { offset: entry.offset };
+                self.secrets = value.map(|it| serde_json::from_slice(it).map_err(|_| invalid));
             }
             (None, value) => {
                 let Some(name) = key.strip_prefix("target-state-") else { return };
@@ -92,18 +109,35 @@ impl Store {
     }
 
     pub(super) fn secrets(&self) -> Option<Secrets> {
-        self.content.lock().secrets.clone()
+        self.content.lock().secrets.clone()?.ok()
     }
 
     /// If two nodes generate them at once, the later record wins, and the other JVM restarts.
     pub(super) async fn ensure_secrets(&self, env: &Env) -> Result<Secrets, ApiError> {
         self.log.catch_up().await?;
-        if self.secrets().is_none() {
+        let stored = self.content.lock().stored_secrets()?;
+        if stored.is_none() {
             let secrets = Secrets::generate(env)?;
             let value = json!(secrets).to_string();
             self.log.write(vec![(SECRETS_KEY.into(), Some(value.into()))]).await?;
             self.log.catch_up().await?;
         }
         self.secrets().ok_or_else(|| ApiError::internal("its config topic has an open transaction"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_secrets_are_an_error_until_they_are_deleted() {
+        let mut content = Content::default();
+        let entry = |value| Entry { offset: 7, time_ms: None, key: SECRETS_KEY.into(), value };
+        content.apply(&entry(Some(r#""sesame""#.into())));
+        let message = content.stored_secrets().map(drop).unwrap_err().message;
+        assert!(message.contains("offset 7") && !message.contains("sesame"), "{message}");
+        content.apply(&entry(None));
+        assert!(content.stored_secrets().unwrap().is_none());
     }
 }
