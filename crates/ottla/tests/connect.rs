@@ -280,7 +280,8 @@ fn an_attached_cluster_gets_its_classes_and_is_not_empty_when_it_is_down() {
             (&up, "PUT /connectors/a/config", away, "201", ""),
             (&down, "GET /connectors/a", "", "200", "Away"),
             (&down, "GET /connectors", "", "503", unavailable),
-            (&down, "GET /connector-plugins", "", "503", unavailable),
+            (&down, "GET /connector-plugins", "", "200", "test.Away"),
+            (&down, "GET /connector-plugins/Other/config", "", "503", unavailable),
             (&down, "GET /connectors/b/status", "", "503", unavailable),
             (&down, "PUT /connectors/b/config", file, "503", unavailable),
             (&down, "POST /connectors", SINK, "503", unavailable),
@@ -290,6 +291,15 @@ fn an_attached_cluster_gets_its_classes_and_is_not_empty_when_it_is_down() {
             assert!(response.starts_with(status) && response.contains(text), "{line}: {response}");
         }
         other.until("/connectors/a/status", r#""id":0,"state":"RUNNING""#).await;
+        let request = web::Request {
+            method: web::Method::GET,
+            path: "/connector-plugins".to_owned(),
+            query: String::new(),
+            headers: web::HeaderMap::new(),
+            body: bytes::Bytes::new().into(),
+        };
+        let listed = web::Handler::answer(&*down, request).await;
+        assert!(listed.headers["warning"].to_str().expect("text").contains(unavailable));
         for remote in &down.remotes {
             let (_stop, stopped) = tokio::sync::oneshot::channel();
             let polling = Box::pin(remote.clone().run(stopped));

@@ -3,6 +3,7 @@
 use convert::names_class;
 use serde_json::{Value, json};
 use web::Response;
+use web::header::{HeaderValue, WARNING};
 
 use super::{Attached, Call, Remote, items, json_of, text};
 use crate::api::JSON;
@@ -76,15 +77,29 @@ impl Attached {
         Ok(None)
     }
 
+    /// The operator, SQL and the CLI need this list for built-in connectors, so an attached cluster
+    /// that is down does not fail it. Requests for a class that it may have do fail.
     pub(super) async fn plugins(&self, call: &Call) -> Result<Response, ApiError> {
         let own = self.own.answer(call.request()).await;
         let Some(Value::Array(mut all)) = json_of(&own) else { return Ok(own) };
         let has_all_types = call.parameters.get("connectorsOnly") == Some("false");
+        let mut response = Response::new(200, JSON, String::new());
         for remote in &self.remotes {
             if remote.is_held() {
                 continue;
             }
-            for mut plugin in remote.plugins().await? {
+            let plugins = match remote.plugins().await {
+                Err(error) if remote.is_attached() => {
+                    let name = remote.name();
+                    let warning =
+                        format!("199 - \"{name} is unavailable; its plugins are missing\"");
+                    let warning = HeaderValue::try_from(warning).map_err(|_| error)?;
+                    response.headers.append(WARNING, warning);
+                    continue;
+                }
+                listed => listed?,
+            };
+            for mut plugin in plugins {
                 let is_wanted =
                     has_all_types || ["source", "sink"].contains(&text(&plugin["type"]));
                 let is_known = all
@@ -104,7 +119,8 @@ impl Attached {
                 all.push(plugin);
             }
         }
-        Ok(Response::new(200, JSON, Value::Array(all).to_string()))
+        response.body = Value::Array(all).to_string().into();
+        Ok(response)
     }
 
     pub(super) async fn definitions(&self, call: &Call, class: &str) -> Result<Response, ApiError> {
