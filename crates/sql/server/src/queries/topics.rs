@@ -1,6 +1,6 @@
 //! A persistent query and its topics: where it starts to read, and topics or schemas that disappear.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client_core::{Admin, GroupOffset};
@@ -44,6 +44,8 @@ pub(super) struct Dependencies<'a> {
     topics: TopicWatch,
     roles: Vec<Role>,
     schema_ids: [Option<i32>; 2],
+    /// The schemas whose rules have compiled. Other rules get another ID.
+    writable_ids: BTreeSet<i32>,
 }
 
 impl<'a> Dependencies<'a> {
@@ -58,7 +60,13 @@ impl<'a> Dependencies<'a> {
                 .chain(internal.iter().map(|topic| (topic, Role::Internal)))
                 .unzip();
         let topics = TopicWatch::new(&server.own.cluster, names.into_iter().map(String::as_str));
-        Self { server, topics, roles, schema_ids: query.schema_ids() }
+        Self {
+            server,
+            topics,
+            roles,
+            schema_ids: query.schema_ids(),
+            writable_ids: BTreeSet::new(),
+        }
     }
 
     /// Returns what is missing, or was created again since an earlier call.
@@ -88,9 +96,12 @@ impl<'a> Dependencies<'a> {
         for id in self.schema_ids.iter().flatten() {
             let found = facts::optional(registry.schema(SchemaId::Id(*id), None).await);
             if let Ok(Some(schema)) = &found
-                && let Err(rule) = schema.check_rules()
+                && !self.writable_ids.contains(id)
             {
-                return Some(format!("The query cannot write its results: {rule}"));
+                if let Err(rule) = schema.check_rules() {
+                    return Some(format!("The query cannot write its results: {rule}"));
+                }
+                self.writable_ids.insert(*id);
             }
             if matches!(found, Ok(None)) {
                 return Some(format!(
