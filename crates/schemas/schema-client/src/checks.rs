@@ -12,6 +12,7 @@ use crate::cache::Cache;
 use crate::contract::Contract;
 use crate::error::Error;
 use crate::registry::SchemaKey;
+use crate::rules::Coverage;
 use crate::server::SchemaRegistry;
 use crate::{ParsedSchema, Registry, RuleError, SubjectNames, subject};
 
@@ -140,7 +141,7 @@ impl RecordChecks {
         }
         if verdict.is_err() {
             self.0.violations.fetch_add(1, Ordering::Relaxed);
-        } else if !contract.unchecked.is_empty() {
+        } else if verdict == Ok(Coverage::Partial) || !contract.unchecked.is_empty() {
             self.0.unchecked.fetch_add(1, Ordering::Relaxed);
         }
         if cost > 0 && self.0.cost.fetch_add(cost, Ordering::Relaxed) + cost > COST_PER_TURN {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use schema::framing::Frame;
 
 use crate::error::Error;
-use crate::rules::{RuleError, Rules};
+use crate::rules::{Coverage, RuleError, Tally};
 use crate::{ParsedSchema, Registry, subject};
 
 pub(crate) struct Contract {
@@ -44,15 +44,18 @@ impl Contract {
     }
 
     /// Returns the verdict on a record that matches its schema, and what that has cost.
-    pub(crate) fn check(&self, frame: &Frame<'_>) -> (Result<(), RuleError>, usize) {
+    pub(crate) fn check(&self, frame: &Frame<'_>) -> (Result<Coverage, RuleError>, usize) {
         let (mut verdict, mut cost) = self.schema.check_conditions(frame);
         for latest in &self.latest {
-            if let Some(rules) = latest.rules.as_ref().filter(|_| verdict.is_ok()) {
-                let budget = Rules::budget(frame);
+            if let Some(rules) = &latest.rules
+                && let Ok(coverage) = verdict
+            {
+                let tally = Tally::new(frame);
                 verdict = rules
-                    .check_older(&self.schema.language, &latest.language, frame, &budget)
+                    .check_older(&self.schema.language, &latest.language, frame, &tally)
+                    .map(|()| coverage.min(tally.coverage.get()))
                     .map_err(|error| RuleError::OfLatest(Box::new(error)));
-                cost += budget.spent();
+                cost += tally.budget.spent();
             }
         }
         (verdict, cost)

@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 
 use crate::client::Schema;
 use crate::error::Error;
-use crate::rules::{Role, RuleError, Rules};
+use crate::rules::{Coverage, Role, RuleError, Rules, Tally};
 use crate::{Format, UnappliedRule, compact};
 
 #[derive(Debug)]
@@ -91,15 +91,19 @@ impl ParsedSchema {
         let Some(rules) = &self.rules else { return Ok(None) };
         let frame = Frame::read(record, None).ok_or(RuleError::Framing)?;
         let prefix = &record[..record.len() - frame.payload().len()];
-        let payload = rules.apply(role, &self.language, &frame, &Rules::budget(&frame))?;
+        let payload = rules.apply(role, &self.language, &frame, &Tally::new(&frame))?;
         Ok(payload.map(|payload| [prefix, &payload].concat()))
     }
 
     /// Returns a strict topic's verdict on the conditions, and what that has cost.
-    pub(crate) fn check_conditions(&self, frame: &Frame<'_>) -> (Result<(), RuleError>, usize) {
-        let Some(rules) = &self.rules else { return (Ok(()), 0) };
-        let budget = Rules::budget(frame);
-        (rules.apply(Role::Broker, &self.language, frame, &budget).map(drop), budget.spent())
+    pub(crate) fn check_conditions(
+        &self,
+        frame: &Frame<'_>,
+    ) -> (Result<Coverage, RuleError>, usize) {
+        let Some(rules) = &self.rules else { return (Ok(Coverage::Full), 0) };
+        let tally = Tally::new(frame);
+        let verdict = rules.apply(Role::Broker, &self.language, frame, &tally);
+        (verdict.map(|_| tally.coverage.get()), tally.budget.spent())
     }
 
     /// Parses a schema without references that has no id yet. `schema_type` is `AVRO`, `JSON` or

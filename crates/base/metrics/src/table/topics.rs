@@ -55,6 +55,6 @@ metrics! {
     /// Keys and values that strict topics rejected because of a data contract's condition.
     RULE_VIOLATIONS: Counter "ottla_schema_rule_violations_total" in "records" [];
     /// Keys and values that strict topics let pass without a condition that the broker cannot
-    /// execute. Its log names the subject and the rule.
+    /// execute, which its log names, or one on a field that a later transform changes.
     RULES_UNCHECKED: Counter "ottla_schema_rule_unchecked_total" in "records" [];
 }

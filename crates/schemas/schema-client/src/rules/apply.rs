@@ -1,9 +1,9 @@
 //! Runs the rules of a schema on one serialized record.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use cel::{ExecutionError, IdedExpr};
-use schema::Style;
 use schema::framing::{self, Frame};
 use schema::tree::{Budget, Field, Meaning, Node, Presence, VALUE_COST, Value};
 
@@ -18,24 +18,41 @@ const COST_BASE: usize = 1 << 20;
 const COST_PER_BYTE: usize = 4 << 10;
 const COST_MAX: usize = 64 << 20;
 
-impl Rules {
-    pub(crate) fn budget(frame: &Frame<'_>) -> Arc<Budget> {
-        let of_bytes = frame.payload().len().saturating_mul(COST_PER_BYTE);
-        Arc::new(Budget::new(of_bytes.saturating_add(COST_BASE).min(COST_MAX)))
-    }
+/// Whether a broker has checked all conditions of a record that it accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Coverage {
+    Partial,
+    Full,
+}
 
+/// What the rules of one schema have cost and skipped for one record.
+pub(crate) struct Tally {
+    pub(crate) budget: Arc<Budget>,
+    pub(crate) coverage: Cell<Coverage>,
+}
+
+impl Tally {
+    pub(crate) fn new(frame: &Frame<'_>) -> Self {
+        let of_bytes = frame.payload().len().saturating_mul(COST_PER_BYTE);
+        let budget = Arc::new(Budget::new(of_bytes.saturating_add(COST_BASE).min(COST_MAX)));
+        Self { budget, coverage: Cell::new(Coverage::Full) }
+    }
+}
+
+impl Rules {
     /// Returns the replacement for the frame's payload, if a transform has changed it.
     pub(crate) fn apply(
         &self,
         role: Role,
         language: &Language,
         frame: &Frame<'_>,
-        budget: &Arc<Budget>,
+        tally: &Tally,
     ) -> Result<Option<Vec<u8>>, RuleError> {
         if !self.has_any(role) {
             return Ok(None);
         }
-        let run = |tree| self.run(role, tree, budget);
+        let budget = &tally.budget;
+        let run = |tree| self.run(role, tree, tally);
         let written = match language {
             // It has no fields to transform.
             Language::Avro(schema) if schema.is_bytes() => {
@@ -67,17 +84,15 @@ impl Rules {
         writer: &Language,
         reader: &Language,
         frame: &Frame<'_>,
-        budget: &Arc<Budget>,
+        tally: &Tally,
     ) -> Result<(), RuleError> {
         if !self.has_any(Role::Broker) {
             return Ok(());
         }
+        let budget = &tally.budget;
         let resolve = || match (writer, reader) {
             (Language::Avro(writer), Language::Avro(reader)) if !writer.is_bytes() => {
-                let json = writer.record_to_json_of(reader, frame.payload()).ok()?;
-                budget.spend(json.len()).ok()?;
-                let record = reader.record_from_json(&json, Style::Standard).ok()?;
-                reader.read_tree(&record, budget).ok()
+                writer.read_tree_of(reader, frame.payload(), budget).ok()
             }
             (Language::Json(_), Language::Json(reader)) => {
                 reader.read_tree(utf8(frame).ok()?, budget).ok()
@@ -89,18 +104,14 @@ impl Rules {
             _ => None,
         };
         match resolve() {
-            Some(tree) => self.run(Role::Broker, tree, budget).map(drop),
-            None => self.apply(Role::Broker, writer, frame, budget).map(drop),
+            Some(tree) => self.run(Role::Broker, tree, tally).map(drop),
+            None => self.apply(Role::Broker, writer, frame, tally).map(drop),
         }
     }
 
     /// Returns the tree if it has changed.
-    fn run(
-        &self,
-        role: Role,
-        mut tree: Node,
-        budget: &Arc<Budget>,
-    ) -> Result<Option<Node>, RuleError> {
+    fn run(&self, role: Role, mut tree: Node, tally: &Tally) -> Result<Option<Node>, RuleError> {
+        let Tally { budget, coverage } = tally;
         if !self.tags_by_pattern.is_empty() {
             each_field(&mut tree, budget, &mut |field| self.add_tags(field, budget))?;
         }
@@ -110,8 +121,9 @@ impl Rules {
                 Role::Broker => &self.transformed_tags[rule.later_tags..],
                 _ => &[],
             };
-            let mut run = Run { rule, budget, hidden_tags, now_ms, has_changed: false };
+            let mut run = Run { rule, budget, coverage, hidden_tags, now_ms, has_changed: false };
             if run.depends_on_hidden_field(&mut tree)? {
+                coverage.set(Coverage::Partial);
                 continue;
             }
             let result =
@@ -148,6 +160,7 @@ impl Rules {
 struct Run<'a> {
     rule: &'a Rule,
     budget: &'a Arc<Budget>,
+    coverage: &'a Cell<Coverage>,
     /// Fields with these tags no longer have the values that the rule is about.
     hidden_tags: &'a [String],
     now_ms: i64,
@@ -208,7 +221,9 @@ impl Run<'_> {
             return Ok(self.budget.spend(1)?);
         }
         let is_selected = tags.is_empty() || self.has_tag(field, tags)?;
-        if is_selected && !self.has_tag(field, self.hidden_tags)? {
+        if is_selected && self.has_tag(field, self.hidden_tags)? {
+            self.coverage.set(Coverage::Partial);
+        } else if is_selected {
             let mut results = Vec::new();
             self.primitives(record, field, &field.node, &mut results)?;
             if !self.rule.is_condition {

@@ -16,6 +16,7 @@ use env::Clock;
 use schema::tree::Budget;
 use serde::Deserialize;
 
+pub(crate) use self::apply::{Coverage, Tally};
 use self::compile::{Program, Unsupported};
 use crate::{RequestError, Schema};
 
@@ -228,7 +229,13 @@ impl Rules {
         let opaque = active.iter().rposition(|it| !it.is_condition() && !it.has_tagged_fields());
         let budget = Budget::new(COMPILED_BYTES_MAX);
         for (at, rule) in active.into_iter().enumerate() {
-            let is_checked = is_for_brokers && rule.is_condition() && Some(at) > opaque;
+            let is_due = is_for_brokers && rule.is_condition();
+            let is_checked = is_due && Some(at) > opaque;
+            if is_due && !is_checked && (!rule.ignores_failure() || rule.succeeds_with("ERROR")) {
+                let (name, id) = (rule.name.as_deref().unwrap_or_default(), schema.id);
+                let reason = "a transform without tags follows it";
+                rules.unchecked.push(format!("rule {name:?} of schema {id} ({reason})"));
+            }
             rules.add(rule, schema, &budget, is_for_writers, is_checked);
         }
         for rule in set.encoding_rules.iter().flatten() {

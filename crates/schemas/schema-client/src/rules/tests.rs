@@ -3,6 +3,8 @@ use std::sync::Arc;
 use env::Clock;
 use serde_json::{Value, json};
 
+use super::{Coverage, Tally};
+use crate::parsed::Language;
 use crate::{Client, Frame, NewSchema, ParsedSchema, Style};
 
 fn response(rules: &Value) -> String {
@@ -255,10 +257,73 @@ fn a_record_of_an_older_version_gets_the_tags_of_the_latest() {
         for (expr, is_accepted) in [("value != ''", true), ("value != '123'", false)] {
             let new =
                 contract(language, &json!([with(transform(&["PII"], expr), "kind", "CONDITION")]));
-            let budget = super::Rules::budget(&frame);
+            let tally = Tally::new(&frame);
             let result =
-                new.rules.unwrap().check_older(&old.language, &new.language, &frame, &budget);
+                new.rules.unwrap().check_older(&old.language, &new.language, &frame, &tally);
             assert_eq!(result.is_ok(), is_accepted, "{}: {result:?}", language[0]);
+        }
+    }
+}
+
+#[test]
+fn a_condition_that_a_transform_hides_counts_as_unchecked() {
+    let bytes = contract(LANGUAGES[0], &Value::Null).encode(PERSON, Style::Readable, None);
+    let bytes = bytes.unwrap().unwrap();
+    let (mask, of_age) = (transform(&["PII"], "''"), condition("message.age == 7"));
+    let of_field = with(transform(&["PII"], "false"), "kind", "CONDITION");
+    for (rules, coverage, unchecked) in [
+        (json!([of_age, mask]), Coverage::Full, 0),
+        (json!([condition("message.ssn == ''"), mask]), Coverage::Partial, 0),
+        (json!([of_field, mask]), Coverage::Partial, 0),
+        (json!([of_age, transform(&[], "value")]), Coverage::Full, 1),
+    ] {
+        let schema = contract(LANGUAGES[0], &rules);
+        let (verdict, _) = schema.check_conditions(&Frame::read(&bytes, None).unwrap());
+        assert_eq!(verdict, Ok(coverage), "{rules}");
+        assert_eq!(schema.rules.unwrap().unchecked.len(), unchecked, "{rules}");
+    }
+}
+
+#[test]
+fn an_older_avro_record_resolves_to_the_tree_of_its_json() {
+    let types = [
+        [r#""int""#, "16777217"],
+        [r#"{"type":"long","logicalType":"timestamp-millis"}"#, "5"],
+        [r#""float""#, "0.1"],
+        [r#""double""#, "0.1"],
+        [r#""string""#, r#""a""#],
+        [r#""bytes""#, r#""b""#],
+        [r#"["null","long"]"#, r#"{"long":3}"#],
+        [r#"["string","null"]"#, "null"],
+        [r#"{"type":"fixed","name":"F","size":1}"#, r#""c""#],
+        [r#"{"type":"enum","name":"E","symbols":["A","B"]}"#, r#""A""#],
+        [r#"{"type":"enum","name":"E","symbols":["B"],"default":"B"}"#, r#""B""#],
+        [r#"{"type":"array","items":"int"}"#, "[1,2]"],
+        [r#"{"type":"map","values":"boolean"}"#, r#"{"k":true}"#],
+    ];
+    let record = |fields: String| {
+        let text = format!(r#"{{"type":"record","name":"R","fields":[{fields}]}}"#);
+        match contract(["AVRO", &text], &Value::Null).language {
+            Language::Avro(schema) => schema,
+            _ => panic!("not an Avro schema"),
+        }
+    };
+    let removed = r#"{"name":"removed","type":"string"}"#;
+    let added = r#"{"name":"added","type":["int","null"],"default":4,"confluent:tags":["T"]}"#;
+    let budget = schema::tree::Budget::new(usize::MAX);
+    for [written, value] in types {
+        let old = record(format!(r#"{removed},{{"name":"a","type":{written}}}"#));
+        let text = format!(r#"{{"removed":"x","a":{value}}}"#);
+        let bytes = old.record_from_json(&text, Style::Standard).unwrap();
+        for [read, _] in types {
+            let new = record(format!(r#"{{"name":"b","aliases":["a"],"type":{read}}},{added}"#));
+            let expected = old.record_to_json_of(&new, &bytes).ok().map(|json| {
+                let resolved = new.record_from_json(&json, Style::Standard).unwrap();
+                new.read_tree(&resolved, &budget).unwrap()
+            });
+            let found = old.read_tree_of(&new, &bytes, &budget).ok();
+            assert!(found.is_some() || written != read, "{written}");
+            assert_eq!(format!("{found:?}"), format!("{expected:?}"), "{written} as {read}");
         }
     }
 }

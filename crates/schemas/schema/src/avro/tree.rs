@@ -18,7 +18,7 @@ impl Schema {
         Ok(out)
     }
 
-    fn read_node(
+    pub(super) fn read_node(
         &self,
         id: TypeId,
         input: &mut Input<'_>,
@@ -115,7 +115,7 @@ impl Schema {
     }
 }
 
-fn read_scalar(of: &Type, input: &mut Input<'_>) -> Result<Node, Malformed> {
+pub(super) fn read_scalar(of: &Type, input: &mut Input<'_>) -> Result<Node, Malformed> {
     let (name, value) = match &of.kind {
         Kind::Fixed(fixed) => return Ok(Value::Bytes(input.fixed(fixed.size)?.to_vec()).into()),
         Kind::Boolean => ("BOOLEAN", Value::Bool(input.boolean()?)),

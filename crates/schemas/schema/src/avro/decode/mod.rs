@@ -2,6 +2,7 @@
 //! reader schema.
 
 mod defaults;
+mod tree;
 mod typed;
 
 use std::collections::HashMap;
