@@ -13,8 +13,8 @@ use wire::offset_spec::LATEST;
 use wire::{ErrorCode, Str};
 
 use crate::{
-    Admin, CallFuture, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Error, NewTopic,
-    OffsetReset, Producer, ProducerConfig, ProducerRecord,
+    Admin, CallFuture, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Error, Isolation,
+    NewTopic, OffsetReset, Producer, ProducerConfig, ProducerRecord,
 };
 pub use follower::{Follow, Follower};
 
@@ -170,7 +170,17 @@ impl StateTopic {
 
     /// Returns a reader at the start of the topic.
     pub fn replay(&self) -> Replay {
-        let consumer = self.consumer(&self.cluster, &[0], ConsumerConfig::default());
+        self.replay_with(ConsumerConfig::default())
+    }
+
+    /// As [`StateTopic::replay`], without the records of open and aborted transactions.
+    pub fn replay_committed(&self) -> Replay {
+        let isolation = Isolation::ReadCommitted;
+        self.replay_with(ConsumerConfig { isolation, ..ConsumerConfig::default() })
+    }
+
+    fn replay_with(&self, config: ConsumerConfig) -> Replay {
+        let consumer = self.consumer(&self.cluster, &[0], config);
         Replay { consumer, partition: (self.name.clone(), 0) }
     }
 

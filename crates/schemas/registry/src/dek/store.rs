@@ -9,10 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{
-    Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Producer, ProducerConfig,
-    ProducerRecord, StateTopic, check,
-};
+use client_core::{Cluster, Producer, ProducerConfig, ProducerRecord, StateTopic, check};
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 use web::Response;
@@ -29,8 +26,6 @@ use crate::store::prepare;
 
 /// Reads wait for the open transaction of a leader that has crashed.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(10);
-/// A poll that finds only a transaction marker takes this long.
-const POLL_TIMEOUT: Duration = Duration::from_millis(10);
 
 pub(crate) struct KeyStore {
     topic: StateTopic,
@@ -165,19 +160,9 @@ impl KeyStore {
             return Ok(());
         }
         let reading = Box::pin(async {
-            let config = ConsumerConfig {
-                isolation: Isolation::ReadCommitted,
-                offset_reset: OffsetReset::Earliest,
-                auto_commit_interval: None,
-                may_create_topics: false,
-                ..ConsumerConfig::default()
-            };
-            let partition = (self.topic.name().clone(), 0);
-            let mut consumer = Consumer::new(self.topic.cluster(), config);
-            consumer.assign(std::slice::from_ref(&partition));
-            consumer.seek(&partition, cache.next_offset);
-            while consumer.position(&partition).unwrap_or_default() < end {
-                let records = consumer.poll(POLL_TIMEOUT).await.map_err(failed)?;
+            let mut replay = self.topic.replay_committed();
+            replay.seek(cache.next_offset);
+            while let Some(records) = replay.next(end).await.map_err(failed)? {
                 for record in records.iter().filter(|it| it.offset < end) {
                     let (key, offset) = (record.key.as_deref().unwrap_or_default(), record.offset);
                     if let Err(error) =
