@@ -111,6 +111,18 @@ fn of_two_leaders_only_one_creates_a_dek() {
 }
 
 #[test]
+fn a_keys_topic_with_another_name_is_protected() {
+    on_three_hosts(1, async |env, _, _| {
+        let cluster = support::client(env);
+        for name in ["keys", "_dek_registry_keys_eu"] {
+            play(&[standalone(&cluster, name)], CREATE).await;
+            let deleted = format!("{:?}", Admin::new(&cluster).delete_topics(&[name.into()]).await);
+            assert!(deleted.contains("is protected"), "{deleted}");
+        }
+    });
+}
+
+#[test]
 fn a_former_leader_cannot_replace_a_key() {
     on_three_hosts(1, async |env, _, _| {
         let cluster = support::client(env);

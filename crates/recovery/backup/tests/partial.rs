@@ -41,7 +41,8 @@ pub(crate) async fn with_fragile_topic(world: &World) -> Site {
 fn a_selective_backup_neither_replaces_a_whole_one_nor_spoils_the_next() {
     run(1, async |world| {
         let site = world.site("site", 1, &[]).await;
-        for topic in ["shop.orders", "shop.clicks", "ledger", "_schemas", "_dek_registry_keys"] {
+        let of_registries = ["_schemas", "_dek_registry_keys", "_dek_registry_keys_eu"];
+        for topic in ["shop.orders", "shop.clicks", "ledger"].into_iter().chain(of_registries) {
             site.create(topic, 1, &[]).await;
             fill(&site.producer(None), topic, 3, 3, 1).await;
         }
@@ -49,12 +50,12 @@ fn a_selective_backup_neither_replaces_a_whole_one_nor_spoils_the_next() {
         let options = selecting(&["shop.*"], &["*.clicks", "typo"]);
         let Created { summary, warnings, .. } =
             create(world, &site, &options).await.expect("a backup");
-        assert_eq!((summary.topics, summary.new_bytes, summary.format), (3, 0, 3));
+        assert_eq!((summary.topics, summary.new_bytes, summary.format), (4, 0, 3));
         assert_eq!(warnings, ["no topic matches typo"]);
         create(world, &site, &selecting(&["typo"], &[])).await.expect_err("nothing is selected");
         assert_eq!(prune(world).await.kept, 2);
         let next = world.backup(&site).await;
-        assert_eq!((next.topics, next.new_bytes, next.format), (5, 0, 1));
+        assert_eq!((next.topics, next.new_bytes, next.format), (6, 0, 1));
         assert_eq!(prune(world).await.deleted, [whole, summary]);
     });
 }

@@ -166,7 +166,7 @@ fn a_link_that_has_copied_no_schemas_keeps_the_mode() {
 
 #[test]
 fn a_filtered_link_copies_keys_with_their_schemas_and_never_truncates_them() {
-    for (registry, topic) in REGISTRIES {
+    for (registry, topic) in REGISTRIES.into_iter().chain([("_schemas_eu", REGISTRIES[0].1)]) {
         run(1, async |world| {
             let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
             let keys = registry.replace("_schemas", "_dek_registry_keys");

@@ -15,6 +15,7 @@ use system_topics::{DEK_REGISTRY_KEYS, SCHEMAS};
 use wire::Str;
 use wire::offset_spec::LATEST;
 
+use crate::coordinator::schemas::has_keys;
 use crate::layout;
 use crate::supervisor::{Context, Running};
 
@@ -56,7 +57,7 @@ impl Registries {
     ) -> Result<(), Str> {
         let topics = BTreeSet::from_iter(topics).into_iter();
         let mut names = BTreeSet::from_iter(topics.filter_map(|topic| self.schema_topic(topic)));
-        let keys = Vec::from_iter(names.iter().filter_map(|it| self.keys_topic(it)));
+        let keys = Vec::from_iter(names.iter().flat_map(|it| self.keys_topics(it)));
         names.extend(keys);
         join_all(names.into_iter().map(|name| self.wait(name, requested_at)))
             .await
@@ -74,11 +75,20 @@ impl Registries {
         })
     }
 
-    /// `None` if the link copies no keys of this registry.
-    fn keys_topic(&self, schema_topic: &str) -> Option<Str> {
-        let topic = schema_topic.replacen(SCHEMAS, DEK_REGISTRY_KEYS, 1);
-        let follows = self.context.store.with(&self.context.name, |state| state.follows(&topic));
-        follows.then(|| topic.into())
+    /// The keys topics that the link copies with these schemas.
+    fn keys_topics(&self, schema_topic: &str) -> Vec<Str> {
+        let prefix = schema_topic.replacen(SCHEMAS, DEK_REGISTRY_KEYS, 1);
+        let tenant = system_topics::tenant_of(schema_topic);
+        self.context.store.with(&self.context.name, |state| {
+            let names = state.topics.range(prefix.clone()..).map(|(name, _)| name.as_str());
+            names
+                .take_while(|it| it.starts_with(prefix.as_str()))
+                .filter(|it| {
+                    system_topics::tenant_of(it) == tenant && has_keys(it) && state.follows(it)
+                })
+                .map(Str::copy_from)
+                .collect()
+        })
     }
 
     async fn wait(&self, topic: Str, requested_at: Instant) -> Result<(), Str> {

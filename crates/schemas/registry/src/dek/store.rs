@@ -9,7 +9,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Cluster, Producer, ProducerConfig, ProducerRecord, StateTopic, check};
+use client_core::{
+    Admin, Cluster, ConfigChange, Producer, ProducerConfig, ProducerRecord, StateTopic,
+    TOPIC_RESOURCE, check,
+};
+use system_topics::DEK_REGISTRY_KEYS;
+use system_topics::settings::PROTECTION;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 use web::Response;
@@ -53,6 +58,13 @@ fn failed(source: client_core::Error) -> Error {
 impl KeyStore {
     pub(crate) fn new(cluster: &Cluster, settings: &Settings) -> Self {
         let topic = StateTopic::new(cluster, Str::copy_from(&settings.dek_topic));
+        if system_topics::find(topic.name()).is_none() {
+            tracing::warn!(
+                "dek.registry.topic: selective backups and filtered mirror links copy {} only if they \
+                 name it, because it is not called {DEK_REGISTRY_KEYS}_SUFFIX",
+                topic.name()
+            );
+        }
         Self {
             topic,
             timeout: settings.write_timeout,
@@ -76,8 +88,12 @@ impl KeyStore {
         // A rejected request creates no topic.
         let before = self.current(false).await?;
         decide(&before.keys, call)?;
+        let is_new = before.origin.is_none();
         drop(before);
         prepare(&self.topic, registry.settings().replication_factor).await.map_err(failed)?;
+        if is_new && system_topics::find(self.topic.name()).is_none() {
+            Box::pin(self.protect()).await;
+        }
         let _writer =
             timeout(self.timeout, self.writer.lock()).await.map_err(|_| self.timed_out())?;
         registry.term().ok_or(Error::UnknownLeader)?;
@@ -102,6 +118,15 @@ impl KeyStore {
         match &decision.returned {
             Some(id) => Ok(cache.keys.response(id)?),
             None => Ok(Response::empty()),
+        }
+    }
+
+    /// Protects a topic whose name brokers do not know. Apache Kafka rejects the setting.
+    async fn protect(&self) {
+        let (admin, name) = (Admin::new(self.topic.cluster()), self.topic.name());
+        let change = (Str::from_static(PROTECTION), ConfigChange::Set(Str::from_static("true")));
+        if let Err(error) = admin.alter_configs(TOPIC_RESOURCE, name, vec![change]).await {
+            tracing::warn!("topic {name} is not protected against deletion: {error}");
         }
     }
 
