@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use client_core::{Admin, Cluster};
-use system_topics::{Backup, CutOrder, Names, jobs};
+use job_status::Outline;
+use system_topics::{Backup, CONNECT_CONFIGS, CutOrder, JAVA_CONFIGS, Names, SQL_COMMANDS, jobs};
 use wire::extension::report;
 use wire::queue;
 
@@ -42,6 +43,15 @@ pub(crate) fn allocates_ids(name: &str) -> bool {
 /// Whether the records of other topics cannot be read without this one.
 pub(crate) fn is_referenced(name: &str) -> bool {
     system_topics::find(name).is_some_and(|topic| topic.cut_order == CutOrder::AfterRecords)
+}
+
+/// The declared topics that may define a job, all of which hold secrets. `None` for other jobs.
+pub(crate) fn defining(job: &Outline) -> Option<&'static [&'static str]> {
+    match job.kind.as_str() {
+        "source" | "sink" => Some(&[CONNECT_CONFIGS, JAVA_CONFIGS]),
+        "query" | "view" => Some(&[SQL_COMMANDS]),
+        _ => None,
+    }
 }
 
 /// Whether a redrive may move the topic's records to another one.

@@ -99,6 +99,36 @@ fn jobs_stay_held_through_a_restart_until_the_source_is_gone_and_the_copy_is_act
 }
 
 #[test]
+fn a_connector_is_listed_only_if_its_config_is_restored() {
+    let sim = Sim::new(1);
+    let [source, target, laptop] = ["old", "new", "laptop"].map(|it| sim.node(it));
+    sim.block_on(async {
+        let (old, env) = (site(&source, "old", &[]).await, laptop.start());
+        back_up(&old, &env).await;
+        assert_eq!(exit_code(&env, "old", "backup create file:///plain").await, 0);
+        let (_new, cluster) = (site(&target, "new", &[]).await, client(&env, "new"));
+        for (url, without_secrets, restored) in [
+            ("file:///backups", false, 1),
+            ("file:///backups", true, 0),
+            ("file:///plain", false, 0),
+        ] {
+            let store = object_storage::Store::from_url(
+                &env,
+                url,
+                &object_storage::process_variables(&env),
+            )
+            .unwrap();
+            let passphrase = (restored == 1).then(|| backup::Passphrase("sesame".to_owned()));
+            let options =
+                backup::RestoreOptions { passphrase, without_secrets, ..Default::default() };
+            let plan = backup::Plan::new(&cluster, &store, &options).await.unwrap();
+            assert_eq!((plan.jobs().len(), plan.omitted_jobs().len()), (restored, 1 - restored));
+            assert_eq!(plan.recovery(None).jobs(&store).await.unwrap(), plan.jobs());
+        }
+    });
+}
+
+#[test]
 fn a_restore_starts_jobs_unless_its_source_runs() {
     let sim = Sim::new(1);
     let [source, first, second, laptop] = ["old", "a", "b", "laptop"].map(|it| sim.node(it));

@@ -17,13 +17,14 @@ pub use self::drill::Drill;
 use crate::brokers::{self, retrying};
 use crate::manifest::Summary;
 use crate::metadata::BROKER_RESOURCE;
-use crate::{Error, repository};
+use crate::{Error, repository, topics};
 
 /// A recovery that is not activated. A hold that was set by hand has only defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Recovery {
     pub link: Option<String>,
+    /// Its `lacks_secrets` is also set if the restore has left them out.
     pub backup: Option<Summary>,
     /// The URL of the backup's location.
     pub url: Option<String>,
@@ -89,14 +90,16 @@ impl Recovery {
         })
     }
 
-    /// The jobs that the backup lists.
+    /// The jobs that the backup lists, except for those that were left out with its secrets.
     pub fn jobs<'a>(&'a self, store: &'a Store) -> BoxFuture<'a, Result<Vec<Outline>, Error>> {
         Box::pin(async move {
             let Some(backup) = &self.backup else { return Ok(Vec::new()) };
             let listed = repository::find(store, &backup.id).await?;
             let listed =
                 listed.ok_or_else(|| repository::no_such_backup(store, Some(&backup.id)))?;
-            Ok(listed.load(store).await?.contents.units.jobs)
+            let mut jobs = listed.load(store).await?.contents.units.jobs;
+            jobs.retain(|job| !backup.lacks_secrets || topics::defining(job).is_none());
+            Ok(jobs)
         })
     }
 }

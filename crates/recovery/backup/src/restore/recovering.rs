@@ -11,8 +11,10 @@ use crate::{Error, Recovery, topics};
 
 impl Plan {
     pub fn recovery(&self, url: Option<&str>) -> Recovery {
+        let mut backup = self.backup.clone();
+        backup.lacks_secrets |= self.options.without_secrets;
         Recovery {
-            backup: Some(self.backup.clone()),
+            backup: Some(backup),
             url: url.map(str::to_owned),
             cluster_id: self.backup.cluster_id.clone(),
             addresses: self.latest().contents.addresses.clone(),
@@ -20,8 +22,25 @@ impl Plan {
         }
     }
 
-    /// The jobs of the source. Backups of older releases list none.
+    /// The jobs that are restored. Backups of older releases list none.
     pub fn jobs(&self) -> Vec<Outline> {
+        self.source_jobs().into_iter().filter(|job| self.restores_job(job)).collect()
+    }
+
+    /// The source's connectors and queries whose definitions are not restored.
+    pub fn omitted_jobs(&self) -> Vec<Outline> {
+        self.source_jobs().into_iter().filter(|job| !self.restores_job(job)).collect()
+    }
+
+    fn restores_job(&self, job: &Outline) -> bool {
+        let Some(names) = topics::defining(job) else { return true };
+        self.topics.iter().any(|topic| {
+            topic.row.is_some_and(|row| names.contains(&row.name))
+                && system_topics::tenant_of(&topic.name) == job.tenant.as_deref()
+        })
+    }
+
+    fn source_jobs(&self) -> Vec<Outline> {
         let mut jobs = Vec::new();
         for job in self.sources.iter().flat_map(|it| &it.contents.units.jobs) {
             if !jobs.contains(job) {

@@ -17,8 +17,10 @@ use crate::{Context, Format, take_over};
 /// An interrupted activation can be repeated for this long.
 const REPEAT_WITHIN_MS: i64 = 3_600_000;
 const ON_ACTIVATION: &str = "Activation starts the jobs, alerts and scheduled backups, and takes \
-    over Iceberg tables and replication slots. Tables go back to their topics, and CDC takes a new \
-    snapshot if changes are missing.";
+    over Iceberg tables and replication slots. Tables go back to their topics, and built-in CDC takes \
+    a new snapshot if changes are missing. Java sources are not checked: reset the offsets of \
+    Debezium's PostgreSQL jar, unless its slot has kept the changes.";
+const OMITTED: &str = "that needs its service's topic, from a backup with a passphrase";
 const HELD: &str = "All jobs are held. To replace the source, run `ottla recover --activate`.";
 const TARGETS: &str = "The targets of sinks keep what the source wrote after the recovered time. \
     `ottla copy verify NAME --repair` repairs the copy of a database.";
@@ -252,6 +254,10 @@ fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
     } else {
         plan.warnings.iter().for_each(|text| warn(context, text));
     }
+    for Outline { kind, tenant, name, .. } in plan.omitted_jobs() {
+        let tenant = tenant.map(|it| format!(" of tenant {it}")).unwrap_or_default();
+        warn(context, &format!("{kind} {name}{tenant} is not restored: {OMITTED}"));
+    }
     show_jobs(context, &plan.jobs())?;
     let end_ms = plan.end_ms();
     let age = duration(context.env.clock().wall_ms().saturating_sub(end_ms).max(0));
@@ -270,7 +276,7 @@ fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(), Error> {
     if context.format == Format::Json {
         context.terminal.print(format!("{:#}", serde_json::json!(jobs)))?;
     } else if jobs.is_empty() {
-        note(context, "The source has listed no jobs; older releases list none.")?;
+        note(context, "No jobs are listed for this recovery; older releases list none.")?;
     } else {
         table(context, &["kind", "tenant", "name", "outside"], jobs.iter().map(row).collect())?;
     }
