@@ -61,7 +61,7 @@ pub use log::read::{LogReader, ReadRequest, ReadResult};
 pub use log::refill::{Refill, Refilled};
 pub use log::repair::{RepairJob, Repaired};
 pub use log::restore::{PinnedSegments, Restorable};
-pub use log::retention::Expired;
+pub use log::retention::{Expired, newest_segments};
 pub use log::scrub::{Scrubbed, Scrubbing};
 pub use log::tiered::{LocalSegment, TieredState};
 pub use log::trashed_segment::{TrashJob, TrashedSegment};

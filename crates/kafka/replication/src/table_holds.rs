@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use log::newest_segments;
 use parking_lot::Mutex;
 use tier::RemoteLog;
 use wire::Uuid;
@@ -28,6 +29,7 @@ pub(crate) struct TableHolds {
     /// By topic ID and partition.
     all: Mutex<BTreeMap<(Uuid, i32), Hold>>,
     has_service: AtomicBool,
+    has_warned: AtomicBool,
     first_check_ms: OnceLock<i64>,
 }
 
@@ -35,8 +37,14 @@ impl TableHolds {
     /// The offset from which a table needs the records.
     fn needed(&self, key: (Uuid, i32), now_ms: i64) -> i64 {
         let waited_ms = now_ms - *self.first_check_ms.get_or_init(|| now_ms);
-        if waited_ms >= SERVICE_TIMEOUT_MS && !self.has_service.load(Ordering::Relaxed) {
-            return i64::MAX;
+        if waited_ms >= SERVICE_TIMEOUT_MS
+            && !self.has_service.load(Ordering::Relaxed)
+            && !self.has_warned.swap(true, Ordering::Relaxed)
+        {
+            tracing::warn!(
+                "retention and compaction wait for Iceberg tables, but this broker's Iceberg \
+                 service has not started; set iceberg.hold.bytes=0 on topics that need not wait"
+            );
         }
         self.all.lock().get(&key).map_or(0, |it| it.offset)
     }
@@ -97,21 +105,9 @@ impl Partition {
         };
         let pieces = remote.pieces_in(wanted..uncopied);
         let pieces = Vec::from_iter(pieces.map(|it| (it.offsets.end.min(uncopied), it.size())));
-        let (kept, more) = newest_pieces(wanted, &pieces, limit - bytes);
+        let (kept, more) = newest_segments(wanted, &pieces, limit - bytes);
         (kept, bytes + more)
     }
-}
-
-/// Takes the newest pieces that fit, given their ends and sizes. Returns their start and bytes.
-fn newest_pieces(start: i64, pieces: &[(i64, u64)], limit: u64) -> (i64, u64) {
-    let mut bytes = 0;
-    for &(end, size) in pieces.iter().rev() {
-        if bytes + size > limit {
-            return (end, bytes);
-        }
-        bytes += size;
-    }
-    (start, bytes)
 }
 
 #[cfg(test)]
@@ -121,16 +117,16 @@ mod tests {
     #[test]
     fn remote_segments_are_held_up_to_the_limit() {
         for (limit, expected) in [(200, (3, 200)), (199, (10, 100)), (0, (20, 0))] {
-            assert_eq!(newest_pieces(3, &[(10, 100), (20, 100)], limit), expected);
+            assert_eq!(newest_segments(3, &[(10, 100), (20, 100)], limit), expected);
         }
     }
 
     #[test]
-    fn a_node_without_the_service_stops_holding() {
+    fn a_node_without_the_service_warns_and_keeps_holding() {
         let (holds, key) = (TableHolds::default(), (Uuid::ZERO, 0));
         assert_eq!(holds.needed(key, SERVICE_TIMEOUT_MS), 0);
-        assert_eq!(holds.needed(key, 2 * SERVICE_TIMEOUT_MS), i64::MAX);
-        holds.has_service.store(true, Ordering::Relaxed);
+        assert!(!holds.has_warned.load(Ordering::Relaxed));
         assert_eq!(holds.needed(key, 2 * SERVICE_TIMEOUT_MS), 0);
+        assert!(holds.has_warned.load(Ordering::Relaxed));
     }
 }

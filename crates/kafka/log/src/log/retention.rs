@@ -103,20 +103,29 @@ pub(crate) fn modified_ms(segment: &Arc<Segment>) -> Result<i64, Error> {
     }
 }
 
+/// Takes the newest segments that fit into `limit` bytes, given their end offsets and sizes. Returns
+/// their first offset, which is `start` if all fit, and their bytes.
+pub fn newest_segments(start: i64, segments: &[(i64, u64)], limit: u64) -> (i64, u64) {
+    let mut bytes = 0;
+    for &(end, size) in segments.iter().rev() {
+        if bytes + size > limit {
+            return (end, bytes);
+        }
+        bytes += size;
+    }
+    (start, bytes)
+}
+
 impl LogReader {
     /// Of the segments that end within `offsets` or at its end, takes the newest that fit into
     /// `limit` bytes. Returns the first offset that they cover, and their bytes.
     pub fn newest_within(&self, offsets: std::ops::Range<i64>, limit: u64) -> (i64, u64) {
         let segments = self.segments.load();
         let all: Vec<Facts> = facts(&segments, self.log_end_offset()).collect();
-        let (ends, mut bytes) = (offsets.start.saturating_add(1)..=offsets.end, 0);
-        for segment in all.iter().rev().filter(|it| ends.contains(&it.end_offset)) {
-            if bytes + segment.size > limit {
-                return (segment.end_offset, bytes);
-            }
-            bytes += segment.size;
-        }
-        (offsets.start, bytes)
+        let ends = offsets.start.saturating_add(1)..=offsets.end;
+        let within = all.iter().filter(|it| ends.contains(&it.end_offset));
+        let sizes = Vec::from_iter(within.map(|it| (it.end_offset, it.size)));
+        newest_segments(offsets.start, &sizes, limit)
     }
 
     /// Preloads what [`Log::delete_old_segments`] needs, so that it does not block on disk I/O.
