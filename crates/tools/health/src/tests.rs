@@ -252,6 +252,21 @@ fn an_overdue_erasure_is_a_problem() {
 }
 
 #[test]
+fn a_failure_does_not_hide_an_overdue_erasure() {
+    let mut site = Site::default();
+    site.job("table", "a", JobState::Failed, "t");
+    site.seen.jobs.all[0].warnings.insert(JobStatus::ERASURE_OVERDUE.to_owned(), "tag".to_owned());
+    for seconds in (1..600).step_by(30) {
+        assert_eq!(site.at(seconds), ["table/a Firing []"]);
+    }
+    assert_eq!(site.at(601), ["table/a Firing []", "table/a/erasure Firing []"]);
+    site.seen.jobs.all[0].state = JobState::Running;
+    assert_eq!(site.at(610), ["table/a/erasure Firing []"]);
+    site.seen.jobs.all[0].warnings.clear();
+    assert_eq!(site.at(620), NONE);
+}
+
+#[test]
 fn a_copy_that_differs_is_a_problem_until_it_is_equal() {
     let mut site = Site::default();
     site.job("source", "a", JobState::Running, "t");

@@ -10,6 +10,8 @@ use crate::words::duration;
 use crate::{Kind, Problem, Resource, Thresholds};
 
 const CAUSE_CHARS_MAX: usize = 400;
+/// Ends the subject of an overdue erasure that began or went on beside another problem of its table.
+const ERASURE_SUFFIX: &str = "/erasure";
 /// What the failure of each kind of job is. Its area is that of all the job's problems.
 const FAILURES: [(&str, Kind); 7] = [
     ("source", Kind::ConnectorFailed),
@@ -50,6 +52,7 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations, limits: &T
     let roots: Vec<_> =
         jobs.iter().zip(&health).map(|(job, it)| check_one(findings, job, it)).collect();
     for (job, health) in jobs.iter().zip(&health) {
+        check_erasure(findings, job);
         let root = match &health.upstream {
             Some(Cause::Topic(name)) => findings.offline.get(name).cloned(),
             Some(Cause::Job(index, _)) => roots[*index].clone(),
@@ -103,7 +106,12 @@ fn check_one(findings: &mut Findings<'_>, job: &JobStatus, health: &Health) -> O
         // A paused link still decides what a failover loses.
         Some(Fault::Lagging | Fault::Paused) if is_link_behind => Kind::MirrorBehind,
         Some(Fault::Lagging) => Kind::JobBehind,
-        _ if job.warnings.contains_key(JobStatus::ERASURE_OVERDUE) => Kind::ErasureOverdue,
+        _ if job.warnings.contains_key(JobStatus::ERASURE_OVERDUE) => {
+            if findings.before.contains_key(&format!("{id}{ERASURE_SUFFIX}")) {
+                return None;
+            }
+            Kind::ErasureOverdue
+        }
         Some(Fault::Skipping) => Kind::JobSkipping,
         Some(Fault::Paused) => Kind::JobPaused,
         Some(Fault::Unknown) => Kind::JobNotRunning,
@@ -137,6 +145,31 @@ fn check_one(findings: &mut Findings<'_>, job: &JobStatus, health: &Health) -> O
     };
     let (root, problem) = (root.cloned(), problem(job, kind, findings.now_ms));
     Some(findings.fold(root, problem))
+}
+
+/// Lists an overdue erasure that [`check_one`] has not, since a job's identity has only one problem.
+fn check_erasure(findings: &mut Findings<'_>, job: &JobStatus) {
+    if failure(job) != Kind::IcebergTableFailing {
+        return;
+    }
+    let mut overdue = problem(job, Kind::ErasureOverdue, findings.now_ms);
+    let of_job = overdue.id();
+    overdue.subject.push_str(ERASURE_SUFFIX);
+    let id = overdue.id();
+    findings.list.checked.insert(id.clone());
+    if !job.warnings.contains_key(JobStatus::ERASURE_OVERDUE) {
+        // A restart is not a repair yet.
+        if matches!(job.state, JobState::Starting | JobState::Unknown)
+            && findings.before.contains_key(&id)
+        {
+            findings.list.unknown.insert(id);
+        }
+    } else if findings.found.get(&of_job).is_none_or(|it| it.kind != overdue.kind) {
+        if let Some(before) = findings.before.get(&of_job).filter(|it| it.kind == overdue.kind) {
+            (overdue.since_ms, overdue.due_ms) = (before.since_ms, before.due_ms);
+        }
+        findings.add(overdue);
+    }
 }
 
 fn problem(job: &JobStatus, kind: Kind, now_ms: i64) -> Problem {
