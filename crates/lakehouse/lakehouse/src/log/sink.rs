@@ -95,9 +95,7 @@ fn parse_event(bytes: &[u8]) -> Option<(u64, &[u8])> {
 
 /// Reads an Avro number that is not negative.
 fn natural(bytes: &mut &[u8]) -> Option<u64> {
-    let length = bytes.iter().take(9).position(|it| *it < 0x80)? + 1;
-    let zigzag =
-        bytes[..length].iter().rev().fold(0_u64, |sum, it| (sum << 7) | u64::from(it & 0x7F));
+    let (zigzag, length) = wire::varint::read_unsigned_long(bytes)?;
     *bytes = &bytes[length..];
     zigzag.is_multiple_of(2).then_some(zigzag / 2)
 }

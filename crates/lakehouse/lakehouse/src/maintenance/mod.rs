@@ -92,7 +92,7 @@ impl Maintenance {
             }
             let has_more = results.contains(&Ok(true));
             if turn.is_enabled || is_built_in {
-                results.push(self.usage.step(table, has_more).await.map(|()| false));
+                results.push(self.usage.step(table, turn, has_more).await.map(|()| false));
             }
             results.push(self.fractions.step(table).await.map(|()| false));
             results.into_iter().find(Result::is_err).unwrap_or(Ok(has_more))

@@ -478,3 +478,18 @@ fn hidden_fractions_are_found_in_the_stored_statistics() {
         }
     });
 }
+
+#[test]
+fn a_busy_table_is_measured_every_ten_minutes() {
+    simulate(async |world| {
+        world.append(0..10).await;
+        world.maintain().await.unwrap();
+        let first = world.maintenance.stored_bytes();
+        world.append(10..20).await;
+        for (minutes, has_grown) in [(9, false), (2, true)] {
+            world.sleep(minutes).await;
+            world.maintain().await.unwrap();
+            assert_eq!(world.maintenance.stored_bytes() > first, has_grown);
+        }
+    });
+}

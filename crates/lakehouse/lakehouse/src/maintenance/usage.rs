@@ -1,11 +1,11 @@
 //! Measures all files of a table. Metadata and earlier snapshots can be much larger than its rows.
 
 use super::cleanup::list;
-use super::{DAY_MS, now_ms};
+use super::{DAY_MS, Turn, now_ms};
 use crate::error::Error;
 use crate::table::Table;
 
-const PAUSE_MS: i64 = 10_000;
+const PAUSE_MS: i64 = 600_000;
 /// One request lists 1,000 files, so a table of any size costs one in 100 seconds.
 const PAUSE_PER_FILE_MS: i64 = 100;
 
@@ -18,14 +18,21 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    pub(super) async fn step(&mut self, table: &Table, has_changed: bool) -> Result<(), Error> {
+    pub(super) async fn step(
+        &mut self,
+        table: &Table,
+        turn: &Turn<'_>,
+        has_changed: bool,
+    ) -> Result<(), Error> {
         self.measured.take_if(|it| has_changed || *it != table.metadata_location);
         if self.measured.is_some() || now_ms(table) < self.due_ms {
             return Ok(());
         }
         // These stay after a failure.
         (self.bytes, self.due_ms) = (None, now_ms(table) + DAY_MS / 24);
-        let (mut bytes, mut pause_ms) = (0, PAUSE_MS);
+        // With a short erasure delay, the size shows the erasure in time.
+        let mut pause_ms = turn.erasure.map_or(PAUSE_MS, |it| PAUSE_MS.min(it.delay_ms / 2));
+        let mut bytes = 0;
         list(table, &mut |object| {
             bytes += object.size;
             pause_ms += PAUSE_PER_FILE_MS;
