@@ -84,7 +84,8 @@ impl Broker {
         if let Some(env) = self.thread.get() {
             return Ok(env);
         }
-        let env = self.env.separate("tables").map_err(|it| Halt::Blocked(it.to_string()))?;
+        // Erasure has a deadline and retention waits for the tables, so they must not starve.
+        let env = self.env.separate_equal("tables").map_err(|it| Halt::Blocked(it.to_string()))?;
         Ok(self.thread.get_or_init(|| env))
     }
 

@@ -5,6 +5,7 @@ use env::Instant;
 use iceberg_rows::{Change, Evolution, Mapper, SAMPLE_RECORDS, Unmapped};
 use table_admin::Cause;
 
+use super::deleted_keys::DeletedKeys;
 use super::errors_table::ErrorsTable;
 use super::target::Target;
 use super::{Job, Retained, registry, tombstones};
@@ -36,6 +37,7 @@ pub(super) struct Batch<'a> {
     /// `None` until a record or a declaration has given the table its schema.
     pub(super) target: Option<Target>,
     pub(super) errors: Option<ErrorsTable>,
+    deleted_keys: DeletedKeys,
     changes: Changes,
     /// Where `changes` begin. The deletes before a table has key columns are not among them.
     pub(super) changes_start: Vec<Position>,
@@ -91,6 +93,7 @@ impl<'a> Batch<'a> {
             mapper,
             target,
             errors,
+            deleted_keys: DeletedKeys::default(),
             changes,
             changes_start: progress.positions.clone(),
             committed,
@@ -240,7 +243,13 @@ impl<'a> Batch<'a> {
     }
 
     fn add_one(&mut self, partition: i32, record: &Record) -> Result<Option<Detour>, Error> {
-        let (change, target) = match (self.mapper.map(&view(partition, record)), &mut self.target) {
+        let mapped = self.mapper.map(&view(partition, record));
+        // A tombstone is skipped until the table has key columns.
+        let is_tombstone = record.value.is_none() && self.mapper.is_upsert();
+        if is_tombstone || matches!(mapped, Ok(Change::Delete { .. })) {
+            self.changes.account.add(self.deleted_keys.add(partition, record));
+        }
+        let (change, target) = match (mapped, &mut self.target) {
             (Err(unmapped), _) => return Ok(Some(Detour::Unmapped(unmapped))),
             (Ok(Change::Truncate), _) => return Ok(Some(Detour::Truncate)),
             (Ok(change), Some(target)) => (change, target),
@@ -345,7 +354,10 @@ impl<'a> Batch<'a> {
         partition: i32,
         record: &Record,
     ) -> Result<bool, Error> {
-        if self.add_one(partition, record)?.is_some() {
+        let fits = self.add_one(partition, record)?.is_none();
+        // The replay refers to rows of the errors table by their positions.
+        self.deleted_keys.clear();
+        if !fits {
             return Ok(false);
         }
         // The offsets stay, so only this shows the next writer that a delayed commit has arrived.
@@ -372,6 +384,7 @@ impl<'a> Batch<'a> {
             none => none.insert(Box::pin(ErrorsTable::create(self.job, &self.committed)).await?),
         };
         self.job.status.lock().last_rejection = Some(reason.to_owned());
+        self.deleted_keys.note_rejected(record);
         errors.push(&view(partition, record), reason).await.map(|()| true)
     }
 
@@ -475,10 +488,7 @@ impl<'a> Batch<'a> {
             if self.job.now_ms() - began_ms > AGE_MAX_MS {
                 return Err(Error::Retry("the uncommitted files are older than a day".to_owned()));
             }
-            if let Some(errors) = &mut self.errors {
-                let rows = errors.commit(&self.progress).await?;
-                self.job.status.lock().bad_records += rows;
-            }
+            Box::pin(self.commit_errors()).await?;
             match (&mut self.target, upserts) {
                 (Some(target), Some((written, deletes))) => {
                     target
@@ -492,8 +502,27 @@ impl<'a> Batch<'a> {
         })
     }
 
+    async fn commit_errors(&mut self) -> Result<(), Error> {
+        let Some(errors) = &mut self.errors else { return Ok(()) };
+        let rows = errors.commit(&self.progress).await?;
+        self.job.status.lock().bad_records += rows;
+        let config = &self.job.settings.config;
+        if !config.maintenance_enable || config.erasure_delay_ms < 0 {
+            return Ok(());
+        }
+        match self.deleted_keys.apply(&mut errors.table).await {
+            // A damaged errors table must not keep the deletes from the main table.
+            Err(Error::Stop(reason)) => {
+                self.job.report(&format!("deleted keys stay in the errors table: {reason}"));
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
     /// Begins the next batch, after a commit.
     async fn end(&mut self) -> Result<(), Error> {
+        self.deleted_keys.clear();
         self.changes.account.set(0);
         self.committed.clone_from(&self.progress);
         self.changes_start.clone_from(&self.progress.positions);

@@ -3,6 +3,7 @@
 
 mod adoption;
 mod batch;
+mod deleted_keys;
 mod errors_table;
 mod rebuild;
 mod registry;

@@ -36,7 +36,7 @@ struct Candidate {
 
 type Candidates = BTreeMap<RecordId, Candidate>;
 /// By data file of the errors table.
-type Replayed = BTreeMap<usize, Positions>;
+pub(super) type RowsByFile = BTreeMap<usize, Positions>;
 
 pub(super) async fn run(job: &Job, batch: &mut Batch<'_>) -> Result<Replay, Error> {
     batch.commit().await?;
@@ -44,7 +44,7 @@ pub(super) async fn run(job: &Job, batch: &mut Batch<'_>) -> Result<Replay, Erro
         return Ok(Replay { is_done: true, ..Replay::default() });
     };
     let mut rows = Rows::new(&errors, &["_kafka.key", "value", "_kafka.headers"])?;
-    let (mut candidates, mut done) = (Candidates::new(), Replayed::new());
+    let (mut candidates, mut done) = (Candidates::new(), RowsByFile::new());
     let (mut total, mut bytes) = (0, 0);
     while let Some(row) = rows.next().await? {
         note_progress(job);
@@ -114,7 +114,7 @@ async fn write(
     job: &Job,
     batch: &mut Batch<'_>,
     mut candidates: Candidates,
-    done: &mut Replayed,
+    done: &mut RowsByFile,
 ) -> Result<(), Error> {
     let Some(first) = candidates.values().next() else { return Ok(()) };
     if first.key.is_some() {
@@ -185,7 +185,7 @@ async fn compare_with_log(
 }
 
 /// Writes the delete files that remove these rows.
-async fn removal(table: &Table, rows: &Replayed) -> Result<FileChanges, Error> {
+pub(super) async fn removal(table: &Table, rows: &RowsByFile) -> Result<FileChanges, Error> {
     let (files, index) = (Vec::from_iter(table.files.data_files()), table.files.deletes());
     let mut changes = FileChanges::default();
     for (at, positions) in rows {

@@ -103,14 +103,31 @@ impl Model {
         (rows.into_values().collect(), bad)
     }
 
+    /// The partition and offset of the first delete of a bad record's key after it.
+    fn next_delete(&self, bad: &[Value]) -> Option<(i32, i64)> {
+        let at = (bad[0].as_integer().unwrap() as i32, bad[1].as_integer().unwrap());
+        let (key, mut later) = (self.log[&at].0, self.log.range(at..));
+        later.find(|(_, it)| it.0 == key && matches!(it.1, Effect::Delete)).map(|it| *it.0)
+    }
+
     async fn check(&self, world: &World) {
         let Some(table) = world.table("t").await else { return };
         let (expected, bad) = self.at(&table);
+        let positions = Progress::of(&table.metadata).unwrap().positions;
         assert_eq!(rows(&table, &["id", "n", "doc"]).await, expected);
         let Some(errors) = world.table("t_errors").await else { return assert!(bad.is_empty()) };
         let found = rows(&errors, &["_kafka.partition", "_kafka.offset"]).await;
-        assert_eq!(found, self.at(&errors).1);
-        assert!(bad.iter().all(|record| found.contains(record)), "a bad record is lost");
+        // The errors table is committed first, so it may reflect deletes that the table lacks.
+        let is_kept = |record: &[Value]| match self.next_delete(record) {
+            Some((partition, offset)) => {
+                offset >= positions[partition as usize].next && found.iter().any(|it| it == record)
+            }
+            None => true,
+        };
+        let mut kept = self.at(&errors).1;
+        assert!(bad.iter().all(|record| kept.contains(record)), "a bad record is lost");
+        kept.retain(|record| is_kept(record.as_slice()));
+        assert_eq!(found, kept);
     }
 }
 

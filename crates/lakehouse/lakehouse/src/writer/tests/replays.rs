@@ -63,3 +63,21 @@ fn a_replayed_upsert_undoes_no_later_change() {
         assert_eq!(replay(world).await, (vec![3, 10], 1));
     });
 }
+
+#[test]
+fn a_delete_removes_the_earlier_bad_records_of_its_key() {
+    run(3, async |world| {
+        world.settings.is_compacted = true;
+        let put = |id, value: Option<&str>| record(0, 5, id, value.map(str::to_owned));
+        let (writer, bad) = (world.start(Request::default()), Some("{"));
+        for (records, offsets) in [
+            (vec![put(0, Some(r#"{"n":0}"#)), put(1, bad), put(2, bad)], [1, 2]),
+            (vec![put(1, None), put(1, bad)], [2, 4]),
+            (vec![put(3, bad), put(3, None)], [2, 4]),
+        ] {
+            world.produce(records).await;
+            assert_eq!(world.settle(&writer).await, Ok(vec![0]));
+            assert_eq!(world.column("t_errors", "_kafka.offset").await, offsets);
+        }
+    });
+}
