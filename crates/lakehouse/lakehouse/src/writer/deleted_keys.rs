@@ -70,6 +70,9 @@ impl DeletedKeys {
             }
         }
         if !found.is_empty() {
+            if errors.metadata.next_row_id.is_some() {
+                return Err(Error::Stop("format version 3 has no position deletes".to_owned()));
+            }
             let mut changes = removal(errors, &found).await?;
             errors.commit_files(Commit::new(&errors.metadata), &mut changes).await?;
         }
