@@ -1,5 +1,6 @@
 """A user's project: a directory outside the checkout with the package files, and no Rust on the path."""
 
+import json
 import os
 import platform
 import re
@@ -105,6 +106,12 @@ class Project:
         """Returns a server that writes more to standard error than a pipe holds."""
         command = f'yes noise | head -n 200000 >&2\nexec {shlex.quote(os.environ["OTTLA"])} "$@"'
         return str(install.script(self.directory / "noisy", command))
+
+    def older_binary(self) -> str:
+        """Returns a stand-in for a release that prints no client properties. It listens nowhere."""
+        ready = dict(bootstrap_servers="older:1", control_url="http://older:2", nodes=[], directory="", pid=0)
+        command = f"trap 'exit 0' TERM\necho {shlex.quote(json.dumps(ready))}\ncat"
+        return str(install.script(self.directory / "older", command))
 
     def run(self, line: str, status: int = 0, **env: str) -> str:
         """Runs a shell command, and returns both of its outputs."""

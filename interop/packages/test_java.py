@@ -36,7 +36,7 @@ def with_spring_boot_4(pom):
 
 @pytest.mark.parametrize("pom", ["pom.xml", "pom4.xml"])
 def test_the_guide_and_the_api(app, pom):
-    assert "Tests run: 16, Failures: 0, Errors: 0, Skipped: 0" in app.run(f"mvn -B -ntp -f {pom} test")
+    assert "Tests run: 19, Failures: 0, Errors: 0, Skipped: 0" in app.run(f"mvn -B -ntp -f {pom} test")
 
 
 @pytest.mark.parametrize("whole_group", [False, True] if shutil.which("setsid") else [False])

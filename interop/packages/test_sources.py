@@ -37,6 +37,8 @@ def test_pip(app, source):
     app.run(f"{guide_command('pip install', source)} pytest==9.2.0 confluent-kafka==2.16.1")
     assert ADVICE in app.run("ottla dev --help", status=1)
     check_the_binary_is_found(app, "pytest test_orders.py", "1 passed")
+    script = "import ottla; it = ottla.start(); print(it.client_properties, it.librdkafka_properties)"
+    assert app.run(f"python -c '{script}'", OTTLA_BIN=app.older_binary()).count("older:1") == 2
     assert "--nodes" in app.run("ottla dev --help")
 
 
@@ -51,6 +53,8 @@ def test_npm(app, source):
     app.run("npm ci")
     assert ADVICE in app.run("ottla dev --help", status=1)
     check_the_binary_is_found(app, "node --test orders.test.mjs", "pass 1")
+    script = 'require("ottla").start().then((it) => console.log(it.clientProperties, it.librdkafkaProperties))'
+    assert app.run(f"node -e '{script}'", OTTLA_BIN=app.older_binary()).count("older:1") == 2
     assert "--nodes" in app.run("ottla dev --help")
 
 
@@ -81,4 +85,5 @@ def test_the_api_of_the_go_module(app):
     app.run("go test -c -o tests")
     app.check_kill("./tests -test.run=Hold", whole_group=True)
     app.run("./tests -test.run=API", NOISY=app.noisy_binary())
+    app.run("./tests -test.run=Older", OTTLA_BIN=app.older_binary())
     assert not app.leftovers()

@@ -89,6 +89,10 @@ func Start(options Options) (*Cluster, error) {
 		return nil, fmt.Errorf("ottla dev failed to start: %w\n%s", err, cluster.Logs())
 	}
 	cluster.Brokers = strings.Split(cluster.BootstrapServers, ",")
+	// An older binary prints no properties, and has neither users nor TLS.
+	if cluster.LibrdkafkaProperties == nil {
+		cluster.LibrdkafkaProperties = map[string]string{"bootstrap.servers": cluster.BootstrapServers}
+	}
 	return cluster, nil
 }
 

@@ -39,8 +39,10 @@ export class Cluster {
     this.ready = ready;
     this.bootstrapServers = ready.bootstrap_servers;
     this.brokers = ready.bootstrap_servers.split(",");
-    this.librdkafkaProperties = ready.librdkafka_properties;
-    this.clientProperties = ready.client_properties;
+    // An older binary prints no properties, and has neither users nor TLS.
+    const plaintext = { "bootstrap.servers": ready.bootstrap_servers };
+    this.librdkafkaProperties = ready.librdkafka_properties ?? plaintext;
+    this.clientProperties = ready.client_properties ?? plaintext;
     this.caFile = ready.ca_file;
     this.schemaRegistryUrl = ready.schema_registry_url;
     this.controlUrl = ready.control_url;

@@ -17,8 +17,8 @@ const LOG_TAIL_BYTES = 64 * 1024;
 /** The line that the server prints when it is ready. */
 export interface Ready {
   bootstrap_servers: string;
-  client_properties: Record<string, string>;
-  librdkafka_properties: Record<string, string>;
+  client_properties?: Record<string, string>;
+  librdkafka_properties?: Record<string, string>;
   ca_file?: string;
   schema_registry_url: string;
   control_url: string;

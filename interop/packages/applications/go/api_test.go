@@ -26,6 +26,13 @@ func contains(t *testing.T, value any, text string) {
 	}
 }
 
+func TestOlderBinary(t *testing.T) {
+	kafka := ottla.New(t, ottla.Options{})
+	if kafka.LibrdkafkaProperties["bootstrap.servers"] != kafka.BootstrapServers {
+		t.Fatal(kafka.LibrdkafkaProperties)
+	}
+}
+
 func TestAPIControl(t *testing.T) {
 	t.Setenv("OTTLA_BIN", os.Getenv("NOISY"))
 	kafka := ottla.New(t, ottla.Options{})

@@ -36,10 +36,12 @@ class Cluster:
 
     def __init__(self, process: DevProcess, ready: Mapping[str, Any]) -> None:
         self.bootstrap_servers: str = ready["bootstrap_servers"]
+        # An older binary prints no properties, and has neither users nor TLS.
+        plaintext = {"bootstrap.servers": self.bootstrap_servers}
         #: All that confluent-kafka needs to connect, as the first user.
-        self.librdkafka_properties: dict[str, str] = ready.get("librdkafka_properties", {})
+        self.librdkafka_properties: dict[str, str] = ready.get("librdkafka_properties", plaintext)
         #: The same, with the names of Kafka's Java client.
-        self.client_properties: dict[str, str] = ready.get("client_properties", {})
+        self.client_properties: dict[str, str] = ready.get("client_properties", plaintext.copy())
         #: With TLS, the PEM certificate to trust.
         self.ca_file: str | None = ready.get("ca_file")
         self.schema_registry_url: str = ready.get("schema_registry_url", "")

@@ -18,8 +18,9 @@ import org.springframework.kafka.test.EmbeddedKafkaBroker;
 import org.springframework.kafka.test.EmbeddedKafkaKraftBroker;
 
 /** The attributes and effects of {@code @EmbeddedKafka}, without an application context. */
-@EmbeddedOttla(value = 2, ports = {0, 0}, topics = "orders", controlledShutdown = true, kraft = false, adminTimeout = 60,
-    brokerProperties = {"listeners=PLAINTEXT://localhost:0", "port=0", "log.dir=unused", "", "num.partitions:4"},
+@EmbeddedOttla(value = 2, ports = {0, 0}, topics = "orders", controlledShutdown = true, kraft = false,
+    adminTimeout = Integer.MAX_VALUE,
+    brokerProperties = {"listeners=PLAINTEXT://localhost:0", "port=0", "", "log.dir=unused\\", "num.partitions:4"},
     brokerPropertiesLocation = "classpath:/broker.properties", bootstrapServersProperty = "shop.servers")
 class AttributesTest {
     static final EmbeddedKafkaBroker BROKER = EmbeddedOttlaCondition.getBroker();

@@ -3,6 +3,7 @@ package io.ottla.spring;
 import io.ottla.Ottla;
 import io.ottla.OttlaException;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -45,7 +46,40 @@ final class EmbeddedOttlaBroker extends EmbeddedKafkaKraftBroker {
 
     @Override
     public void destroy() {
+        SystemProperties.restore(this);
         cluster.close();
+    }
+
+    @Override
+    public EmbeddedKafkaBroker brokerListProperty(String name) {
+        if (name != null && !name.isBlank()) {
+            SystemProperties.set(this, name, getBrokersAsString());
+        }
+        return super.brokerListProperty(name);
+    }
+
+    @Override
+    public EmbeddedKafkaKraftBroker kafkaPorts(int... ports) {
+        warnTooLate(Arrays.toString(ports), "ports");
+        return super.kafkaPorts(ports);
+    }
+
+    @Override
+    public EmbeddedKafkaBroker brokerProperties(Map<String, String> properties) {
+        properties.forEach(this::brokerProperty);
+        return this;
+    }
+
+    @Override
+    public EmbeddedKafkaBroker brokerProperty(String name, Object value) {
+        warnTooLate(name, "brokerProperties");
+        return super.brokerProperty(name, value);
+    }
+
+    /** Spring's running broker ignores these calls too, so an exception would fail tests that pass with it. */
+    private static void warnTooLate(String ignored, String attribute) {
+        BrokerFactory.LOG.warning(
+            "ignoring " + ignored + ", since the cluster is already running: use @EmbeddedOttla(" + attribute + ")");
     }
 
     @Override
@@ -127,7 +161,8 @@ final class EmbeddedOttlaBroker extends EmbeddedKafkaKraftBroker {
         if (newTopics.isEmpty()) {
             return errors;
         }
-        CreateTopicsOptions options = new CreateTopicsOptions().timeoutMs(adminTimeoutSeconds * 1000);
+        int timeoutMs = (int) Math.min(adminTimeoutSeconds * 1000L, Integer.MAX_VALUE);
+        CreateTopicsOptions options = new CreateTopicsOptions().timeoutMs(timeoutMs);
         try (AdminClient admin = AdminClient.create(cluster.clientProperties())) {
             admin.createTopics(newTopics, options).values().forEach((name, created) -> {
                 // A topic that the application has already created can be consumed too.
