@@ -143,7 +143,7 @@ def test_tables_go_on_with_a_second_broker_and_move_into_a_bucket(
     upsert(range(12))
     snapshot = lake.pyiceberg.table(TABLE).current_snapshot().snapshot_id
     second = start(stack, nodes.Ottla(directory / "second", {
-        **nodes.NO_HTTP, "node.id": 2, "process.roles": "broker", "listeners": f"PLAINTEXT://{LOOPBACK}:{{port}}",
+        **nodes.NO_HTTP, "node.id": 0, "process.roles": "broker", "listeners": f"PLAINTEXT://{LOOPBACK}:{{port}}",
         "controller.quorum.voters": f"1@{LOOPBACK}:{first.controller_port}",
     }))
     until("the warning", lambda: "ottla table move" in cli("job list --format json"))

@@ -5,6 +5,7 @@
 pub const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled.replicas";
 pub const FOLLOWER_THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";
 pub const BALANCER_JOURNAL: &str = "balancer.journal";
+pub const WAREHOUSE_BROKER: &str = "iceberg.warehouse.broker";
 pub const MIRROR_LINK: &str = "mirror.link";
 /// While this cluster-wide setting has a value, no job runs.
 pub const RECOVERY_HOLD: &str = "recovery.hold";
@@ -25,7 +26,7 @@ const INHERITED: &str = "\t\t";
 enum Kind {
     /// Refers to this cluster's brokers. Kafka's tools set it too, so it counts as the user's.
     Throttle,
-    /// State that refers to this cluster's reassignments, links or recovery.
+    /// State that refers to this cluster's brokers, reassignments, links or recovery.
     LocalState,
     /// State that a copy has too.
     CopiedState,
@@ -43,7 +44,7 @@ fn kind(name: &str) -> Option<Kind> {
         | FOLLOWER_THROTTLED_REPLICAS
         | "leader.replication.throttled.rate"
         | "follower.replication.throttled.rate" => Some(Kind::Throttle),
-        BALANCER_JOURNAL | MIRROR_LINK => Some(Kind::LocalState),
+        BALANCER_JOURNAL | MIRROR_LINK | WAREHOUSE_BROKER => Some(Kind::LocalState),
         RECOVERY_HOLD | RECOVERY_ACTIVATED => Some(Kind::LocalState),
         "mirror.secret.key" => Some(Kind::CopiedState),
         crate::PROTECT_SECRETS => Some(Kind::Initial),

@@ -8,6 +8,7 @@ mod checkpoint;
 mod compared;
 mod error;
 mod holds;
+mod local_warehouse;
 mod log;
 mod maintenance;
 mod output;
@@ -23,6 +24,7 @@ pub mod warehouse_metrics;
 mod writer;
 
 pub use holds::LogHolds;
+pub use local_warehouse::claim_warehouse;
 pub use scheduler::{Commands, Tables, write_metrics};
 pub use settings::{Request, TableSettings};
 pub use shared::{Registries, Shared};

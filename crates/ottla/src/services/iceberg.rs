@@ -8,7 +8,7 @@ use client_core::{ClientConfig, Cluster};
 use config::ServerConfig;
 use env::Env;
 use jobs::Halt;
-use lakehouse::{Commands, LogHolds, Registries, Shared, TableSettings, Tables};
+use lakehouse::{Commands, LogHolds, Registries, Shared, TableSettings, Tables, claim_warehouse};
 use node::StartError;
 use schema_client::Client;
 use service::{Host, Running, Service, run_jobs};
@@ -51,12 +51,14 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let (holds, jobs, own) = (Arc::new(LogHolds::default()), Arc::clone(&scheduler), view.clone());
     let measured = Arc::clone(&holds);
     view.add_metrics(move |text| measured.write_metrics(text));
+    let warehouse = commands.1.clone();
     running.until_stop(env, "table holds", |stop| async move {
         let apply = |offsets: &BTreeMap<(wire::Uuid, i32), i64>| own.set_table_offsets(offsets);
         tokio::select! {
             biased;
             _ = stop => {}
             () = holds.run(&jobs.env, &*jobs.host, own.changes.clone(), &apply) => {}
+            () = claim_warehouse(&jobs.env, &*jobs.host, own.changes.clone(), warehouse) => {}
         }
     });
     view.add_metrics(move |text| lakehouse::write_metrics(&scheduler, text));

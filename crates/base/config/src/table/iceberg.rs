@@ -57,6 +57,12 @@ pub(super) const BROKER_ROWS: &[Setting] = &[
         "Directory for the key indexes of upsert tables, which are rebuilt if they are lost. If \
          empty, one in the data directory.",
     ),
+    string("iceberg.warehouse.broker", "")
+        .cluster_wide()
+        .own()
+        .internal()
+        .works()
+        .doc("The broker whose data directory has the tables. It sets this when others join it."),
     string("iceberg.warehouse.url", "").own().works().doc(
         "Where tables are stored: `s3://bucket/prefix`, `gs://`, `az://` or `file:///directory`; \
          the same on all brokers. If empty, a single broker uses its data directory.",
@@ -129,11 +135,10 @@ pub(super) const TOPIC_ROWS: &[Setting] = &[
     long("iceberg.retention.ms", -1).at_least(-1).own().works().doc(
         "Age of a record's timestamp at which an append table deletes its row. -1 is unlimited.",
     ),
-    long("iceberg.snapshot.retention.ms", 86_400_000)
-        .at_least(0)
-        .own()
-        .works()
-        .doc("Age at which the table's snapshots expire. The current one and tagged ones stay."),
+    long("iceberg.snapshot.retention.ms", 86_400_000).at_least(0).own().works().doc(
+        "How long a snapshot stays after the next one is committed. Tagged ones and the last 10 \
+         stay longer, but the erasure of deleted rows expires all but the newest of those 10.",
+    ),
     string("iceberg.start", "earliest")
         .one_of(&["earliest", "latest"])
         .own()

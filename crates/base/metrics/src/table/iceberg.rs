@@ -13,7 +13,7 @@ metrics! {
     COMMITS: Counter "ottla_iceberg_commits_total" in "commits" ["topic"];
     /// Offsets of the topic that the table does not have yet.
     LAG: Gauge "ottla_iceberg_lag" in "records" ["topic"];
-    /// Expired segments that this broker keeps on disk for the table. Every replica's broker has it.
+    /// Expired segments, local or remote, that are kept for the table. Every replica's broker has it.
     HELD: Gauge "ottla_iceberg_held_bytes" in "bytes" ["topic"];
     /// The time of the last commit, since the Unix epoch.
     LAST_COMMIT: Gauge "ottla_iceberg_last_commit_timestamp_seconds" in "seconds" ["topic"];

@@ -57,10 +57,10 @@ impl Runner for Tables {
         TableSettings::read(&table, job.image, config).map_err(Halt::Blocked)
     }
 
-    /// The tables of a single broker stay with their files when others join, which get higher IDs.
+    /// The tables of a single broker stay with their files when others join.
     fn broker(image: &Image, config: &ServerConfig, name: &str) -> Option<i32> {
         if is_unshared(image, config) && has_catalog(image) {
-            return image.cluster.brokers.values().map(|it| it.id).min();
+            return crate::local_warehouse::broker(image);
         }
         jobs::placement(image, name)
     }

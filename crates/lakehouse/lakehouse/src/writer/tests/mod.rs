@@ -4,6 +4,7 @@ mod columns;
 mod gaps;
 mod holds;
 mod model;
+mod placement;
 mod rebuilds;
 mod replays;
 mod rollbacks;
