@@ -61,11 +61,12 @@ async fn claim(env: &Env, host: &dyn Host, id: i32, directory: PathBuf) -> Resul
         return Ok(());
     }
     let client = host.client().await.map_err(|halt| Error::Retry(halt.to_string()))?;
-    record(&Admin::new(&Cluster::new(env, client)), id).await
+    record(&Admin::new(&Cluster::new(env, client)), id)
+        .await
+        .map_err(|it| Error::Retry(it.to_string()))
 }
 
-pub(crate) async fn record(admin: &Admin, id: i32) -> Result<(), Error> {
+pub(crate) async fn record(admin: &Admin, id: i32) -> Result<(), client_core::Error> {
     let change = (Str::from(WAREHOUSE_BROKER), ConfigChange::Set(Str::copy_from(&id.to_string())));
-    admin.alter_configs(ResourceType::Broker.code(), &Str::from(""), vec![change]).await?;
-    Ok(())
+    admin.alter_configs(ResourceType::Broker.code(), &Str::from(""), vec![change]).await
 }
