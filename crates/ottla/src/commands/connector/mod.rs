@@ -19,8 +19,9 @@ use connector_exec::{EXAMPLES, PATH};
 use env::{Env, OsOptions};
 use kafka_tools::properties::Properties;
 use serde_json::Value;
-use web::Method;
+use web::header::WARNING;
 use web::url::encode;
+use web::{HeaderMap, Method};
 
 use crate::launch::start::read;
 
@@ -294,6 +295,7 @@ impl Worker {
                  --connect"
             )
         })?;
+        eprint!("{}", header_warnings(&reply.headers));
         let value = serde_json::from_slice(&reply.body).unwrap_or(Value::Null);
         let unexpected = |what: &str| {
             format!(
@@ -321,6 +323,13 @@ impl Worker {
         }
         Ok(value)
     }
+}
+
+/// One line for the quoted text of each `Warning` header.
+fn header_warnings(headers: &HeaderMap) -> String {
+    let texts =
+        headers.get_all(WARNING).iter().filter_map(|it| it.to_str().ok()?.split('"').nth(1));
+    texts.map(|it| format!("warning: {it}\n")).collect()
 }
 
 /// Any change may need a plugin, but of the reads only those of plugins and offsets do.
@@ -486,7 +495,16 @@ fn tested(report: &Value) -> (String, bool) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Method, PLUGIN_TIMEOUT, READ_TIMEOUT, timeout};
+    use super::{HeaderMap, Method, PLUGIN_TIMEOUT, READ_TIMEOUT, WARNING, timeout};
+
+    #[test]
+    fn each_warning_header_is_a_line() {
+        let mut headers = HeaderMap::new();
+        for value in [r#"199 - "a is down""#, r#"199 - "b is down""#] {
+            headers.append(WARNING, web::header::HeaderValue::from_static(value));
+        }
+        assert_eq!(super::header_warnings(&headers), "warning: a is down\nwarning: b is down\n");
+    }
 
     #[test]
     fn only_a_request_that_may_need_a_plugin_waits_for_a_jvm() {
