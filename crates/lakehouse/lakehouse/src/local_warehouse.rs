@@ -21,7 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// the catalog's topic, which it created alone, but which may be reassigned later.
 pub(crate) fn broker(image: &Image) -> Option<i32> {
     let catalog = image.topics.partition(ICEBERG_CATALOG, 0)?;
-    recorded(image).or(catalog.replicas.first().copied())
+    recorded(image).or_else(|| catalog.replicas.first().copied())
 }
 
 fn recorded(image: &Image) -> Option<i32> {
