@@ -42,8 +42,8 @@ impl Service {
     /// `ottla start --secure`.
     ///
     /// # Errors
-    /// The service of a profile or of another host is not found. The caller's default may be another
-    /// cluster's.
+    /// The service of a profile is not found, or a server on another host does not respond. The
+    /// caller's default may be another cluster's.
     pub fn by_default(
         env: &Env,
         url: Option<&str>,
@@ -77,12 +77,18 @@ impl Service {
             let port = servers.find(|it| env.block_on(is_this_host(env, &it.0))).map(|it| it.1);
             let has_saved_login = to.config.is_none() && port.is_some() && port == secure_port(env);
             if !has_saved_login {
-                let found = Self::of_cluster(env, connection, &properties, service);
-                // Beside a broker on this host, the service may be a process of its own.
-                if found.is_some() || port.is_none() {
-                    return found
-                        .map(Some)
-                        .ok_or_else(|| missing(&format!("OTTLA_SERVER={server}")));
+                if port.is_none() && !responds(env, connection.clone()) {
+                    return Err(missing(&format!("OTTLA_SERVER={server}")));
+                }
+                // If the brokers name no such service, it may be a process of its own.
+                if let Some(found) = Self::of_cluster(env, connection, &properties, service) {
+                    return Ok(Some(found));
+                }
+                if port.is_none() {
+                    eprintln!(
+                        "warning: cannot find the service in the cluster of OTTLA_SERVER={server}; \
+                         using the one on this host"
+                    );
                 }
             }
         }
@@ -183,6 +189,13 @@ async fn is_ottla(admin: &Admin, broker: i32) -> bool {
 async fn is_this_host(env: &Env, host: &str) -> bool {
     let addresses = env.network().resolve(host, 0).await.unwrap_or_default();
     addresses.into_iter().any(|address| env.network().bind_datagrams(address, None).is_ok())
+}
+
+fn responds(env: &Env, connection: ClientConfig) -> bool {
+    env.block_on(Box::pin(async {
+        let cluster = Cluster::new(env, connection);
+        cluster.metadata(Some(&[])).await.is_ok()
+    }))
 }
 
 /// The broker's port in the file that `ottla start --secure` has saved.
