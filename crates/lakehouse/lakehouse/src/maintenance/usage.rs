@@ -6,7 +6,6 @@ use crate::error::Error;
 use crate::table::Table;
 
 const PAUSE_MS: i64 = 600_000;
-const PAUSE_MIN_MS: i64 = 10_000;
 /// One request lists 1,000 files, so a table of any size costs one in 100 seconds.
 const PAUSE_PER_FILE_MS: i64 = 100;
 
@@ -32,8 +31,7 @@ impl Usage {
         // These stay after a failure.
         (self.bytes, self.due_ms) = (None, now_ms(table) + DAY_MS / 24);
         // With a short erasure delay, the size shows the erasure in time.
-        let mut pause_ms =
-            turn.erasure.map_or(PAUSE_MS, |it| (it.delay_ms / 2).clamp(PAUSE_MIN_MS, PAUSE_MS));
+        let mut pause_ms = turn.erasure.map_or(PAUSE_MS, |it| PAUSE_MS.min(it.delay_ms / 2));
         let mut bytes = 0;
         list(table, &mut |object| {
             bytes += object.size;
