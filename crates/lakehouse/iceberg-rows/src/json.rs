@@ -6,7 +6,7 @@ use std::sync::Arc;
 use config::iceberg::DeclaredColumn;
 use connector::{Kind, Schema, Value};
 use iceberg::{Field, Type};
-use schema::json::{Json, Number, Value as JsonValue};
+use schema::json::{Json, Number, Object, Value as JsonValue};
 use topic_rows::debezium::is_unavailable_json;
 use topic_rows::infer::{EXACT_MAX, JsonType};
 
@@ -28,9 +28,13 @@ pub(crate) struct Hints<'a> {
     pub(crate) is_captured: bool,
 }
 
-/// The columns by the names of their fields; `None` if a column was dropped.
 #[derive(Default)]
-pub(crate) struct JsonColumns(HashMap<String, Option<Column>>);
+pub(crate) struct JsonColumns {
+    /// By the names of their fields; `None` if a column was dropped.
+    by_name: HashMap<String, Option<Column>>,
+    /// The fields with a declared type. As in standard SQL, they match in any letter case.
+    declared: Vec<String>,
+}
 
 struct Column {
     at: usize,
@@ -59,24 +63,41 @@ impl JsonColumns {
             };
             (name.to_owned(), position(fields, id).map(column))
         });
-        JsonColumns(all.collect())
+        let declared = columns
+            .top_fields(Role::Field)
+            .filter(|it| !columns.is_legacy && columns.note(Note::Declared, it.1).is_some());
+        JsonColumns {
+            by_name: all.collect(),
+            declared: declared.map(|it| it.0.to_owned()).collect(),
+        }
+    }
+
+    /// Returns the letter case in which a declared column knows this field.
+    fn declared_as(&self, name: &str) -> Option<&str> {
+        self.declared.iter().map(String::as_str).find(|it| it.eq_ignore_ascii_case(name))
     }
 
     pub(crate) fn must_evolve(&self, json: &Json, hints: Hints<'_>) -> bool {
-        json.as_object().into_iter().flatten().any(|it| self.step(it.0, it.1, hints).is_some())
+        let Some(object) = json.as_object() else { return false };
+        object.iter().any(|it| self.step(object, it.0, it.1, hints).is_some())
     }
 
-    fn step(&self, name: &str, json: &Json, hints: Hints<'_>) -> Option<Step> {
+    fn step(&self, object: &Object, name: &str, json: &Json, hints: Hints<'_>) -> Option<Step> {
         let found = JsonType::of(json);
         if found == Some(JsonType::Null) {
             return None;
         }
         let tally = || hints.sample.tally(name, hints.is_captured);
-        let Some(column) = self.0.get(name) else {
+        let Some(column) = self.by_name.get(name) else {
+            if self.declared_as(name).is_some_and(|it| !object.contains_key(it)) {
+                return None;
+            }
             return match hints.declared.iter().find(|it| it.name.eq_ignore_ascii_case(name)) {
-                // Each letter case of a name has its own column, so these need a limit too.
-                Some(it) if self.0.len() < 2 * FIELDS_MAX => Some(Step::Add(Cell::declared(it.ty))),
-                _ if self.0.len() >= FIELDS_MAX || name.len() > NAME_BYTES_MAX => None,
+                // Two letter cases in one record are two columns, so these need a limit too.
+                Some(it) if self.by_name.len() < 2 * FIELDS_MAX => {
+                    Some(Step::Add(Cell::declared(it.ty)))
+                }
+                _ if self.by_name.len() >= FIELDS_MAX || name.len() > NAME_BYTES_MAX => None,
                 _ => found.map(|own| Step::Add(Cell::inferred(tally().usual().unwrap_or(own)))),
             };
         };
@@ -116,9 +137,10 @@ impl JsonColumns {
         for (name, id) in dropped {
             columns.place((TOP, fields), (Role::Field, &name), Some(id), None);
         }
-        let mut count = self.0.len();
-        for (name, json) in json.as_object().into_iter().flatten() {
-            match self.step(name, json, hints) {
+        let mut count = self.by_name.len();
+        let object = json.as_object();
+        for (name, json) in object.into_iter().flatten() {
+            match object.and_then(|it| self.step(it, name, json, hints)) {
                 Some(Step::Add(cell))
                     if count < FIELDS_MAX * (1 + usize::from(cell.digits.is_some())) =>
                 {
@@ -149,10 +171,12 @@ impl JsonColumns {
     ) -> Option<String> {
         if let JsonValue::Object(object) = &mut json.value {
             object.retain(|name, json| {
-                let column = match self.0.get(name) {
+                let other_case = || self.declared_as(name).and_then(|it| self.by_name.get(it));
+                let column = match self.by_name.get(name).or_else(other_case) {
                     _ if json.value == JsonValue::Null => return false,
                     None => return true,
                     Some(None) => return false,
+                    Some(Some(column)) if !row[column.at].is_null() => return true,
                     Some(Some(column)) => column,
                 };
                 if let Some(unavailable) =
@@ -216,6 +240,27 @@ pub(crate) fn unapplied(declared: &DeclaredColumn, table: &Table) -> Option<Stri
         "since the values are not JSON without a schema"
     };
     Some(format!("{} stays {}, {reason}", column.name, column.ty))
+}
+
+/// Warns if a declaration changes the unit of a timestamp column. Its rows cannot be converted,
+/// since they do not show whether they were numbers or text.
+pub(crate) fn new_unit(declared: &DeclaredColumn, table: &Table) -> Option<String> {
+    let (name, cell) = (&declared.name, Cell::declared(declared.ty));
+    let id = table.columns.top_fields(Role::Field).find(|it| it.0.eq_ignore_ascii_case(name))?.1;
+    let is_time = |ty: &Type| matches!(ty, Type::Timestamp | Type::Timestamptz);
+    let is_new = table.columns.note(Note::Declared, id)? != cell.digits?;
+    (is_new && is_time(&cell.ty) && is_time(&table.schema.field(id)?.ty)).then(|| {
+        format!("earlier rows keep the former unit of {name}, until you run `ottla table rebuild`")
+    })
+}
+
+/// Warns if the column of a time partition is null in all rows, as after a typing error.
+pub(crate) fn unfilled_time(name: &str, table: &Table) -> Option<String> {
+    let id = table.schema.fields.iter().find(|it| it.name == name)?.id;
+    let mut filled =
+        [Role::Field, Role::Key, Role::Own].into_iter().flat_map(|it| table.columns.top_fields(it));
+    (table.has_plain_json() && filled.all(|it| it.1 != id))
+        .then(|| format!("iceberg.partition.by: no record has had a value for {name}"))
 }
 
 fn can_retype(columns: &Columns, column: &Field) -> bool {

@@ -31,6 +31,8 @@ pub struct Mapper {
     options: Options,
     /// [`Options::columns`] and [`Options::times`].
     declared: Vec<DeclaredColumn>,
+    /// From [`json::new_unit`]. The table forgets the former unit with its next row.
+    new_unit: Option<String>,
     keys: Decoder,
     values: Decoder,
     sample: Sample,
@@ -54,6 +56,7 @@ impl Mapper {
             values: Decoder::new(Part::Value, &options.topic, options.value_format),
             options,
             declared,
+            new_unit: None,
             sample: Sample::default(),
             pinned: Vec::new(),
             skips_tombstones: false,
@@ -84,6 +87,9 @@ impl Mapper {
         match table.formats {
             _ if !table.exists => self.create(),
             Some(formats) if table.has_plain_json() => {
+                if self.new_unit.is_none() {
+                    self.new_unit = self.declared.iter().find_map(|it| json::new_unit(it, table));
+                }
                 let (mut schema, mut columns) = (table.schema.clone(), table.columns.clone());
                 json::declare(&self.declared, &mut columns, &mut schema.fields);
                 if schema == table.schema {
@@ -96,11 +102,15 @@ impl Mapper {
         }
     }
 
-    /// Returns a warning with the columns that [`Mapper::declare`] could not give their types.
+    /// Returns a warning with the columns that [`Mapper::declare`] could not give their types,
+    /// or else with a time partition that no record fills.
     pub fn unapplied_columns(&self) -> Option<String> {
         let all = self.options.columns.iter().filter_map(|it| json::unapplied(it, &self.table));
-        let reasons = all.collect::<Vec<_>>().join("; ");
-        (!reasons.is_empty()).then(|| format!("iceberg.columns is not fully applied: {reasons}"))
+        let reasons = all.chain(self.new_unit.clone()).collect::<Vec<_>>().join("; ");
+        if reasons.is_empty() {
+            return self.options.times.iter().find_map(|it| json::unfilled_time(it, &self.table));
+        }
+        Some(format!("iceberg.columns is not fully applied: {reasons}"))
     }
 
     /// Asks for a table if its columns and its key are known.

@@ -202,3 +202,31 @@ fn a_declared_type_that_cannot_apply_is_reported() {
     let found = warning(&lake, "b string, l json");
     assert!(found.contains("b stays binary") && found.contains("l stays list<int>"), "{found}");
 }
+
+#[test]
+fn a_declared_column_takes_its_field_in_any_letter_case() {
+    let mut lake = Lake::default();
+    lake.options.columns = config::iceberg::declared_columns("id long").unwrap();
+    assert_eq!(lake.show(b"", br#"{"id":1}"#), "id=1");
+    assert_eq!(lake.show(b"", br#"{"Id":2}"#), "id=2");
+    assert_eq!(lake.show(b"", br#"{"ID":3,"Id":4}"#), r#"id=3 _rest={"Id":4}"#);
+    assert_eq!(lake.show(b"", br#"{"ID":5,"id":6}"#), "id=6 ID_2=5");
+}
+
+#[test]
+fn an_unfilled_time_partition_and_a_new_unit_are_reported() {
+    let warning = |lake: &Lake| {
+        let mut mapper = Mapper::new(lake.options.clone());
+        mapper.bind(&lake.schema, lake.last_id, &lake.properties).unwrap();
+        assert_eq!(mapper.declare(), Ok(()));
+        mapper.unapplied_columns().unwrap_or_default()
+    };
+    let mut lake = Lake::default();
+    lake.options.times = vec!["_timestamp".to_owned(), "at".to_owned()];
+    lake.show(b"", br#"{"n":1}"#);
+    assert!(warning(&lake).ends_with("no record has had a value for at"));
+    lake.show(b"", br#"{"at":1700000000}"#);
+    assert_eq!(warning(&lake), "");
+    lake.options.columns = config::iceberg::declared_columns("at timestamptz(seconds)").unwrap();
+    assert!(warning(&lake).contains("earlier rows keep the former unit of at"));
+}
