@@ -11,7 +11,7 @@ from confluent_kafka import Producer
 from harness import nodes
 from harness.databases import PostgresSource
 from harness.eventually import eventually
-from harness.local_cluster import ottla
+from harness.local_cluster import error_of, ottla
 from harness.servers import LOOPBACK, started
 from harness.waiting import succeed, until
 from harness.worker import ConnectApi
@@ -141,6 +141,7 @@ def test_a_late_start_and_a_bad_record_that_stops_the_table(lake):
     lake.ottla("table", "resume", "t", "--skip")
     expect_numbers(lake, [3, 6])
     expect_rows(lake.judges, "kafka.t_errors", "value", [(b"{",)])
+    assert "iceberg.start=earliest" in error_of(lambda: lake.ottla("table", "rebuild", "t"))
 
 
 def test_keys_beyond_the_budget_move_to_the_disk(stack, directory):

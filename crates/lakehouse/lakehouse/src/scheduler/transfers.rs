@@ -34,6 +34,12 @@ pub(super) async fn check_loss(
     };
     let problem = match lost {
         Ok(0) => return Ok(()),
+        _ if settings.config.start == "latest" => {
+            return Err(rejected(
+                "with iceberg.start=latest, a rebuild would lose all rows; set \
+                 iceberg.start=earliest first, or use --accept-data-loss for an empty table",
+            ));
+        }
         Ok(rows) => format!("would lose {rows} of the rows, whose records it cannot read again"),
         Err(error) => format!("may lose rows, which cannot be counted ({error})"),
     };
