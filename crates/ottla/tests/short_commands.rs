@@ -15,7 +15,9 @@ struct User(Process);
 
 impl User {
     fn new(name: &str) -> Self {
-        let user = Self(Process::start_with(name, "offsets.topic.num.partitions=1\n"));
+        let settings = "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n\
+                        transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n";
+        let user = Self(Process::start_with(name, settings));
         let registry = format!("schema.registry.url=http://127.0.0.1:{}", user.0.schemas_port);
         user.file("client", &registry);
         user.ok(&format!("profile create own --brokers 127.0.0.1:{} --config client", user.0.port));
@@ -95,6 +97,7 @@ fn a_command_on_several_topics_reports_each() {
     user.ok("topic delete absent --if-exists");
     user.fails("user delete x y", &["user x does not", "user y does not"]);
     user.fails("delete-data --data-dir . --execute", &["the working directory"]);
+    assert_eq!(user.ok("cluster info").lines().next(), user.ok("cluster").lines().next());
     user.fails("stop", &["kafka-server-stop"]);
 }
 
@@ -110,6 +113,9 @@ fn a_group_continues_after_what_was_printed_or_where_it_was_moved() {
     assert_eq!(user.json("group seek g --shift-by -1"), moved);
     assert_eq!(user.json("group seek copy --to-group g")[0]["after"], 3);
     user.ok("topic create u -p 2");
+    let some = user.json("group seek copy --to start --topics t,u:1 --dry-run");
+    assert!(some[1]["partition"] == 1 && some[2].is_null(), "{some}");
+    user.ok("group seek copy --to start --topic u:0,1");
     user.ok("group seek copy --to start --topics u");
     user.fails("group offset-delete copy -t t -t u:0,2", &["no offset in u:2"]);
     user.ok("group offset-delete copy -t t -t u:0");
@@ -160,6 +166,39 @@ fn binary_records_are_copied_exactly() {
         let errors = user.run(line, input.as_bytes(), 0).stderr;
         assert!(String::from_utf8_lossy(&errors).contains("to copy records exactly"), "{input}");
     }
+}
+
+#[test]
+fn the_topic_limits_the_size_of_a_record() {
+    let user = User::new("short-large");
+    let input = format!("a\n{}\nc\n", "b".repeat(1_100_000));
+    user.ok("topic create large -c max.message.bytes=2000000");
+    user.run("record write large", input.as_bytes(), 0);
+    assert_eq!(user.ok("record read large --values").len(), input.len());
+    let errors = user.run("record write small", input.as_bytes(), 1).stderr;
+    assert!(String::from_utf8_lossy(&errors).contains("the first that failed is record 2"));
+    assert_eq!(user.ok("record read small --values"), "a\n");
+    user.run("record write small -z zstd", input.as_bytes(), 0);
+}
+
+#[test]
+fn a_read_says_that_it_waits_for_a_transaction() {
+    let user = User::new("short-transaction");
+    let server = format!("--bootstrap-server 127.0.0.1:{} --topic t", user.0.port);
+    user.ok("topic create t");
+    let produce = format!(
+        "kafka-producer-perf-test {server} --num-records 50 --record-size 1 --throughput 1 \
+         --transaction-duration-ms 60000"
+    );
+    let mut producer = user.command(&produce).spawn().expect("a producer");
+    user.ok(&format!(
+        "kafka-console-consumer {server} --partition 0 --offset 0 --max-messages 1 --timeout-ms 50000"
+    ));
+    producer.kill().and_then(|()| producer.wait()).expect("the producer ends");
+    let mut reader = user.command("record read t").spawn().expect("a reader");
+    let warning = BufReader::new(reader.stderr.take().expect("its errors")).lines().next();
+    reader.kill().and_then(|()| reader.wait()).expect("the reader ends");
+    assert!(warning.expect("a line").expect("text").contains("open transaction in t-0"));
 }
 
 #[test]

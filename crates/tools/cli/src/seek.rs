@@ -20,7 +20,8 @@ pub struct SeekArguments {
     #[command(flatten)]
     target: SeekTarget,
     /// Only these topics, which may be new to the group. The default is those with an offset.
-    #[arg(long, visible_alias = "topic", value_delimiter = ',')]
+    /// `orders:0,1` names partitions.
+    #[arg(long, visible_alias = "topic")]
     topics: Vec<String>,
     /// Only these partitions of the topics.
     #[arg(long, short, alias = "partition", value_delimiter = ',', requires = "topics")]
@@ -143,8 +144,9 @@ async fn plan(
         None => own.clone(),
     };
     let mut wanted = Vec::new();
-    for topic in &arguments.topics {
-        wanted.extend(partitions(admin.cluster(), topic, &arguments.partitions).await?);
+    for (topic, own) in arguments.topics.iter().map(String::as_str).flat_map(selections) {
+        let only = if own.is_empty() { &arguments.partitions } else { &own };
+        wanted.extend(partitions(admin.cluster(), topic, only).await?);
     }
     if arguments.topics.is_empty() {
         // A partition without an offset would otherwise follow `auto.offset.reset`.
@@ -171,6 +173,26 @@ async fn plan(
         true
     });
     Ok(base)
+}
+
+/// Splits `a,b:0,1` into topics and their partitions. What is malformed stays in the topic's name.
+fn selections(list: &str) -> Vec<(&str, Vec<i32>)> {
+    let mut all: Vec<(&str, Vec<i32>)> = Vec::new();
+    for word in list.split(',') {
+        if let Some((_, indexes)) = all.last_mut()
+            && !indexes.is_empty()
+            && let Ok(index) = word.parse::<i32>()
+        {
+            indexes.push(index);
+        } else if let Some((topic, first)) = word.split_once(':')
+            && let Ok(index) = first.parse::<i32>()
+        {
+            all.push((topic, vec![index]));
+        } else {
+            all.push((word, Vec::new()));
+        }
+    }
+    all
 }
 
 /// Deletes nothing if one of `topics` has no offset, since that is probably a typing error.

@@ -43,6 +43,9 @@ pub(crate) const fn value(name: &'static str, shown: &'static str, doc: &'static
 const COMMON: [Spec; 2] =
     [flag("help", "Print usage information."), flag("version", "Display the version.")];
 
+/// Options that Kafka 4.0 removed, and their successors. Scripts for older images still use them.
+const RENAMED: [(&str, &str); 2] = [("broker-list", "bootstrap-server"), ("whitelist", "include")];
+
 /// The reason why a command line is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -99,7 +102,9 @@ impl Options {
     }
 
     fn find(&self, name: &str) -> Result<&Spec, Refused> {
-        if let Some(exact) = self.all().find(|spec| spec.name == name) {
+        let successor =
+            || self.all().find(|spec| RENAMED.iter().any(|it| it.0 == name && it.1 == spec.name));
+        if let Some(exact) = self.all().find(|spec| spec.name == name).or_else(successor) {
             return Ok(exact);
         }
         let mut begin = self.all().filter(|spec| !name.is_empty() && spec.name.starts_with(name));
@@ -307,6 +312,15 @@ mod tests {
         assert!(given.has("codec") && given.all("codec").is_empty());
         assert!(given.has("from-beginning"));
         assert_eq!(given.words, ["word"]);
+    }
+
+    #[test]
+    fn a_removed_option_means_its_successor_unless_the_tool_still_has_it() {
+        const SPECS: &[Spec] = &[value("bootstrap-server", "", ""), value("broker-list", "", "")];
+        let meaning = |specs| Options { specs, ..OPTIONS }.find("broker-list").map(|it| it.name);
+        assert_eq!(meaning(&SPECS[..1]), Ok("bootstrap-server"));
+        assert_eq!(meaning(SPECS), Ok("broker-list"));
+        assert!(meaning(&[]).is_err());
     }
 
     #[test]

@@ -126,7 +126,7 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
     let mut decoding = (!arguments.raw).then(|| Decoding::new(&arguments.registry, &registry));
     // When the positions were last compared, and what they were.
     let mut checked = (cluster.env().now(), begins.clone());
-    let mut reported = None;
+    let (mut reported, mut has_named_transaction) = (None, false);
     while left > 0 && (arguments.follow || !is_there(&consumer)) {
         let polled = consumer.poll(if is_there(&consumer) { TIMEOUT } else { PAUSE }).await;
         if polled.is_err() || cluster.env().now() >= checked.0 + STALL {
@@ -136,6 +136,10 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
             let positions: Partitions<i64> = positions.collect();
             let mut stalled = positions.clone();
             stalled.retain(|partition, at| polled.is_err() || checked.1.get(partition) == Some(at));
+            if !has_named_transaction && let Some(text) = open_transaction(&consumer, &stalled) {
+                context.terminal.print_error(text);
+                has_named_transaction = true;
+            }
             check_readable(&cluster, stalled.clone()).await?;
             if arguments.follow && polled.as_ref().is_ok_and(Vec::is_empty) {
                 report_outage(context, &wanted, &mut reported).await;
@@ -161,6 +165,16 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
         context.terminal.print_error("no records");
     }
     Ok(consumer.close().await?)
+}
+
+/// Returns a warning if a partition has stalled at its last stable offset. To stop there would leave
+/// out the committed records after it.
+fn open_transaction(consumer: &Consumer, stalled: &Partitions<i64>) -> Option<String> {
+    let (topic, partition) = stalled.keys().find(|at| consumer.lag(at) == Some(0))?;
+    Some(format!(
+        "warning: waiting for an open transaction in {topic}-{partition}; \
+         `ottla kafka-transactions` finds and aborts it"
+    ))
 }
 
 /// `--follow` outlasts an outage, but reports it once.

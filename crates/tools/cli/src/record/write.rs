@@ -40,6 +40,9 @@ pub struct WriteArguments {
     /// The target partition. By default, it is chosen by the key.
     #[arg(long, short)]
     partition: Option<i32>,
+    /// The compression codec: none, gzip, snappy, lz4 or zstd.
+    #[arg(long, short = 'z', default_value = "none", value_name = "CODEC")]
+    compression: String,
     /// Takes whole records, as `record read --raw --format json` prints them: key, value, headers and time.
     #[arg(long, conflicts_with_all = ["key", "key_until", "tombstone"])]
     from_json: bool,
@@ -72,11 +75,14 @@ impl WriteArguments {
 
 /// The maximum number of records that wait for their delivery.
 const WAITING_MAX: usize = 10_000;
+/// A record of more bytes is sent alone, so that nothing is written after it if the topic rejects it.
+const LARGE: usize = 1_000_000;
 /// If the producer makes no progress for this long, the leaders are asked why.
 const STALL: Duration = Duration::from_secs(3);
 
 pub(crate) async fn run(arguments: WriteArguments, context: &mut Context<'_>) -> Result<(), Error> {
     let template = template(&arguments)?;
+    let config = producer_config(&arguments)?;
     let cluster = context.admin.cluster().clone();
     let known = cluster.partitions(&template.topic, true).await?;
     if let Some(partition) = arguments.partition
@@ -93,7 +99,7 @@ pub(crate) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
         let latest = arguments.registry.latest(context, (&arguments.topic, part));
         schemas.push((part, Box::pin(latest).await?));
     }
-    let producer = Producer::new(&cluster, ProducerConfig::default());
+    let producer = Producer::new(&cluster, config);
     let mut writing = Writing { producer, targets, schemas, waiting: Vec::new(), written: 0 };
     if arguments.tombstone {
         writing.send(Ok(template), context).await?;
@@ -112,6 +118,21 @@ pub(crate) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
     }
     writing.producer.close().await;
     Ok(())
+}
+
+/// The size of a record is left to the topic's `max.message.bytes`, as far as the buffer allows.
+fn producer_config(arguments: &WriteArguments) -> Result<ProducerConfig, Error> {
+    let defaults = ProducerConfig::default();
+    let mut config = ProducerConfig { request_size_max: defaults.buffer_memory, ..defaults };
+    config
+        .set("compression.type", &arguments.compression)
+        .map_err(|error| Error::Refused(error.to_string()))?;
+    Ok(config)
+}
+
+fn is_large(record: &ProducerRecord) -> bool {
+    let headers = record.headers.iter().map(|header| &header.value);
+    headers.chain([&record.key, &record.value]).flatten().map(Bytes::len).sum::<usize>() > LARGE
 }
 
 /// Fails if the log of every target partition is offline. Other errors are left to the producer,
@@ -264,11 +285,15 @@ impl Writing {
                 return Err(Error::Refused(format!("record {}: {error}", self.written + 1)));
             }
         };
-        if self.waiting.len() >= WAITING_MAX {
+        let is_alone = is_large(&record);
+        if is_alone || self.waiting.len() >= WAITING_MAX {
             self.settle(context).await?;
         }
         let sending = Box::pin(self.producer.send(record));
         self.waiting.push(watched(sending, &self.targets, context).await?);
+        if is_alone {
+            self.settle(context).await?;
+        }
         Ok(())
     }
 
@@ -291,8 +316,15 @@ impl Writing {
     /// Waits until all records are written. With JSON output, prints their offsets.
     async fn settle(&mut self, context: &mut Context<'_>) -> Result<(), Error> {
         watched(self.producer.flush(), &self.targets, context).await;
+        let mut first_failure = None;
         for delivery in self.waiting.drain(..) {
-            let delivered = delivery.settled().await.map_err(|error| (*error).clone())?;
+            let delivered = match delivery.settled().await {
+                Ok(delivered) => delivered,
+                Err(error) => {
+                    first_failure = first_failure.or(Some((self.written + 1, error)));
+                    continue;
+                }
+            };
             self.written += 1;
             if context.format == Format::Json {
                 let stored = serde_json::json!({
@@ -303,6 +335,13 @@ impl Writing {
                 context.terminal.print(stored.to_string())?;
             }
         }
-        Ok(context.terminal.flush()?)
+        context.terminal.flush()?;
+        let Some((number, error)) = first_failure else { return Ok(()) };
+        if self.written > 0 {
+            let records = counted(self.written, "record");
+            let text = format!("wrote {records}; the first that failed is record {number}");
+            context.terminal.print_error(text);
+        }
+        Err((*error).clone().into())
     }
 }
