@@ -5,7 +5,10 @@ mkdir -p "$1/opt/java"
 root=$(readlink -f "$1") java=$(readlink -f /usr/bin/java) libraries=/lib/$(uname -m)-linux-gnu
 cd "${java%/bin/java}"
 # Debian links the configuration and the trust store to /etc.
-find -L bin/java conf lib release -type f -exec cp -L --parents -t "$root/opt/java" {} +
+find -L bin/java bin/keytool conf docs/copyright legal lib release -type f \
+    -exec cp -L --parents -t "$root/opt/java" {} +
+# Without a locale, Java encodes file names and variables as ASCII.
+cp -R --parents /usr/lib/locale/C.utf8 "$root"
 needed=$(ldd bin/java lib/server/libjvm.so lib/libnet.so lib/libzip.so)
 # The native code in jars, such as Snappy's, also links to the last three.
 for library in $(echo "$needed" | grep -oE '[[:space:]]/lib[^ ]*' | sort -u) \

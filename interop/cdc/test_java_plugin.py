@@ -47,6 +47,8 @@ def check_undo(cluster: OneNode) -> None:
 
 
 def test_a_jar_beside_a_built_in_connector(stack: ExitStack, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The transform checks that the JVM uses UTF-8 nevertheless.
+    monkeypatch.setenv("LC_ALL", "C")
     cluster = OneNode(stack, directory, install(directory, monkeypatch))
     url, copy, file = cluster.listeners["connect.listeners"], directory / "copy", directory / "numbers.json"
     node = cluster.node.process

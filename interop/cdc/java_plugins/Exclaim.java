@@ -1,5 +1,6 @@
 package example;
 
+import java.nio.charset.Charset;
 import java.util.Map;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.connect.connector.ConnectRecord;
@@ -15,7 +16,12 @@ public class Exclaim<R extends ConnectRecord<R>> implements Transformation<R> {
         return record;
     }
 
+    public void configure(Map<String, ?> config) {
+        if (!Charset.defaultCharset().name().equals("UTF-8")) {
+            throw new IllegalStateException("the default charset is " + Charset.defaultCharset());
+        }
+    }
+
     public ConfigDef config() { return new ConfigDef(); }
-    public void configure(Map<String, ?> config) {}
     public void close() {}
 }

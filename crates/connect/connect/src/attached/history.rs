@@ -8,8 +8,16 @@ use web::audit::ChangeRecorder;
 use super::{Attached, Call, Remote};
 use crate::api::denied;
 use crate::error::ApiError;
-use crate::java::JavaWorker;
+use crate::java::{JavaWorker, OfflineChange};
 use crate::store::SEALED_CONFIG;
+
+fn offline_change(call: &Call) -> Option<OfflineChange> {
+    match (call.method.as_str(), call.segments.as_slice()) {
+        ("DELETE", [_, _]) => Some(OfflineChange::Delete),
+        ("PUT", [_, _, action]) if action == "pause" => Some(OfflineChange::Pause),
+        _ => None,
+    }
+}
 
 impl Attached {
     /// The Java workers, if the config is one that they had, and the caller may create it there.
@@ -29,11 +37,19 @@ impl Attached {
             return call.send(remote).await;
         };
         let call = self.unsealed(call, worker, name).await?;
-        let Some(recorder) = ChangeRecorder::current() else { return call.send(remote).await };
         // What others change while the JVM starts is not this caller's change.
-        worker.address().await?;
+        let offline = match worker.address().await {
+            Ok(_) => None,
+            Err(error) => Some(offline_change(&call).ok_or(error)?),
+        };
+        let send = Box::pin(async {
+            let Some(change) = offline else { return call.send(remote).await };
+            let status = if matches!(change, OfflineChange::Pause) { 202 } else { 204 };
+            worker.change(name, change).await.map(|()| Response::new(status, "", String::new()))
+        });
+        let Some(recorder) = ChangeRecorder::current() else { return send.await };
         let before = worker.snapshot(name).await?;
-        let response = call.send(remote).await;
+        let response = send.await;
         // A request that timed out may have been executed.
         if !matches!(&response, Ok(it) if (400..500).contains(&it.status)) {
             match worker.change_since(name, &before).await {

@@ -10,6 +10,7 @@ mod process;
 mod secrets;
 mod store;
 mod supervisor;
+mod variables;
 mod worker_file;
 
 use std::collections::BTreeMap;
@@ -32,13 +33,14 @@ use crate::rest_address::RestAddress;
 use crate::settings::{Mode, WorkerSettings};
 pub use login::JavaLogin;
 use process::Runtime;
+pub(crate) use store::OfflineChange;
 use store::Store;
 
 /// The connector setting with which `java` selects a jar's class over the built-in one.
 pub(crate) const RUNTIME: &str = "ottla.runtime";
 /// How long a request waits for a JVM, which goes on without it.
 const WAIT_MAX: Duration = Duration::from_secs(90);
-const READ_MAX: Duration = Duration::from_secs(15);
+const TOPIC_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Values = BTreeMap<String, String>;
 
@@ -150,7 +152,7 @@ impl JavaWorker {
                 None => Ok(BTreeMap::new()),
             }
         };
-        let read = timeout(READ_MAX, Box::pin(read)).await;
+        let read = timeout(TOPIC_TIMEOUT, Box::pin(read)).await;
         read.map_err(|_| unavailable("timed out reading its config topic"))?.map_err(unavailable)
     }
 
@@ -166,6 +168,15 @@ impl JavaWorker {
             State::Ready { address, .. } => Ok(address),
             State::Failed(error) => Err(error),
         }
+    }
+
+    /// Writes to the config topic itself, for when the JVM is down.
+    pub(crate) async fn change(&self, name: &str, change: OfflineChange) -> Result<(), ApiError> {
+        let store = self.0.store.get().ok_or_else(|| unavailable("it has no config topic"))?;
+        let written = timeout(TOPIC_TIMEOUT, Box::pin(store.change(name, change))).await;
+        // Not 503, because the records may have been written.
+        written
+            .map_err(|_| ApiError::internal("timed out writing the Java worker's config topic"))?
     }
 
     fn note_request(&self) {

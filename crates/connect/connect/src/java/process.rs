@@ -13,7 +13,8 @@ use tokio::time::timeout;
 use tracing::Level;
 
 use super::counters::AGENT;
-use super::unavailable;
+use super::variables::is_inherited;
+use super::{Values, unavailable};
 use crate::error::ApiError;
 
 /// Prefixes of the broker's jars. Plugin discovery reads the whole class path, once for each plugin.
@@ -27,9 +28,9 @@ const UNUSED_JARS: [&str; 8] = [
     "scala-",
     "trogdor",
 ];
-/// Prefixes of the variables that hold this process's settings, and so its passwords.
-const OWN_VARIABLES: [&str; 5] = ["KAFKA_", "OTTLA_", "CONNECT_", "KSQL_", "SCHEMA_REGISTRY_"];
-const OPTIONS: [&str; 3] = ["-Xmx2g", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true"];
+/// Without a locale, Java 17's default charset is ASCII, and plugins write `?` for other characters.
+const OPTIONS: [&str; 4] =
+    ["-Dfile.encoding=UTF-8", "-Xmx2g", "-XX:+ExitOnOutOfMemoryError", "-Djava.awt.headless=true"];
 /// The types of plugins that the REST API lists.
 const LISTED: [&str; 6] =
     ["source", "sink", "converter", "header_converter", "transformation", "predicate"];
@@ -103,6 +104,7 @@ impl Runtime {
         env: &Env,
         directory: TempDir,
         arguments: &[&str],
+        worker: &Values,
     ) -> io::Result<Jvm> {
         let (files, path) = (env.files().clone(), directory.path().join("log4j2.properties"));
         let logging = format!("-Dlog4j2.configurationFile={}", path.display());
@@ -111,7 +113,7 @@ impl Runtime {
         let mut words = vec![java.as_str(), logging.as_str(), "-cp", self.class_path.as_str()];
         words.extend_from_slice(&OPTIONS);
         words.extend_from_slice(arguments);
-        Jvm::start(env, directory, &words).await
+        Jvm::start(env, directory, &words, worker).await
     }
 
     /// Lists the plugins with `connect-plugin-path`, which needs no cluster.
@@ -125,7 +127,8 @@ impl Runtime {
             }
         }
         let directory = TempDir::new().map_err(unavailable)?;
-        let mut jvm = self.start(env, directory, &arguments).await.map_err(unavailable)?;
+        let mut jvm =
+            self.start(env, directory, &arguments, &Values::new()).await.map_err(unavailable)?;
         let mut plugins = Vec::new();
         let read = async {
             while let Some(line) = jvm.line().await {
@@ -159,11 +162,16 @@ pub(super) struct Jvm {
 }
 
 impl Jvm {
-    async fn start(env: &Env, directory: TempDir, words: &[&str]) -> io::Result<Self> {
+    async fn start(
+        env: &Env,
+        directory: TempDir,
+        words: &[&str],
+        worker: &Values,
+    ) -> io::Result<Self> {
         let all = Vec::from_iter(std::env::vars_os());
         let mut variables: Vec<(&str, OsString)> =
             all.iter().filter_map(|it| Some((it.0.to_str()?, it.1.clone()))).collect();
-        variables.retain(|(name, _)| !OWN_VARIABLES.iter().any(|it| name.starts_with(it)));
+        variables.retain(|(name, _)| is_inherited(env.files(), worker, name));
         let mut program = env.run_program(Path::new("/bin/sh"), &variables)?;
         let quoted = |word: &str| format!("'{}'", word.replace('\'', "'\\''"));
         let script = format!(
@@ -253,7 +261,10 @@ mod tests {
     async fn start(env: &Env, script: &str) -> (Jvm, PathBuf) {
         let directory = TempDir::new().unwrap();
         let path = directory.path().to_owned();
-        (Jvm::start(env, directory, &["/bin/sh", "-c", script]).await.unwrap(), path)
+        (
+            Jvm::start(env, directory, &["/bin/sh", "-c", script], &Values::new()).await.unwrap(),
+            path,
+        )
     }
 
     #[test]

@@ -14,10 +14,17 @@ use super::secrets::Secrets;
 use crate::Properties;
 use crate::error::ApiError;
 use crate::settings::InternalTopic;
-use crate::store::{Entry, Log, Producers, Target};
+use crate::store::{Entry, Log, Producers, Target, removal_records, target_record};
 
 /// Kafka Connect logs this record and skips it. By its prefix, it is not a job for mirror links.
 const SECRETS_KEY: &str = "session-key-ottla-java";
+
+/// A change that needs no JVM, so that a connector which crashes it can be taken out.
+#[derive(Clone, Copy)]
+pub(crate) enum OfflineChange {
+    Pause,
+    Delete,
+}
 
 #[derive(Default)]
 struct Content {
@@ -98,6 +105,14 @@ impl Store {
     pub(super) async fn connectors(&self) -> Result<BTreeMap<String, Properties>, ApiError> {
         self.log.catch_up().await?;
         Ok(self.content.lock().connectors.clone())
+    }
+
+    pub(super) async fn change(&self, name: &str, change: OfflineChange) -> Result<(), ApiError> {
+        let records = match change {
+            OfflineChange::Pause => vec![target_record(name, Target::Paused)],
+            OfflineChange::Delete => removal_records(name),
+        };
+        self.log.write(records).await
     }
 
     pub(super) fn target(&self, name: &str) -> Target {

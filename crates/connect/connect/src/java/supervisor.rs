@@ -15,7 +15,7 @@ use super::counters::{AGENT, RULES, RULES_FILE};
 use super::process::{Jvm, Runtime};
 use super::secrets::{LOOPBACK, Secrets};
 use super::store::Store;
-use super::{JavaWorker, State, unavailable, worker_file};
+use super::{JavaWorker, State, unavailable, variables, worker_file};
 use crate::error::ApiError;
 use crate::rest_address::RestAddress;
 
@@ -106,6 +106,9 @@ impl JavaWorker {
         self.write_files(&launch).await?;
         let file = directory.path().join(WORKER_FILE).display().to_string();
         let options = self.0.settings.all.given("java.options").unwrap_or_default();
+        if options.is_empty() {
+            variables::warn_of_ignored_options();
+        }
         let mut agent = None;
         // A JVM has room for one exporter.
         if let Some(jar) = runtime.agent.as_ref().filter(|_| !options.contains(AGENT)) {
@@ -118,7 +121,9 @@ impl JavaWorker {
         arguments
             .extend_from_slice(&["org.apache.kafka.connect.cli.ConnectDistributed", file.as_str()]);
         tracing::info!("starting the Java worker {}", launch.worker_id);
-        let jvm = jvm.insert(runtime.start(env, directory, &arguments).await.map_err(failed)?);
+        let worker = worker_file::values(&self.0.settings, None);
+        let jvm =
+            jvm.insert(runtime.start(env, directory, &arguments, &worker).await.map_err(failed)?);
         tokio::select! {
             biased;
             exit = jvm.exited() => Err(exit.map_or_else(failed, |()| failed("the JVM exited"))),

@@ -248,8 +248,7 @@ impl ConfigStore {
 
     /// Removes a connector.
     pub(crate) async fn remove(&self, name: &str, random: &Random) -> Result<(), ApiError> {
-        let keys = [format!("connector-{name}"), format!("target-state-{name}")];
-        Box::pin(self.replace(name, None, keys.map(|key| (key.into(), None)).into(), random)).await
+        Box::pin(self.replace(name, None, removal_records(name), random)).await
     }
 
     /// Writes the records that give a connector the config `new`, and adds that to the history.
@@ -372,7 +371,12 @@ impl ConfigStore {
     }
 }
 
-fn target_record(name: &str, target: Target) -> (Bytes, Option<Bytes>) {
+pub(crate) fn removal_records(name: &str) -> Vec<(Bytes, Option<Bytes>)> {
+    let keys = [format!("connector-{name}"), format!("target-state-{name}")];
+    keys.map(|key| (key.into(), None)).into()
+}
+
+pub(crate) fn target_record(name: &str, target: Target) -> (Bytes, Option<Bytes>) {
     let state = if target == Target::Started { target } else { Target::Paused };
     let value = json(&TargetState { state, newer: Some(target) });
     (format!("target-state-{name}").into(), Some(value))

@@ -9,7 +9,9 @@ mod offsets;
 mod statuses;
 mod topic;
 
-pub(crate) use configs::{ConfigState, ConfigStore, Restart, Target};
+pub(crate) use configs::{
+    ConfigState, ConfigStore, Restart, Target, removal_records, target_record,
+};
 pub(crate) use history::{SEALED_CONFIG, SealKey, config_change, state_change};
 pub(crate) use log::{Apply, Entry, Log};
 pub(crate) use offsets::OffsetStore;

@@ -64,6 +64,7 @@ fn a_java_connector_keeps_its_name_and_permissions_while_its_worker_is_down() {
         for (method, path, body, status, text) in [
             (Method::GET, list, "", 200, "standby"),
             (Method::GET, config, "", 503, "standby"),
+            (Method::DELETE, "/connectors/m", "", 503, "standby"),
             (Method::GET, "/connector-plugins", "", 200, "class"),
             (Method::POST, "/connectors", new, 409, "Java"),
             // The native worker rejects it.
@@ -72,6 +73,33 @@ fn a_java_connector_keeps_its_name_and_permissions_while_its_worker_is_down() {
             let got =
                 world.ask(world.port("connect"), Some("node:of node"), (method, path), body).await;
             assert!(got.0 == status && got.1.contains(text), "{path}: {got:?}");
+        }
+    });
+}
+
+#[test]
+fn a_java_connector_can_be_paused_and_deleted_while_its_worker_is_down() {
+    let sim = Sim::new(1);
+    let broker = sim.node("broker");
+    sim.block_on(async {
+        let world = start(broker.start(), &OF_USERS, None).await;
+        let cluster = super_user(&world.env);
+        let topic = StateTopic::new(&cluster, JAVA_CONFIGS.into());
+        topic.ensure_compacted(1).await.unwrap();
+        let stored = json!({"properties": {"connector.class": "a.Mqtt"}});
+        topic.append("connector-m".into(), Some(stored.to_string().into()), LIMIT).await.unwrap();
+        world.env.sleep(Duration::from_secs(15)).await;
+        for (user, method, path, status) in [
+            ("bob", Method::PUT, "/connectors/m/pause", 403),
+            ("bob", Method::DELETE, "/connectors/m", 403),
+            ("node", Method::PUT, "/connectors/m/pause", 202),
+            ("node", Method::DELETE, "/connectors/m/offsets", 503),
+            ("node", Method::DELETE, "/connectors/m", 204),
+            ("node", Method::GET, "/connectors/m", 404),
+        ] {
+            let login = format!("{user}:of {user}");
+            let got = world.ask(world.port("connect"), Some(&login), (method, path), "").await;
+            assert_eq!(got.0, status, "{user} {path}: {got:?}");
         }
     });
 }
