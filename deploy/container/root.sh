@@ -14,8 +14,17 @@ script() {
     chmod 755 "$root/$1"
 }
 
+# single_node PATH QUORUM
+single_node() {
+    printf '%s\n' process.roles=broker,controller node.id=1 "$2" controller.listener.names=CONTROLLER \
+        listeners=PLAINTEXT://:9092,CONTROLLER://:9093 advertised.listeners=PLAINTEXT://localhost:9092 \
+        log.dirs=/tmp/kraft-combined-logs offsets.topic.replication.factor=1 \
+        transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1 \
+        share.coordinator.state.topic.replication.factor=1 share.coordinator.state.topic.min.isr=1 > "$root/$1"
+}
+
 for folder in usr/bin usr/sbin tmp etc/kafka/docker etc/kafka/secrets etc/confluent/docker opt/kafka/bin \
-    opt/kafka/config var/lib/kafka/data mnt/shared/config bitnami/kafka/config bitnami/kafka/data \
+    opt/kafka/config/kraft var/lib/kafka/data mnt/shared/config bitnami/kafka/config bitnami/kafka/data \
     opt/bitnami/kafka/config opt/bitnami/scripts/kafka kafka; do
     mkdir -p "$root/$folder"
 done
@@ -44,6 +53,9 @@ ln -sf cub "$root/usr/bin/dub"
 ln -sf cub "$root/usr/bin/ub"
 ln -sf ../../opt/kafka/config/kafka.properties "$root/etc/kafka/kafka.properties"
 touch "$root/opt/bitnami/kafka/config/producer.properties" "$root/opt/bitnami/kafka/config/consumer.properties"
+# For commands that format and start a node themselves, as in Kafka 4 and 3. The entry point reads neither.
+single_node opt/kafka/config/server.properties controller.quorum.bootstrap.servers=localhost:9093
+single_node opt/kafka/config/kraft/server.properties controller.quorum.voters=1@localhost:9093
 ln -sf dev/null "$root/zookeeper.properties"
 help=$(${EMULATOR:-} "$ottla" --help)
 echo "$help" | sed -n '/^Apache Kafka tools/,$s/^  \([a-z][a-z0-9-]*\)$/\1/p' | while read -r tool; do

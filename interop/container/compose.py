@@ -14,6 +14,7 @@ import yaml
 
 from harness.hosts import run
 from harness.waiting import expect, until
+from round_trip import round_trip
 from runtime import Container, Json
 
 REPLACED = re.compile(r"(^|/)(ottla|kafka(-native)?|cp-(kafka|server|enterprise-kafka|schema-registry))([:@]|$)")
@@ -140,6 +141,12 @@ class Project:
         advertised = re.search(r"ADVERTISED_LISTENERS=.*?://([\w.-]+:\d+)", variables, re.DOTALL)
         client = {"bootstrap.servers": advertised[1] if advertised else "localhost:9092"}
         client |= self.document.get("x-client", {})
+        for inside, listener in container.published.items():
+            outside = listener.getsockname()[1]
+            if outside != inside and client["bootstrap.servers"] == f"localhost:{outside}":
+                # This address leads to the broker only from the host.
+                round_trip(client["bootstrap.servers"])
+                return
         (container.root / "tmp/client").write_text("".join(f"{key}={it}\n" for key, it in client.items()))
         common = f"--bootstrap-server {client['bootstrap.servers']} --topic probe --command-config /tmp/client"
         script = (f"kafka-topics {common} --create && echo apples | kafka-console-producer {common} && "
