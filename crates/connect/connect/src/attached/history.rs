@@ -43,7 +43,7 @@ impl Attached {
             Err(error) => Some(offline_change(&call).ok_or(error)?),
         };
         let send = Box::pin(async {
-            let Some(change) = offline else { return call.send(remote).await };
+            let Some(change) = offline else { return self.send_explained(&call, remote).await };
             let status = if matches!(change, OfflineChange::Pause) { 202 } else { 204 };
             worker.change(name, change).await.map(|()| Response::new(status, "", String::new()))
         });

@@ -2,8 +2,8 @@
 
 use convert::names_class;
 use serde_json::{Value, json};
-use web::Response;
 use web::header::{HeaderValue, WARNING};
+use web::{Body, Response};
 
 use super::{Attached, Call, Remote, items, json_of, text};
 use crate::api::JSON;
@@ -40,7 +40,48 @@ fn needs_java(worker: &Worker, config: &Value) -> bool {
     config[RUNTIME] == "java" || values.any(|it| worker.providers().of_java(text(it)).is_some())
 }
 
+/// Adds the remedy to each of Apache Kafka's errors about a missing class that is built in.
+fn with_remedies(body: &str, is_built_in: impl Fn(&str) -> bool) -> String {
+    const NOT_FOUND: &str = " could not be found";
+    let mut explained = String::new();
+    for part in body.split_inclusive(NOT_FOUND) {
+        explained.push_str(part);
+        let class = part.strip_suffix(NOT_FOUND).and_then(|it| it.rsplit(' ').next());
+        if class.is_some_and(&is_built_in) {
+            explained.push_str(
+                ". A connector with Java plugins cannot use Ottla's built-in class; add a jar with \
+                 this class to plugin.path and restart the nodes, or choose a class from Apache \
+                 Kafka or an installed jar",
+            );
+        }
+    }
+    explained
+}
+
 impl Attached {
+    /// Sends a request that may validate a config, and explains the classes that the JVM lacks.
+    pub(super) async fn send_explained(
+        &self,
+        call: &Call,
+        remote: &Remote,
+    ) -> Result<Response, ApiError> {
+        let mut response = call.send(remote).await?;
+        let is_validation = call.segments.last().is_some_and(|it| it == "validate");
+        if !remote.is_attached()
+            && (is_validation || response.status >= 400)
+            && let Body::Full(body) = &response.body
+        {
+            let catalogue = self.herder.worker().catalogue();
+            let explained = with_remedies(&String::from_utf8_lossy(body), |class| {
+                catalogue.converter(class).is_some()
+                    || catalogue.transform(class).is_some()
+                    || catalogue.predicate(class).is_some()
+            });
+            response.body = explained.into();
+        }
+        Ok(response)
+    }
+
     /// The cluster for a new connector. With `None`, the native worker runs it or says why it cannot.
     pub(super) async fn destination(&self, config: &Value) -> Result<Option<&Remote>, ApiError> {
         if !self.is_administrator() {
@@ -142,7 +183,7 @@ impl Attached {
         call.audit();
         super::check_config(remote, &config)?;
         if !is_test {
-            return call.send(remote).await;
+            return self.send_explained(call, remote).await;
         }
         let mut named = config;
         if let Some(named) = named.as_object_mut() {
@@ -151,7 +192,7 @@ impl Attached {
         let mut validation = Call { body: named.to_string().into(), ..call.clone() };
         validation.segments.pop();
         validation.segments.push("validate".to_owned());
-        let response = validation.send(remote).await?;
+        let response = self.send_explained(&validation, remote).await?;
         Ok(json_of(&response)
             .map_or(response, |it| Response::new(200, JSON, test_of(&it).to_string())))
     }
@@ -170,4 +211,19 @@ fn test_of(validation: &Value) -> Value {
         steps.push(step("good", "the plugin's validation accepts them"));
     }
     json!({"passed": passed, "steps": steps, "samples": []})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_missing_class_that_is_built_in_gets_a_remedy() {
+        let errors =
+            json!(["Class a.Avro could not be found.", "Class a.Typo could not be found."]);
+        let explained = with_remedies(&errors.to_string(), |class| class == "a.Avro");
+        let explained: Value = serde_json::from_str(&explained).unwrap();
+        assert!(text(&explained[0]).contains("to plugin.path"), "{explained}");
+        assert_eq!(explained[1], errors[1]);
+    }
 }
