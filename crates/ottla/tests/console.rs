@@ -44,6 +44,7 @@ pub(crate) fn shown(cluster: &client_core::Cluster) -> Settings {
     let nobody = || (NOBODY.0.to_owned(), NOBODY.1);
     Settings {
         bootstrap_servers: cluster.config().bootstrap_servers.clone(),
+        own_broker: None,
         security: client_core::Security::default(),
         schema_registry: nobody().into(),
         connect: nobody(),

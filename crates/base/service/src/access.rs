@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use client_core::new_user::ClientListener;
-use client_core::{ClientConfig, Security, UserLogins};
+use client_core::{ClientConfig, OwnBroker, Security, UserLogins};
 use config::endpoint::{Endpoint, HostPort, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
@@ -230,7 +230,7 @@ struct Listeners<'a> {
     config: &'a ServerConfig,
     /// Where they are bound.
     addresses: &'a [(String, SocketAddr)],
-    /// Those with TLS all have a host.
+    /// Those with TLS, or that differ from the bound ones, all have a host.
     advertised: Vec<Endpoint>,
 }
 
@@ -243,7 +243,9 @@ impl<'a> Listeners<'a> {
         let mut advertised = config.listeners.advertised.clone();
         // The broker names the same host in its metadata.
         for endpoint in &mut advertised {
-            if has_tls(endpoint.protocol) && endpoint.host.as_deref().is_none_or(str::is_empty) {
+            let needs_host =
+                has_tls(endpoint.protocol) || !config.listeners.bound.contains(endpoint);
+            if needs_host && endpoint.host.as_deref().is_none_or(str::is_empty) {
                 endpoint.host = Some(env.network().own_name().await);
             }
         }
@@ -286,25 +288,31 @@ impl<'a> Listeners<'a> {
     }
 
     /// A client of a listener. With TLS it uses the advertised name, since that is the one in
-    /// the certificate.
+    /// the certificate. Its connections to this broker go to the bound address in any case.
     fn client(&self, listener: &str, client_id: &str) -> Result<ClientConfig, String> {
         let is_it = |name: &str| name.eq_ignore_ascii_case(listener);
         let bound = self.addresses.iter().find(|(name, _)| is_it(name));
         let (_, bound) = bound.ok_or_else(|| format!("the listener {listener} is not bound"))?;
-        let mut advertised = self.advertised.iter();
-        let advertised = advertised.find(|it| has_tls(it.protocol) && is_it(&it.listener));
-        let host = advertised.and_then(|endpoint| endpoint.host.as_deref());
-        if let (Some(host), Some(endpoint)) = (host, advertised) {
-            let port = if endpoint.port == 0 { bound.port() } else { endpoint.port };
-            let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
-            return client(&format!("{host}:{port}"), client_id);
-        }
+        let endpoint = self.advertised.iter().find(|it| is_it(&it.listener));
+        let own_broker = endpoint.and_then(|it| {
+            let port = if it.port == 0 { bound.port() } else { it.port };
+            Some(Arc::new(OwnBroker {
+                advertised: (it.host.clone()?, port),
+                bound: (bound.ip().to_string(), bound.port()),
+            }))
+        });
         let address = if bound.ip().is_unspecified() {
             SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), bound.port())
         } else {
             *bound
         };
-        client(&address.to_string(), client_id)
+        let mut config = client(&address.to_string(), client_id)?;
+        if let Some(own) = &own_broker
+            && endpoint.is_some_and(|it| has_tls(it.protocol))
+        {
+            config.bootstrap_servers = vec![own.advertised.clone()];
+        }
+        Ok(ClientConfig { own_broker, ..config })
     }
 
     /// The settings of TLS for a client of a listener. A node that trusts nobody else trusts itself.

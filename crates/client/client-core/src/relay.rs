@@ -86,7 +86,12 @@ impl RelayRoute {
             node: Arc::clone(node),
             servers: user.bootstrap_servers,
         });
-        ClientConfig { security, bootstrap_servers: self.node.bootstrap_servers.clone(), ..user }
+        ClientConfig {
+            security,
+            bootstrap_servers: self.node.bootstrap_servers.clone(),
+            own_broker: self.node.own_broker.clone(),
+            ..user
+        }
     }
 
     /// Probes whether a broker relays. Apache Kafka and older releases do not.

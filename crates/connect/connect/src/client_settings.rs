@@ -108,6 +108,7 @@ impl<'a> ClientSettings<'a> {
                     ClientConfig::new(servers, client_id).map_err(|error| wrong(&error))?;
                 if let (Some(way), None) = (way, is_told[0]) {
                     config.bootstrap_servers.clone_from(&way.bootstrap_servers);
+                    config.own_broker.clone_from(&way.own_broker);
                 }
                 config.security = Security::of_client(|name| self.get(name)).map_err(untold)?;
                 config

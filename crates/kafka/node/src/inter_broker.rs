@@ -1,7 +1,9 @@
 //! A node as a client of its own cluster. It finds the brokers in the metadata, so a node that is
 //! only a controller can be one, too.
 
-use client_core::{ClientConfig, Cluster, Error, Security};
+use std::sync::Arc;
+
+use client_core::{ClientConfig, Cluster, Error, OwnBroker, Security};
 use config::ServerConfig;
 use env::Env;
 use metadata::Image;
@@ -14,12 +16,17 @@ use crate::settings;
 pub(crate) struct InterBroker {
     listener: String,
     security: Security,
+    own_broker: Option<Arc<OwnBroker>>,
 }
 
 impl InterBroker {
     pub(crate) fn of(config: &ServerConfig) -> Result<Self, StartError> {
         let listener = config.listeners.inter_broker.clone();
-        Ok(Self { listener, security: settings::to_brokers(config)? })
+        Ok(Self {
+            listener,
+            security: settings::to_brokers(config)?,
+            own_broker: own_broker(config).map(Arc::new),
+        })
     }
 
     /// Returns a client that bootstraps from the active brokers.
@@ -36,6 +43,18 @@ impl InterBroker {
             return Err(Error::Refused { code: ErrorCode::BrokerNotAvailable, message });
         }
         let config = ClientConfig::new(&servers.join(","), id)?;
-        Ok(Cluster::new(env, ClientConfig { security: self.security.clone(), ..config }))
+        let (security, own_broker) = (self.security.clone(), self.own_broker.clone());
+        Ok(Cluster::new(env, ClientConfig { security, own_broker, ..config }))
     }
+}
+
+/// Returns `None` on a controller, and if the system chooses the port or the advertised host.
+fn own_broker(config: &ServerConfig) -> Option<OwnBroker> {
+    let (listeners, name) = (&config.listeners, &config.listeners.inter_broker);
+    let advertised = listeners.advertised.iter().find(|it| it.listener == *name)?;
+    let bound = listeners.bound.iter().find(|it| it.listener == *name && it.port != 0)?;
+    Some(OwnBroker {
+        advertised: (advertised.host.clone()?, advertised.port),
+        bound: (bound.host.clone().unwrap_or_default(), bound.port),
+    })
 }

@@ -138,6 +138,7 @@ impl ClusterArguments {
         });
         Ok(Settings {
             bootstrap_servers: client.bootstrap_servers,
+            own_broker: None,
             security,
             schema_registry: schema_registry.map_err(unfit)?,
             connect: server("--connect", &self.connect)?,
@@ -195,8 +196,7 @@ fn own_services(host: Host<'_>) -> OwnServices {
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, listeners, .. } = host;
     let schemas = host.needed(&system_topics::REGISTRY);
-    let access = Access::beside_broker(host, CLIENT_ID, listeners);
-    let access = access.await.map_err(start_error)?;
+    let access = Access::beside_broker(host, CLIENT_ID, listeners).await.map_err(start_error)?;
     let own = env.separate("console").map_err(start_error)?;
     let configured = ConsoleConfig::parse(config.static_config())?;
     let connect = server(CONNECT, &configured.connect_url)?;
@@ -211,6 +211,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         schema_registry.credentials.clone_from(&login);
         let settings = Settings {
             bootstrap_servers: client.bootstrap_servers,
+            own_broker: client.own_broker,
             security: client.security,
             schema_registry,
             connect,

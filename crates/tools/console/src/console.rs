@@ -32,6 +32,8 @@ use crate::{mcp, page};
 pub struct Settings {
     /// Brokers of the cluster, as host and port.
     pub bootstrap_servers: Vec<(String, u16)>,
+    /// See [`ClientConfig::own_broker`].
+    pub own_broker: Option<Arc<client_core::OwnBroker>>,
     /// How the console logs in. Whoever uses the page has these permissions.
     pub security: client_core::Security,
     /// Where schemas are.
@@ -111,6 +113,7 @@ fn cluster(env: &Env, settings: &Settings) -> Cluster {
         request_timeout: REQUEST_TIMEOUT,
         api_timeout: CALL_MAX,
         controllers: false,
+        own_broker: settings.own_broker.clone(),
         node_id: None,
         security: settings.security.clone(),
     };
@@ -140,6 +143,7 @@ impl Console {
         let mut settings = self.0.settings.clone();
         let known = cluster.config();
         settings.bootstrap_servers.clone_from(&known.bootstrap_servers);
+        settings.own_broker.clone_from(&known.own_broker);
         settings.security = known.security.clone();
         if settings.own.registry.is_some() || is_here(&settings.schema_registry.host) {
             settings.schema_registry.credentials = Some(login.clone());

@@ -1,9 +1,11 @@
 //! The settings of a client's connection to a cluster.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use authentication::Owner;
 
+use super::OwnBroker;
 use crate::error::Error;
 use crate::security::Security;
 
@@ -26,6 +28,8 @@ pub struct ClientConfig {
     /// broker is fenced. They name it in their client id, or those of share groups in their member
     /// id; see [`node_of_member`].
     pub node_id: Option<i32>,
+    /// The broker in whose process the client runs, which it reaches at the bound address.
+    pub own_broker: Option<Arc<OwnBroker>>,
 }
 
 /// Separates the client id or member id of a group member from its [node](ClientConfig::node_id).
@@ -60,6 +64,7 @@ impl ClientConfig {
             controllers: false,
             security: Security::default(),
             node_id: None,
+            own_broker: None,
         })
     }
 

@@ -3,6 +3,7 @@
 mod config;
 mod lookups;
 mod multiplexer;
+mod own_broker;
 mod servers;
 mod watchdog;
 
@@ -23,6 +24,7 @@ pub use config::{ClientConfig, node_of_classic_member, node_of_member};
 use lookups::CoordinatorKey;
 pub(crate) use multiplexer::Carrier;
 use multiplexer::Multiplexer;
+pub use own_broker::OwnBroker;
 use servers::{Address, Ask, Pool, Servers, Via};
 use watchdog::Watchdog;
 pub(crate) use watchdog::{Role, Watch};
@@ -88,7 +90,7 @@ impl Cluster {
             timeout: config.request_timeout,
             silence_max,
         };
-        let servers = Arc::new(Servers::new(dialing, config.bootstrap_servers.clone()));
+        let servers = Arc::new(Servers::new(dialing, &config));
         Self(Arc::new(Inner {
             env: env.clone(),
             config,

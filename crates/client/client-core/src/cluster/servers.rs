@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 use sorting::SharedSort as _;
 use wire::messages::MetadataResponse;
 
+use super::{ClientConfig, OwnBroker};
 use crate::connection::{Connection, Dialing, within};
 use crate::error::Error;
 use crate::{BoxFuture, CallFuture};
@@ -102,8 +104,9 @@ pub(super) enum Via<'a> {
 #[derive(Debug)]
 pub(super) struct Servers {
     pub(super) dialing: Dialing,
-    pub(super) traffic: std::sync::OnceLock<std::sync::Arc<crate::Traffic>>,
+    pub(super) traffic: std::sync::OnceLock<Arc<crate::Traffic>>,
     bootstrap: Vec<Address>,
+    own_broker: Option<Arc<OwnBroker>>,
     /// `None` before the first Metadata response.
     brokers: Mutex<Option<BTreeMap<i32, Address>>>,
     /// Until when each of these servers is tried last.
@@ -118,13 +121,15 @@ enum Failure {
 }
 
 impl Servers {
-    pub(super) fn new(dialing: Dialing, bootstrap: Vec<Address>) -> Self {
+    pub(super) fn new(dialing: Dialing, config: &ClientConfig) -> Self {
+        let (bootstrap, own_broker) = (config.bootstrap_servers.clone(), config.own_broker.clone());
         let (traffic, brokers, avoided, lookups) = Default::default();
-        Self { dialing, traffic, bootstrap, brokers, avoided, lookups }
+        Self { dialing, traffic, bootstrap, own_broker, brokers, avoided, lookups }
     }
 
     pub(super) fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
-        self.dialing.open_counted(host, port, self.traffic.get())
+        let own = self.own_broker.as_deref().filter(|it| it.advertises(host, port));
+        self.dialing.open_counted(host, port, own, self.traffic.get())
     }
 
     /// Deprioritizes a server temporarily. One that is cut off from the cluster still serves

@@ -28,7 +28,7 @@ use transport::Transport;
 
 use crate::CallFuture;
 use crate::api_kind::is_change;
-use crate::cluster::{Role, Watch};
+use crate::cluster::{OwnBroker, Role, Watch};
 use crate::error::{Error, Failover};
 use crate::security::Security;
 use crate::traffic::Traffic;
@@ -75,13 +75,14 @@ impl Dialing {
     /// # Errors
     /// The server cannot be reached, does not use Kafka's protocol, or rejects the authentication.
     pub fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
-        self.open_counted(host, port, None)
+        self.open_counted(host, port, None, None)
     }
 
     pub(crate) fn open_counted<'a>(
         &'a self,
         host: &'a str,
         port: u16,
+        own: Option<&'a OwnBroker>,
         traffic: Option<&'a Arc<Traffic>>,
     ) -> CallFuture<'a, Connection> {
         Box::pin(async move {
@@ -96,9 +97,12 @@ impl Dialing {
                 address: address.clone(),
                 timeout_ms: timeout.as_millis() as u64,
             };
-            let addresses = env.network().resolve(host, port).await.map_err(|source| {
-                Error::Unresolved { host: host.to_owned(), port, source: Arc::new(source) }
-            })?;
+            let unresolved =
+                |it: io::Error| Error::Unresolved { host: host.into(), port, source: it.into() };
+            let addresses = match own {
+                Some(own) => own.resolve(env).await.map_err(unresolved)?,
+                None => env.network().resolve(host, port).await.map_err(unresolved)?,
+            };
             let opening = async {
                 let socket = connect(env, &addresses, *silence_max).await?;
                 security.open(env, socket, host).await

@@ -110,7 +110,7 @@ fn client(sources: &Sources) -> Option<&Cluster> {
     Some(sources.lag_client.get_or_init(|| cluster))
 }
 
-/// For a node that cannot reach its own advertised listener, or has no permissions there.
+/// For a node that cannot reach the inter-broker listener, or has no permissions there.
 fn estimate_all(replicas: &Replicas, groups: &[broker::GroupLag]) -> Vec<Series> {
     let mut all = Vec::new();
     for group in groups {

@@ -300,6 +300,39 @@ fn a_tls_listener_without_a_host_is_reached_by_the_name_of_the_host() {
 }
 
 #[test]
+fn services_reach_their_broker_whatever_it_advertises() {
+    let params = CertificateParams::new(vec!["outside".to_owned()]).expect("parameters");
+    let key = KeyPair::generate().expect("a key");
+    let certificate = params.self_signed(&key).expect("a certificate").pem();
+    let key = key.serialize_pem();
+    let with_tls = vec![
+        ("listener.security.protocol.map", "CLIENTS:SSL,CONTROLLER:PLAINTEXT"),
+        ("ssl.keystore.key", key.as_str()),
+        ("ssl.keystore.certificate.chain", certificate.as_str()),
+        ("ssl.truststore.certificates", certificate.as_str()),
+    ];
+    for (advertised, mut settings, user) in [
+        ("CLIENTS://localhost:19092,CONTROLLER://broker:9093", vec![PLAINTEXT], None),
+        ("CLIENTS://outside:9092,CONTROLLER://broker:9093", with_tls, None),
+        ("CLIENTS://outside:1,CONTROLLER://broker:9093", OF_USERS.to_vec(), Some("node:of node")),
+    ] {
+        settings.push(("advertised.listeners", advertised));
+        let sim = Sim::new(1);
+        let broker = sim.node("broker");
+        sim.block_on(async {
+            let world = start(broker.start(), &settings, None).await;
+            let register = (Method::POST, "/subjects/s/versions");
+            let (status, body) = world.ask(8081, user, register, r#"{"schema":"\"int\""}"#).await;
+            assert_eq!(status, 200, "{advertised}: {body}");
+            for (port, target) in [(8082, "/topics"), (8083, "/connectors")] {
+                let (status, body) = world.ask(port, user, (Method::GET, target), "").await;
+                assert_eq!(status, 200, "{advertised}, {target}: {body}");
+            }
+        });
+    }
+}
+
+#[test]
 fn with_mtls_only_services_use_the_node_certificate_if_that_is_safe_or_allowed() {
     let params = CertificateParams::new(vec!["broker".to_owned()]).expect("parameters");
     let key = KeyPair::generate().expect("a key");
