@@ -11,12 +11,13 @@ from typing import Any
 
 import psycopg
 import pytest
+from confluent_kafka.admin import AdminClient, ConfigResource
 
 from harness import nodes
 from harness.eventually import eventually
 from harness.local_cluster import ottla
 from harness.servers import LOOPBACK
-from lake import Lake
+from lake import TABLE, Lake
 
 FIRST_SEED = int(os.environ.get("SEEDS_FROM", "0"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("SEEDS", "1")))
@@ -151,17 +152,34 @@ def test_create_table_gives_its_types(stack: ExitStack, directory: Path) -> None
     engines.expect(query, "declared", "sales", [(Decimal("0.30"),)])
 
 
-def test_create_table_names_the_setting_that_it_leaves_to_the_user(stack: ExitStack, directory: Path) -> None:
+def test_create_table_may_come_first_and_keeps_chosen_types(stack: ExitStack, directory: Path) -> None:
     engines = Engines(stack, directory)
+    lake, price = engines.lake, Decimal("12345678901234567.89")
+    admin = AdminClient({"bootstrap.servers": lake.bootstrap})
     notices: list[str] = []
     engines.sql.add_notice_handler(lambda it: notices.append(str(it.message_primary)))
-    ottla("kafka-topics", "--bootstrap-server", engines.lake.bootstrap, "--create", "--topic", "plain")
-    engines.sql.execute("CREATE TABLE over_plain (n int) WITH (topic = 'plain')")
+
+    def columns() -> list[tuple[str, bool]]:
+        topic = ConfigResource("topic", "plain")
+        entries = admin.describe_configs([topic])[topic].result().values()
+        return [(it.value, bool(it.is_default)) for it in entries if it.name == "iceberg.columns"]
+
+    ottla("kafka-topics", "--bootstrap-server", lake.bootstrap, "--create", "--topic", "plain")
+    engines.sql.execute("CREATE TABLE mistaken (price int) WITH (topic = 'plain')")
+    eventually("a default", columns, [("price int", True)])
+    engines.sql.execute("DROP TABLE mistaken")
+    eventually("no types", columns, [])
+    engines.sql.execute("CREATE TABLE over_plain (price numeric(30,2)) WITH (topic = 'plain')")
     assert not any("iceberg" in it for it in notices), notices
-    for topic, settings in {"later": {"iceberg.enable": "false"}, "chosen": {"iceberg.columns": "n long"}}.items():
-        engines.lake.create(topic, {**settings})
-        engines.sql.execute(f"CREATE TABLE over_{topic} (n int, id numeric) WITH (topic = '{topic}')")
-        assert any(f'topic {topic}, set iceberg.columns="n int"' in it for it in notices), notices
+    lake.produce("plain", [{"value": f'{{"price": {price}}}'}])
+    replaced = ConfigResource("topic", "plain", set_config={name: str(it) for name, it in TABLE.items()})
+    admin.alter_configs([replaced])[replaced].result()
+    lake.wait_rows("kafka.plain", 1)
+    engines.expect("SELECT price FROM {}", "over_plain", "plain", [(price,)])
+
+    lake.create("chosen", {"iceberg.columns": "n long"})
+    engines.sql.execute("CREATE TABLE over_chosen (n int, id numeric) WITH (topic = 'chosen')")
+    assert any('topic chosen, set iceberg.columns="n int"' in it for it in notices), notices
 
 
 def test_an_empty_topic_with_subjects_has_its_table(lake: Lake) -> None:

@@ -14,7 +14,7 @@ use topic_rows::debezium::{self, Envelope};
 use topic_rows::decoded::Decoded;
 
 use crate::cell::MILLIS;
-use crate::columns::{Columns, KAFKA, REST, Role, TIMESTAMP, TOP, position};
+use crate::columns::{Columns, KAFKA, Note, REST, Role, TIMESTAMP, TOP, position};
 use crate::decode::Decoder;
 use crate::formats::Formats;
 use crate::json::{self, Hints, JsonColumns, JsonKey, infer_key};
@@ -33,6 +33,10 @@ pub struct Mapper {
     declared: Vec<DeclaredColumn>,
     /// From [`json::new_unit`]. The table forgets the former unit with its next row.
     new_unit: Option<String>,
+    /// The positions of the time partitions' columns whose unit nobody has declared.
+    assumed_millis: Vec<usize>,
+    /// From [`Mapper::check_units`].
+    wrong_unit: Option<String>,
     keys: Decoder,
     values: Decoder,
     sample: Sample,
@@ -57,6 +61,8 @@ impl Mapper {
             options,
             declared,
             new_unit: None,
+            assumed_millis: Vec::new(),
+            wrong_unit: None,
             sample: Sample::default(),
             pinned: Vec::new(),
             skips_tombstones: false,
@@ -103,12 +109,14 @@ impl Mapper {
     }
 
     /// Returns a warning with the columns that [`Mapper::declare`] could not give their types,
-    /// or else with a time partition that no record fills.
+    /// or else with a time partition that seems to have another unit, or that no record fills.
     pub fn unapplied_columns(&self) -> Option<String> {
         let all = self.options.columns.iter().filter_map(|it| json::unapplied(it, &self.table));
         let reasons = all.chain(self.new_unit.clone()).collect::<Vec<_>>().join("; ");
         if reasons.is_empty() {
-            return self.options.times.iter().find_map(|it| json::unfilled_time(it, &self.table));
+            let unfilled =
+                self.options.times.iter().find_map(|it| json::unfilled_time(it, &self.table));
+            return self.wrong_unit.clone().or(unfilled);
         }
         Some(format!("iceberg.columns is not fully applied: {reasons}"))
     }
@@ -196,6 +204,13 @@ impl Mapper {
                 columns,
                 plans: Vec::new(),
             };
+            let (columns, times) =
+                (&self.table.columns, &self.declared[self.options.columns.len()..]);
+            let assumed = columns.top_fields(Role::Field).filter(|(name, id)| {
+                columns.note(Note::Declared, *id) == Some(MILLIS)
+                    && times.iter().any(|it| it.name.eq_ignore_ascii_case(name))
+            });
+            self.assumed_millis = assumed.filter_map(|it| position(&schema.fields, it.1)).collect();
         }
         Ok(())
     }
@@ -237,7 +252,31 @@ impl Mapper {
             self.keys.end_record();
             self.values.end_record();
         }
+        if let Ok(Change::Append(row) | Change::Upsert { row, .. }) = &mapped
+            && self.wrong_unit.is_none()
+        {
+            self.wrong_unit = self.check_units(row);
+        }
         mapped
+    }
+
+    /// Warns of a time that is unlikely in milliseconds, but plausible in another unit.
+    fn check_units(&self, row: &[Value]) -> Option<String> {
+        self.assumed_millis.iter().find_map(|at| {
+            let Value::Int64(micros) = row.get(*at)? else { return None };
+            let unit = match *micros / 1_000 {
+                100_000_000..10_000_000_000 => "seconds",
+                // This starts after the year 9999, which often stands for "never".
+                300_000_000_000_000.. => "microseconds",
+                _ => return None,
+            };
+            let name = &self.table.schema.fields.get(*at)?.name;
+            Some(format!(
+                "iceberg.partition.by: {name} is read as milliseconds, but seems to be in {unit}; \
+                 add \"{name} timestamptz({unit})\" to iceberg.columns and run `ottla table \
+                 rebuild`, or add \"{name} timestamptz\" if the times are right"
+            ))
+        })
     }
 
     fn formats(&mut self, record: &Record<'_>) -> Result<Option<Formats>, Unmapped> {

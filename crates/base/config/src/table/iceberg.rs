@@ -73,7 +73,7 @@ pub(super) const BROKER_ROWS: &[Setting] = &[
 pub(super) const TOPIC_ROWS: &[Setting] = &[
     string("iceberg.columns", "").valid(Valid::IcebergColumns).own().works().doc(
         "Types for JSON without a schema, such as `price decimal(9,2), at timestamptz`. \
-         `CREATE TABLE` over a topic with `iceberg.enable=true` sets it.",
+         `CREATE TABLE` over the topic sets its default.",
     ),
     long("iceberg.commit.interval.ms", 60_000)
         .between(1_000, 43_200_000)

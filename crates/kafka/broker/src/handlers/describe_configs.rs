@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use config::{ConfigSource, Query, describe_broker_loggers};
 use metadata::{Image, ResourceType};
+use system_topics::jobs::is_topic_setting;
 use system_topics::settings::{MIRROR_LINK, is_inherited, is_state, restore_gate};
 use wire::extension::{LINK_FENCED, tag};
 use wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -74,8 +75,13 @@ fn report_as_defaults(image: &Image, result: &mut DescribeConfigsResult, shows_f
         } else if entry.config_source == ConfigSource::Topic.code()
             && stored.and_then(|it| it.get(&entry.name)).is_some_and(|it| is_inherited(it))
         {
-            // MirrorMaker 2 copies values of this source, so its copy is encrypted too.
-            ConfigSource::DynamicDefaultBroker
+            // MirrorMaker 2 copies values of the second source, so its copy is encrypted too. It
+            // must not copy a job's settings, which Apache Kafka rejects.
+            if is_topic_setting(&entry.name) {
+                ConfigSource::Default
+            } else {
+                ConfigSource::DynamicDefaultBroker
+            }
         } else {
             continue;
         };

@@ -19,6 +19,7 @@ use super::{Io, Replies, internal, kafka_error};
 
 /// The source of a setting that was set for the topic.
 const TOPIC_CONFIG: i8 = 1;
+const ICEBERG_COLUMNS: &str = "iceberg.columns";
 /// The operations of IncrementalAlterConfigs.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -72,6 +73,10 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
             admin.describe_configs(TOPIC_RESOURCE, names).await.map_err(kafka_error)?
         {
             let Some(found) = topics.get_mut(&name) else { continue };
+            let entries = match entries {
+                Ok(entries) => without_sql_columns(&admin, &name, entries).await,
+                failed => failed,
+            };
             match (entries, &mut *found) {
                 (Ok(entries), Ok(topic)) => {
                     let own = entries.into_iter().filter(|it| it.config_source == TOPIC_CONFIG);
@@ -90,6 +95,24 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
         found => (name, found.map(Some)),
     });
     Ok(ordered(&names, found))
+}
+
+/// Leaves out the types that `CREATE TABLE` has set, which would be removed as surplus.
+async fn without_sql_columns(
+    admin: &Admin,
+    topic: &Str,
+    mut entries: Vec<client_core::ConfigEntry>,
+) -> Result<Vec<client_core::ConfigEntry>, client_core::Error> {
+    let is_set = |it: &client_core::ConfigEntry| {
+        it.name.as_str() == ICEBERG_COLUMNS && it.config_source == TOPIC_CONFIG
+    };
+    if entries.iter().any(is_set) {
+        let public = admin.describe_public_configs(TOPIC_RESOURCE, topic).await?;
+        if !public.iter().any(is_set) {
+            entries.retain(|it| !is_set(it));
+        }
+    }
+    Ok(entries)
 }
 
 pub(super) async fn create(io: &Io, calls: Vec<Create>) -> Replies<String> {

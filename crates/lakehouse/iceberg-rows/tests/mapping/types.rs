@@ -230,3 +230,30 @@ fn an_unfilled_time_partition_and_a_new_unit_are_reported() {
     lake.options.columns = config::iceberg::declared_columns("at timestamptz(seconds)").unwrap();
     assert!(warning(&lake).contains("earlier rows keep the former unit of at"));
 }
+
+#[test]
+fn a_time_partition_in_an_undeclared_unit_is_reported() {
+    let warning = |columns: &str, at: i64| {
+        let mut lake = Lake::default();
+        lake.options.times = vec!["at".to_owned()];
+        lake.options.columns = config::iceberg::declared_columns(columns).unwrap();
+        let json = Bytes::from(format!(r#"{{"at":{at}}}"#));
+        lake.show(b"", &json);
+        let mut mapper = Mapper::new(lake.options.clone());
+        mapper.bind(&lake.schema, lake.last_id, &lake.properties).unwrap();
+        let value = Some(&json);
+        let record =
+            Record { partition: 0, offset: 0, timestamp: -1, key: None, value, headers: &[] };
+        while let Err(unmapped) = mapper.map(&record) {
+            let Unmapped::NeedsSchema(request) = unmapped else { panic!("{unmapped:?}") };
+            mapper.learn(*request, None);
+        }
+        mapper.unapplied_columns().unwrap_or_default()
+    };
+    assert!(warning("", 1_700_000_000).contains("at timestamptz(seconds)"));
+    assert!(warning("", 1_700_000_000_000_000).contains("at timestamptz(microseconds)"));
+    for likely in [0, 1_700_000_000_000, 253_402_300_799_000] {
+        assert_eq!(warning("", likely), "");
+    }
+    assert_eq!(warning("at timestamptz", 1_700_000_000), "");
+}
