@@ -182,6 +182,23 @@ fn the_topic_limits_the_size_of_a_record() {
 }
 
 #[test]
+fn a_count_from_the_end_leaves_out_transaction_markers() {
+    let user = User::new("short-markers");
+    user.run("record write t", b"a\nb\n", 0);
+    user.ok(&format!(
+        "kafka-producer-perf-test --bootstrap-server 127.0.0.1:{} --topic t --num-records 1 \
+         --record-size 1 --throughput 1000 --transaction-duration-ms 60000",
+        user.0.port
+    ));
+    // This read waits for the marker.
+    let all = user.ok("record read t --values");
+    assert_eq!(user.ok("record read t --values --from -1"), all[4..]);
+    assert_eq!(user.ok("record read t --values --from -2"), all[2..]);
+    assert_eq!(user.ok("record read t --values --from -9"), all);
+    assert_eq!(user.json("group seek g --to=-1 --topics t")[0]["after"], 2);
+}
+
+#[test]
 fn a_read_says_that_it_waits_for_a_transaction() {
     let user = User::new("short-transaction");
     let server = format!("--bootstrap-server 127.0.0.1:{} --topic t", user.0.port);

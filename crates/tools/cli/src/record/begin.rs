@@ -7,6 +7,7 @@ use kafka_tools::error::Error;
 use kafka_tools::time;
 use wire::{ErrorCode, Str};
 
+use super::last::last;
 use crate::Context;
 use crate::availability::Lookup;
 use crate::topic::{BEGINNING, no_such_topic};
@@ -144,7 +145,7 @@ pub(crate) async fn begins(
         Begin::Beginning => return offsets(&context.admin, all(), BEGINNING).await,
         Begin::End => return Ok(ends.clone()),
         Begin::At(offset) => all().map(|partition| (partition, offset)).collect(),
-        Begin::Last(count) => last(&context.admin, ends, count).await?,
+        Begin::Last(count) => Box::pin(last(&context.admin, ends, count)).await?,
         Begin::Ago(ms) => offsets(&context.admin, all(), now.saturating_sub(ms).max(0)).await?,
         Begin::Since(ms) => offsets(&context.admin, all(), ms.max(0)).await?,
     };
@@ -157,18 +158,6 @@ pub(crate) async fn begins(
         let is_time = matches!(from, Begin::Ago(_) | Begin::Since(_));
         *begin =
             if is_time && *begin < 0 { *end } else { (*begin).clamp(*oldest, *end.max(oldest)) };
-    }
-    Ok(begins)
-}
-
-/// Returns the offsets `count` before the ends, without counting those that a restore has skipped.
-async fn last(admin: &Admin, ends: &Partitions<i64>, count: i64) -> Result<Partitions<i64>, Error> {
-    let starts = offsets(admin, ends.keys().cloned(), BEGINNING).await?;
-    let mut begins = Partitions::new();
-    for (partition, &end) in ends {
-        let range = starts.get(partition).copied().unwrap_or(end)..end;
-        let begin = backup::offset_before_end(admin.cluster(), partition, range, count).await;
-        begins.insert(partition.clone(), begin.map_err(|it| Error::Refused(it.to_string()))?);
     }
     Ok(begins)
 }

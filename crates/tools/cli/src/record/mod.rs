@@ -2,6 +2,7 @@
 
 pub(super) mod begin;
 mod json;
+mod last;
 pub(super) mod read;
 pub(super) mod schemas;
 pub(super) mod write;

@@ -193,7 +193,10 @@ async fn report_outage(
 }
 
 /// A consumer retries for ever if an object of tiered storage is missing.
-async fn check_readable(cluster: &Cluster, stalled: Partitions<i64>) -> Result<(), Error> {
+pub(super) async fn check_readable(
+    cluster: &Cluster,
+    stalled: Partitions<i64>,
+) -> Result<(), Error> {
     if stalled.is_empty() {
         return Ok(());
     }
