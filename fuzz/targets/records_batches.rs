@@ -67,6 +67,7 @@ fn produce(choice: u8, data: &Bytes) {
             .map(|id| Codec::from(Compression::from_id(id).expect("an id of a codec"))),
         max_decompressed_bytes: DECOMPRESSED_MAX,
         max_decompressed_record_bytes: 1 << 16,
+        trusts_compressed: false,
     };
     let Ok(mut valid) = produced.validate(&rules, NOW, &mut Codecs::default()) else { return };
     valid.batch.stamp(1000, 7);

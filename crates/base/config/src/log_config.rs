@@ -14,7 +14,10 @@ typed! {
         compression_gzip_level: i32 = "compression.gzip.level",
         compression_lz4_level: i32 = "compression.lz4.level",
         compression_type: CompressionType = "compression.type",
+        compression_validate_records: bool = "compression.validate.records",
         compression_zstd_level: i32 = "compression.zstd.level",
+        key_schema_validation: bool = "confluent.key.schema.validation",
+        value_schema_validation: bool = "confluent.value.schema.validation",
         delete_retention_ms: i64 = "delete.retention.ms",
         /// Empty unless the topic is encrypted at rest.
         encryption_key: String = "encryption.key",

@@ -20,6 +20,7 @@ fn rules() -> ProduceRules {
         compression: None,
         max_decompressed_bytes: 1 << 24,
         max_decompressed_record_bytes: i32::MAX,
+        trusts_compressed: false,
     }
 }
 
@@ -397,5 +398,51 @@ fn unreadable_compression_is_refused() {
     for id in 5..=7 {
         let rejection = validate(&with_body(b"", 1, id), &rules()).unwrap_err();
         assert_eq!(rejection, Rejection::Unreadable(Error::UnknownCompression(id)));
+    }
+}
+
+fn trusting() -> ProduceRules {
+    ProduceRules { trusts_compressed: true, ..rules() }
+}
+
+#[test]
+fn a_trusted_batch_is_decompressed_only_if_its_header_is_not_enough() {
+    let bytes = with_body(b"not LZ4", 2, 3);
+    assert_eq!(validate(&bytes, &trusting()).unwrap().batch.to_bytes(), bytes);
+    for strict in [
+        rules(),
+        ProduceRules { compacted: true, ..trusting() },
+        ProduceRules { timestamp_before_max_ms: HOUR, ..trusting() },
+        ProduceRules { compression: Some(Compression::Zstd.into()), ..trusting() },
+        ProduceRules { max_message_bytes: 62, ..trusting() },
+    ] {
+        assert!(validate(&bytes, &strict).is_err(), "{strict:?}");
+    }
+    let mut damaged = bytes.clone();
+    damaged[62] ^= 1;
+    for (name, suspect) in [
+        ("checksum", damaged),
+        ("uncompressed", tamper(&bytes, 22, &[0])),
+        ("append time", tamper(&bytes, 22, &[0x0b])),
+        ("control", tamper(&bytes, 22, &[0x23])),
+        ("future", tamper(&bytes, 35, &(NOW + HOUR + 1).to_be_bytes())),
+        ("count", with_body(b"not LZ4", i32::MAX, 3)),
+    ] {
+        assert!(validate(&suspect, &trusting()).is_err(), "{name}");
+    }
+}
+
+#[test]
+fn trust_does_not_change_how_a_valid_batch_is_stored() {
+    let bytes = keyed(&[NOW - 5, NOW + 7, NOW - 9]).codec(Compression::Lz4).build();
+    for max_timestamp in [NOW + 7, 0, -1] {
+        let bytes = tamper(&bytes, 35, &max_timestamp.to_be_bytes());
+        for rules in [rules(), append_time()] {
+            let [checked, trusted] = [false, true].map(|trusts_compressed| {
+                let valid = validate(&bytes, &ProduceRules { trusts_compressed, ..rules }).unwrap();
+                (valid.batch.to_bytes(), valid.log_append_time)
+            });
+            assert_eq!(checked, trusted);
+        }
     }
 }

@@ -10,6 +10,8 @@ use tier::retention::Limits;
 /// A batch may decompress to this multiple of `max.message.bytes`, or 64 MiB if that is more: well
 /// above real data, well below a decompression bomb (DESIGN: everything has a bound).
 const EXPANSION_MAX: usize = 64;
+/// The default and largest value of `max.decompressed.message.bytes`.
+const RECORD_BYTES_UNLIMITED: i32 = i32::MAX - 8;
 
 /// A topic's settings as its replicas use them, shared by topics with the same configuration.
 #[derive(Debug, Clone)]
@@ -87,6 +89,7 @@ impl TopicSettings {
                     .saturating_mul(EXPANSION_MAX)
                     .max(64 << 20),
                 max_decompressed_record_bytes: config.max_decompressed_message_bytes,
+                trusts_compressed: trusts_compressed(config),
             },
             min_insync_replicas: usize::try_from(config.min_insync_replicas).unwrap_or(1),
             throttled_leaders: config.leader_replication_throttled_replicas.clone(),
@@ -97,6 +100,14 @@ impl TopicSettings {
             tiered: config.remote_storage_enable.then(|| tiered_settings(config)),
         }
     }
+}
+
+/// Schema validation passes over a batch that it cannot decode, and relies on its rejection here.
+fn trusts_compressed(config: &LogConfig) -> bool {
+    !config.compression_validate_records
+        && !config.key_schema_validation
+        && !config.value_schema_validation
+        && config.max_decompressed_message_bytes == RECORD_BYTES_UNLIMITED
 }
 
 fn tiered_settings(config: &LogConfig) -> TieredSettings {
@@ -150,4 +161,23 @@ fn codec(config: &LogConfig) -> Option<Codec> {
         CompressionType::Zstd => (Compression::Zstd, Some(config.compression_zstd_level)),
     };
     Some(Codec { compression, level })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_that_need_the_records_outrank_trust() {
+        let trusting = || LogConfig { compression_validate_records: false, ..LogConfig::default() };
+        assert!(trusts_compressed(&trusting()));
+        for config in [
+            LogConfig::default(),
+            LogConfig { key_schema_validation: true, ..trusting() },
+            LogConfig { value_schema_validation: true, ..trusting() },
+            LogConfig { max_decompressed_message_bytes: 1 << 20, ..trusting() },
+        ] {
+            assert!(!trusts_compressed(&config));
+        }
+    }
 }

@@ -31,6 +31,10 @@ pub(super) const ROWS: &[Setting] = &[
         .synonyms(&[same_as("compression.type")])
         .works()
         .doc("Compression codec of stored batches; `producer` keeps the producer's codec."),
+    boolean("compression.validate.records", true).own().works().doc(
+        "Decompress produced batches to validate their records. With false, for trusted producers, \
+         only the header and the CRC are checked, unless another setting needs the records.",
+    ),
     int("compression.zstd.level", 3)
         .between(-131_072, 22)
         .synonyms(&[same_as("compression.zstd.level")])

@@ -31,6 +31,9 @@ pub struct ProduceRules {
     pub max_decompressed_bytes: usize,
     /// `max.decompressed.message.bytes`, which limits each record of a compressed batch.
     pub max_decompressed_record_bytes: i32,
+    /// True if a compressed batch may be accepted by its header and checksum alone. Its records
+    /// are then not checked against the limits on decompressed sizes.
+    pub trusts_compressed: bool,
 }
 
 /// Buffers and codec contexts that are reused for every batch. Each thread needs its own.
@@ -91,7 +94,7 @@ impl ProducedBatch {
     /// header, then the checksum, then every record. This is Kafka's order, so a batch with several
     /// errors gets the same answer. The records are neither copied nor changed, unless the topic
     /// has another codec or the records are numbered wrongly: then they go into a new batch
-    /// (kafka-semantics 18, 19).
+    /// (kafka-semantics 18, 19). [`ProduceRules::trusts_compressed`] can skip the records.
     ///
     /// # Errors
     /// The reason why the batch must not be appended.
@@ -109,23 +112,29 @@ impl ProducedBatch {
         batch.verify_crc()?;
         let compression = batch.compression()?;
         check_header(&batch)?;
+        let check = RecordCheck { rules, now_ms, batch: &batch };
+        let log_append_time = match rules.timestamp_type {
+            TimestampType::CreateTime => NO_TIMESTAMP,
+            TimestampType::LogAppendTime => now_ms,
+        };
+        let unchanged = |max_timestamp| {
+            let mut stamped = StampedBatch::of_whole_v2(&self.bytes);
+            stamped.stamp_timestamps(check.stamp(max_timestamp));
+            stamped
+        };
+        if rules.trusts_compressed && check.is_header_enough(compression) {
+            return Ok(ValidBatch { batch: unchanged(batch.max_timestamp()), log_append_time });
+        }
         let Codecs { decompressor, compressor } = codecs;
         let records = batch.records_with(decompressor, rules.max_decompressed_bytes)?;
-        let check = RecordCheck { rules, now_ms, batch: &batch };
         let found = check.check(&records)?;
         let target = rules.compression.unwrap_or(Codec { compression, level: None });
         let batch = if target.compression == compression && found.is_consecutive {
-            let mut stamped = StampedBatch::of_whole_v2(&self.bytes);
-            stamped.stamp_timestamps(check.stamp(found.max_timestamp));
-            stamped
+            unchanged(found.max_timestamp)
         } else {
             let rebuilt = check.rebuild(&records, target, compressor)?;
             check_size(rebuilt.len(), rules)?;
             StampedBatch::of_whole_v2(&rebuilt)
-        };
-        let log_append_time = match rules.timestamp_type {
-            TimestampType::CreateTime => NO_TIMESTAMP,
-            TimestampType::LogAppendTime => now_ms,
         };
         Ok(ValidBatch { batch, log_append_time })
     }
@@ -167,6 +176,29 @@ struct RecordCheck<'w> {
 }
 
 impl RecordCheck<'_> {
+    /// Whether the header of a trusted batch shows that it respects the rules. If not, the records
+    /// decide, so the errors are the same with and without trust.
+    fn is_header_enough(&self, compression: Compression) -> bool {
+        let Self { rules, now_ms, batch } = self;
+        let has_valid_times = match rules.timestamp_type {
+            TimestampType::LogAppendTime => true,
+            // The header lacks the smallest timestamp, and some clients leave the largest unset.
+            TimestampType::CreateTime => {
+                rules.timestamp_before_max_ms == i64::MAX
+                    && (1..=batch.max_timestamp()).contains(&batch.base_timestamp())
+                    && batch.max_timestamp().saturating_sub(*now_ms) <= rules.timestamp_after_max_ms
+            }
+        };
+        // Share groups work per offset, so a few bytes must not claim billions of offsets.
+        let is_count_plausible = i64::from(batch.last_offset_delta()) < batch.size() as i64;
+        has_valid_times
+            && is_count_plausible
+            && batch.timestamp_type() == TimestampType::CreateTime
+            && !rules.compacted
+            && compression != Compression::None
+            && rules.compression.is_none_or(|codec| codec.compression == compression)
+    }
+
     /// Checks every record (kafka-semantics 11 to 13). Allocates memory only for invalid records.
     fn check(&self, records: &Records<'_>) -> Result<RecordSummary, Rejection> {
         let mut found = RecordSummary { max_timestamp: NO_TIMESTAMP, is_consecutive: true };

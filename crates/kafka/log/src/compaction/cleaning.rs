@@ -404,8 +404,16 @@ pub(super) fn note_keys<'b>(
 ) -> Result<bool, records::Error> {
     let is_obsolete = transactions.observe(batch)?;
     if !batch.is_control() && !is_obsolete {
+        // A compressed batch may have been stored unvalidated before the topic was compacted. A
+        // false offset in it would supersede newer records of its key.
+        let checks_offsets = batch.is_v2() && batch.compression()? != records::Compression::None;
+        let mut next_offset = batch.base_offset();
         for record in &records(batch)? {
             let record = record?;
+            if checks_offsets && !(next_offset..=batch.last_offset()).contains(&record.offset) {
+                return Err(records::Error::Record("offset is out of order or outside its batch"));
+            }
+            next_offset = record.offset.saturating_add(1);
             if let Some(key) = record.key
                 && record.offset >= first_dirty_offset
                 && !map.put(key, record.offset)

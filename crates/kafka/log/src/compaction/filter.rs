@@ -226,6 +226,26 @@ mod tests {
     }
 
     #[test]
+    fn an_offset_outside_its_batch_supersedes_nothing() {
+        let mut builder = BatchBuilder::new(0).codec(records::Compression::Lz4);
+        builder.push_at_offset(&Record { offset: 9, key: Some("a".into()), ..Record::default() });
+        let mut bytes = builder.build().to_vec();
+        // The last offset delta.
+        bytes[23..27].fill(0);
+        let batch = BatchView::first(&bytes).unwrap().unwrap();
+        let (mut map, mut transactions) = (map(&[], 0), Transactions::default());
+        let noted = crate::compaction::cleaning::note_keys(
+            &mut map,
+            &mut transactions,
+            &batch,
+            0,
+            |batch| batch.records(1 << 20),
+        );
+        assert!(noted.is_err());
+        assert_eq!(map.get(b"a"), None);
+    }
+
+    #[test]
     fn kafka_storage_6_4_records_without_a_key_go() {
         let records = batch(&[(0, None, Some("1")), (1, Some("b"), Some("2"))], None);
         assert_eq!(offsets(&kept(&mut Filter::default(), &records, &map(&[], 20), &RULES)), [1]);

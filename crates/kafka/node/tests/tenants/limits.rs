@@ -82,6 +82,7 @@ fn topic_settings_are_bounded_and_some_are_the_operators() {
             ("retention.ms", "-1"),
             ("max.message.bytes", "2000001"),
             ("mirror.link", "dr"),
+            ("compression.validate.records", "false"),
             ("confluent.value.schema.validation", "true"),
             ("leader.replication.throttled.replicas", "*"),
         ] {
