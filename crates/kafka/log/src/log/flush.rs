@@ -200,6 +200,17 @@ impl Log {
         Some(self.job(segments, up_to, now_ms, Extent::Records))
     }
 
+    /// Extends a job of [`sync`](Self::sync) to the records that were appended since, if it syncs
+    /// their file anyway. Must be called before the job runs.
+    pub fn extend_sync(&self, job: &mut FlushJob) {
+        let active = self.active_segment();
+        let syncs_active = job.segments.last().is_some_and(|last| Arc::ptr_eq(last, &active));
+        let needs_more = self.directory_changed || self.metadata_changed;
+        if job.extent == Extent::Records && syncs_active && !needs_more {
+            job.up_to = self.log_end_offset();
+        }
+    }
+
     /// Returns a job that flushes the whole log; `None` if nothing is unflushed.
     pub fn flush(&mut self, now_ms: i64) -> Option<FlushJob> {
         self.flush_up_to(self.log_end_offset(), now_ms)

@@ -129,6 +129,6 @@ impl SegmentIo<'_> {
     pub(crate) fn sync(&self) -> Result<(), Error> {
         // A failed sync loses data, even if the cause is a full disk.
         let synced = self.with(OpenOptions::create(), |file| Ok(file.sync_data()))?;
-        self.segment.home.checked(&self.path(), synced)
+        synced.or_else(|error| self.segment.home.checked(&self.path(), Err(error)))
     }
 }

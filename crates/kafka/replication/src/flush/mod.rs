@@ -1,18 +1,23 @@
 //! Flushes logs while they are served.
 //!
 //! A partition runs at most one flush at a time, off the request path. Flushes requested meanwhile
-//! are combined into the next one. This group commit lets many appends share a sync.
+//! are combined into the next one. This group commit lets many appends share a sync. A sync also
+//! covers the appends that arrive while it waits for a thread.
+//!
+//! Partitions are flushed in parallel. The kernel then merges their flushes of the device's cache,
+//! and a stalled file holds up only its own thread.
 //!
 //! **Invariant:** data that a flush reports as durable also has durable directory entries, since
 //! flushes of one log never run concurrently.
 
 mod new_logs;
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use env::Env;
+use env::{Env, Task};
 use log::{FlushJob, Log};
 use metrics::{Distribution, Histogram};
 use parking_lot::MutexGuard;
@@ -141,15 +146,22 @@ impl Flusher {
     }
 
     fn run_in_background(&self, partition: Weak<Partition>, job: FlushJob) {
-        let clock = self.env.clock().clone();
-        let flushed = self.env.blocking(move || {
+        // No task awaits the result, since each flush would wake the control runtime twice.
+        drop(self.env.blocking(move || {
             // A log that is not used any more needs no flush.
             if let Some(partition) = partition.upgrade() {
-                partition.context.flusher.run(&partition, job, clock.wall_ms());
+                let flusher = &partition.context.flusher;
+                flusher.report_panic(|| flusher.run(&partition, job, partition.context.wall_ms()));
             }
-        });
-        // Awaited in a task, so that a panic is reported. Otherwise the partition would hang.
-        drop(self.env.spawn("flush", flushed));
+        }));
+    }
+
+    /// Passes a panic of `flush` to [`Env::task_panicked`]. Otherwise the partition would hang.
+    fn report_panic(&self, flush: impl FnOnce()) {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(flush)) {
+            let task: Task<()> = self.env.spawn("flush", async move { resume_unwind(panic) });
+            drop(task);
+        }
     }
 
     fn call_after(
@@ -168,7 +180,8 @@ impl Flusher {
         }));
     }
 
-    fn run(&self, partition: &Partition, job: FlushJob, now_ms: i64) {
+    fn run(&self, partition: &Partition, mut job: FlushJob, now_ms: i64) {
+        partition.lock().log.extend_sync(&mut job);
         let began = self.env.now();
         let result = job.run();
         let took = self.env.now().saturating_duration_since(began).as_micros();

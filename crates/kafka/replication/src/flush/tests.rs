@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use env::{DiskFault, Random};
+use log::FlushJob;
 use tracing::span;
 
 use crate::flush::new_logs::flush_together;
@@ -118,6 +119,80 @@ fn new_logs_that_are_flushed_together_survive_a_power_loss() {
     };
     assert!((0..20).all(|seed| is_kept(seed, true)));
     assert!(!(0..20).all(|seed| is_kept(seed, false)));
+}
+
+/// Appends a record, and returns the sync that then waits for a thread.
+fn append_and_request_sync(world: &World) -> Option<FlushJob> {
+    world.append();
+    let mut state = world.partition.lock();
+    state.flushing.want_records();
+    state.next_flush(world.now_ms()).job
+}
+
+fn run(world: &World, job: FlushJob) {
+    let flusher = &world.partition.context.flusher;
+    world.sim.block_on(async { flusher.run(&world.partition, job, world.now_ms()) });
+}
+
+#[test]
+fn appends_before_a_sync_starts_share_it_and_survive_a_power_loss() {
+    let segment = "/a/t-0/00000000000000000000.log";
+    for seed in 0..10 {
+        let world = World::new();
+        let job = append_and_request_sync(&world).unwrap();
+        assert!(append_and_request_sync(&world).is_none());
+        run(&world, job);
+        assert_eq!(world.synced(), 2);
+        assert!(!world.partition.lock().flushing.running, "no second sync");
+        let written = world.host.disk().files().read(segment).unwrap();
+        world.host.disk().power_loss(&Random::seeded(seed));
+        assert_eq!(world.host.disk().files().read(segment).unwrap(), written);
+    }
+}
+
+#[test]
+fn an_append_during_a_sync_waits_for_the_next() {
+    let world = World::new();
+    let job = append_and_request_sync(&world).unwrap();
+    let result = job.run();
+    assert!(append_and_request_sync(&world).is_none());
+    world.sim.block_on(async {
+        world.partition.context.flusher.done(&world.partition, job, result, world.now_ms());
+        assert_eq!(world.synced(), 1);
+    });
+    world.run_for(Duration::from_millis(10));
+    assert_eq!(world.synced(), 2);
+}
+
+#[test]
+fn a_sync_is_not_extended_to_a_new_segment() {
+    let world = World::new();
+    let job = append_and_request_sync(&world).unwrap();
+    world.partition.lock().log.roll(world.now_ms()).unwrap();
+    world.append();
+    run(&world, job);
+    assert_eq!(world.synced(), 1);
+}
+
+/// Its producer snapshot and leader epochs describe the log as it was.
+#[test]
+fn a_checkpoint_is_not_extended() {
+    let world = World::new();
+    world.append();
+    let job = world.partition.lock().log.checkpoint(world.now_ms()).unwrap();
+    world.append();
+    run(&world, job);
+    assert_eq!(world.partition.lock().log.recovery_point(), 1);
+}
+
+#[test]
+fn a_panic_in_a_flush_is_reported() {
+    let world = World::new();
+    let name = world.sim.block_on(async {
+        world.partition.context.flusher.report_panic(|| panic!("planted"));
+        tokio::time::timeout(Duration::from_secs(1), world.env.task_panicked()).await
+    });
+    assert_eq!(name.unwrap(), "flush");
 }
 
 /// Counts the errors that are logged.
