@@ -27,6 +27,7 @@ use crate::server::Shared;
 use crate::times::{Leaving, Timeline};
 use crate::turn::{REQUESTS_PER_TURN, Turn};
 use crate::unordered::{UNCHARGED_BYTES, Unordered};
+use crate::wakes::Wakes;
 
 /// The capacity that an idle connection keeps for requests whose replies are being sent.
 const KEPT_LEAVING: usize = 4;
@@ -47,6 +48,7 @@ pub(crate) struct Served {
     input: Input,
     output: Output,
     requests: VecDeque<Request>,
+    wakes: Wakes,
     unordered: Unordered,
     /// Requests whose replies are in the output, or had none.
     leaving: Vec<Leaving>,
@@ -129,6 +131,7 @@ impl Served {
             input: Input::default(),
             output: Output::default(),
             requests: VecDeque::new(),
+            wakes: Wakes::default(),
             unordered: Unordered::default(),
             leaving: Vec::new(),
             turn: Turn::default(),
@@ -365,10 +368,10 @@ impl Served {
             |now| Timeline { api_key, api_version, arrived, called, parked: now, answered: now };
         let state = match self.shared.handler.call(&self.context, frame) {
             Call::Ready(reply) => State::Done(reply),
-            Call::Pending(waiting) => first_poll(cx, waiting),
+            Call::Pending(waiting) => self.first_poll(cx, waiting),
             Call::Exclusive(waiting) => {
                 self.exclusive = true;
-                first_poll(cx, waiting)
+                self.first_poll(cx, waiting)
             }
             Call::Unordered(waiting) => {
                 let kept = charge.saturating_sub(UNCHARGED_BYTES);
@@ -395,6 +398,13 @@ impl Served {
         }
     }
 
+    fn first_poll(&mut self, cx: &Context<'_>, mut waiting: Waiting) -> State {
+        match self.wakes.poll(cx, &mut waiting) {
+            Poll::Ready(reply) => State::Done(reply),
+            Poll::Pending => State::Waiting(waiting),
+        }
+    }
+
     /// Stores a reply that is ready before its turn.
     fn park(&mut self, reply: &Reply) {
         self.sealed |= reply.is_close();
@@ -402,10 +412,13 @@ impl Served {
     }
 
     /// Polls waiting requests, and moves replies whose turn has come to the output.
-    fn poll_waiting(&mut self, cx: &mut Context<'_>) {
+    fn poll_waiting(&mut self, cx: &Context<'_>) {
+        if !self.wakes.take(cx) {
+            return;
+        }
         for index in 0..self.requests.len() {
             if let State::Waiting(waiting) = &mut self.requests[index].state
-                && let Poll::Ready(reply) = waiting.as_mut().poll(cx)
+                && let Poll::Ready(reply) = self.wakes.poll(cx, waiting)
             {
                 self.park(&reply);
                 self.requests[index].state = State::Done(reply);
@@ -442,6 +455,9 @@ impl Served {
     /// Moves a reply whose turn has come to the output.
     fn finish(&mut self, reply: Reply, charge: u32, line: Timeline, turn: Instant) {
         self.held.give(charge);
+        if self.leaving.len() == KEPT_LEAVING {
+            self.leaving.reserve(REQUESTS_PER_TURN);
+        }
         self.leaving.push(self.registration.shard.times.leave(line, &reply, turn));
         match reply.outcome {
             Outcome::Frame(frame) => {
@@ -574,12 +590,5 @@ impl Drop for Served {
         self.unordered = Unordered::default();
         self.counters().connections_closed.add(1);
         self.shared.handler.disconnected(&self.context);
-    }
-}
-
-fn first_poll(cx: &mut Context<'_>, mut waiting: Waiting) -> State {
-    match waiting.as_mut().poll(cx) {
-        Poll::Ready(reply) => State::Done(reply),
-        Poll::Pending => State::Waiting(waiting),
     }
 }

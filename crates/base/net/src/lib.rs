@@ -31,6 +31,7 @@ mod times;
 mod turn;
 mod unauthenticated;
 mod unordered;
+mod wakes;
 
 pub use counters::Counts;
 pub use error::StartError;

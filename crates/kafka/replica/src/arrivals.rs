@@ -6,6 +6,8 @@
 use std::ops::Range;
 
 const SPANS_MAX: usize = 64;
+/// Merging reads all spans, which are rarely in the CPU cache, so it makes room for several.
+const MERGED_AT_ONCE: usize = 4;
 /// The last span grows while its error is at most this.
 const PRECISION_MS: i64 = 5;
 /// The bound of a skew, and the skew of batches whose append was not observed.
@@ -89,7 +91,7 @@ impl Arrivals {
             return;
         }
         if self.0.len() == SPANS_MAX {
-            self.merge(span.last_ms);
+            (0..MERGED_AT_ONCE).for_each(|_| self.merge(span.last_ms));
         }
         self.0.push(span);
     }

@@ -85,7 +85,9 @@ impl Log {
     ) -> Result<Option<AppendInfo>, Error> {
         self.home().check_open()?;
         let mut expected = self.log_end_offset();
-        let mut groups: Vec<Group> = Vec::new();
+        // Each group of batches is one write. Nearly always there is only one, and no allocation.
+        let mut full_groups: Vec<Incoming> = Vec::new();
+        let mut last_group: Option<Incoming> = None;
         for batch in batches(bytes) {
             let batch = batch?;
             if batch.partition_leader_epoch() > leader_epoch {
@@ -95,16 +97,16 @@ impl Log {
             self.check_continues(&batch, expected)?;
             expected = batch.next_offset();
             let incoming = Incoming::of(&batch);
-            let marker = marker_of(&batch)?;
+            // An invalid marker must fail before anything is written.
+            marker_of(&batch)?;
             let segment_bytes = self.settings.segment_bytes;
-            let last = groups.last_mut();
-            if !last.is_some_and(|group| group.take(&incoming, marker, segment_bytes)) {
-                groups.push(Group { incoming, markers: vec![marker] });
+            if !last_group.as_mut().is_some_and(|group| group.try_add(&incoming, segment_bytes)) {
+                full_groups.extend(last_group.replace(incoming));
             }
         }
         let (mut whole, mut from): (Option<AppendInfo>, usize) = (None, 0);
-        for group in groups {
-            let end = from + group.incoming.size;
+        for group in full_groups.into_iter().chain(last_group) {
+            let end = from + group.size;
             let info = self.append_group(&bytes[from..end], &group, now_ms)?;
             from = end;
             whole = Some(whole.map_or(info, |whole| whole.followed_by(info)));
@@ -131,26 +133,27 @@ impl Log {
     fn append_group(
         &mut self,
         bytes: &[u8],
-        group: &Group,
+        group: &Incoming,
         now_ms: i64,
     ) -> Result<AppendInfo, Error> {
         let _running = RunningWrite::begin(self.home());
-        let rolled = self.prepare(&group.incoming, now_ms)?;
+        let rolled = self.prepare(group, now_ms)?;
         let segment = self.active_segment();
         let position = segment.size();
         self.directory_changed |= position == 0;
         self.active.reserve(&segment, position, bytes.len(), self.settings.segment_bytes)?;
         let written = segment.log().write_all_at(bytes, position.into());
         Self::undo_without_space(&segment, position, written)?;
-        for (batch, marker) in batches(bytes).zip(&group.markers) {
+        for batch in batches(bytes) {
             let (batch, position) = (batch?, segment.size());
-            let indexed = self.index(&segment, &batch, position, *marker);
+            let marker = marker_of(&batch)?;
+            let indexed = self.index(&segment, &batch, position, marker);
             Self::undo_without_space(&segment, position, indexed)?;
-            self.take_in(&batch, *marker);
+            self.take_in(&batch, marker);
             segment.note_recent(batch.base_offset(), position);
             self.publish(&segment, &Incoming::of(&batch));
         }
-        Ok(group.incoming.info(rolled))
+        Ok(group.info(rolled))
     }
 
     fn check_continues(&self, batch: &BatchHeader<'_>, expected: i64) -> Result<(), Error> {
@@ -221,29 +224,19 @@ impl Log {
     }
 }
 
-/// Batches that go into one segment in one write.
-struct Group {
-    incoming: Incoming,
-    markers: Vec<Option<EndTxnMarker>>,
-}
-
-impl Group {
-    /// Adds a batch if the group still fits in one segment.
-    fn take(&mut self, batch: &Incoming, marker: Option<EndTxnMarker>, segment_bytes: u32) -> bool {
-        let size = self.incoming.size + batch.size;
-        let span = batch.last_offset - self.incoming.base_offset;
-        if size > segment_bytes as usize || span >= JUMP_MIN {
+impl Incoming {
+    /// Adds a batch if all of them still fit in one segment.
+    fn try_add(&mut self, batch: &Self, segment_bytes: u32) -> bool {
+        let size = self.size + batch.size;
+        if size > segment_bytes as usize || batch.last_offset - self.base_offset >= JUMP_MIN {
             return false;
         }
-        self.incoming.size = size;
-        self.incoming.last_offset = batch.last_offset;
-        self.incoming.max_timestamp = self.incoming.max_timestamp.max(batch.max_timestamp);
-        self.markers.push(marker);
+        self.size = size;
+        self.last_offset = batch.last_offset;
+        self.max_timestamp = self.max_timestamp.max(batch.max_timestamp);
         true
     }
-}
 
-impl Incoming {
     fn of(batch: &BatchHeader<'_>) -> Self {
         Self {
             size: batch.size(),

@@ -33,6 +33,14 @@ struct Followed {
     failures: u32,
 }
 
+impl Followed {
+    fn make_due(&mut self, key: Key, due: &mut Vec<Key>) {
+        if !std::mem::replace(&mut self.is_due, true) {
+            due.push(key);
+        }
+    }
+}
+
 /// The partitions of one fetcher.
 ///
 /// **Invariant:** what a request costs depends on the partitions that changed since the last one.
@@ -97,7 +105,9 @@ impl Partitions {
 
     pub(super) fn resume(&mut self, key: Key) {
         self.set_stage(key, Stage::Fetched);
-        self.look_at(key);
+        if let Some(followed) = self.followed.get_mut(&key) {
+            followed.make_due(key, &mut self.due);
+        }
     }
 
     /// Resumes the partitions whose pause has ended.
@@ -146,7 +156,7 @@ impl Partitions {
     pub(super) fn fetched(&mut self, key: Key) {
         if let Some(followed) = self.followed.get_mut(&key) {
             followed.failures = 0;
-            self.look_at(key);
+            followed.make_due(key, &mut self.due);
         }
     }
 
@@ -166,7 +176,7 @@ impl Partitions {
         }
         due.sort_unstable();
         let mut named = Named::default();
-        for key in due {
+        for &key in &due {
             let Some(followed) = self.followed.get_mut(&key) else { continue };
             followed.is_due = false;
             if followed.stage != Stage::Fetched {
@@ -188,6 +198,8 @@ impl Partitions {
                 named.add(key, position, leader_epoch, partition_max_bytes);
             }
         }
+        due.clear();
+        self.due = due;
         let mut forgotten: Vec<Key> = self.forgotten.drain().collect();
         forgotten.sort_unstable();
         forgotten.into_iter().for_each(|key| named.forget(key));
@@ -204,14 +216,6 @@ impl Partitions {
             tracing::warn!("stopped replicating a partition until the next restart: {error}");
         }
         self.leave(key);
-    }
-
-    fn look_at(&mut self, key: Key) {
-        if let Some(followed) = self.followed.get_mut(&key)
-            && !std::mem::replace(&mut followed.is_due, true)
-        {
-            self.due.push(key);
-        }
     }
 
     fn set_stage(&mut self, key: Key, stage: Stage) {

@@ -77,6 +77,10 @@ impl Awaited {
     ) -> Result<(), AppendError> {
         let mut over = pin!(over);
         loop {
+            // The wait is usually over after a wake-up, and for a request's later partitions.
+            if let Some(outcome) = self.outcome(partition) {
+                return outcome;
+            }
             let parked = partition.waiters.park();
             if self.disk {
                 parked.for_sync(self.end_offset);

@@ -72,6 +72,9 @@ struct ForOffset {
     parked: Arc<Parked>,
 }
 
+/// A partition mostly has a single waiting append, which then needs no allocation here.
+type OffsetWaiters = SmallVec<[ForOffset; 1]>;
+
 #[derive(Debug)]
 struct ForData {
     visibility: Visibility,
@@ -80,8 +83,8 @@ struct ForData {
 
 #[derive(Debug, Default)]
 struct Lists {
-    for_offset: Vec<ForOffset>,
-    for_sync: Vec<ForOffset>,
+    for_offset: OffsetWaiters,
+    for_sync: OffsetWaiters,
     for_data: BTreeMap<u64, ForData>,
     /// The subscriptions of fetch sessions, which persist across fetches.
     subscriptions: Vec<Arc<Subscription>>,
@@ -244,7 +247,7 @@ impl Waiters {
         self.reached(offset, |lists| &mut lists.for_sync);
     }
 
-    fn reached(&self, offset: i64, list: impl FnOnce(&mut Lists) -> &mut Vec<ForOffset>) {
+    fn reached(&self, offset: i64, list: impl FnOnce(&mut Lists) -> &mut OffsetWaiters) {
         if !self.any() {
             return;
         }
