@@ -13,9 +13,11 @@ use crate::turn::Turn;
 const KEPT_PIECES: usize = 4;
 /// The maximum number of slices in one vectored write.
 const SLICES: usize = 32;
-/// File ranges are copied if they fit into one write of this size with the pieces before them:
-/// `sendfile` takes a system call for each range, and each wakes the client.
+/// File ranges up to this size are copied: `sendfile` takes a system call for each range, and each
+/// wakes the client.
 const COPIED_MAX: u64 = 32 * 1024;
+/// The size limit of the buffer that they are copied into, which a stalled client may hold.
+const BUFFER_MAX: u64 = 64 * 1024;
 
 #[derive(Debug, Default)]
 pub(crate) struct Output {
@@ -86,20 +88,42 @@ impl Output {
         Poll::Ready(Ok(()))
     }
 
+    /// Joins the leading small pieces into one buffer, if any of them is a file range.
     fn copy_small_ranges(&mut self) {
-        let mut ahead = 0;
-        for piece in self.pieces.iter_mut().take(SLICES) {
-            ahead += piece.len();
-            if ahead > COPIED_MAX {
+        if !self.has_file {
+            return;
+        }
+        let (mut count, mut len, mut has_range) = (0, 0, false);
+        for piece in &self.pieces {
+            if piece.len() > COPIED_MAX || len + piece.len() > BUFFER_MAX {
                 break;
             }
-            let Piece::File(range) = piece else { continue };
-            let mut copy = vec![0; range.len as usize];
-            // If the read fails, sending the range fails too and reports the error.
-            if range.source.read_range(range.offset, &mut copy).is_ok() {
-                self.memory += copy.len();
-                *piece = Piece::Bytes(copy.into());
+            count += 1;
+            len += piece.len();
+            has_range |= matches!(piece, Piece::File(_));
+        }
+        if !has_range {
+            return;
+        }
+        let mut buffer: Vec<u8> = Vec::with_capacity(len as usize);
+        for _ in 0..count {
+            match &self.pieces[0] {
+                Piece::Bytes(bytes) => buffer.extend_from_slice(bytes),
+                Piece::File(range) => {
+                    let start = buffer.len();
+                    buffer.resize(start + range.len as usize, 0);
+                    if range.source.read_range(range.offset, &mut buffer[start..]).is_err() {
+                        // Sending the range fails too, and reports the error.
+                        buffer.truncate(start);
+                        break;
+                    }
+                    self.memory += range.len as usize;
+                }
             }
+            self.pieces.pop_front();
+        }
+        if !buffer.is_empty() {
+            self.pieces.push_front(Piece::Bytes(buffer.into()));
         }
     }
 
@@ -142,6 +166,59 @@ impl Output {
                 self.memory -= bytes.len();
             }
             self.pieces.pop_front();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use wire::{FileRange, RangeSource};
+
+    use super::*;
+
+    /// Fills a buffer with its offset, and fails from offset 256 on.
+    #[derive(Debug)]
+    struct Source;
+
+    impl RangeSource for Source {
+        fn read_range(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+            buffer.fill(u8::try_from(offset).map_err(io::Error::other)?);
+            Ok(())
+        }
+    }
+
+    fn range(offset: u64, len: u64) -> Piece {
+        Piece::File(FileRange { source: Arc::new(Source), offset, len })
+    }
+
+    fn memory(bytes: &[u8]) -> Piece {
+        Piece::Bytes(bytes.to_vec().into())
+    }
+
+    fn copied(pieces: Vec<Piece>) -> Output {
+        let mut output = Output::default();
+        output.push(Frame { pieces });
+        output.copy_small_ranges();
+        output
+    }
+
+    #[test]
+    fn many_small_ranges_become_one_bounded_buffer() {
+        let mut output = copied((0..100).flat_map(|_| [memory(&[1]), range(2, 2)]).collect());
+        assert_eq!(output.pieces, [memory(&[1_u8, 2, 2].repeat(100))]);
+        output.advance(300);
+        assert_eq!(output.memory(), 0);
+        assert_eq!(copied(vec![range(0, 1024); 100]).memory() as u64, BUFFER_MAX);
+    }
+
+    #[test]
+    fn a_large_or_unreadable_range_stays_a_range() {
+        for last in [range(0, COPIED_MAX + 1), range(256, 1)] {
+            let output = copied(vec![memory(&[1]), range(2, 1), last.clone()]);
+            assert_eq!(output.pieces, [memory(&[1, 2]), last]);
+            assert_eq!(output.memory(), 2);
         }
     }
 }

@@ -12,6 +12,7 @@ use wire::ApiKey;
 
 use crate::address::ClientLocation;
 use crate::dispatch;
+use crate::fetch_session::LastFetch;
 use crate::request::Request;
 use crate::schemas::ProduceOrder;
 use crate::state::Broker;
@@ -37,6 +38,7 @@ pub(crate) struct ConnectionState {
     pub(crate) multiplexed: OnceLock<Mutex<Groups>>,
     /// Initialized by the first response that has the address of a cluster's only broker.
     pub(crate) location: OnceLock<ClientLocation>,
+    pub(crate) last_fetch: Mutex<Option<Box<LastFetch>>>,
 }
 
 impl BrokerHandler {
@@ -103,6 +105,7 @@ impl Handler for BrokerHandler {
             produce_order: OnceLock::new(),
             multiplexed: OnceLock::new(),
             location: OnceLock::new(),
+            last_fetch: Mutex::default(),
         })
     }
 

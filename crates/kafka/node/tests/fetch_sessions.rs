@@ -1,4 +1,4 @@
-//! A consumer's session skips idle partitions, and still misses none of their changes.
+//! A consumer skips idle partitions, with or without a session, and misses none of their changes.
 
 use std::time::Duration;
 
@@ -65,6 +65,14 @@ impl Consumer {
         response.responses.into_iter().flat_map(|topic| topic.partitions).collect()
     }
 
+    /// Makes the next fetch one without a session, of all topics from the `first` on.
+    fn list_all(&mut self, offset: i64, first: usize) {
+        self.next.session_epoch = -1;
+        self.next.topics = TOPICS.map(|name| topic(name, 0)).into();
+        self.next.topics[0] = topic("t", offset);
+        self.next.topics.rotate_left(first);
+    }
+
     async fn values(&mut self) -> Vec<String> {
         let partitions = self.fetch(10_000).await;
         let records = partitions.iter().filter_map(|data| data.records.as_ref());
@@ -113,5 +121,63 @@ fn the_deletion_of_an_idle_partition_ends_the_wait() {
         };
         let (partitions, ()) = tokio::join!(consumer.fetch(10_000), deleting);
         assert!(matches!(&partitions[..], [data] if data.error_code != 0), "{partitions:?}");
+    });
+}
+
+#[test]
+fn without_a_session_records_arrive_at_once_in_any_order_of_partitions() {
+    for isolation_level in [0, 1] {
+        on_a_node(1, async |broker, user| {
+            let _node = start(&broker.start()).await;
+            let env = user.start();
+            let (mut consumer, cluster) =
+                (Consumer::open(&env, isolation_level).await, client(&env));
+            consumer.list_all(0, 0);
+            assert_eq!(consumer.fetch(1).await.len(), TOPICS.len());
+            // Two changes between fetches make the partition drop the subscription.
+            produce(&cluster, "one").await;
+            produce(&cluster, "two").await;
+            consumer.list_all(0, 1);
+            assert_eq!(consumer.values().await, ["one", "two"]);
+            for first in 2..5 {
+                consumer.list_all(first as i64, first);
+                if first == 4 {
+                    consumer.next.topics.swap_remove(0);
+                }
+                let producing = async {
+                    env.sleep(PAUSE).await;
+                    produce(&cluster, "more").await;
+                };
+                assert_eq!(tokio::join!(consumer.values(), producing).0, ["more"]);
+            }
+        });
+    }
+}
+
+#[test]
+fn without_a_session_a_skipped_read_changes_no_response() {
+    on_a_node(1, async |broker, user| {
+        let _node = start(&broker.start()).await;
+        let env = user.start();
+        let (mut consumer, cluster) = (Consumer::open(&env, 0).await, client(&env));
+        produce(&cluster, "one").await;
+        let changes: [fn(&mut FetchRequest); 4] = [
+            |next| next.topics[0] = topic("t", 0),
+            |next| next.topics[1] = topic("a", 9),
+            |next| next.topics[0].partitions[0].current_leader_epoch = 9,
+            |next| (next.isolation_level, next.topics[1]) = (1, topic("a", 9)),
+        ];
+        for change in changes {
+            consumer.list_all(1, 0);
+            consumer.fetch(1).await;
+            let mut responses = Vec::new();
+            // A fetch that may not wait reads every partition.
+            for max_wait_ms in [10_000, 0] {
+                consumer.list_all(1, 0);
+                change(&mut consumer.next);
+                responses.push(consumer.fetch(max_wait_ms).await);
+            }
+            assert_eq!(responses[0], responses[1]);
+        }
     });
 }

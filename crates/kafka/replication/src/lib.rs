@@ -51,12 +51,13 @@ pub use isr_changes::{IsrChanges, Proposed};
 pub use metrics_view::PartitionFigures;
 pub use moves::{AlterError, Cordoned, DirectorySettings, FuturePlace};
 pub use partition::{
-    Appended, Awaited, Changes, ListAsk, Listed, OffsetSpec, Parked, Partition, ReadAsk,
+    Appended, Awaited, CaughtUp, Changes, ListAsk, Listed, OffsetSpec, Parked, Partition, ReadAsk,
     ReadOutcome, RemoteState, ReplicaFetch, Subscription, TrafficCounts, TrafficSums,
     TransactionalBatch, Visibility,
 };
 pub use replicas::{
-    DirectorySettingsOf, KeyFigures, Replicas, ReplicasOptions, Staged, TopicSettingsOf,
+    DirectorySettingsOf, KeyFigures, Replicas, ReplicasOptions, Staged, TopicReplicas,
+    TopicSettingsOf,
 };
 pub use retention::{ExpiryClock, ExpiryIntervals};
 pub use scrubber::{ScrubFigures, Scrubber};

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use env::Random;
 use metrics::Text;
@@ -11,8 +12,8 @@ use parking_lot::Mutex;
 use wire::ErrorCode;
 
 use super::{
-    Answer, FINAL_EPOCH, FetchAsk, FetchContext, FetchKey, INITIAL_EPOCH, Interest, NO_SESSION,
-    Session,
+    Answer, FINAL_EPOCH, FetchAsk, FetchContext, FetchKey, INITIAL_EPOCH, Interest, LastFetch,
+    NO_SESSION, Reader, Session,
 };
 
 /// Any new session may evict a session that has been idle for this many milliseconds.
@@ -80,13 +81,26 @@ pub(crate) struct FetchSessions {
     slots: Mutex<Slots>,
     slots_max: usize,
     pub(super) partitions_max: usize,
+    /// How many more partitions the connections without a session may remember.
+    positions_available: Arc<AtomicUsize>,
     random: Random,
 }
 
 impl FetchSessions {
     /// An empty cache of `slots_max` sessions; 0 means that no client ever gets one.
     pub(crate) fn new(slots_max: usize, random: Random) -> Self {
-        Self { slots: Mutex::default(), slots_max, partitions_max: PARTITIONS_MAX, random }
+        Self {
+            slots: Mutex::default(),
+            slots_max,
+            partitions_max: PARTITIONS_MAX,
+            positions_available: Arc::new(AtomicUsize::new(PARTITIONS_MAX)),
+            random,
+        }
+    }
+
+    /// The state for a connection's first fetch without a session. It takes no slot.
+    pub(crate) fn new_last_fetch(&self, reader: Reader) -> Box<LastFetch> {
+        Box::new(LastFetch::new(reader, Arc::clone(&self.positions_available)))
     }
 
     pub(crate) fn write_metrics(&self, text: &mut Text) {

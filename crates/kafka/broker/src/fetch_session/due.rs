@@ -9,7 +9,7 @@ use replication::{Changes, Partition, Subscription, Visibility};
 
 /// All partitions of a consumer are due this often, so that it learns of changes that wake no fetch,
 /// such as a revoked ACL of an idle topic. Records are authorized whenever they are read.
-const SWEEP_PERIOD_MS: u64 = 500;
+pub(super) const SWEEP_PERIOD_MS: u64 = 500;
 
 /// The positions of partitions that were in the last request, have changed, or are not settled (the
 /// reader has more records to fetch, is out of sync, or got an error).

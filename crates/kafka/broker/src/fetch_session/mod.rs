@@ -5,11 +5,14 @@
 
 mod cache;
 mod due;
+mod last_fetch;
 mod session;
 
 pub(crate) use cache::FetchSessions;
-pub(crate) use session::{Answer, FetchKey, Interest, Session, TopicRef};
+pub(crate) use last_fetch::{LastFetch, Reader};
+pub(crate) use session::{Answer, FetchKey, Interest, Session, TRACKED_PARTITIONS_MIN, TopicRef};
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -66,11 +69,17 @@ pub(crate) enum FetchContext {
 }
 
 impl FetchContext {
+    pub(crate) fn is_sessionless(&self) -> bool {
+        matches!(self, Self::Sessionless { .. })
+    }
+
     /// The partitions to read, in the order in which they share the byte budget.
-    pub(crate) fn interests(&self) -> Vec<(FetchKey, Interest)> {
+    pub(crate) fn interests(&self) -> Cow<'_, [(FetchKey, Interest)]> {
         match self {
-            Self::Sessionless { interests } | Self::Full { interests, .. } => interests.clone(),
-            Self::Incremental { session, .. } => session.lock().interests(),
+            Self::Sessionless { interests } | Self::Full { interests, .. } => {
+                Cow::Borrowed(interests.as_slice())
+            }
+            Self::Incremental { session, .. } => Cow::Owned(session.lock().interests()),
         }
     }
 

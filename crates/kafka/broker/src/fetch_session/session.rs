@@ -9,7 +9,7 @@ use wire::{Str, Uuid};
 use super::due::{Due, Watched};
 
 /// A consumer with fewer partitions reads them all, which is cheaper than tracking their changes.
-const TRACKED_PARTITIONS_MIN: usize = 4;
+pub(crate) const TRACKED_PARTITIONS_MIN: usize = 4;
 
 /// A topic as the request names it: by id from Fetch 13 on, by name before.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

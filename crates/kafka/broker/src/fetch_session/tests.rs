@@ -54,14 +54,14 @@ fn only_news_is_told() {
     let sessions = cache(10);
     let id = open(&sessions);
     let context = sessions.begin(ask(id, 1, &[]), 1).unwrap();
-    let interests: Vec<_> = context.interests().into_iter().map(|(key, _)| key).collect();
+    let interests: Vec<_> = context.interests().iter().map(|(key, _)| key.clone()).collect();
     assert_eq!(interests, [key(0), key(1), key(2)]);
     let data = Answer { bytes: 9, ..quiet(5) };
     let answers = [(key(0), quiet(5)), (key(1), data), (key(2), quiet(6))];
     assert_eq!(context.finish(&sessions, &answers, 1), Ok((id, vec![false, true, true])));
     // The partition that returned data moves to the end.
     let context = sessions.begin(ask(id, 2, &[]), 2).unwrap();
-    let interests: Vec<_> = context.interests().into_iter().map(|(key, _)| key).collect();
+    let interests: Vec<_> = context.interests().iter().map(|(key, _)| key.clone()).collect();
     assert_eq!(interests, [key(0), key(2), key(1)]);
 }
 
@@ -181,7 +181,8 @@ fn a_consumer_reads_idle_partitions_only_twice_a_second() {
         epoch += 1;
         let context = sessions.begin(ask(id, epoch, named), now_ms).unwrap();
         context.track(reader, now_ms);
-        let answers: Vec<_> = context.interests().into_iter().map(|it| (it.0, quiet(5))).collect();
+        let answers: Vec<_> =
+            context.interests().iter().map(|it| (it.0.clone(), quiet(5))).collect();
         context.finish(&sessions, &answers, now_ms).unwrap();
         answers.len()
     };
@@ -207,7 +208,7 @@ fn a_follower_looks_only_at_what_is_due() {
     let (id, _) = context.finish(&sessions, &answers, 0).unwrap();
     let looked_at = |context: &FetchContext| -> Vec<_> {
         assert!(context.track(Some(Visibility::LogEnd), 0).is_some());
-        context.interests().into_iter().map(|(key, _)| key.partition).collect()
+        context.interests().iter().map(|(key, _)| key.partition).collect()
     };
     // Changes were not tracked during the first read, so every partition is due.
     let context = sessions.begin(of_follower(1, id, &[]), 0).unwrap();

@@ -126,7 +126,11 @@ impl LogReader {
         self.check_range(request.offset)?;
         self.with_segments(|segments| {
             self.check_local(segments, request.offset)?;
-            Ok(ReadResult { segments: Some(Arc::clone(segments)), ..read(segments, &request)? })
+            let found = read(segments, &request)?;
+            Ok(ReadResult {
+                segments: found.range.is_some().then(|| Arc::clone(segments)),
+                ..found
+            })
         })
     }
 

@@ -3,6 +3,7 @@
 //! A reader fetches up to thousands of partitions repeatedly, and few of them change. Each partition
 //! reports changes to its [`Subscription`]s, so a fetch pays only for the changed partitions.
 
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -45,6 +46,13 @@ impl Changes {
             subscription.number.load(Ordering::Relaxed)
         };
         changed.into_iter().map(number).collect()
+    }
+
+    /// Discards the changes so far and their wake-up, before a check of all partitions.
+    pub fn clear(&self) {
+        // In this order, so that a subscription that lapses meanwhile still wakes the reader.
+        pin!(self.wake.notified()).enable();
+        self.take();
     }
 
     /// Waits until there is something for the reader. A change that came before this call counts.
@@ -142,6 +150,17 @@ mod tests {
         let effects = [LogEnd, HighWatermark, LastStable]
             .map(|moved| (committed.on_visible(moved).is_some(), changes.take().len()));
         assert_eq!(effects, [(false, 0), (false, 1), (true, 1)]);
+    }
+
+    #[test]
+    fn only_a_change_after_clearing_wakes_the_reader() {
+        let changes = Changes::default();
+        changes.wake();
+        changes.clear();
+        assert!(!pin!(changes.wake.notified()).enable());
+        changes.clear();
+        changes.wake();
+        assert!(pin!(changes.wake.notified()).enable());
     }
 
     #[test]

@@ -82,7 +82,56 @@ pub enum RemoteState {
     Moved,
 }
 
+/// The result of a consumer's read at the end of what it may see.
+#[derive(Debug, Clone, Copy)]
+pub struct CaughtUp {
+    pub(super) events: u64,
+    pub(super) high_watermark: i64,
+    pub(super) last_stable_offset: i64,
+    log_start_offset: i64,
+}
+
+impl CaughtUp {
+    /// The outcome of that read.
+    pub fn outcome(&self, visibility: Visibility) -> ReadOutcome {
+        ReadOutcome {
+            high_watermark: self.high_watermark,
+            last_stable_offset: self.last_stable_offset,
+            log_start_offset: self.log_start_offset,
+            is_settled: true,
+            caught_up_at: Some(self.events),
+            ..ReadOutcome::empty(visibility)
+        }
+    }
+}
+
 impl ReadOutcome {
+    fn empty(visibility: Visibility) -> Self {
+        Self {
+            range: None,
+            left_out: 0,
+            high_watermark: -1,
+            last_stable_offset: -1,
+            log_start_offset: -1,
+            diverging_epoch: None,
+            aborted_transactions: (visibility == Visibility::LastStable).then(Vec::new),
+            is_settled: false,
+            caught_up_at: None,
+            preferred_read_replica: None,
+            remote: None,
+        }
+    }
+
+    /// `None` for a follower, and for a consumer that has more to read.
+    pub fn caught_up(&self) -> Option<CaughtUp> {
+        Some(CaughtUp {
+            events: self.caught_up_at?,
+            high_watermark: self.high_watermark,
+            last_stable_offset: self.last_stable_offset,
+            log_start_offset: self.log_start_offset,
+        })
+    }
+
     /// Bytes of record data.
     pub fn bytes(&self) -> u64 {
         self.range.as_ref().map_or(0, |range| range.len)
@@ -212,17 +261,10 @@ impl LogView {
     /// A result with the current offsets and no records.
     pub(super) fn nothing(&self, visibility: Visibility) -> ReadOutcome {
         ReadOutcome {
-            range: None,
-            left_out: 0,
             high_watermark: self.high_watermark(),
             last_stable_offset: self.last_stable_offset(),
             log_start_offset: self.log_start_offset(),
-            diverging_epoch: None,
-            aborted_transactions: (visibility == Visibility::LastStable).then(Vec::new),
-            is_settled: false,
-            caught_up_at: None,
-            preferred_read_replica: None,
-            remote: None,
+            ..ReadOutcome::empty(visibility)
         }
     }
 }

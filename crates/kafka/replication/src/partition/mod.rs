@@ -50,7 +50,7 @@ pub(crate) use following::{Cut, FetchPosition, Fetched, Following};
 use generation::Generation;
 pub use list_offsets::{ListAsk, Listed, OffsetSpec};
 pub(crate) use log_view::LogView;
-pub use log_view::{ReadAsk, ReadOutcome, RemoteState, ReplicaFetch};
+pub use log_view::{CaughtUp, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch};
 use state::Published;
 pub(crate) use state::{State, committable_offset};
 pub(crate) use traffic::Retired;

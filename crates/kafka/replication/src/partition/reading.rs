@@ -6,7 +6,8 @@ use log::ReadRequest;
 use replica::{EpochEndOffset, LogOffsets, Refusal};
 
 use super::{
-    ListAsk, Listed, Partition, ReadAsk, ReadOutcome, RemoteState, Visibility, list_offsets,
+    CaughtUp, ListAsk, Listed, Partition, ReadAsk, ReadOutcome, RemoteState, Visibility,
+    list_offsets,
 };
 use crate::error::ReadError;
 use crate::tiered::{RemoteError, RemoteRead};
@@ -53,10 +54,13 @@ impl Partition {
         Ok(outcome)
     }
 
-    /// Whether a consumer had caught up, and nothing has happened since that would wake its fetch.
-    /// Reading again would then find no records and no error.
-    pub fn is_still_caught_up(&self, outcome: &ReadOutcome) -> bool {
-        outcome.caught_up_at.is_some_and(|events| events == self.waiters.events())
+    /// Whether nothing has happened since a consumer's `read` that would wake its fetch. The same
+    /// read would then find no records and no error.
+    pub fn is_still_caught_up(&self, read: &CaughtUp) -> bool {
+        // The offsets move before the event is counted, and a producer may be acknowledged between.
+        read.events == self.waiters.events()
+            && read.high_watermark == self.view.high_watermark()
+            && read.last_stable_offset == self.view.last_stable_offset()
     }
 
     #[cold]

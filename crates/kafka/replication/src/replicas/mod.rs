@@ -22,7 +22,7 @@ use metadata::{Image, LocalReplica, ResourceType, Topic, Update};
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use replica::{Assignment, LogOffsets, ReplicaState, ReplicationRules};
 use tokio::sync::mpsc;
-use wire::Str;
+use wire::{Str, Uuid};
 
 use crate::broker_context::{BrokerContext, DirectoryAssignment, Queues, ToController};
 use crate::checkpoints::Written;
@@ -122,6 +122,33 @@ impl Slot {
     }
 }
 
+/// The replicas of one topic on this broker.
+pub struct TopicReplicas<'a> {
+    name: &'a str,
+    /// The topic's ID in the image.
+    id: Option<Uuid>,
+    slots: &'a [Slot],
+    image: &'a Image,
+}
+
+impl TopicReplicas<'_> {
+    /// As [`Replicas::get`].
+    pub fn get(&self, index: i32) -> Result<Arc<Partition>, LookupError> {
+        match usize::try_from(index).ok().and_then(|index| self.slots.get(index)) {
+            Some(Slot::Online(partition)) => match self.id {
+                Some(id) if id == partition.topic_id() => Ok(Arc::clone(partition)),
+                Some(_) => Err(LookupError::NotLeaderOrFollower),
+                None => Err(LookupError::UnknownTopicOrPartition),
+            },
+            Some(Slot::Offline) => Err(LookupError::Offline),
+            Some(Slot::Elsewhere) | None => match self.image.topics.partition(self.name, index) {
+                Some(_) => Err(LookupError::NotLeaderOrFollower),
+                None => Err(LookupError::UnknownTopicOrPartition),
+            },
+        }
+    }
+}
+
 impl Replicas {
     /// Builds the table from the loaded logs. Logs that the image does not assign to this broker
     /// are set aside as strays (kafka-storage §4.9).
@@ -176,20 +203,16 @@ impl Replicas {
     /// # Errors
     /// See [`LookupError`].
     pub fn get(&self, topic: &str, index: i32) -> Result<Arc<Partition>, LookupError> {
-        let slot = self.slot(topic, index);
+        self.with_topic(topic, |replicas| replicas.get(index))
+    }
+
+    /// Looks up a topic once for many partitions. `act` runs under the table's read lock, so it
+    /// must neither block nor use the table.
+    pub fn with_topic<T>(&self, name: &str, act: impl FnOnce(&TopicReplicas<'_>) -> T) -> T {
+        let topics = self.read();
         let image = self.image.load();
-        match slot {
-            Slot::Online(partition) => match image.topics.id(topic) {
-                Some(id) if id == partition.topic_id() => Ok(partition),
-                Some(_) => Err(LookupError::NotLeaderOrFollower),
-                None => Err(LookupError::UnknownTopicOrPartition),
-            },
-            Slot::Offline => Err(LookupError::Offline),
-            Slot::Elsewhere if image.topics.partition(topic, index).is_some() => {
-                Err(LookupError::NotLeaderOrFollower)
-            }
-            Slot::Elsewhere => Err(LookupError::UnknownTopicOrPartition),
-        }
+        let slots = topics.get(name).map(Vec::as_slice).unwrap_or_default();
+        act(&TopicReplicas { name, id: image.topics.id(name), slots, image: &image })
     }
 
     /// All replicas that are served.

@@ -1,5 +1,6 @@
 //! Fetch: file ranges for consumers and followers (kafka-semantics F, kafka-apis 35–43).
 
+mod ask;
 mod plan;
 mod respond;
 
@@ -14,7 +15,8 @@ use tier::read_failure;
 use wire::ErrorCode;
 use wire::messages::{FetchRequest, FetchResponse};
 
-use crate::fetch_session::FetchContext;
+use crate::connection::ConnectionState;
+use crate::fetch_session::{FetchContext, LastFetch, NO_SESSION, TRACKED_PARTITIONS_MIN};
 use crate::isolation;
 use crate::request::Request;
 use crate::state::Broker;
@@ -56,7 +58,7 @@ pub(crate) fn handle(
     let explains = read_failure::from_tags(&message.unknown_tagged_fields).is_some();
     let replica_ids = [message.replica_id, message.replica_state.replica_id];
     let skips_missing = replica_ids.contains(&wire::offset_spec::DEBUGGING_CONSUMER);
-    let ask = plan::ask(request.version, message, follower.is_some());
+    let ask = ask::from_wire(request.version, message, follower.is_some());
     let now_ms = request.broker.env.clock().wall_ms();
     let context = match request.broker.fetch_sessions.begin(ask, now_ms) {
         Ok(context) => context,
@@ -66,7 +68,7 @@ pub(crate) fn handle(
             return Handled::Done(Reply::Send(refused));
         }
     };
-    let mut fetch = Fetch { request, context, limits, wait, explains };
+    let mut fetch = Fetch { request, context, limits, wait, explains, last: None };
     let is_tracked = follower.is_some() || rack.is_none() && fetch.may_skip_idle_partitions();
     let changes = fetch.context.track(is_tracked.then_some(visibility), now_ms);
     let (plan, outcomes) = match &changes {
@@ -75,7 +77,11 @@ pub(crate) fn handle(
             let plan = Plan::new(&fetch.request, &fetch.context, visibility, follower);
             let mut plan = plan.prefer(rack);
             plan.skips_missing = skips_missing;
-            let outcomes = plan.read(fetch.limits.max_bytes);
+            fetch.last = fetch.take_last(&plan, now_ms);
+            let outcomes = match &mut fetch.last {
+                Some(last) => plan.read_after(last, fetch.limits.max_bytes),
+                None => plan.read(fetch.limits.max_bytes),
+            };
             (plan, outcomes)
         }
     };
@@ -179,13 +185,32 @@ struct Fetch {
     wait: Wait,
     /// Whether the client requested the cause of remote read failures.
     explains: bool,
+    /// Has a position for each partition of the plan. The reply returns it to the connection.
+    last: Option<Box<LastFetch>>,
 }
 
 impl Fetch {
-    /// Whether a consumer's session may read only changed partitions. Every change then wakes the
+    /// Whether a consumer may read only changed partitions. Every change then wakes the
     /// fetch, so one byte must complete it. An isolated broker judges by all partitions' errors.
     fn may_skip_idle_partitions(&self) -> bool {
         self.limits.min_bytes == 1 && !self.request.broker.replicas.are_isolated()
+    }
+
+    /// Takes the connection's last fetch, if this one has no session and may skip idle partitions.
+    fn take_last(&self, plan: &Plan, now_ms: i64) -> Option<Box<LastFetch>> {
+        let is_eligible = self.context.is_sessionless()
+            && plan.len() >= TRACKED_PARTITIONS_MIN
+            && !self.wait.longest.is_zero()
+            && self.may_skip_idle_partitions();
+        if !is_eligible {
+            return None;
+        }
+        let reader = plan.plain_reader()?;
+        let last = self.request.connection.state::<ConnectionState>()?.last_fetch.lock().take();
+        let mut last = last
+            .filter(|last| last.reader() == reader)
+            .unwrap_or_else(|| self.request.broker.fetch_sessions.new_last_fetch(reader));
+        last.begin(plan.replicas(), now_ms).then_some(last)
     }
 
     /// Whether the fetch completes with these outcomes.
@@ -206,23 +231,28 @@ impl Fetch {
         let broker = Arc::clone(&self.request.broker);
         let _waiting = broker.waiting_fetches.enter();
         loop {
-            {
-                let parked = Registered::new(plan, self.limits.min_bytes);
-                // Read again, or a change between the last read and registration would be missed.
-                plan.read_again(&mut outcomes, self.limits.max_bytes);
-                if self.is_over(&outcomes) {
-                    return outcomes;
-                }
-                parked.parked.arrived(bytes_found(&outcomes));
-                let deadline = self.wait.deadline();
-                tokio::select! {
-                    biased;
-                    () = parked.parked.woken() => {}
-                    // On timeout, reread every partition to catch changes that raised no event.
-                    () = self.wait.over(&self.request.connection, deadline) => outcomes.clear(),
-                }
-            }
+            let registered = match &mut self.last {
+                Some(last) => Registered::Subscribed(last.watch(plan.replicas())),
+                None => Registered::park(plan, self.limits.min_bytes),
+            };
+            // Read again, or a change between the last read and registration would be missed.
             plan.read_again(&mut outcomes, self.limits.max_bytes);
+            if self.is_over(&outcomes) {
+                return outcomes;
+            }
+            let deadline = self.wait.deadline();
+            let is_woken = tokio::select! {
+                biased;
+                () = registered.woken(&outcomes) => true,
+                () = self.wait.over(&self.request.connection, deadline) => false,
+            };
+            drop(registered);
+            if is_woken {
+                plan.read_again(&mut outcomes, self.limits.max_bytes);
+            } else {
+                // On timeout, reread every partition to catch changes that raised no event.
+                outcomes = plan.read(self.limits.max_bytes);
+            }
             if self.is_over(&outcomes) {
                 return outcomes;
             }
@@ -266,8 +296,14 @@ impl Fetch {
         (plan, outcomes)
     }
 
-    fn reply(&self, plan: Plan, outcomes: Vec<Outcome>) -> Reply<FetchResponse> {
-        let Self { request, context, .. } = self;
+    fn reply(&mut self, plan: Plan, outcomes: Vec<Outcome>) -> Reply<FetchResponse> {
+        let (request, context) = (&self.request, &self.context);
+        if let Some(mut last) = self.last.take()
+            && let Some(state) = request.connection.state::<ConnectionState>()
+        {
+            plan.remember(&mut last, &outcomes);
+            *state.last_fetch.lock() = Some(last);
+        }
         plan.count(&request.broker.failures.fetch, &outcomes);
         if plan.is_of_follower() {
             return Reply::Unmetered(respond::to_wire(request, context, plan, outcomes));
@@ -310,23 +346,38 @@ fn bytes_found(outcomes: &[Outcome]) -> i64 {
     outcomes.iter().map(Outcome::bytes_found).sum::<u64>() as i64
 }
 
-/// A wait that is registered with every partition of the plan until it is dropped.
-struct Registered<'a> {
-    plan: &'a Plan,
-    parked: Arc<Parked>,
+/// A wait that is registered with every partition of the plan.
+enum Registered<'a> {
+    /// For this wait only: it deregisters on drop.
+    Parked { plan: &'a Plan, parked: Arc<Parked> },
+    /// Through the subscriptions of the connection's [`LastFetch`].
+    Subscribed(Arc<Changes>),
 }
 
 impl<'a> Registered<'a> {
-    fn new(plan: &'a Plan, min_bytes: i64) -> Self {
+    fn park(plan: &'a Plan, min_bytes: i64) -> Self {
         let parked = Parked::new(min_bytes.max(1));
         plan.replicas().for_each(|replica| replica.await_data(plan.visibility(), &parked));
-        Self { plan, parked }
+        Self::Parked { plan, parked }
+    }
+
+    /// Waits for a change that may complete a fetch with these outcomes so far.
+    async fn woken(&self, outcomes: &[Outcome]) {
+        match self {
+            Self::Parked { parked, .. } => {
+                parked.arrived(bytes_found(outcomes));
+                parked.woken().await;
+            }
+            Self::Subscribed(changes) => changes.woken().await,
+        }
     }
 }
 
 impl Drop for Registered<'_> {
     fn drop(&mut self) {
-        self.plan.replicas().for_each(|replica| replica.forget(&self.parked));
+        if let Self::Parked { plan, parked } = &*self {
+            plan.replicas().for_each(|replica| replica.forget(parked));
+        }
     }
 }
 
@@ -338,6 +389,9 @@ fn selection(
     outcomes: &[Outcome],
 ) -> Result<(i32, Vec<bool>), ErrorCode> {
     debug_assert_eq!(plan.len(), outcomes.len());
+    if context.is_sessionless() {
+        return Ok((NO_SESSION, vec![true; outcomes.len()]));
+    }
     let answers = outcomes.iter().map(Outcome::session_answer);
     let answers: Vec<_> = plan.keys().cloned().zip(answers).collect();
     let now_ms = request.broker.env.clock().wall_ms();

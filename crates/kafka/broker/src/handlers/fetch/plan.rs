@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use metrics::Counter;
-use replication::{Partition, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch, Visibility};
+use replication::{
+    CaughtUp, Partition, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch, TopicReplicas, Visibility,
+};
 use requests::{Operation, Resource};
-use wire::messages::FetchRequest;
 use wire::{ErrorCode, Str};
 
 use crate::error_map;
-use crate::fetch_session::{Answer, FetchAsk, FetchContext, FetchKey, Interest, TopicRef};
-use crate::once::each_once;
+use crate::fetch_session::{Answer, FetchContext, FetchKey, Interest, LastFetch, Reader, TopicRef};
 use crate::request::Request;
 
 /// From this version on topics are named by id.
@@ -25,7 +25,24 @@ struct Entry {
     key: FetchKey,
     interest: Interest,
     replica: Result<Arc<Partition>, ErrorCode>,
-    topic: Option<Str>,
+}
+
+impl Entry {
+    fn is_idle_since(&self, read: &CaughtUp) -> bool {
+        self.replica.as_ref().is_ok_and(|replica| replica.is_still_caught_up(read))
+    }
+}
+
+/// The bytes of one pass over the partitions.
+struct Budget {
+    max_bytes: i32,
+    spent: u64,
+}
+
+impl Budget {
+    fn new(max_bytes: i32) -> Self {
+        Self { max_bytes, spent: 0 }
+    }
 }
 
 /// The partitions a fetch reads, resolved once.
@@ -66,6 +83,13 @@ impl Outcome {
         match self {
             Self::Read(read) => read.bytes_found(),
             Self::Failed(_) | Self::Unknown(_) => 0,
+        }
+    }
+
+    fn caught_up(&self) -> Option<CaughtUp> {
+        match self {
+            Self::Read(read) => read.caught_up(),
+            Self::Failed(_) | Self::Unknown(_) => None,
         }
     }
 
@@ -120,18 +144,23 @@ impl Plan {
         visibility: Visibility,
         follower: Option<(i32, i64)>,
     ) -> Self {
-        let mut topics = Topics { request, of_follower: follower.is_some(), last: None };
-        let interests = context.interests().into_iter();
-        let entries = interests.map(|(key, interest)| Entry::resolve(&mut topics, key, interest));
-        let from_any_replica = follower.is_none() && request.version >= RACKS;
-        Self {
-            entries: entries.collect(),
-            visibility,
-            follower,
-            from_any_replica,
-            rack: None,
-            skips_missing: false,
+        let interests = context.interests();
+        let mut entries = Vec::with_capacity(interests.len());
+        for of_topic in interests.chunk_by(|one, next| one.0.topic == next.0.topic) {
+            let mut add = |replicas: Result<&TopicReplicas<'_>, ErrorCode>| {
+                entries.extend(of_topic.iter().map(|(key, interest)| Entry {
+                    key: key.clone(),
+                    interest: *interest,
+                    replica: replicas.and_then(|replicas| find_replica(replicas, key)),
+                }));
+            };
+            match authorize(request, &of_topic[0].0.topic, follower.is_some()) {
+                Ok(name) => request.broker.replicas.with_topic(name, |replicas| add(Ok(replicas))),
+                Err(error) => add(Err(error)),
+            }
         }
+        let from_any_replica = follower.is_none() && request.version >= RACKS;
+        Self { entries, visibility, follower, from_any_replica, rack: None, skips_missing: false }
     }
 
     /// Enables the selection of a preferred read replica for a consumer's [`rack`].
@@ -167,9 +196,22 @@ impl Plan {
         self.entries.iter().map(|entry| &entry.key)
     }
 
-    /// The name of a partition's topic, if it is known.
-    pub(super) fn topic_name(&self, place: usize) -> Option<&Str> {
-        self.entries[place].topic.as_ref()
+    /// The [`keys`](Self::keys), split wherever the topic changes.
+    pub(super) fn keys_by_topic(
+        &self,
+    ) -> impl Iterator<Item = impl ExactSizeIterator<Item = &FetchKey>> {
+        let topics = self.entries.chunk_by(|one, next| one.key.topic == next.key.topic);
+        topics.map(|entries| entries.iter().map(|entry| &entry.key))
+    }
+
+    /// `None` unless a consumer reads local replicas only, and in the ordinary way.
+    pub(super) fn plain_reader(&self) -> Option<Reader> {
+        let is_plain = self.follower.is_none()
+            && self.rack.is_none()
+            && !self.skips_missing
+            && self.entries.iter().all(|entry| entry.replica.is_ok());
+        let Self { visibility, from_any_replica, .. } = *self;
+        is_plain.then_some(Reader { visibility, from_any_replica })
     }
 
     /// All partitions, with their local replicas.
@@ -178,7 +220,7 @@ impl Plan {
     }
 
     /// The replicas that this broker has.
-    pub(super) fn replicas(&self) -> impl Iterator<Item = &Arc<Partition>> {
+    pub(super) fn replicas(&self) -> impl Iterator<Item = &Arc<Partition>> + Clone {
         self.entries.iter().filter_map(|entry| entry.replica.as_ref().ok())
     }
 
@@ -214,33 +256,50 @@ impl Plan {
     /// Reads all partitions in order. The first batch found is returned whole, whatever its size
     /// (kafka-apis 38). With a negative byte limit, a partition that has records gets an error.
     pub(super) fn read(&self, max_bytes: i32) -> Vec<Outcome> {
-        let mut outcomes = Vec::with_capacity(self.entries.len());
-        self.read_again(&mut outcomes, max_bytes);
-        outcomes
+        let mut budget = Budget::new(max_bytes);
+        self.entries.iter().map(|entry| self.read_within(entry, &mut budget)).collect()
+    }
+
+    /// Like [`Self::read`], but repeats the `last` fetch's outcomes of idle partitions.
+    pub(super) fn read_after(&self, last: &mut LastFetch, max_bytes: i32) -> Vec<Outcome> {
+        let mut budget = Budget::new(max_bytes);
+        let positions = self.entries.iter().zip(last.positions());
+        let outcomes = positions.map(|(entry, position)| match &position.caught_up {
+            Some((interest, read)) if *interest == entry.interest && entry.is_idle_since(read) => {
+                Outcome::Read(read.outcome(self.visibility))
+            }
+            _ => self.read_within(entry, &mut budget),
+        });
+        outcomes.collect()
+    }
+
+    /// Stores the outcomes for the next request's [`Self::read_after`].
+    pub(super) fn remember(&self, last: &mut LastFetch, outcomes: &[Outcome]) {
+        for ((entry, outcome), position) in self.entries.iter().zip(outcomes).zip(last.positions())
+        {
+            position.caught_up = outcome.caught_up().map(|read| (entry.interest, read));
+        }
     }
 
     /// Like [`Self::read`], but keeps the earlier outcomes of idle partitions. A consumer that is
     /// caught up on many partitions is usually woken by just one.
-    pub(super) fn read_again(&self, outcomes: &mut Vec<Outcome>, max_bytes: i32) {
-        let mut left = u64::try_from(max_bytes).unwrap_or(0);
-        let mut nothing_yet = true;
-        for (place, entry) in self.entries.iter().enumerate() {
-            if let (Some(Outcome::Read(read)), Ok(replica)) = (outcomes.get(place), &entry.replica)
-                && replica.is_still_caught_up(read)
-            {
-                continue;
-            }
-            let mut outcome = self.read_one(entry, left, nothing_yet);
-            if outcome.bytes() > 0 && max_bytes.min(entry.interest.max_bytes) < 0 {
-                outcome = Outcome::Failed(ErrorCode::UnknownServerError);
-            }
-            nothing_yet &= outcome.bytes() == 0;
-            left = left.saturating_sub(outcome.bytes());
-            match outcomes.get_mut(place) {
-                Some(earlier) => *earlier = outcome,
-                None => outcomes.push(outcome),
+    pub(super) fn read_again(&self, outcomes: &mut [Outcome], max_bytes: i32) {
+        let mut budget = Budget::new(max_bytes);
+        for (entry, outcome) in self.entries.iter().zip(outcomes) {
+            if !outcome.caught_up().is_some_and(|read| entry.is_idle_since(&read)) {
+                *outcome = self.read_within(entry, &mut budget);
             }
         }
+    }
+
+    fn read_within(&self, entry: &Entry, budget: &mut Budget) -> Outcome {
+        let left = u64::try_from(budget.max_bytes).unwrap_or(0).saturating_sub(budget.spent);
+        let outcome = self.read_one(entry, left, budget.spent == 0);
+        if outcome.bytes() > 0 && budget.max_bytes.min(entry.interest.max_bytes) < 0 {
+            return Outcome::Failed(ErrorCode::UnknownServerError);
+        }
+        budget.spent += outcome.bytes();
+        outcome
     }
 
     fn read_one(&self, entry: &Entry, left: u64, at_least_one_batch: bool) -> Outcome {
@@ -315,92 +374,42 @@ fn epoch(epoch: i32) -> Option<i32> {
     (epoch >= 0).then_some(epoch)
 }
 
-/// Resolves and authorizes topics. Caches the last one, since a topic's partitions are adjacent.
-struct Topics<'a> {
+/// `None` for an unknown topic ID.
+pub(super) fn topic_name<'a>(request: &'a Request, topic: &'a TopicRef) -> Option<&'a Str> {
+    match topic {
+        TopicRef::Name(name) => Some(name),
+        TopicRef::Id(id) => Some(&request.image.topics.by_id(*id)?.name),
+    }
+}
+
+/// Returns the name of a topic that the client may read.
+fn authorize<'a>(
     request: &'a Request,
-    of_follower: bool,
-    last: Option<(TopicRef, Str, Option<ErrorCode>)>,
+    topic: &'a TopicRef,
+    is_follower: bool,
+) -> Result<&'a Str, ErrorCode> {
+    let name = topic_name(request, topic).ok_or(ErrorCode::UnknownTopicId)?;
+    let may_read = match is_follower {
+        _ if !request.access.is_restricted() => true,
+        true => request.may(Operation::ClusterAction, Resource::Cluster),
+        false => request.may(Operation::Read, Resource::Topic(name)),
+    };
+    if !may_read {
+        return Err(ErrorCode::TopicAuthorizationFailed);
+    }
+    // A position beyond the records restored so far would be out of range, and be reset.
+    if !is_follower && request.image.configs.is_closed_to_consumers(name) {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
+    Ok(name)
 }
 
-impl Topics<'_> {
-    /// The name of a topic, if it is known, and why the client cannot read it.
-    fn find(&mut self, topic: &TopicRef) -> Option<(Str, Option<ErrorCode>)> {
-        if let Some((last, name, denial)) = &self.last
-            && last == topic
-        {
-            return Some((name.clone(), *denial));
+fn find_replica(replicas: &TopicReplicas<'_>, key: &FetchKey) -> Result<Arc<Partition>, ErrorCode> {
+    match (replicas.get(key.partition), &key.topic) {
+        // The topic was recreated after its ID was resolved.
+        (Ok(replica), TopicRef::Id(id)) if *id != replica.topic_id() => {
+            Err(ErrorCode::UnknownTopicId)
         }
-        let request = self.request;
-        let name = match topic {
-            TopicRef::Name(name) => name,
-            TopicRef::Id(id) => &request.image.topics.by_id(*id)?.name,
-        };
-        let may_read = match self.of_follower {
-            _ if !request.access.is_restricted() => true,
-            true => request.may(Operation::ClusterAction, Resource::Cluster),
-            false => request.may(Operation::Read, Resource::Topic(name)),
-        };
-        let denial = if may_read {
-            // A position beyond the records restored so far would be out of range, and be reset.
-            let is_closed = !self.of_follower && request.image.configs.is_closed_to_consumers(name);
-            is_closed.then_some(ErrorCode::UnknownTopicOrPartition)
-        } else {
-            Some(ErrorCode::TopicAuthorizationFailed)
-        };
-        self.last = Some((topic.clone(), name.clone(), denial));
-        Some((name.clone(), denial))
-    }
-}
-
-impl Entry {
-    fn resolve(topics: &mut Topics<'_>, key: FetchKey, interest: Interest) -> Self {
-        let (replicas, topic) = (&topics.request.broker.replicas, topics.find(&key.topic));
-        let replica = match &topic {
-            None => Err(ErrorCode::UnknownTopicId),
-            Some((_, Some(denial))) => Err(*denial),
-            Some((name, None)) => match (replicas.get(name, key.partition), &key.topic) {
-                // The topic was recreated after its ID was resolved.
-                (Ok(replica), TopicRef::Id(id)) if *id != replica.topic_id() => {
-                    Err(ErrorCode::UnknownTopicId)
-                }
-                (found, _) => found.map_err(|error| error_map::lookup(&error)),
-            },
-        };
-        Self { key, interest, replica, topic: topic.map(|(name, _)| name) }
-    }
-}
-
-/// The partitions of the request in the form that fetch sessions use.
-pub(super) fn ask(version: i16, message: FetchRequest, from_follower: bool) -> FetchAsk {
-    let by_id = version >= TOPIC_IDS;
-    let mut interests = Vec::new();
-    for topic in message.topics {
-        let name = if by_id { TopicRef::Id(topic.topic_id) } else { TopicRef::Name(topic.topic) };
-        interests.extend(topic.partitions.into_iter().map(|partition| {
-            let key = FetchKey { topic: name.clone(), partition: partition.partition };
-            let interest = Interest {
-                fetch_offset: partition.fetch_offset,
-                max_bytes: partition.partition_max_bytes,
-                current_leader_epoch: partition.current_leader_epoch,
-                last_fetched_epoch: partition.last_fetched_epoch,
-                log_start_offset: partition.log_start_offset,
-            };
-            (key, interest)
-        }));
-    }
-    each_once(&mut interests, |(key, _)| key.clone());
-    let mut forgotten = Vec::new();
-    for topic in message.forgotten_topics_data {
-        let name = if by_id { TopicRef::Id(topic.topic_id) } else { TopicRef::Name(topic.topic) };
-        let partitions = topic.partitions.into_iter();
-        forgotten.extend(partitions.map(|partition| FetchKey { topic: name.clone(), partition }));
-    }
-    FetchAsk {
-        session_id: message.session_id,
-        session_epoch: message.session_epoch,
-        uses_topic_ids: by_id,
-        from_follower,
-        interests,
-        forgotten,
+        (found, _) => found.map_err(|error| error_map::lookup(&error)),
     }
 }

@@ -9,7 +9,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records, Str, Uuid};
 
-use super::plan::{Outcome, Plan, TOPIC_IDS};
+use super::plan::{Outcome, Plan, TOPIC_IDS, topic_name};
 use crate::fetch_session::{FetchContext, FetchKey, TopicRef};
 use crate::leader_hint::LeaderHints;
 use crate::request::Request;
@@ -37,22 +37,23 @@ pub(super) fn to_wire(
     let is_of_follower = plan.is_of_follower();
     let mut hints = LeaderHints::default();
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
-    let answers = plan.keys().zip(outcomes).zip(selected).enumerate();
-    for (place, ((key, outcome), selected)) in answers {
-        if !selected {
-            continue;
-        }
-        let topic = plan.topic_name(place);
-        let data = partition(request, key, topic, outcome, &mut hints);
-        let (name, id) = names(key);
-        match responses.last_mut().filter(|last| last.topic == name && last.topic_id == id) {
-            Some(last) => last.partitions.push(data),
-            None => responses.push(FetchableTopicResponse {
-                topic: name,
-                topic_id: id,
-                partitions: vec![data],
-                ..FetchableTopicResponse::default()
-            }),
+    let mut answers = outcomes.into_iter().zip(selected);
+    let mut last_topic = None;
+    for keys in plan.keys_by_topic() {
+        let count = keys.len();
+        for (key, (outcome, _)) in keys.zip(&mut answers).filter(|(_, (_, selected))| *selected) {
+            if last_topic.replace(&key.topic) != Some(&key.topic) {
+                let (topic, topic_id) = names(key);
+                responses.push(FetchableTopicResponse {
+                    topic,
+                    topic_id,
+                    partitions: Vec::with_capacity(count),
+                    ..FetchableTopicResponse::default()
+                });
+            }
+            if let Some(response) = responses.last_mut() {
+                response.partitions.push(partition(request, key, outcome, &mut hints));
+            }
         }
     }
     // Followers get broker endpoints from the cluster metadata.
@@ -104,7 +105,6 @@ fn names(key: &FetchKey) -> (Str, Uuid) {
 fn partition(
     request: &Request,
     key: &FetchKey,
-    topic: Option<&Str>,
     outcome: Outcome,
     hints: &mut LeaderHints,
 ) -> PartitionData {
@@ -121,7 +121,7 @@ fn partition(
                 ..PartitionData::default()
             };
             if request.version >= LEADER_HINTS
-                && let Some(topic) = topic
+                && let Some(topic) = topic_name(request, &key.topic)
                 && let Some(leader) = hints.leader_for(request, topic, key.partition, error)
             {
                 data.current_leader = LeaderIdAndEpoch {

@@ -134,7 +134,9 @@ fn a_consumer_stays_caught_up_until_something_would_wake_it() {
         };
         leader.partition.read(&ask).unwrap()
     };
-    let is_caught_up = |outcome: &ReadOutcome| leader.partition.is_still_caught_up(outcome);
+    let is_caught_up = |outcome: &ReadOutcome| {
+        outcome.caught_up().is_some_and(|it| leader.partition.is_still_caught_up(&it))
+    };
     produce(leader, "a");
     let before_commit = read(0, 1000);
     assert!(is_caught_up(&before_commit));
