@@ -3,6 +3,7 @@
 //! This module parses the frame itself and gives only the blocks to the codec. So blocks are
 //! decompressed directly into the reused output, and a false block size allocates nothing.
 
+use lz4::block::decompress_to_buffer;
 use lz4_flex::block::{DecompressError, decompress_into};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
@@ -53,7 +54,10 @@ fn decompress_block(block: &[u8], bytes_max: usize, output: &mut Output) -> Resu
     let limited = output.allowance() < wanted;
     let room = output.room(wanted);
     let room = if room.len() > bytes_max { &mut room[..bytes_max] } else { room };
-    match decompress_into(block, room) {
+    // liblz4 is faster, but does not tell a full buffer from an invalid block, and is stricter about
+    // how a block ends. So `lz4_flex` decides about the blocks that it rejects.
+    let fast = decompress_to_buffer(block, Some(room.len() as i32), room);
+    match fast.or_else(|_| decompress_into(block, room)) {
         Ok(written) => {
             output.advance(written);
             Ok(())
@@ -131,4 +135,37 @@ pub(super) fn compress(input: &[u8], out: &mut Vec<u8>) {
     // Writing to a vector cannot fail.
     let written = encoder.write_all(input).is_ok() && encoder.try_finish().is_ok();
     debug_assert!(written);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Decodes into a buffer that an earlier batch has filled with `#`.
+    fn decode(block: &[u8], limit: usize) -> Result<Vec<u8>, Failure> {
+        let mut output = Output::default();
+        output.start(limit);
+        output.room(limit).fill(b'#');
+        decompress_block(block, 64 << 10, &mut output)?;
+        Ok(output.into_bytes())
+    }
+
+    #[test]
+    fn a_block_may_end_with_few_literals() {
+        let block = b"\x10a\x01\x00\x10b";
+        assert_eq!(decode(block, 6).unwrap(), b"aaaaab");
+        assert!(matches!(decode(block, 5), Err(Failure::TooLarge)));
+    }
+
+    #[test]
+    fn a_match_never_reveals_an_earlier_batch() {
+        for offset in [0, 2] {
+            for length in [0, 8, 14] {
+                let block = [&[0x10 | length, b'a', offset, 0, 0xf0, 25][..], &[b'b'; 40]].concat();
+                for limit in [60, 1000] {
+                    assert!(!decode(&block, limit).unwrap_or_default().contains(&b'#'));
+                }
+            }
+        }
+    }
 }
