@@ -25,15 +25,25 @@ pub(super) fn sync(call: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
 
 pub(super) fn open(path: &Path, options: OpenOptions) -> io::Result<std::fs::File> {
     let OpenOptions { write, create, create_new, truncate, private, direct } = options;
-    std::fs::OpenOptions::new()
+    let mut opener = std::fs::OpenOptions::new();
+    opener
         .read(true)
         .write(write)
         .create(create)
         .create_new(create_new)
         .truncate(truncate)
-        .mode(if private { 0o600 } else { 0o666 })
-        .custom_flags(if direct { platform::files::DIRECT_IO } else { 0 })
-        .open(path)
+        .mode(if private { 0o600 } else { 0o666 });
+    let flags = if direct { platform::files::DIRECT_IO } else { 0 };
+    // With `relatime`, the first read after each write would update the inode again.
+    // An exclusive creation could not be repeated.
+    if write && !create_new {
+        match opener.custom_flags(flags | platform::files::NO_ATIME).open(path) {
+            // Only the file's owner may use the flag.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            opened => return opened,
+        }
+    }
+    opener.custom_flags(flags).open(path)
 }
 
 pub(super) fn write_vectored_at(

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::files::mounts::entries;
 
 pub(crate) const DIRECT_IO: i32 = rustix::fs::OFlags::DIRECT.bits().cast_signed();
+pub(crate) const NO_ATIME: i32 = rustix::fs::OFlags::NOATIME.bits().cast_signed();
 /// `f_type` of ext4.
 const EXT4: rustix::fs::FsWord = 0xEF53;
 const MOUNTS: &str = "/proc/self/mounts";

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 /// POSIX has no flag for it.
 pub(crate) const DIRECT_IO: i32 = 0;
+/// POSIX has no flag for it.
+pub(crate) const NO_ATIME: i32 = 0;
 
 /// Does nothing: the next sync writes the range.
 pub(crate) fn begin_writeback(_file: &File, _offset: u64, _len: u64) {}
