@@ -1,4 +1,8 @@
 //! Leader hints for clients that sent a request to the wrong broker (KIP-951).
+//!
+//! Hints come from the newest committed image. A request may have waited since before the leader
+//! moved, and a replica resigns before that image is published. An older image would name this
+//! broker, and the client would back off instead of going to the new leader.
 
 use wire::messages::{
     fetch_response, produce_response, share_acknowledge_response, share_fetch_response,
@@ -35,7 +39,8 @@ impl LeaderHints {
         if !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
             return None;
         }
-        let partition = request.image.topics.partition(topic, partition)?;
+        let image = request.broker.published_image.committed();
+        let partition = image.topics.partition(topic, partition)?;
         if let Err(place) = self.named.binary_search(&partition.leader) {
             self.named.insert(place, partition.leader);
         }
@@ -99,7 +104,8 @@ impl LeaderHints {
         build: impl Fn(i32, Str, i32, Option<Str>) -> T,
     ) -> Vec<T> {
         let known = self.named.iter().filter_map(|id| {
-            let broker = request.image.cluster.broker(*id)?;
+            let image = request.broker.published_image.committed();
+            let broker = image.cluster.broker(*id)?;
             let (host, port) = address::of(broker, request)?;
             Some(build(*id, host, port, broker.rack.clone()))
         });

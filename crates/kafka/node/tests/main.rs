@@ -16,6 +16,7 @@ mod full_disk;
 mod groups;
 mod growth;
 mod identity;
+mod leader_hints;
 mod log_dirs;
 mod logins;
 mod lost_disks;

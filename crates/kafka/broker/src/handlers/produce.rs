@@ -91,8 +91,30 @@ fn reply(request: &Request, response: ProduceResponse) -> Reply<ProduceResponse>
     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     match isolation::sends_away(request, partitions.map(|partition| partition.error_code)) {
         Some(reason) => Reply::Close(reason),
-        None => Reply::Send(response),
+        None if request.version < LEADER_HINTS => Reply::Send(response),
+        None => Reply::Send(with_leader_hints(request, response)),
     }
+}
+
+/// Names the leaders of the partitions that have moved, before the append or during the wait.
+fn with_leader_hints(request: &Request, mut response: ProduceResponse) -> ProduceResponse {
+    let mut hints = LeaderHints::default();
+    for topic in &mut response.responses {
+        for failed in topic.partition_responses.iter_mut().filter(|it| it.error_code != 0) {
+            let by_id = request.image.topics.by_id(topic.topic_id);
+            let name = by_id.map_or(&topic.name, |known| &known.name);
+            let error = ErrorCode::from(failed.error_code);
+            if let Some(leader) = hints.leader_for(request, name, failed.index, error) {
+                failed.current_leader = LeaderIdAndEpoch {
+                    leader_id: leader.id,
+                    leader_epoch: leader.epoch,
+                    ..LeaderIdAndEpoch::default()
+                };
+            }
+        }
+    }
+    response.node_endpoints = hints.produce_endpoints(request);
+    response
 }
 
 /// The work that remains after the handler returns.
@@ -143,7 +165,7 @@ fn append(
     let topics = message.topic_data.into_iter().enumerate();
     let responses = topics.map(|(position, topic)| produce.topic(position, topic));
     let responses: Vec<_> = responses.collect();
-    let Produce { waiting, hints, is_superseded, .. } = produce;
+    let Produce { waiting, is_superseded, .. } = produce;
     if is_superseded {
         // An error code would make a client that is still there retry on the same connection.
         let reason = "a produce request arrived after its producer had moved to a newer connection";
@@ -160,8 +182,7 @@ fn append(
             Reply::Silence
         });
     }
-    let node_endpoints = hints.produce_endpoints(request);
-    let mut response = ProduceResponse { responses, node_endpoints, ..ProduceResponse::default() };
+    let mut response = ProduceResponse { responses, ..ProduceResponse::default() };
     if waiting.is_empty() {
         return Handled::Done(reply(request, response));
     }
@@ -268,7 +289,6 @@ struct Produce<'a> {
     acks: i16,
     verification: Verification,
     waiting: Vec<Waiting>,
-    hints: LeaderHints,
     now_ms: i64,
     violations: SchemaViolations,
     /// The request may be a delayed one of an aborted transaction.
@@ -287,7 +307,6 @@ impl<'a> Produce<'a> {
             acks: message.acks,
             verification,
             waiting: Vec::new(),
-            hints: LeaderHints::default(),
             now_ms: request.broker.env.clock().wall_ms(),
             violations,
             is_superseded: false,
@@ -359,7 +378,7 @@ impl<'a> Produce<'a> {
                 log_start_offset: log_start_offset.unwrap_or(-1),
                 ..self.invalid_batch(target, &rejection)
             },
-            Err(NotAppended::Other(error)) => self.other_error(target, error),
+            Err(NotAppended::Other(error)) => Self::other_error(target, error),
         }
     }
 
@@ -444,21 +463,9 @@ impl<'a> Produce<'a> {
         response
     }
 
-    fn other_error(&mut self, target: &Target<'_>, error: BatchError) -> PartitionProduceResponse {
+    fn other_error(target: &Target<'_>, error: BatchError) -> PartitionProduceResponse {
         let BatchError { code, message } = error;
-        let mut response = error_response(target.index, code);
-        response.error_message = message;
-        if self.request.version >= LEADER_HINTS
-            && let Some(leader) =
-                self.hints.leader_for(self.request, target.topic, target.index, code)
-        {
-            response.current_leader = LeaderIdAndEpoch {
-                leader_id: leader.id,
-                leader_epoch: leader.epoch,
-                ..LeaderIdAndEpoch::default()
-            };
-        }
-        response
+        PartitionProduceResponse { error_message: message, ..error_response(target.index, code) }
     }
 }
 
