@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use client_core::new_user::ClientListener;
-use client_core::{ClientConfig, OwnBroker, Security, UserLogins};
+use client_core::{ClientConfig, OwnBroker, Security, Str, UserLogins};
 use config::endpoint::{Endpoint, HostPort, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
@@ -95,6 +95,7 @@ impl Access {
             value.map(str::trim).filter(|value| !value.is_empty() || name == NAME_CHECK)
         };
         let mut own = client(&servers.join(","), client_id)?;
+        own.rack = Str::copy_from(get("client.rack").unwrap_or_default());
         let told = |error| format!("{prefix}*: {error}");
         own.security = Security::of_client(get).map_err(told)?;
         if method != BASIC && method != BEARER {
@@ -114,7 +115,8 @@ impl Access {
         let mut mechanisms = vec![chosen.to_owned()];
         mechanisms.extend(others.filter(|other| *other != chosen).map(str::to_owned));
         let tls = tls::Settings::new(|name| get(name).map(str::to_owned));
-        let users = client(&servers.join(","), client_id)?;
+        let users =
+            ClientConfig { rack: own.rack.clone(), ..client(&servers.join(","), client_id)? };
         let subject_claim =
             (method == BEARER).then(|| get(SUBJECT_CLAIM).unwrap_or("sub").to_owned());
         mechanisms.retain(|mechanism| method != BEARER || MECHANISMS.contains(&mechanism.as_str()));
@@ -311,6 +313,11 @@ impl<'a> Listeners<'a> {
             && endpoint.is_some_and(|it| has_tls(it.protocol))
         {
             config.bootstrap_servers = vec![own.advertised.clone()];
+        }
+        if self.config.replication.replica_selector_class.as_ref().is_some_and(|it| !it.is_empty())
+        {
+            config.rack =
+                Str::copy_from(self.config.node.broker_rack.as_deref().unwrap_or_default());
         }
         Ok(ClientConfig { own_broker, ..config })
     }

@@ -39,7 +39,7 @@ impl ClientConfig {
             "auto.include.jmx.reporter"
             | "enable.metrics.push"
             | "partitioner.adaptive.partitioning.enable" => _ = it.flag()?,
-            "client.rack" | "metric.reporters" => {}
+            "metric.reporters" => {}
             "client.dns.lookup" => one_of(&["use_all_dns_ips"])?,
             "metadata.recovery.strategy" => one_of(&["rebootstrap", "none"])?,
             "metrics.recording.level" => one_of(&["INFO", "DEBUG", "TRACE"])?,

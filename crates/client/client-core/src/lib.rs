@@ -22,6 +22,7 @@ mod placement;
 mod producer;
 mod properties;
 pub mod raw_fetch;
+mod read_replicas;
 mod relay;
 mod retry_log;
 mod security;
@@ -61,6 +62,7 @@ pub use producer::{
     ProducerStats, TopicWriter, partition_of_key,
 };
 pub use properties::PropertyError;
+pub use read_replicas::{ReadReplicas, Redirect};
 pub use records::{Header, Record, TimestampType};
 pub use relay::{RelayRoute, RelayingNode};
 pub use security::{Sasl, Security, SecurityError};

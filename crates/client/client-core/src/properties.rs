@@ -13,9 +13,10 @@ use crate::producer::{Acks, HashedKeys, Partitioner, ProducerConfig};
 use crate::security::Security;
 
 /// The properties of connections, which all clients have.
-const CONNECTION_PROPERTIES: [&str; 32] = [
+const CONNECTION_PROPERTIES: [&str; 33] = [
     "bootstrap.servers",
     "client.id",
+    "client.rack",
     "default.api.timeout.ms",
     "request.timeout.ms",
     "sasl.jaas.config",
@@ -127,6 +128,7 @@ impl ClientConfig {
         let config = Self::new(servers, get("client.id").unwrap_or(default_client_id))
             .map_err(|error| PropertyError::new(name, error))?;
         Ok(Self {
+            rack: Str::copy_from(get("client.rack").unwrap_or_default().trim()),
             request_timeout: ms("request.timeout.ms", config.request_timeout)?,
             api_timeout: ms("default.api.timeout.ms", config.api_timeout)?,
             security: Security::of_client(get)
@@ -223,6 +225,7 @@ impl ConsumerConfig {
             "auto.commit.interval.ms" => self.auto_commit_interval = interval.and(Some(it.ms()?)),
             "auto.offset.reset" => self.offset_reset = it.word(&resets)?,
             "check.crcs" => self.check_crcs = it.flag()?,
+            "client.rack" => self.rack = Some(Str::copy_from(value.trim())),
             "enable.auto.commit" => {
                 let interval = interval.or_else(|| Self::default().auto_commit_interval);
                 self.auto_commit_interval = if it.flag()? { interval } else { None };

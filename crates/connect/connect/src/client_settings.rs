@@ -109,6 +109,7 @@ impl<'a> ClientSettings<'a> {
                 if let (Some(way), None) = (way, is_told[0]) {
                     config.bootstrap_servers.clone_from(&way.bootstrap_servers);
                     config.own_broker.clone_from(&way.own_broker);
+                    config.rack.clone_from(&way.rack);
                 }
                 config.security = Security::of_client(|name| self.get(name)).map_err(untold)?;
                 config
@@ -164,6 +165,7 @@ impl<'a> ClientSettings<'a> {
             ("read_uncommitted", Isolation::ReadUncommitted),
         ];
         Ok(ConsumerConfig {
+            rack: self.get("client.rack").map(Str::copy_from),
             group_id: Some(Str::copy_from(
                 self.get("group.id").filter(|_| self.overrides_group()).unwrap_or(group),
             )),

@@ -12,6 +12,7 @@ mod coordinators;
 mod damage;
 mod encryption;
 mod fetch_sessions;
+mod follower_fetching;
 mod full_disk;
 mod groups;
 mod growth;

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client_core::{BoxFuture, Cluster, ClusterSnapshot, Partitions, check, raw_fetch};
+use client_core::{
+    BoxFuture, Cluster, ClusterSnapshot, Partitions, ReadReplicas, Redirect, check, raw_fetch,
+};
 use futures_util::future::join_all;
 use sorting::SharedSort as _;
 use tier::read_failure;
@@ -55,11 +57,22 @@ pub(crate) struct Run {
     pub(crate) has_transactions: bool,
 }
 
+/// The receiver of a request.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Replica {
+    broker: i32,
+    is_follower: bool,
+}
+
+/// The partitions of a request, by topic ID and index.
+type Keys<K> = BTreeMap<(Uuid, i32), K>;
+
 /// Reads partitions, each under a key of the caller's.
 pub(crate) struct Reader<K> {
     cluster: Cluster,
     cursors: BTreeMap<K, Cursor>,
     layout: Option<ClusterSnapshot>,
+    replicas: ReadReplicas<K>,
     retry: Retry,
     /// Whether a topic that cannot be read is skipped, instead of being an error.
     skips: bool,
@@ -78,6 +91,7 @@ impl<K: Copy + Ord> Reader<K> {
             cluster: cluster.clone(),
             cursors,
             layout: None,
+            replicas: ReadReplicas::new(Str::new()),
             retry,
             skips: false,
             stalled: BTreeMap::new(),
@@ -90,7 +104,12 @@ impl<K: Copy + Ord> Reader<K> {
         Reader { skips: true, ..self }
     }
 
-    /// Fetches from all leaders once, or until something happens. Empty when all is read.
+    /// Reads from followers in the client's rack, until one of them fails.
+    pub(crate) fn use_followers(&mut self) {
+        self.replicas = ReadReplicas::new(self.cluster.config().rack.clone());
+    }
+
+    /// Fetches from all brokers once, or until something happens. Empty when all is read.
     pub(crate) async fn next(&mut self) -> Result<Vec<(K, Event)>, Error> {
         self.next_reporting(&Progress::default()).await
     }
@@ -152,13 +171,15 @@ impl<K: Copy + Ord> Reader<K> {
 
     /// Goes on after the error of one partition or broker, which it notes in `stalled`.
     async fn round(&mut self, events: &mut Vec<(K, Event)>) -> Result<(), Error> {
-        let led = self.by_leader().await?;
+        let led = self.by_replica().await?;
         let fetches: Vec<_> = (led.iter())
-            .map(|(leader, keys)| {
-                fetch(&self.cluster, *leader, request(keys.values().map(|key| &self.cursors[key])))
-            })
+            .map(|(replica, keys)| fetch(&self.cluster, replica.broker, self.request(keys)))
             .collect();
-        for (response, (leader, keys)) in join_all(fetches).await.into_iter().zip(led) {
+        for (response, (replica, keys)) in join_all(fetches).await.into_iter().zip(led) {
+            if replica.is_follower {
+                self.take_from_follower(replica.broker, &keys, response, events);
+                continue;
+            }
             let topics = match response {
                 Ok(response) => response.responses,
                 Err(error) => {
@@ -166,13 +187,17 @@ impl<K: Copy + Ord> Reader<K> {
                     continue;
                 }
             };
-            self.sources.insert(leader);
+            self.sources.insert(replica.broker);
             self.stalled.extend(keys.values().map(|key| (*key, None)));
             for topic in topics {
                 for data in topic.partitions {
                     let Some(key) = keys.get(&(topic.topic_id, data.partition_index)) else {
                         continue;
                     };
+                    if data.error_code == 0 && data.preferred_read_replica >= 0 {
+                        self.redirect(*key, &data);
+                        continue;
+                    }
                     let before = events.len();
                     match self.take(*key, data, events).await {
                         Err(error @ Error::Interrupted(_)) => return Err(error),
@@ -183,6 +208,57 @@ impl<K: Copy + Ord> Reader<K> {
             }
         }
         Ok(())
+    }
+
+    fn leader_epoch(&self, key: &K) -> Option<i32> {
+        let cursor = self.cursors.get(key)?;
+        Some(self.layout.as_ref()?.leader(&cursor.topic, cursor.index)?.1)
+    }
+
+    fn request(&self, keys: &Keys<K>) -> FetchRequest {
+        let mut request = request(keys.values().map(|key| &self.cursors[key]));
+        request.rack_id = self.replicas.rack(self.cluster.env().now());
+        if !request.rack_id.is_empty() {
+            // A former leader, or a follower of one, has to reject the request.
+            let positions = request.topics.iter_mut().flat_map(|it| &mut it.partitions);
+            for (position, key) in positions.zip(keys.values()) {
+                position.current_leader_epoch = self.leader_epoch(key).unwrap_or(-1);
+            }
+        }
+        request
+    }
+
+    fn redirect(&mut self, key: K, data: &PartitionData) {
+        let redirect = Redirect {
+            broker: data.preferred_read_replica,
+            leader_epoch: self.leader_epoch(&key).unwrap_or(-1),
+            high_watermark: data.high_watermark,
+        };
+        self.replicas.redirect(key, redirect, self.cluster.env().now());
+        self.stalled.remove(&key);
+    }
+
+    /// After an error, a truncation or a response without progress, the leaders serve the rest.
+    fn take_from_follower(
+        &mut self,
+        broker: i32,
+        keys: &Keys<K>,
+        response: Result<FetchResponse, Error>,
+        events: &mut Vec<(K, Event)>,
+    ) {
+        let (before, mut has_failed) = (events.len(), false);
+        for topic in response.map(|it| it.responses).unwrap_or_default() {
+            for data in topic.partitions {
+                let Some(key) = keys.get(&(topic.topic_id, data.partition_index)) else { continue };
+                has_failed |= data.diverging_epoch.epoch >= 0
+                    || self.take_batches(*key, &data, events).is_err();
+            }
+        }
+        let has_progressed = events.len() > before;
+        self.sources.extend(has_progressed.then_some(broker));
+        if has_failed || !has_progressed {
+            self.replicas = ReadReplicas::new(Str::new());
+        }
     }
 
     /// Notes the error of a request for the partition that it names, or else for all of them.
@@ -196,7 +272,7 @@ impl<K: Copy + Ord> Reader<K> {
         self.stalled.extend(keys.into_iter().map(|key| (key, Some(error.clone()))));
     }
 
-    async fn by_leader(&mut self) -> Result<BTreeMap<i32, BTreeMap<(Uuid, i32), K>>, Error> {
+    async fn by_replica(&mut self) -> Result<BTreeMap<Replica, Keys<K>>, Error> {
         let layout = match &self.layout {
             Some(layout) => layout,
             None => self.layout.insert(self.cluster.snapshot(None).await?),
@@ -216,7 +292,12 @@ impl<K: Copy + Ord> Reader<K> {
                 self.stalled.insert(*key, Some(Error::about(format!("{topic}-{index}"), error)));
                 continue;
             };
-            let keys = led.entry(leader).or_default();
+            let follower = layout
+                .leader(topic, *index)
+                .and_then(|(_, epoch)| self.replicas.follower(key, epoch));
+            let replica =
+                Replica { broker: follower.unwrap_or(leader), is_follower: follower.is_some() };
+            let keys = led.entry(replica).or_default();
             if keys.len() < PARTITIONS_PER_REQUEST {
                 keys.insert((*topic_id, *index), *key);
             }
@@ -230,31 +311,48 @@ impl<K: Copy + Ord> Reader<K> {
         data: PartitionData,
         events: &mut Vec<(K, Event)>,
     ) -> Result<(), Error> {
+        if data.error_code != ErrorCode::OffsetOutOfRange.code() && data.diverging_epoch.epoch < 0 {
+            return self.take_batches(key, &data, events);
+        }
         let Some(cursor) = self.cursors.get_mut(&key) else { return Ok(()) };
         let name = format!("{}-{}", cursor.topic, cursor.index);
-        if data.error_code == ErrorCode::OffsetOutOfRange.code() || data.diverging_epoch.epoch >= 0
-        {
-            let partition = vec![(cursor.topic.clone(), cursor.index)];
-            let start = brokers::offsets(&self.cluster, partition, EARLIEST).await?;
-            let start = start.into_values().next().unwrap_or_default().min(cursor.end);
-            if start <= cursor.offset && cursor.last_epoch.is_none() {
-                return Err(Error::Interrupted(format!("{name} was truncated while it was read")));
-            }
-            (cursor.offset, cursor.last_epoch) = (start, None);
-            events.push((key, Event::StartsAt(start)));
-        } else {
-            check(data.error_code, None).map_err(|error| Error::about(&name, error))?;
-            cursor.last_epoch = None;
-            let run = cursor.advance(raw_fetch::batches(&data)).map_err(|error| {
-                Error::Rejected(format!("{name} is corrupt at offset {}: {error}", cursor.offset))
-            })?;
-            events.extend(run.map(|run| (key, Event::Batches(run))));
+        let partition = vec![(cursor.topic.clone(), cursor.index)];
+        let start = brokers::offsets(&self.cluster, partition, EARLIEST).await?;
+        let start = start.into_values().next().unwrap_or_default().min(cursor.end);
+        if start <= cursor.offset && cursor.last_epoch.is_none() {
+            return Err(Error::Interrupted(format!("{name} was truncated while it was read")));
         }
-        if cursor.offset >= cursor.end {
+        (cursor.offset, cursor.last_epoch) = (start, None);
+        events.push((key, Event::StartsAt(start)));
+        self.finish_at_end(key, events);
+        Ok(())
+    }
+
+    /// An error leaves the cursor as it was, so another replica can continue there.
+    fn take_batches(
+        &mut self,
+        key: K,
+        data: &PartitionData,
+        events: &mut Vec<(K, Event)>,
+    ) -> Result<(), Error> {
+        let Some(cursor) = self.cursors.get_mut(&key) else { return Ok(()) };
+        let name = format!("{}-{}", cursor.topic, cursor.index);
+        check(data.error_code, None).map_err(|error| Error::about(&name, error))?;
+        let mut next = Cursor { last_epoch: None, ..cursor.clone() };
+        let run = next.advance(raw_fetch::batches(data)).map_err(|error| {
+            Error::Rejected(format!("{name} is corrupt at offset {}: {error}", next.offset))
+        })?;
+        *cursor = next;
+        events.extend(run.map(|run| (key, Event::Batches(run))));
+        self.finish_at_end(key, events);
+        Ok(())
+    }
+
+    fn finish_at_end(&mut self, key: K, events: &mut Vec<(K, Event)>) {
+        if self.cursors.get(&key).is_some_and(|it| it.offset >= it.end) {
             self.cursors.remove(&key);
             events.push((key, Event::Finished));
         }
-        Ok(())
     }
 }
 

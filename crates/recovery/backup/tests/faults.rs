@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use backup::{CreateOptions, Error, Plan, Progress, RestoreOptions, Retention, TargetState};
+use client_core::{ClientConfig, Cluster};
 use object_storage::{ErrorKind, Fault, Operation};
 
 use crate::support::*;
@@ -264,5 +265,24 @@ fn records_that_tiered_storage_cannot_serve_are_an_error_that_names_the_object()
         fails_within(40, "Unavailable").await;
         site.tier.heal();
         world.backup(&site).await;
+    });
+}
+
+#[test]
+fn backups_from_each_rack_continue_each_other() {
+    run(1, async |world| {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        let mut site = world.site("a", 3, &[("replica.selector.class", selector)]).await;
+        site.create("t", 1, &[]).await;
+        for rack in ["a1", "a2", "a3"] {
+            let config = ClientConfig { rack: rack.into(), ..site.cluster.config().clone() };
+            site.cluster = Cluster::new(&world.env, config);
+            fill(&site.producer(None), "t", 3, 3, 10).await;
+            world.backup(&site).await;
+        }
+        world.restore(&site, &renamed("t", "copy")).await.expect("a restore");
+        let records = site.read("copy", 0).await;
+        assert_eq!(records.len(), 9);
+        assert_eq!(records, site.read("t", 0).await);
     });
 }

@@ -140,6 +140,9 @@ impl Site {
             settings.set("node.id", (index + 1).to_string(), Origin::CommandLine);
             let advertised = format!("PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093");
             settings.set("advertised.listeners", advertised, Origin::CommandLine);
+            if self.settings.iter().any(|it| it.0 == "replica.selector.class") {
+                settings.set("broker.rack", host.as_str(), Origin::CommandLine);
+            }
             for (name, value) in &self.settings {
                 settings.set(*name, value.as_str(), Origin::CommandLine);
             }

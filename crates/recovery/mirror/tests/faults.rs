@@ -302,3 +302,30 @@ fn a_mirror_continues_after_its_source_topic_is_restored() {
         assert_eq!(b.values("t").await, ["a", "b", "c"]);
     });
 }
+
+#[test]
+fn a_mirror_reads_in_its_rack_until_that_follower_is_unreachable() {
+    run(1, async |world| {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        let source = world.site("a", 3, &[("replica.selector.class", selector)]).await;
+        source.create("t", 1, &[]).await;
+        source.write("t", &["a"]).await;
+        let partitions = source.cluster.partitions(&"t".into(), false).await.expect("a topic");
+        let follower = partitions[0].leader_id as usize % 3;
+        let rack = format!("a{}", follower + 1);
+        let target = world.site("b", 1, &[("broker.rack", rack.as_str())]).await;
+        target.mirror(&source).await.in_sync().await;
+        world.env.sleep(SECOND * 17).await;
+        source.write("t", &["b"]).await;
+        world.env.sleep(SECOND * 2).await;
+        assert_eq!(target.values("t").await, ["a", "b"]);
+
+        world.sim.network().cut(target.hosts[0].address(), source.hosts[follower].address());
+        source.write("t", &["c"]).await;
+        world.env.sleep(SECOND * 2).await;
+        assert_eq!(target.values("t").await, ["a", "b"], "the leader is not read");
+        until(&world.env, "the leader is read", async || target.offset(("t", 0), -1).await == 3)
+            .await;
+        assert_eq!(target.values("t").await, ["a", "b", "c"]);
+    });
+}

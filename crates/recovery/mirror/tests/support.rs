@@ -116,6 +116,7 @@ impl World {
 /// Runs a node and, as the binary does, the mirror service once the cluster has its topic.
 async fn serve(env: Env, options: NodeOptions, address: String, jobs: Jobs, store: Option<Store>) {
     let node_id = options.config.node.node_id;
+    let rack = Str::copy_from(options.config.node.broker_rack.as_deref().unwrap_or_default());
     let node =
         Box::pin(Node::start_with_store(&env, options, store)).await.expect("the node starts");
     let mut view = node.broker_view().expect("a broker");
@@ -148,7 +149,8 @@ async fn serve(env: Env, options: NodeOptions, address: String, jobs: Jobs, stor
         served_topics: vec!["connect-configs".to_owned()],
         topics_in_use: vec!["connect-configs".to_owned()],
     };
-    let local = Cluster::new(&env, ClientConfig::new(&address, "mirror").expect("an address"));
+    let client = ClientConfig::new(&address, "mirror").expect("an address");
+    let local = Cluster::new(&env, ClientConfig { rack, ..client });
     service.get_or_init(|| Service::new(&local, host)).run().await;
 }
 
@@ -158,6 +160,9 @@ impl Site {
         settings.set("node.id", (index + 1).to_string(), Origin::CommandLine);
         let advertised = format!("PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093");
         settings.set("advertised.listeners", advertised, Origin::CommandLine);
+        if self.settings.iter().any(|it| it.0 == "replica.selector.class") {
+            settings.set("broker.rack", host.as_str(), Origin::CommandLine);
+        }
         for (name, value) in &self.settings {
             settings.set(*name, value.as_str(), Origin::CommandLine);
         }

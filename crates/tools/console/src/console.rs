@@ -112,6 +112,7 @@ fn cluster(env: &Env, settings: &Settings) -> Cluster {
         client_id: CLIENT_ID.to_owned(),
         request_timeout: REQUEST_TIMEOUT,
         api_timeout: CALL_MAX,
+        rack: client_core::Str::new(),
         controllers: false,
         own_broker: settings.own_broker.clone(),
         node_id: None,

@@ -27,6 +27,8 @@ pub fn client_config(
     let client_id = properties.get("client.id").unwrap_or(client_id);
     let mut config = ClientConfig::new(servers, client_id)?;
     config.security = security?;
+    config.rack =
+        client_core::Str::copy_from(properties.get("client.rack").unwrap_or_default().trim());
     if let Some(timeout) = properties.ms("request.timeout.ms")? {
         config.request_timeout = timeout;
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use authentication::Owner;
+use wire::Str;
 
 use super::OwnBroker;
 use crate::error::Error;
@@ -16,6 +17,8 @@ pub struct ClientConfig {
     pub bootstrap_servers: Vec<(String, u16)>,
     /// `client.id`.
     pub client_id: String,
+    /// `client.rack`: leaders may redirect fetches to a follower in this rack. Empty for none.
+    pub rack: Str,
     /// `request.timeout.ms`: the time limit for one response.
     pub request_timeout: Duration,
     /// `default.api.timeout.ms`: the time limit for a call with all its retries.
@@ -59,6 +62,7 @@ impl ClientConfig {
         Ok(Self {
             bootstrap_servers: servers,
             client_id: client_id.to_owned(),
+            rack: Str::new(),
             request_timeout: Duration::from_secs(30),
             api_timeout: Duration::from_secs(60),
             controllers: false,

@@ -358,7 +358,7 @@ impl Cluster {
         self.broker_as(id, Role::Leader(partitions))
     }
 
-    fn broker_as(&self, id: i32, role: Role) -> CallFuture<'_, Connection> {
+    pub(crate) fn broker_as(&self, id: i32, role: Role) -> CallFuture<'_, Connection> {
         Box::pin(async move { self.advertised(id, self.address(id).await?, role).await })
     }
 

@@ -55,6 +55,8 @@ pub struct ConsumerConfig {
     pub group_protocol: ConsumerProtocol,
     /// `group.remote.assignor`, for [`ConsumerProtocol::Consumer`].
     pub remote_assignor: Option<Str>,
+    /// `client.rack`, if it differs from the client's. An empty one reads from leaders only.
+    pub rack: Option<Str>,
     /// `auto.offset.reset`.
     pub offset_reset: OffsetReset,
     /// `isolation.level`.
@@ -96,6 +98,7 @@ impl Default for ConsumerConfig {
             group_instance_id: None,
             group_protocol: ConsumerProtocol::Classic,
             remote_assignor: None,
+            rack: None,
             offset_reset: OffsetReset::Latest,
             isolation: Isolation::ReadUncommitted,
             auto_commit_interval: Some(Duration::from_secs(5)),

@@ -1,4 +1,4 @@
-//! Fetches records from leaders.
+//! Fetches records from leaders. A preferred read replica takes the place of a leader here.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,10 +29,12 @@ pub(super) struct PartitionFetch {
     pub(super) topic_id: Uuid,
     pub(super) offset: i64,
     pub(super) leader_epoch: i32,
-    /// True if the end offset is unknown, so the response must have this partition.
+    /// True if this broker's end offset is unknown, so the response must have this partition.
     pub(super) needs_answer: bool,
     /// True unless the offset is known to be the end.
     pub(super) is_behind: bool,
+    /// True if the request goes to a preferred read replica.
+    pub(super) is_follower: bool,
 }
 
 /// A fetch request to one leader.
@@ -104,7 +106,9 @@ impl Fetches {
     pub(super) fn ask(
         &mut self,
         config: &ConsumerConfig,
-        (id, asked): (i32, LeaderFetch),
+        id: i32,
+        asked: LeaderFetch,
+        rack_id: Str,
         wait: Duration,
     ) {
         let leader = self.leaders.entry(id).or_default();
@@ -122,18 +126,22 @@ impl Fetches {
         } else {
             FetchDelta::without_session(&asked)
         };
-        let request = request(config, &delta, wait);
+        let request = FetchRequest { rack_id, ..request(config, &delta, wait) };
         let with_ids = asked.values().all(|wanted| !wanted.topic_id.is_zero());
         let at_most = if with_ids { i16::MAX } else { BY_NAME };
         self.requests += 1;
         let (number, sender, cluster) = (self.requests, self.sender.clone(), self.cluster.clone());
         let (is_own, kept) = (self.is_long_lived, leader.connection.take());
-        let partitions = asked.keys().cloned().collect();
+        let role = if asked.values().any(|wanted| wanted.is_follower) {
+            Role::Broker
+        } else {
+            Role::Leader(asked.keys().cloned().collect())
+        };
         let fetch = async move {
             let connection = match kept.filter(Connection::is_open) {
-                Some(connection) => connection.with_role(Role::Leader(partitions)),
-                None if is_own => cluster.dial_broker(id, Role::Leader(partitions)).await?,
-                None => cluster.leader(id, partitions).await?,
+                Some(connection) => connection.with_role(role),
+                None if is_own => cluster.dial_broker(id, role).await?,
+                None => cluster.broker_as(id, role).await?,
             };
             let version = connection.version(ApiKey::Fetch, at_most)?;
             let timeout = cluster.config().request_timeout + wait;

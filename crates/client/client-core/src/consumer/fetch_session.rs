@@ -84,6 +84,7 @@ mod tests {
                 leader_epoch: 0,
                 needs_answer: false,
                 is_behind: false,
+                is_follower: false,
             };
             ((Str::from("t"), partition), wanted)
         };

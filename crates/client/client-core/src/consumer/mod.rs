@@ -40,6 +40,7 @@ pub use truncation::end_of_epoch;
 use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::read_replicas::ReadReplicas;
 use crate::retry_log::RetryLog;
 use fetch::Fetches;
 use partition::PartitionState;
@@ -126,6 +127,7 @@ pub struct Consumer {
     /// When [`Consumer::next_record`] has to poll again.
     poll_due: Instant,
     fetches: Fetches,
+    replicas: ReadReplicas<TopicPartition>,
     /// After errors, no fetches are sent before this time.
     fetch_not_before: Instant,
     retries: RetryLog,
@@ -157,6 +159,7 @@ impl Consumer {
     pub fn new(cluster: &Cluster, config: ConsumerConfig) -> Self {
         let now = cluster.env().now();
         let auto_commit = config.auto_commit_interval.filter(|_| config.group_id.is_some());
+        let rack = config.rack.clone().unwrap_or_else(|| cluster.config().rack.clone());
         Self {
             cluster: cluster.clone(),
             commit_due: auto_commit.map(|interval| now + interval),
@@ -169,6 +172,7 @@ impl Consumer {
             revoking: Vec::new(),
             poll_due: now,
             fetches: Fetches::new(cluster, false),
+            replicas: ReadReplicas::new(rack),
             fetch_not_before: now,
             retries: RetryLog::default(),
             is_paused: false,
@@ -321,12 +325,12 @@ impl Consumer {
                 let records = take(self)?;
                 if !records.is_empty() {
                     if self.is_long_lived {
-                        self.fetch_from_leaders();
+                        self.send_fetches();
                     }
                     return Ok(records);
                 }
                 Box::pin(self.find_positions()).await?;
-                self.fetch_from_leaders();
+                self.send_fetches();
             }
             let now = env.now();
             let has_news = (until != Until::Records && !self.rebalances.is_empty())
@@ -335,7 +339,8 @@ impl Consumer {
             if now >= deadline || has_news {
                 return Ok(Vec::new());
             }
-            let wake = [self.topics.due(), self.commit_due, self.retry_at(now)];
+            let expiry = self.replicas.next_expiry(now);
+            let wake = [self.topics.due(), self.commit_due, self.retry_at(now), expiry];
             let wake = wake.into_iter().flatten().fold(deadline, Instant::min);
             tokio::select! {
                 biased;
@@ -393,7 +398,7 @@ impl Consumer {
     }
 
     /// Returns the end of a partition by the last fetch response: the high watermark, or the last
-    /// stable offset with `read_committed`.
+    /// stable offset with `read_committed`. It comes from the leader; a follower can only raise it.
     pub fn end_offset(&self, partition: &TopicPartition) -> Option<i64> {
         self.assigned.get(partition)?.end_offset
     }

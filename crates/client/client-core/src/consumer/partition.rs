@@ -34,6 +34,8 @@ pub(super) struct PartitionState {
     pub(super) end_offset: Option<i64>,
     /// The epoch of the leader that sent `end_offset`.
     pub(super) end_epoch: i32,
+    /// True from the first response of a follower until the leader serves the partition again.
+    pub(super) is_at_follower: bool,
     pub(super) paused_since: Option<Instant>,
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::Instant;
+use wire::messages::fetch_response::PartitionData;
 use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Records, Str};
 
@@ -14,6 +15,7 @@ use super::fetched::Fetched;
 use super::offsets::{self, TopicPartition};
 use super::record::{ConsumedRecord, PartitionRecords};
 use crate::error::{Error, check};
+use crate::read_replicas::Redirect;
 
 /// The shortest time that a leader may hold a fetch while paused partitions have records.
 const PAUSED_WAIT_MIN: Duration = Duration::from_millis(2);
@@ -97,6 +99,7 @@ impl Consumer {
         if appeared.is_empty() {
             return;
         }
+        self.replicas.retain(|at| !appeared.contains_key(&at.0));
         for (at, state) in &mut self.assigned {
             let Some(&(last, id)) = appeared.get(&at.0) else { continue };
             if state.is_default_reset {
@@ -207,45 +210,15 @@ impl Consumer {
         Some(self.fetch_not_before).filter(|when| *when > now)
     }
 
-    /// Sends the next fetch to each leader that can take one.
-    pub(super) fn fetch_from_leaders(&mut self) {
+    /// Sends the next fetch to each broker that can take one.
+    pub(super) fn send_fetches(&mut self) {
         let now = self.cluster.env().now();
         if self.retry_at(now).is_some() {
             return;
         }
-        let mut plans: BTreeMap<i32, FetchPlan> = BTreeMap::new();
-        for (at, state) in &self.assigned {
-            let (Some(offset), Some(topic), Some((leader, leader_epoch))) =
-                (state.position, self.topics.get(&at.0), self.topics.leader(at))
-            else {
-                continue;
-            };
-            if !self.fetches.is_available(leader, now) {
-                continue;
-            }
-            let plan = plans.entry(leader).or_default();
-            // A new leader may hold a fetch that lacks the partition, which must not wait for that.
-            let is_end_known = state.end_offset.is_some() && state.end_epoch == leader_epoch;
-            let is_behind = state.lag() != Some(0) || !is_end_known;
-            if state.paused_since.is_some() {
-                plan.paused = plan.paused.max(state.paused_since.filter(|_| is_behind));
-            } else if state.fetched.is_some() {
-                plan.is_draining = true;
-            } else if !(self.is_long_lived && state.needs_validation(leader_epoch)) {
-                let needs_answer = self.is_long_lived && !is_end_known;
-                let wanted = PartitionFetch {
-                    topic_id: topic.id,
-                    offset,
-                    leader_epoch,
-                    needs_answer,
-                    is_behind,
-                };
-                plan.partitions.insert(at.clone(), wanted);
-                plan.is_behind |= is_behind;
-            }
-        }
+        self.replicas.retain(|at| self.assigned.contains_key(at));
         // A fetch that waits for idle partitions delays the leader's other partitions.
-        for (leader, plan) in plans {
+        for (broker, plan) in self.plan_fetches(now) {
             if plan.partitions.is_empty() || (plan.is_draining && !plan.is_behind) {
                 continue;
             }
@@ -255,15 +228,75 @@ impl Consumer {
                 None => Duration::MAX,
             };
             let wait = wait.min(self.config.fetch_wait_max);
-            self.fetches.ask(&self.config, (leader, plan.partitions), wait);
+            self.fetches.ask(&self.config, broker, plan.partitions, self.replicas.rack(now), wait);
         }
     }
 
-    /// Stores the records of a leader's response.
+    /// Groups the partitions by the broker to fetch them from.
+    fn plan_fetches(&self, now: Instant) -> BTreeMap<i32, FetchPlan> {
+        let mut plans: BTreeMap<i32, FetchPlan> = BTreeMap::new();
+        for (at, state) in &self.assigned {
+            let (Some(offset), Some(topic), Some((leader, leader_epoch))) =
+                (state.position, self.topics.get(&at.0), self.topics.leader(at))
+            else {
+                continue;
+            };
+            let is_end_known = state.end_offset.is_some() && state.end_epoch == leader_epoch;
+            let follower = self.replicas.follower(at, leader_epoch).filter(|_| is_end_known);
+            let source = follower.unwrap_or(leader);
+            // A new source may hold a fetch that lacks the partition, which must not wait for that.
+            let is_new = !is_end_known || state.is_at_follower != (source != leader);
+            let is_behind = state.lag() != Some(0) || is_new;
+            let wanted = PartitionFetch {
+                topic_id: topic.id,
+                offset,
+                leader_epoch,
+                needs_answer: self.is_long_lived && is_new,
+                is_behind,
+                is_follower: source != leader,
+            };
+            // The follower is still read while the leader is asked again, so no record is delayed.
+            if wanted.is_follower
+                && self.replicas.is_expired(at, now)
+                && state.paused_since.is_none()
+                && state.fetched.is_none()
+                && self.fetches.is_available(leader, now)
+            {
+                let renewal = PartitionFetch {
+                    needs_answer: false,
+                    is_behind: false,
+                    is_follower: false,
+                    ..wanted
+                };
+                plans.entry(leader).or_default().partitions.insert(at.clone(), renewal);
+            }
+            if !self.fetches.is_available(source, now) {
+                continue;
+            }
+            let plan = plans.entry(source).or_default();
+            if state.paused_since.is_some() {
+                plan.paused = plan.paused.max(state.paused_since.filter(|_| is_behind));
+            } else if state.fetched.is_some() {
+                plan.is_draining = true;
+            } else if !(self.is_long_lived && state.needs_validation(leader_epoch)) {
+                plan.partitions.insert(at.clone(), wanted);
+                plan.is_behind |= is_behind;
+            }
+        }
+        plans
+    }
+
+    /// Stores the records of a response.
     pub(super) fn store_records(&mut self, answer: Answer) -> Result<(), Error> {
         let checked = answer
             .response
             .and_then(|response| check(response.error_code, None).map(|()| response));
+        if let Err(error) = &checked
+            && answer.asked.values().any(|it| it.is_follower)
+        {
+            self.fall_back(error);
+            return Ok(());
+        }
         let Some(response) = self.or_later(checked)? else { return Ok(()) };
         let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
         if partitions.all(|partition| partition.error_code == 0) {
@@ -282,47 +315,81 @@ impl Consumer {
             for partition in topic.partitions {
                 let at = (name.clone(), partition.partition_index);
                 let Some(asked) = answer.asked.get(&at) else { continue };
-                // A rebalance or a seek may have happened since the request.
-                let Some(state) = self.assigned.get_mut(&at) else { continue };
-                if partition.error_code == 0 {
-                    self.has_new_lag |= state.end_offset.is_none();
-                    state.end_epoch = asked.leader_epoch;
-                    state.end_offset = Some(match self.config.isolation {
-                        Isolation::ReadCommitted => partition.last_stable_offset,
-                        Isolation::ReadUncommitted => partition.high_watermark,
-                    });
+                match check(partition.error_code, None) {
+                    Ok(()) => self.store_end(&at, asked, &partition),
+                    Err(error) if asked.is_follower => {
+                        self.fall_back(&error);
+                        continue;
+                    }
+                    Err(_) => {}
                 }
-                let Some(position) = state.position.filter(|at| *at == asked.offset) else {
-                    continue;
-                };
-                match ErrorCode::from_code(partition.error_code) {
-                    Some(ErrorCode::None) => {
-                        let Some(Records::Bytes(bytes)) = partition.records else { continue };
-                        if !bytes.is_empty() {
-                            let aborted = partition.aborted_transactions;
-                            state.fetched = Some(Fetched::new(bytes, position, aborted));
-                            state.validated = Some(asked.leader_epoch);
-                        }
-                    }
-                    Some(ErrorCode::OffsetOutOfRange) => {
-                        state.reset_out_of_range(&at, position, &self.config)?;
-                    }
-                    // This error returns each time, although its code counts as retriable.
-                    Some(code @ ErrorCode::CorruptMessage) => {
-                        let message = format!(
-                            "Encountered corrupt message when fetching offset {position} for \
-                             topic-partition {}-{}",
-                            at.0, at.1
-                        );
-                        return Err(Error::Refused { code, message });
-                    }
-                    _ => {
-                        let checked = check(partition.error_code, None);
-                        self.or_later(checked)?;
-                    }
-                }
+                self.store_partition(&at, asked, partition)?;
             }
         }
         Ok(())
+    }
+
+    /// Handles a follower's error. If the error is real, the leader returns it too.
+    fn fall_back(&mut self, error: &Error) {
+        self.replicas.fall_back(error, self.cluster.env().now());
+        self.later();
+    }
+
+    /// Stores the end offset of a partition, and its leader's choice of a follower.
+    fn store_end(&mut self, at: &TopicPartition, asked: &PartitionFetch, data: &PartitionData) {
+        let Some(state) = self.assigned.get_mut(at) else { return };
+        let (leader_epoch, high_watermark) = (asked.leader_epoch, data.high_watermark);
+        let end = match self.config.isolation {
+            Isolation::ReadCommitted => data.last_stable_offset,
+            Isolation::ReadUncommitted => high_watermark,
+        };
+        if !asked.is_follower {
+            self.has_new_lag |= state.end_offset.is_none();
+            (state.end_offset, state.end_epoch) = (Some(end), leader_epoch);
+            state.is_at_follower &= data.preferred_read_replica >= 0;
+            let redirect =
+                Redirect { broker: data.preferred_read_replica, leader_epoch, high_watermark };
+            self.replicas.reached(at, asked.offset);
+            self.replicas.redirect(at.clone(), redirect, self.cluster.env().now());
+        } else if state.end_epoch == leader_epoch {
+            state.end_offset = state.end_offset.map(|known| known.max(end));
+            state.is_at_follower = true;
+            self.replicas.reached(at, high_watermark);
+        }
+    }
+
+    fn store_partition(
+        &mut self,
+        at: &TopicPartition,
+        asked: &PartitionFetch,
+        data: PartitionData,
+    ) -> Result<(), Error> {
+        // A rebalance or a seek may have happened since the request.
+        let Some(state) = self.assigned.get_mut(at) else { return Ok(()) };
+        let Some(position) = state.position.filter(|it| *it == asked.offset) else { return Ok(()) };
+        match ErrorCode::from_code(data.error_code) {
+            Some(ErrorCode::None) => {
+                if let Some(Records::Bytes(bytes)) = data.records
+                    && !bytes.is_empty()
+                {
+                    state.fetched = Some(Fetched::new(bytes, position, data.aborted_transactions));
+                    state.validated = Some(asked.leader_epoch);
+                }
+                Ok(())
+            }
+            Some(ErrorCode::OffsetOutOfRange) => {
+                state.reset_out_of_range(at, position, &self.config)
+            }
+            // This error returns each time, although its code counts as retriable.
+            Some(code @ ErrorCode::CorruptMessage) => {
+                let message = format!(
+                    "Encountered corrupt message when fetching offset {position} for \
+                     topic-partition {}-{}",
+                    at.0, at.1
+                );
+                Err(Error::Refused { code, message })
+            }
+            _ => self.or_later(check(data.error_code, None)).map(drop),
+        }
     }
 }

@@ -189,6 +189,8 @@ impl StateTopic {
             offset_reset: OffsetReset::Earliest,
             auto_commit_interval: None,
             may_create_topics: false,
+            // Services wait for their own writes, which a follower returns later.
+            rack: Some(Str::new()),
             ..config
         };
         let mut consumer = Consumer::new(cluster, config);

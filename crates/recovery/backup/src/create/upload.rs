@@ -105,6 +105,10 @@ impl<'a> Uploader<'a> {
             cursors.iter().map(|(place, it)| (*place, it.end)).collect_map();
         let mut aside: BTreeMap<Place, Partition> = BTreeMap::new();
         let mut reader = Reader::new(self.cluster, cursors).skipping_failures();
+        // Each replica compacts by itself, so a change of replica could miss a tombstone.
+        if !is_compacted {
+            reader.use_followers();
+        }
         loop {
             let full = self.take_full_packs();
             let uploading = upload(self.store, self.series, full);

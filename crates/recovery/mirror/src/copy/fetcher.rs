@@ -1,4 +1,4 @@
-//! Copies the partitions that one broker of the source leads.
+//! Copies the partitions that one broker of the source leads, or is the preferred read replica of.
 //!
 //! One response is appended while the next is fetched. After any error a partition is *opened*
 //! again: its position is asked of the log, and its last batch is compared with the source's.
@@ -7,20 +7,20 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Admin, Cluster, Connection, check, raw_fetch};
+use client_core::{Admin, Cluster, Connection, Redirect, check, raw_fetch};
 use env::{Backoff, Instant};
 use futures_util::future::{join, join_all};
 use sorting::CollectMap as _;
 use system_topics::jobs::is_repartition;
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchResponse, MetadataRequest};
-use wire::offset_spec::EARLIEST;
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ApiKey, ErrorCode, Str, Uuid};
 
 use super::cursor::{Append, Cursor, Fetched, Stop};
 use super::session::Session;
 use super::target::Target;
-use super::{Assigned, FetcherId, Shared};
+use super::{Assigned, FetcherId, Role, Shared};
 use crate::Error;
 use crate::error::During as _;
 use crate::layout::check_identity;
@@ -89,6 +89,7 @@ impl Fetcher {
         loop {
             let began = env.now();
             let Err(error) = self.copy().await;
+            self.leave_follower(&error);
             self.shared.report(Some(self.id), Some(error.to_string()));
             self.shared.refresh.notify_one();
             // The source may have restarted and lost records.
@@ -133,12 +134,18 @@ impl Fetcher {
             if !self.closed.is_empty() && env.now() >= self.open_at {
                 self.open().await;
             }
+            if self.id.role == Role::Follower {
+                Box::pin(self.check_follower()).await;
+            }
             let mut request = {
                 let max_bytes = self.shared.throttle.response_bytes(RESPONSE_BYTES);
                 let request =
                     self.session.request(&self.assigned, max_bytes, version >= WITH_EPOCHS);
                 wire::messages::FetchRequest { max_bytes, min_bytes: 1, ..request }
             };
+            if self.id.role != Role::Leader {
+                request.rack_id = self.shared.replicas.lock().rack(env.now());
+            }
             // A failed append is noticed only when the fetch returns.
             let is_calm = self.closed.is_empty() && appends.is_empty();
             request.max_wait_ms = if is_calm { WAIT } else { SHORT_WAIT }.as_millis() as i32;
@@ -170,6 +177,58 @@ impl Fetcher {
             }
             self.shared.report(Some(self.id), self.error());
         }
+    }
+
+    /// Hands the partitions back to their leaders, if this broker is a follower.
+    fn leave_follower(&self, reason: &dyn std::fmt::Display) {
+        if self.id.role == Role::Follower {
+            self.shared.replicas.lock().fall_back(reason, self.source.env().now());
+            self.shared.refresh.notify_one();
+        }
+    }
+
+    /// Compares the follower's high watermarks with those of the leaders, when that is due.
+    async fn check_follower(&self) {
+        let now = self.source.env().now();
+        let Some(first) = self.assigned.first() else { return };
+        if !self.shared.replicas.lock().is_expired(&first.key(), now) {
+            return;
+        }
+        let asked = self.assigned.iter().map(|it| (it.key(), LATEST)).collect();
+        let mut ends =
+            Admin::new(&self.source).list_offsets(asked, false).await.unwrap_or_default();
+        for at in &self.assigned {
+            let Some(Ok(end)) = ends.remove(&at.key()) else {
+                return self.leave_follower(&"a leader does not report its end offset");
+            };
+            self.redirect(at, self.id.broker, end.offset);
+        }
+        if self.shared.replicas.lock().rack(now).is_empty() {
+            self.shared.refresh.notify_one();
+        }
+    }
+
+    fn redirect(&self, at: &Assigned, broker: i32, high_watermark: i64) {
+        let redirect = Redirect { broker, leader_epoch: at.leader_epoch, high_watermark };
+        self.shared.replicas.lock().redirect(at.key(), redirect, self.source.env().now());
+    }
+
+    /// Closes a partition and returns true if the response is a redirect, or a follower's error.
+    fn hands_over(&mut self, slot: usize, data: &PartitionData) -> bool {
+        let (at, is_follower) = (&self.assigned[slot], self.id.role == Role::Follower);
+        match check(data.error_code, None) {
+            Err(error) if is_follower => self.leave_follower(&error),
+            Ok(()) if is_follower => {
+                self.shared.replicas.lock().reached(&at.key(), data.high_watermark);
+                return false;
+            }
+            Ok(()) if data.preferred_read_replica >= 0 => {
+                self.redirect(at, data.preferred_read_replica, data.high_watermark);
+            }
+            _ => return false,
+        }
+        self.close(slot, "changing to another replica of the source".to_owned());
+        true
     }
 
     fn error(&self) -> Option<String> {
@@ -244,6 +303,9 @@ impl Fetcher {
                 let key = (topic.topic_id, topic.topic.clone(), data.partition_index);
                 let slot = self.slots.get(&key).filter(|slot| self.cursors.contains_key(slot));
                 let Some(slot) = slot.copied() else { continue };
+                if self.hands_over(slot, &data) {
+                    continue;
+                }
                 if data.error_code == ErrorCode::OffsetOutOfRange.code() {
                     out_of_range.insert(slot);
                 } else if let Err(error) = check(data.error_code, None) {
@@ -297,12 +359,11 @@ impl Fetcher {
 
     /// Continues at the source's log start where that is beyond the mirror.
     async fn follow_starts(&mut self, slots: BTreeSet<usize>) {
-        let key = |it: &Assigned| (it.topic.clone(), it.index);
-        let asked = slots.iter().map(|slot| (key(&self.assigned[*slot]), EARLIEST)).collect();
+        let asked = slots.iter().map(|slot| (self.assigned[*slot].key(), EARLIEST)).collect();
         let mut starts =
             Admin::new(&self.source).list_offsets(asked, false).await.unwrap_or_default();
         for slot in slots {
-            let found = (self.cursors.remove(&slot), starts.remove(&key(&self.assigned[slot])));
+            let found = (self.cursors.remove(&slot), starts.remove(&self.assigned[slot].key()));
             let (Some(mut cursor), Some(Ok(start))) = found else {
                 self.close(slot, "cannot find the source's log start offset".to_owned());
                 continue;
@@ -342,6 +403,11 @@ impl Fetcher {
     }
 
     async fn stop(&mut self, slot: usize, stop: &Stop) {
+        // Only the leader's log is a reason to stop.
+        if self.id.role == Role::Follower {
+            self.leave_follower(stop);
+            return self.close(slot, stop.to_string());
+        }
         self.cursors.remove(&slot);
         self.session.set(slot, None);
         if let Err(error) = self.record(slot, stop.to_string(), Some(stop)).await {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Cluster, ClusterSnapshot};
+use client_core::{Cluster, ClusterSnapshot, ReadReplicas, TopicPartition};
 use env::Instant;
 use parking_lot::Mutex;
 use system_topics::jobs::is_repartition;
@@ -43,6 +43,16 @@ struct FetcherId {
     broker: i32,
     /// Keys and tenants' schemas have their own fetcher, without a throttle: the others wait for them.
     copies_schemas: bool,
+    role: Role,
+}
+
+/// What a broker of the source is to the partitions of a fetcher.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Leader,
+    /// A leader that is told the rack, and may name followers in it.
+    Redirecting,
+    Follower,
 }
 
 /// A partition to copy.
@@ -61,6 +71,10 @@ struct Assigned {
 }
 
 impl Assigned {
+    fn key(&self) -> TopicPartition {
+        (self.topic.clone(), self.index)
+    }
+
     /// Whether the fetcher moves the log start offset. The coordinator moves those of trimmed topics.
     fn follows_log_start(&self, context: &Context) -> bool {
         !self.has_own_retention
@@ -89,11 +103,27 @@ struct Shared {
     registries: Registries,
     throttle: Throttle,
     refresh: Notify,
+    replicas: Mutex<ReadReplicas<TopicPartition>>,
     /// With the time of the first. The link's own error has no fetcher.
     errors: Mutex<BTreeMap<Option<FetcherId>, (Instant, String)>>,
 }
 
 impl Shared {
+    fn fetcher_of(&self, at: &Assigned, leader: i32) -> FetcherId {
+        let copies_schemas = has_schemas(&at.topic) || has_keys(&at.topic);
+        let replicas = self.replicas.lock();
+        // Each replica compacts by itself, so a change of replica could miss a tombstone.
+        let needs_leader = copies_schemas
+            || at.tombstone_retention_ms.is_some()
+            || replicas.rack(self.context.env().now()).is_empty();
+        let (broker, role) = match replicas.follower(&at.key(), at.leader_epoch) {
+            _ if needs_leader => (leader, Role::Leader),
+            Some(follower) => (follower, Role::Follower),
+            None => (leader, Role::Redirecting),
+        };
+        FetcherId { broker, copies_schemas, role }
+    }
+
     fn report(&self, fetcher: Option<FetcherId>, error: Option<String>) {
         let mut errors = self.errors.lock();
         let since =
@@ -125,12 +155,16 @@ pub(crate) async fn run(context: Arc<Context>) {
     };
     let (throttle, refresh, errors) = Default::default();
     let registries = Registries::new(&context, &source);
+    let of_link = &source.config().rack;
+    let rack = if of_link.is_empty() { &context.local.config().rack } else { of_link };
+    let replicas = Mutex::new(ReadReplicas::new(rack.clone()));
     let shared = Arc::new(Shared {
         context: Arc::clone(&context),
         source,
         registries,
         throttle,
         refresh,
+        replicas,
         errors,
     });
     let (mut metadata, mut state) = (context.host.metadata.clone(), context.store.changes());
@@ -190,7 +224,7 @@ async fn publish(context: &Context, texts: Vec<String>) {
     }
 }
 
-/// Finds the partitions that this broker leads, by their leaders in the source.
+/// Finds the partitions that this broker leads, by their fetchers.
 async fn assign(shared: &Shared) -> Result<Assignment, Error> {
     let Shared { context, source, throttle, .. } = shared;
     let names = |state: &LinkState| state.topics.keys().map(|it| Str::copy_from(it)).collect();
@@ -206,6 +240,7 @@ async fn assign(shared: &Shared) -> Result<Assignment, Error> {
         .filter(|name| leaders(name).any(|id| id == context.host.node_id))
         .cloned()
         .collect();
+    shared.replicas.lock().retain(|(topic, _)| local.topics.contains_key(topic));
     let mut assignment = Assignment::new();
     let mut leaderless = None;
     if !led.is_empty() {
@@ -216,12 +251,8 @@ async fn assign(shared: &Shared) -> Result<Assignment, Error> {
             {
                 match leader {
                     Some(broker) => {
-                        let copies_schemas =
-                            has_schemas(&assigned.topic) || has_keys(&assigned.topic);
-                        assignment
-                            .entry(FetcherId { broker, copies_schemas })
-                            .or_default()
-                            .push(assigned);
+                        let id = shared.fetcher_of(&assigned, broker);
+                        assignment.entry(id).or_default().push(assigned);
                     }
                     None => leaderless = Some(format!("{assigned} has no leader in the source")),
                 }

@@ -34,7 +34,7 @@ pub(super) fn check(name: &str, value: &str) -> Result<bool, String> {
     let consumer = || ConsumerConfig::default().set(name, value).map_err(|e| e.to_string());
     match prefix {
         "" => Ok(ClientConfig::is_property(name) | producer()? | consumer()?),
-        "producer." => producer(),
+        "producer." => Ok(name == "client.rack" || producer()?),
         _ => consumer(),
     }
 }
