@@ -3,7 +3,7 @@
 A producer of each language sends a record every 5 ms to a partition with three replicas, and a group of each language
 reads and commits; timeouts and retries are the clients' defaults. The node that leads the partition, the groups and the
 quorum is killed with kill -9, or stopped in order, and started again. A gap is the longest time between two
-acknowledgements or commits around that; "return" is the one around the node's start.
+acknowledgements or commits around that; "return" is the one from the node's start until leaderships are back.
 """
 
 import argparse
@@ -128,8 +128,10 @@ def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tu
     starts = now()
     leader.start().wait_ready(180)
     retry("all in sync", lambda: all(all_in_sync(three, topic) for topic in LED))
-    # Leaders go back to it by then, where that is not left to the next round of balancing.
+    # Ottla has moved the leaders back by then. Apache Kafka would do so minutes later, outside the measured span.
     time.sleep(3)
+    election = ("--bootstrap-server", three.bootstrap, "--election-type", "preferred", "--all-topic-partitions")
+    retry("the preferred leaders", lambda: quorum.run(quorum.ELECT, *election) is not None)
     quiet_again(now())
     return {client.name: (client.gap(went, gone + 1000), client.gap(starts, now())) for client in clients}
 

@@ -2,10 +2,13 @@
 
 import contextlib
 import dataclasses
+import os
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import host
 import results
@@ -18,6 +21,7 @@ from workloads import COMPILER_SHARE_MAX, SINGLE
 PARTITIONS, RECORD_BYTES, RECORDS_PER_SECOND = 16, 1000, 40_000
 #: One record is in flight, so at a higher rate a round trip of a millisecond would become a growing queue.
 PROBE_RATE = 250
+TIMER_SECONDS = 0.01
 PERCENTILES = {"read_p50": "p50", "read_p99": "p99", "read_p999": "p99.9"}
 
 
@@ -44,6 +48,28 @@ def probe(server: Server, topic: str, seconds: float, rate: int = PROBE_RATE) ->
     return figures | {"stolen": (host.stolen_seconds() - stolen) * 1e3 / figures["seconds"]}
 
 
+def longest_timer_delay(core: int, ended: threading.Event) -> float:
+    """The most ms by which the calling thread, pinned to a core, wakes up late."""
+    os.sched_setaffinity(0, {core})
+    longest, last = 0.0, time.monotonic()
+    while not ended.wait(TIMER_SECONDS):
+        now = time.monotonic()
+        longest, last = max(longest, now - last - TIMER_SECONDS), now
+    return longest * 1e3
+
+
+def probe_beside_timers(server: Server, topic: str, seconds: float) -> Figures:
+    """One stall of the host decides a sample's p99, and steal time does not show every stall."""
+    cores, ended = os.sched_getaffinity(0), threading.Event()
+    with ThreadPoolExecutor(len(cores)) as pool:
+        delays = [pool.submit(longest_timer_delay, core, ended) for core in cores]
+        try:
+            figures = probe(server, topic, seconds)
+        finally:
+            ended.set()
+    return figures | {"timer_delay": max(delay.result() for delay in delays)}
+
+
 def under_load(server: Server, bare: Server, quick: bool) -> Figures:
     """One writer runs through all samples, so that they meet writeback, and not the start of its JVM."""
     warm_up, seconds = (6, 2) if quick else (20, 8)
@@ -58,11 +84,12 @@ def under_load(server: Server, bare: Server, quick: bool) -> Figures:
         probe(server, single, warm_up)
         print(f"sampling {server.name}, pid {server.pids[0]}", file=sys.stderr)
         before = counters()
-        samples = [probe(server, single, seconds) for _ in range(RUNS)]
+        samples = [probe_beside_timers(server, single, seconds) for _ in range(RUNS)]
         took, records, cpu, compiler = (now - then for now, then in zip(counters(), before, strict=True))
         floor = probe(bare, control, seconds / 2)
     for sample in samples:
-        print(f"p99 {sample['read_p99']:.2f} ms, steal time {sample['stolen']:.0f} ms per s", file=sys.stderr)
+        print(f"p99 {sample['read_p99']:.2f} ms, longest timer delay {sample['timer_delay']:.1f} ms, "
+              f"steal time {sample['stolen']:.0f} ms per s", file=sys.stderr)
     is_warm = compiler <= COMPILER_SHARE_MAX * cpu
     return {
         **{f"end-to-end {name}, ms": results.Middle([sample[key] for sample in samples], is_warm)
@@ -70,6 +97,7 @@ def under_load(server: Server, bare: Server, quick: bool) -> Figures:
         "p99 of the bare program beside that load, ms": floor["read_p99"],
         "broker CPU, ms per s": results.Middle([cpu * 1e3 / took], is_warm),
         "load reached, MB/s": records * RECORD_BYTES / 1e6 / took,
+        "longest timer delay, ms": results.Middle([sample["timer_delay"] for sample in samples]),
         "steal time, ms per s": results.Middle([sample["stolen"] for sample in samples]),
     }
 
