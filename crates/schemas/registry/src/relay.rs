@@ -227,6 +227,8 @@ impl Inbox {
         let config = ConsumerConfig {
             offset_reset: OffsetReset::Earliest,
             fetch_wait_max: FETCH_WAIT,
+            // A follower that is cut off would hold up every relayed write.
+            rack: Some(Str::new()),
             may_create_topics: false,
             ..ConsumerConfig::default()
         };

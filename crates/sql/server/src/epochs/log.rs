@@ -100,6 +100,8 @@ impl Log {
             offset_reset: OffsetReset::None,
             may_create_topics: false,
             fetch_wait_max: Duration::from_secs(5),
+            // A server waits for its own epoch, which a follower returns later.
+            rack: Some(Str::new()),
             ..ConsumerConfig::default()
         };
         let mut consumer = Consumer::long_lived(&self.cluster, config);
