@@ -9,6 +9,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
+import host
 import programs
 import runs
 from harness import nodes
@@ -35,6 +36,13 @@ def ottla(column: str, path: str) -> type[Node]:
     return type(column, (nodes.Ottla,), {"name": column, "binary": staticmethod(lambda: path)})
 
 
+def kinds(only: str | None, second: str | None) -> list[type[Node]]:
+    """The brokers that `--only` and `--second` select."""
+    both: list[type[Node]] = [nodes.Ottla, Apache]
+    chosen = [kind for kind in both if only in (None, kind.__name__.lower())]
+    return chosen + ([ottla("second", second)] if second else [])
+
+
 @dataclasses.dataclass
 class Server:
     """One column of a table: a broker, a cluster or the bare program."""
@@ -50,6 +58,11 @@ class Server:
 
     def cpu_seconds(self) -> float:
         return sum(nodes.cpu_seconds_of(pid) for pid in self.pids)
+
+    def system_seconds(self) -> float:
+        """The kernel's part of `cpu_seconds`, in whole clock ticks."""
+        stats = (pathlib.Path(f"/proc/{pid}/stat").read_text() for pid in self.pids)
+        return sum(int(stat.rpartition(")")[2].split()[12]) for stat in stats) / host.TICKS_PER_SECOND
 
     def threads(self) -> list[pathlib.Path]:
         return [thread for pid in self.pids for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()]

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Iterator
 
 import load
-from harness import nodes
 import results
 from load import Figures, Server, Watch
 from runs import RUNS, hold_memory, use_memory
@@ -199,11 +198,8 @@ def compare(servers: list[Server], workloads: list[Workload], quick: bool, count
 def started(quick: bool, only: str | None = None, second: str | None = None,
             replicas: int = 1) -> Iterator[list[Server]]:
     """Both brokers, a `second` build of Ottla and, beside single nodes, the bare program."""
-    both: list[type[nodes.Node]] = [nodes.Ottla, load.Apache]
-    kinds = [kind for kind in both if only in (None, kind.__name__.lower())]
-    kinds += [load.ottla("second", second)] if second else []
     with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(load.broker(kind, replicas)) for kind in kinds]
+        servers = [stack.enter_context(load.broker(kind, replicas)) for kind in load.kinds(only, second)]
         for server in [] if quick else servers:
             compile_request_paths(server, replicas)
         yield servers + ([stack.enter_context(load.bare())] if replicas == 1 else [])

@@ -11,6 +11,7 @@ import amqp_load
 import changes
 import gaps
 import mirroring
+import production
 import programs
 import real_clients
 import sql_server
@@ -82,6 +83,7 @@ def iceberg(_: list[Server], quick: bool) -> Columns:
 
 PARTS = {
     "startup": Part(lambda _, quick: startup.measure(BROKERS, quick), 80),
+    "production": Part(lambda _, quick: production.measure([], quick), 350),
     "sustained": Part(sustained.measure, 135, 1, programs.generator),
     "batches": generated(75, replace(LARGE, backlogs=("consume",)), SMALL, workloads.PACED),
     "clients": librdkafka(80, "plain"),

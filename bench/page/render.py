@@ -27,6 +27,8 @@ FORMS: dict[str, Callable[[Values], list[str]]] = {
     "each": lambda it: [*map(cell, it)],
 }
 SHARES = {
+    "librdkafka, keyed, LZ4": ("production", f"100 partitions, librdkafka: {CPU}"),
+    "Java client, keyed, LZ4": ("production", f"100 partitions, java: {CPU}"),
     "librdkafka, produce 1 KB": ("clients", f"1 KB, produce: {CPU}"),
     "librdkafka, produce 100 B": ("clients", f"100 B, produce: {CPU}"),
     "librdkafka, 1 KB, fresh memory": ("fresh", f"1 KB, fresh memory, produce: {CPU}"),
