@@ -5,7 +5,22 @@ use bytes::Bytes;
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::PartitionData;
-use wire::{Str, Uuid};
+use wire::{ErrorCode, Str, Uuid};
+
+use crate::{CallFuture, Cluster, Error, check};
+
+/// Why a broker did not read a partition.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadError {
+    #[error("the preferred read replica is broker {0}")]
+    Redirected(i32),
+    #[error("the log diverges from the last fetched epoch")]
+    Diverged,
+    #[error("the fetch offset is out of range")]
+    OutOfRange,
+    #[error(transparent)]
+    Failed(Error),
+}
 
 /// Returns a request without partitions that ends as soon as there is a batch.
 pub fn request(max_wait_ms: i32) -> FetchRequest {
@@ -32,4 +47,33 @@ pub fn add(request: &mut FetchRequest, topic: Str, topic_id: Uuid, position: Fet
 /// Returns the batches of a partition in a response. The last one may be incomplete.
 pub fn batches(data: &PartitionData) -> Bytes {
     data.records.as_ref().and_then(|records| records.as_bytes()).cloned().unwrap_or_default()
+}
+
+/// Interprets a partition in a response, and returns its [`batches`].
+///
+/// # Errors
+/// The response has an error code, a preferred read replica or a diverging epoch, in this order.
+pub fn read(data: &PartitionData) -> Result<Bytes, ReadError> {
+    match check(data.error_code, None) {
+        Err(Error::Refused { code: ErrorCode::OffsetOutOfRange, .. }) => Err(ReadError::OutOfRange),
+        Err(error) => Err(ReadError::Failed(error)),
+        Ok(()) if data.preferred_read_replica >= 0 => {
+            Err(ReadError::Redirected(data.preferred_read_replica))
+        }
+        Ok(()) if data.diverging_epoch.epoch >= 0 => Err(ReadError::Diverged),
+        Ok(()) => Ok(batches(data)),
+    }
+}
+
+/// Sends a request for one partition, without a rack or epochs, and returns its [`batches`].
+///
+/// # Errors
+/// The request failed, or the partition has an error code.
+pub fn fetch_one(cluster: &Cluster, leader: i32, request: FetchRequest) -> CallFuture<'_, Bytes> {
+    Box::pin(async move {
+        let response = cluster.broker(leader).await?.call(&request).await?;
+        check(response.error_code, None)?;
+        let data = response.responses.first().and_then(|topic| topic.partitions.first());
+        data.map_or(Ok(Bytes::new()), |data| check(data.error_code, None).map(|()| batches(data)))
+    })
 }

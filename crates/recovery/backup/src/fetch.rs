@@ -4,13 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client_core::{
-    BoxFuture, Cluster, ClusterSnapshot, Partitions, ReadReplicas, Redirect, check, raw_fetch,
-};
+use client_core::raw_fetch::{self, ReadError};
+use client_core::{BoxFuture, Cluster, ClusterSnapshot, Partitions, ReadReplicas, Redirect, check};
 use futures_util::future::join_all;
 use sorting::SharedSort as _;
 use tier::read_failure;
-use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse};
 use wire::offset_spec::EARLIEST;
 use wire::{ErrorCode, Str, Uuid};
@@ -194,12 +192,19 @@ impl<K: Copy + Ord> Reader<K> {
                     let Some(key) = keys.get(&(topic.topic_id, data.partition_index)) else {
                         continue;
                     };
-                    if data.error_code == 0 && data.preferred_read_replica >= 0 {
-                        self.redirect(*key, &data);
-                        continue;
-                    }
                     let before = events.len();
-                    match self.take(*key, data, events).await {
+                    let taken = match raw_fetch::read(&data) {
+                        Ok(bytes) => self.take_batches(*key, bytes, events),
+                        Err(ReadError::Failed(error)) => Err(Error::about(self.name(key), error)),
+                        Err(ReadError::Diverged | ReadError::OutOfRange) => {
+                            self.restart(*key, events).await
+                        }
+                        Err(ReadError::Redirected(broker)) => {
+                            self.redirect(*key, broker, data.high_watermark);
+                            continue;
+                        }
+                    };
+                    match taken {
                         Err(error @ Error::Interrupted(_)) => return Err(error),
                         Ok(()) if events.len() > before => self.stalled.remove(key),
                         taken => self.stalled.insert(*key, taken.err()),
@@ -208,6 +213,10 @@ impl<K: Copy + Ord> Reader<K> {
             }
         }
         Ok(())
+    }
+
+    fn name(&self, key: &K) -> String {
+        self.cursors.get(key).map(|it| format!("{}-{}", it.topic, it.index)).unwrap_or_default()
     }
 
     fn leader_epoch(&self, key: &K) -> Option<i32> {
@@ -228,12 +237,9 @@ impl<K: Copy + Ord> Reader<K> {
         request
     }
 
-    fn redirect(&mut self, key: K, data: &PartitionData) {
-        let redirect = Redirect {
-            broker: data.preferred_read_replica,
-            leader_epoch: self.leader_epoch(&key).unwrap_or(-1),
-            high_watermark: data.high_watermark,
-        };
+    fn redirect(&mut self, key: K, broker: i32, high_watermark: i64) {
+        let leader_epoch = self.leader_epoch(&key).unwrap_or(-1);
+        let redirect = Redirect { broker, leader_epoch, high_watermark };
         self.replicas.redirect(key, redirect, self.cluster.env().now());
         self.stalled.remove(&key);
     }
@@ -250,8 +256,8 @@ impl<K: Copy + Ord> Reader<K> {
         for topic in response.map(|it| it.responses).unwrap_or_default() {
             for data in topic.partitions {
                 let Some(key) = keys.get(&(topic.topic_id, data.partition_index)) else { continue };
-                has_failed |= data.diverging_epoch.epoch >= 0
-                    || self.take_batches(*key, &data, events).is_err();
+                has_failed |= !raw_fetch::read(&data)
+                    .is_ok_and(|bytes| self.take_batches(*key, bytes, events).is_ok());
             }
         }
         let has_progressed = events.len() > before;
@@ -264,10 +270,8 @@ impl<K: Copy + Ord> Reader<K> {
     /// Notes the error of a request for the partition that it names, or else for all of them.
     fn blame(&mut self, keys: Vec<K>, error: &Error) {
         let text = error.to_string();
-        let named = keys.iter().copied().find(|key| {
-            let Cursor { topic, index, .. } = &self.cursors[key];
-            text.contains(&format!(" {topic}-{index} "))
-        });
+        let named =
+            keys.iter().copied().find(|key| text.contains(&format!(" {} ", self.name(key))));
         let keys = named.map_or(keys, |key| vec![key]);
         self.stalled.extend(keys.into_iter().map(|key| (key, Some(error.clone()))));
     }
@@ -305,17 +309,10 @@ impl<K: Copy + Ord> Reader<K> {
         Ok(led)
     }
 
-    async fn take(
-        &mut self,
-        key: K,
-        data: PartitionData,
-        events: &mut Vec<(K, Event)>,
-    ) -> Result<(), Error> {
-        if data.error_code != ErrorCode::OffsetOutOfRange.code() && data.diverging_epoch.epoch < 0 {
-            return self.take_batches(key, &data, events);
-        }
+    /// Reads a partition again from its log start offset.
+    async fn restart(&mut self, key: K, events: &mut Vec<(K, Event)>) -> Result<(), Error> {
+        let name = self.name(&key);
         let Some(cursor) = self.cursors.get_mut(&key) else { return Ok(()) };
-        let name = format!("{}-{}", cursor.topic, cursor.index);
         let partition = vec![(cursor.topic.clone(), cursor.index)];
         let start = brokers::offsets(&self.cluster, partition, EARLIEST).await?;
         let start = start.into_values().next().unwrap_or_default().min(cursor.end);
@@ -332,14 +329,13 @@ impl<K: Copy + Ord> Reader<K> {
     fn take_batches(
         &mut self,
         key: K,
-        data: &PartitionData,
+        bytes: Bytes,
         events: &mut Vec<(K, Event)>,
     ) -> Result<(), Error> {
+        let name = self.name(&key);
         let Some(cursor) = self.cursors.get_mut(&key) else { return Ok(()) };
-        let name = format!("{}-{}", cursor.topic, cursor.index);
-        check(data.error_code, None).map_err(|error| Error::about(&name, error))?;
         let mut next = Cursor { last_epoch: None, ..cursor.clone() };
-        let run = next.advance(raw_fetch::batches(data)).map_err(|error| {
+        let run = next.advance(bytes).map_err(|error| {
             Error::Rejected(format!("{name} is corrupt at offset {}: {error}", next.offset))
         })?;
         *cursor = next;

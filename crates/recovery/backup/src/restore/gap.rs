@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use client_core::{BoxFuture, Cluster, Partitions, check, raw_fetch};
+use client_core::{BoxFuture, Cluster, Partitions, raw_fetch};
 use futures_util::future::{Either, select};
 use system_topics::jobs;
 use wire::Str;
@@ -126,11 +126,8 @@ impl Log<'_> {
         let mut request = raw_fetch::request(500);
         let position = raw_fetch::position(*index, offset, 1);
         raw_fetch::add(&mut request, name.clone(), topic_id, position);
-        let response = self.cluster.broker(leader).await?.call(&request).await?;
-        let data = response.responses.into_iter().flat_map(|it| it.partitions).next();
-        let data = data.ok_or_else(stalled)?;
-        check(data.error_code, None).map_err(|it| Error::about(format!("{name}-{index}"), it))?;
-        let bytes = raw_fetch::batches(&data);
+        let fetched = raw_fetch::fetch_one(self.cluster, leader, request).await;
+        let bytes = fetched.map_err(|error| Error::about(format!("{name}-{index}"), error))?;
         let batch = records::batches(&bytes).flatten().next().ok_or_else(stalled)?;
         Ok(match batch.record_count() {
             Some(0) => batch.next_offset(),

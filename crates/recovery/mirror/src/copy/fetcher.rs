@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Admin, Cluster, Connection, Redirect, check, raw_fetch};
+use bytes::Bytes;
+use client_core::raw_fetch::{self, ReadError};
+use client_core::{Admin, Cluster, Connection, Redirect, check};
 use env::{Backoff, Instant};
 use futures_util::future::{join, join_all};
 use sorting::CollectMap as _;
@@ -38,6 +40,7 @@ const SLOW_MS: i64 = 600_000;
 const CONCURRENCY: usize = 128;
 /// The first version of Fetch with the last fetched epoch, and the last with topic names.
 const WITH_EPOCHS: i16 = 12;
+const CHANGING_REPLICA: &str = "changing to another replica of the source";
 
 pub(super) struct Fetcher {
     shared: Arc<Shared>,
@@ -213,24 +216,6 @@ impl Fetcher {
         self.shared.replicas.lock().redirect(at.key(), redirect, self.source.env().now());
     }
 
-    /// Closes a partition and returns true if the response is a redirect, or a follower's error.
-    fn hands_over(&mut self, slot: usize, data: &PartitionData) -> bool {
-        let (at, is_follower) = (&self.assigned[slot], self.id.role == Role::Follower);
-        match check(data.error_code, None) {
-            Err(error) if is_follower => self.leave_follower(&error),
-            Ok(()) if is_follower => {
-                self.shared.replicas.lock().reached(&at.key(), data.high_watermark);
-                return false;
-            }
-            Ok(()) if data.preferred_read_replica >= 0 => {
-                self.redirect(at, data.preferred_read_replica, data.high_watermark);
-            }
-            _ => return false,
-        }
-        self.close(slot, "changing to another replica of the source".to_owned());
-        true
-    }
-
     fn error(&self) -> Option<String> {
         let mut errors =
             self.closed.iter().filter_map(|(slot, error)| Some((slot, error.as_ref()?)));
@@ -303,15 +288,8 @@ impl Fetcher {
                 let key = (topic.topic_id, topic.topic.clone(), data.partition_index);
                 let slot = self.slots.get(&key).filter(|slot| self.cursors.contains_key(slot));
                 let Some(slot) = slot.copied() else { continue };
-                if self.hands_over(slot, &data) {
-                    continue;
-                }
-                if data.error_code == ErrorCode::OffsetOutOfRange.code() {
-                    out_of_range.insert(slot);
-                } else if let Err(error) = check(data.error_code, None) {
-                    self.close(slot, format!("cannot fetch: {error}"));
-                } else {
-                    match self.advance(slot, data) {
+                match raw_fetch::read(&data) {
+                    Ok(records) => match self.advance(slot, &data, records) {
                         Ok(append) => {
                             if let Some(offset) = self.compacted_below(slot)
                                 && let Err(error) = Box::pin(self.record_gap(slot, offset)).await
@@ -323,7 +301,23 @@ impl Fetcher {
                             appends.extend(append.map(|append| (slot, append)));
                         }
                         Err(stop) => self.stop(slot, &stop).await,
+                    },
+                    Err(ReadError::Diverged) => {
+                        let stop = self.cursors[&slot].truncated();
+                        self.stop(slot, &stop).await;
                     }
+                    Err(error) if self.id.role == Role::Follower => {
+                        self.leave_follower(&error);
+                        self.close(slot, CHANGING_REPLICA.to_owned());
+                    }
+                    Err(ReadError::Redirected(broker)) => {
+                        self.redirect(&self.assigned[slot], broker, data.high_watermark);
+                        self.close(slot, CHANGING_REPLICA.to_owned());
+                    }
+                    Err(ReadError::OutOfRange) => {
+                        out_of_range.insert(slot);
+                    }
+                    Err(error) => self.close(slot, format!("cannot fetch: {error}")),
                 }
             }
         }
@@ -337,19 +331,23 @@ impl Fetcher {
         appends
     }
 
-    fn advance(&mut self, slot: usize, data: PartitionData) -> Result<Option<Append>, Stop> {
+    fn advance(
+        &mut self,
+        slot: usize,
+        data: &PartitionData,
+        records: Bytes,
+    ) -> Result<Option<Append>, Stop> {
         let Some(cursor) = self.cursors.get_mut(&slot) else { return Ok(None) };
-        if data.diverging_epoch.epoch >= 0 {
-            return Err(cursor.truncated());
-        }
         let (context, at) = (&self.shared.context, &self.assigned[slot]);
+        if self.id.role == Role::Follower {
+            self.shared.replicas.lock().reached(&at.key(), data.high_watermark);
+        }
         let gaps_are_unsafe = at.tombstone_retention_ms.is_some_and(|retention| {
             let synced_ms = context.store.with(&context.name, |state| state.synced_ms(&at.topic));
             let behind_ms = context.now_ms() - synced_ms;
             behind_ms > retention && (cursor.is_resuming || behind_ms > SLOW_MS)
         });
-        let records = raw_fetch::batches(&data);
-        let PartitionData { high_watermark, log_start_offset: start, .. } = data;
+        let PartitionData { high_watermark, log_start_offset: start, .. } = *data;
         let log_start_offset = if at.follows_log_start(context) { start } else { 0 };
         let append = cursor
             .accept(&Fetched { records, high_watermark, log_start_offset }, gaps_are_unsafe)?;

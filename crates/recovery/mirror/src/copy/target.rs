@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client_core::{Admin, Cluster, check, raw_fetch};
+use client_core::{Admin, Cluster, raw_fetch};
 use records::BatchView;
 use wire::extensions::ImportRequest;
 use wire::offset_spec::LATEST;
@@ -76,21 +76,13 @@ impl Target {
         let mut request = raw_fetch::request(READ_WAIT_MS);
         let position = raw_fetch::position(at.index, offset, 1);
         raw_fetch::add(&mut request, Str::new(), at.local_id, position);
-        let response = self.cluster.broker(self.broker).await?.call(&request).await?;
-        check(response.error_code, None)?;
-        let data = response
-            .responses
-            .into_iter()
-            .flat_map(|topic| topic.partitions)
-            .next()
-            .unwrap_or_default();
-        if data.error_code == ErrorCode::OffsetOutOfRange.code() {
-            return Ok(None);
-        }
-        check(data.error_code, None)?;
-        let bytes = data.records.as_ref().and_then(|records| records.as_bytes());
-        let bytes =
-            bytes.and_then(|bytes| records::in_current_format(bytes).ok()).unwrap_or_default();
+        let bytes = match raw_fetch::fetch_one(&self.cluster, self.broker, request).await {
+            Err(client_core::Error::Refused { code: ErrorCode::OffsetOutOfRange, .. }) => {
+                return Ok(None);
+            }
+            fetched => fetched?,
+        };
+        let bytes = records::in_current_format(&bytes).unwrap_or_default();
         match BatchView::first(&bytes) {
             Ok(Some(batch)) => Ok(Some(Fingerprint::of_mirror(&batch))),
             _ => Err(client_core::Error::refused(

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
-use client_core::{Cluster, check, raw_fetch};
+use client_core::{Cluster, raw_fetch};
 use records::EndTxnMarker;
 use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
@@ -108,10 +108,5 @@ async fn fetch(
     let mut request = raw_fetch::request(WAIT_MS);
     let position = raw_fetch::position(partition, offset, FETCH_BYTES);
     raw_fetch::add(&mut request, Str::new(), layout.topics[topic].id, position);
-    let response = cluster.broker(leader).await?.call(&request).await?;
-    check(response.error_code, None)?;
-    let mut partitions = response.responses.into_iter().flat_map(|it| it.partitions);
-    let data = partitions.next().unwrap_or_default();
-    check(data.error_code, None)?;
-    Ok(raw_fetch::batches(&data))
+    raw_fetch::fetch_one(cluster, leader, request).await
 }
