@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use client_core::Cluster;
+use client_core::{Admin, Cluster, ConfigEntry};
 use config::{PUSH_SECRET_PREFIX, PushUrl};
 use futures_util::future::join_all;
 use serde::Serialize;
 use wire::Str;
 use wire::extension::report;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
-use wire::messages::describe_configs_response::DescribeConfigsResult;
 
 use crate::Error;
 use crate::settings::{GROUP_RESOURCE, Settings};
@@ -60,8 +57,8 @@ impl PushStatus {
         matches!(self.state.as_str(), "failing" | "blocked")
     }
 
-    fn read(broker: i32, result: &DescribeConfigsResult) -> Option<Self> {
-        let text = |name: &str| result.configs.iter().find(|it| it.name == *name)?.value.as_deref();
+    fn read(broker: i32, entries: &[ConfigEntry]) -> Option<Self> {
+        let text = |name: &str| entries.iter().find(|it| it.name == *name)?.value.as_deref();
         let number = |name: &str| text(name)?.parse().ok();
         Some(PushStatus {
             broker,
@@ -92,30 +89,18 @@ pub async fn push_statuses(
     if groups.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let request = &report_request(groups);
+    let (admin, keys) = (&Admin::new(cluster), &[Str::from_static(report::PUSH)]);
     let ask = |id: i32| async move {
-        Some((id, cluster.broker(id).await.ok()?.call(request).await.ok()?))
+        Some((id, admin.describe_named_configs(Some(id), GROUP_RESOURCE, groups, keys).await.ok()?))
     };
     let brokers = cluster.metadata(Some(&[])).await?.brokers;
     let asked: Vec<_> = brokers.iter().map(|broker| ask(broker.node_id)).collect();
     let mut statuses = BTreeMap::new();
-    for (broker, response) in join_all(asked).await.into_iter().flatten() {
-        for result in &response.results {
-            let status = PushStatus::read(broker, result);
-            statuses.extend(status.map(|status| (result.resource_name.to_string(), status)));
+    for (broker, reports) in join_all(asked).await.into_iter().flatten() {
+        for (group, entries) in reports {
+            let status = PushStatus::read(broker, &entries.unwrap_or_default());
+            statuses.extend(status.map(|status| (group.to_string(), status)));
         }
     }
     Ok(statuses)
-}
-
-/// Asks for the push reports of groups.
-pub(crate) fn report_request(groups: &[Str]) -> DescribeConfigsRequest {
-    let resource = |group: &Str| DescribeConfigsResource {
-        resource_type: GROUP_RESOURCE,
-        resource_name: group.clone(),
-        configuration_keys: Some(vec![Str::from_static(report::PUSH)]),
-        ..DescribeConfigsResource::default()
-    };
-    let resources = groups.iter().map(resource).collect();
-    DescribeConfigsRequest { resources, ..DescribeConfigsRequest::default() }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{Admin, ConfigChange, check, queue};
+use client_core::{Admin, ConfigChange, queue};
 use serde::Serialize;
+use wire::extension::report;
 use wire::{ErrorCode, Str};
 
 use crate::Error;
@@ -89,12 +90,14 @@ async fn without_denied(
     groups: &[Str],
     all: &mut BTreeMap<Str, Result<Settings, client_core::Error>>,
 ) -> Result<Vec<Str>, Error> {
-    let request = crate::push::report_request(groups);
-    for result in admin.cluster().call(&request).await?.results {
-        if result.error_code == ErrorCode::GroupAuthorizationFailed.code()
-            && let Err(error) = check(result.error_code, result.error_message.as_deref())
+    let keys = [Str::from_static(report::PUSH)];
+    for (group, entries) in
+        admin.describe_named_configs(None, GROUP_RESOURCE, groups, &keys).await?
+    {
+        if let Err(error @ client_core::Error::Refused { code, .. }) = entries
+            && code == ErrorCode::GroupAuthorizationFailed
         {
-            all.insert(result.resource_name, Err(error));
+            all.insert(group, Err(error));
         }
     }
     Ok(groups.iter().filter(|group| !all.contains_key(*group)).cloned().collect())

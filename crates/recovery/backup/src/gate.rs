@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 
 use client_core::{Admin, Cluster, NewTopic, TOPIC_RESOURCE, check};
 use wire::Str;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
+use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
 use crate::Error;
 use crate::brokers::{self, retrying};
@@ -118,16 +117,12 @@ pub(crate) async fn alter(
 }
 
 async fn applied(cluster: &Cluster, topic: &Str, is_closed: bool) -> Result<(), Error> {
-    let resources = vec![DescribeConfigsResource {
-        resource_type: TOPIC_RESOURCE,
-        resource_name: topic.clone(),
-        configuration_keys: Some(vec![Str::from_static(MAX_MESSAGE_BYTES)]),
-        ..DescribeConfigsResource::default()
-    }];
-    let request = DescribeConfigsRequest { resources, ..DescribeConfigsRequest::default() };
+    let admin = Admin::new(cluster);
+    let (topics, keys) = (std::slice::from_ref(topic), [Str::from_static(MAX_MESSAGE_BYTES)]);
     for broker in brokers::snapshot(cluster, Some(&[])).await?.broker_ids() {
-        let response = cluster.broker(broker).await?.call(&request).await?;
-        let entry = response.results.first().and_then(|result| result.configs.first());
+        let found =
+            admin.describe_named_configs(Some(broker), TOPIC_RESOURCE, topics, &keys).await?;
+        let entry = found.first().and_then(|(_, entries)| entries.as_ref().ok()?.first());
         if entry.is_none_or(|entry| (entry.value.as_deref() == Some("0")) != is_closed) {
             return Err(Error::Interrupted(format!(
                 "broker {broker} does not have the settings of topic {topic}"

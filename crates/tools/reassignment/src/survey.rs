@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use client_core::{Admin, Error, Partitions, Reassignments, TOPIC_RESOURCE};
 use sorting::CollectMap as _;
-use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::{ErrorCode, Str};
 
@@ -108,22 +106,13 @@ pub async fn topic_settings(
     names: &[&'static str],
 ) -> Result<BTreeMap<Str, BTreeMap<Str, Str>>, Error> {
     let mut found = BTreeMap::new();
+    let keys = Vec::from_iter(names.iter().copied().map(Str::from_static));
     for topics in topics.chunks(TOPICS_MAX) {
-        let resource = |topic: &Str| DescribeConfigsResource {
-            resource_type: TOPIC_RESOURCE,
-            resource_name: topic.clone(),
-            configuration_keys: Some(names.iter().copied().map(Str::from_static).collect()),
-            ..DescribeConfigsResource::default()
-        };
-        let request = DescribeConfigsRequest {
-            resources: topics.iter().map(resource).collect(),
-            ..DescribeConfigsRequest::default()
-        };
-        let response = admin.cluster().call(&request).await?;
-        for topic in response.results.into_iter().filter(|topic| topic.error_code == 0) {
-            let settings = topic.configs.into_iter();
-            let settings = settings.filter_map(|entry| Some((entry.name, entry.value?)));
-            found.insert(topic.resource_name, settings.collect());
+        let described = admin.describe_named_configs(None, TOPIC_RESOURCE, topics, &keys).await?;
+        for (topic, entries) in described {
+            let Ok(entries) = entries else { continue };
+            let settings = entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?)));
+            found.insert(topic, settings.collect());
         }
     }
     Ok(found)

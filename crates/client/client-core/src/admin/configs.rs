@@ -66,6 +66,13 @@ const ENCRYPTION_KEY: &str = "encryption.key";
 /// The configurations of one resource, or why it has none.
 type DescribedConfigs = Result<Vec<ConfigEntry>, Error>;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Detail {
+    Synonyms,
+    PublicSynonyms,
+    Documentation,
+}
+
 impl Admin {
     /// Connects to the server that must handle the request: a broker itself describes and changes
     /// its own configurations.
@@ -101,8 +108,28 @@ impl Admin {
         names: &'a [Str],
     ) -> CallFuture<'a, Vec<(Str, DescribedConfigs)>> {
         Box::pin(async move {
-            let request = describe(resource_type, names, false);
+            let request = describe(resource_type, names, None);
             Ok(described(self.cluster.call_control_once(&request).await?))
+        })
+    }
+
+    /// Returns the named configurations of resources of one type, from `broker` or else from any.
+    ///
+    /// # Errors
+    /// The whole request failed.
+    pub fn describe_named_configs<'a>(
+        &'a self,
+        broker: Option<i32>,
+        kind: i8,
+        names: &'a [Str],
+        keys: &'a [Str],
+    ) -> CallFuture<'a, Vec<(Str, DescribedConfigs)>> {
+        Box::pin(async move {
+            let request = describe(kind, names, Some(keys));
+            Ok(described(match broker {
+                Some(id) => self.cluster.broker(id).await?.call(&request).await?,
+                None => self.cluster.call(&request).await?,
+            }))
         })
     }
 
@@ -141,7 +168,7 @@ impl Admin {
         kind: i8,
         name: &'a Str,
     ) -> CallFuture<'a, Vec<ConfigEntry>> {
-        self.describe_one(kind, name, false)
+        self.describe_one(kind, name, Detail::Synonyms)
     }
 
     /// The same as other clients get it: what the cluster has set itself has the source of a default.
@@ -153,20 +180,36 @@ impl Admin {
         kind: i8,
         name: &'a Str,
     ) -> CallFuture<'a, Vec<ConfigEntry>> {
-        self.describe_one(kind, name, true)
+        self.describe_one(kind, name, Detail::PublicSynonyms)
+    }
+
+    /// Returns the configurations of one resource with their sources and documentation.
+    ///
+    /// # Errors
+    /// The server rejects the request.
+    pub fn describe_documented_configs<'a>(
+        &'a self,
+        kind: i8,
+        name: &'a Str,
+    ) -> CallFuture<'a, Vec<ConfigEntry>> {
+        self.describe_one(kind, name, Detail::Documentation)
     }
 
     fn describe_one<'a>(
         &'a self,
         kind: i8,
         name: &'a Str,
-        is_public: bool,
+        detail: Detail,
     ) -> CallFuture<'a, Vec<ConfigEntry>> {
         Box::pin(async move {
             let connection = self.connection_for(kind, name).await?;
-            let mut request = describe(kind, std::slice::from_ref(name), true);
+            let mut request = describe(kind, std::slice::from_ref(name), None);
+            request.include_synonyms = true;
+            request.include_documentation = detail == Detail::Documentation;
             // Earlier versions have no tagged fields.
-            if is_public && connection.version(ApiKey::DescribeConfigs, 4)? == 4 {
+            if detail == Detail::PublicSynonyms
+                && connection.version(ApiKey::DescribeConfigs, 4)? == 4
+            {
                 request.unknown_tagged_fields.push(PUBLIC_SOURCES, bytes::Bytes::new());
             }
             let found = described(connection.call(&request).await?);
@@ -286,27 +329,21 @@ impl Connection {
     /// The request failed, or the server rejects it.
     pub fn configs(&self, kind: i8, name: Str, keys: Vec<Str>) -> CallFuture<'_, Vec<ConfigEntry>> {
         Box::pin(async move {
-            let mut request = describe(kind, &[name], false);
-            request.resources[0].configuration_keys = Some(keys);
+            let request = describe(kind, &[name], Some(&keys));
             let found = described(self.call(&request).await?);
             found.into_iter().next().map_or(Ok(Vec::new()), |(_, entries)| entries)
         })
     }
 }
 
-fn describe(resource_type: i8, names: &[Str], include_synonyms: bool) -> DescribeConfigsRequest {
+fn describe(resource_type: i8, names: &[Str], keys: Option<&[Str]>) -> DescribeConfigsRequest {
     let resource = |name: &Str| DescribeConfigsResource {
         resource_type,
         resource_name: name.clone(),
-        configuration_keys: None,
+        configuration_keys: keys.map(<[Str]>::to_vec),
         ..DescribeConfigsResource::default()
     };
-    DescribeConfigsRequest {
-        resources: names.iter().map(resource).collect(),
-        include_synonyms,
-        include_documentation: false,
-        ..DescribeConfigsRequest::default()
-    }
+    DescribeConfigsRequest { resources: names.iter().map(resource).collect(), ..Default::default() }
 }
 
 fn described(response: DescribeConfigsResponse) -> Vec<(Str, DescribedConfigs)> {

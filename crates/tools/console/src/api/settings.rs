@@ -2,14 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{ConfigChange, TOPIC_RESOURCE};
+use client_core::{ConfigChange, ConfigEntry, TOPIC_RESOURCE};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;
 use wire::Str;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
-use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use crate::call::{Call, json as answer};
 use crate::error::Error;
@@ -31,7 +28,7 @@ fn source(code: i8) -> &'static str {
     }
 }
 
-fn show(setting: &DescribeConfigsResourceResult, own: i8) -> Value {
+fn show(setting: &ConfigEntry, own: i8) -> Value {
     // The value that would apply if the resource had none of its own.
     let below = setting.synonyms.iter().find(|synonym| synonym.source != own);
     json!({
@@ -48,29 +45,10 @@ fn show(setting: &DescribeConfigsResourceResult, own: i8) -> Value {
 
 async fn describe(call: &Call, kind: i8) -> Result<Response, Error> {
     let name = Str::copy_from(call.argument(0));
-    let connection = match kind {
-        BROKER_RESOURCE => call.cluster().broker(call.number(0)?).await?,
-        _ => call.cluster().any().await?,
-    };
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: kind,
-            resource_name: name,
-            configuration_keys: None,
-            ..DescribeConfigsResource::default()
-        }],
-        include_synonyms: true,
-        include_documentation: true,
-        ..DescribeConfigsRequest::default()
-    };
-    let response = connection.call(&request).await?;
-    let mut settings = Vec::new();
+    let entries = call.admin().describe_documented_configs(kind, &name).await?;
     // The source whose values the resource itself has: of a topic, or of one broker.
     let own = if kind == TOPIC_RESOURCE { 1 } else { 2 };
-    for result in response.results {
-        client_core::check(result.error_code, result.error_message.as_deref())?;
-        settings.extend(result.configs.iter().map(|setting| show(setting, own)));
-    }
+    let settings = Vec::from_iter(entries.iter().map(|setting| show(setting, own)));
     answer(&json!({"settings": settings}))
 }
 
@@ -79,6 +57,8 @@ pub(crate) async fn of_topic(call: Call) -> Result<Response, Error> {
 }
 
 pub(crate) async fn of_broker(call: Call) -> Result<Response, Error> {
+    // Rejects a name that is not a broker ID.
+    let _: i32 = call.number(0)?;
     describe(&call, BROKER_RESOURCE).await
 }
 
