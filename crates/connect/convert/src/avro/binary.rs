@@ -5,66 +5,120 @@ use bytes::{BufMut, Bytes};
 use connector::{Kind, Schema, Value};
 
 use super::Options;
-use super::read_schema::{Form, Node, UNION};
-use super::write_schema::{fixed_size, is_map_key, symbols};
+use super::read_schema::{Form, Node};
 use crate::{Allowance, Error};
 
-/// Appends a value, whose Avro schema follows from its own.
-pub(super) fn write(
-    out: &mut Vec<u8>,
-    schema: &Schema,
-    value: &Value,
-    options: Options,
-) -> Result<(), Error> {
-    let value = match (&schema.default, value) {
-        (Some(default), Value::Null) if options.replace_null || !schema.optional => default,
-        _ => value,
-    };
-    if schema.is(UNION) {
-        return write_union(out, schema, value, options);
-    }
-    if schema.optional {
-        // The null comes first, unless a default makes it the second.
-        let null_at = i64::from(schema.default.is_some());
-        if value.is_null() {
-            put_long(out, null_at);
-            return Ok(());
+/// Confluent's serializers write no length if the whole value is bytes.
+impl Node {
+    pub(super) fn read(&self, payload: &Bytes) -> Result<Value, Error> {
+        match self.form {
+            Form::Bytes => Ok(Value::Bytes(Bytes::copy_from_slice(payload))),
+            _ => read(payload, self),
         }
-        put_long(out, 1 - null_at);
     }
-    write_present(out, schema, value, options)
+
+    pub(super) fn write(
+        &self,
+        value: &Value,
+        out: &mut Vec<u8>,
+        derived: Option<Options>,
+    ) -> Result<(), Error> {
+        match (&self.form, or_default(&self.schema, value, derived)) {
+            (Form::Bytes, Value::Bytes(content)) => out.put_slice(content),
+            _ => write(out, self, value, derived)?,
+        }
+        Ok(())
+    }
 }
 
-/// Appends the one member of a union's struct that has a value.
-fn write_union(
+fn or_default<'a>(schema: &'a Schema, value: &'a Value, derived: Option<Options>) -> &'a Value {
+    let is_replaced =
+        value.is_null() && derived.is_some_and(|it| it.replace_null || !schema.optional);
+    schema.default.as_ref().filter(|_| is_replaced).unwrap_or(value)
+}
+
+/// Appends a value. `derived` is set if the Avro schema was derived from the value's own, so that
+/// Connect's rules for defaults and unions apply.
+pub(super) fn write(
     out: &mut Vec<u8>,
-    schema: &Schema,
+    node: &Node,
     value: &Value,
-    options: Options,
+    derived: Option<Options>,
 ) -> Result<(), Error> {
-    let values = if let Value::Struct(values) = value { values.as_slice() } else { &[] };
-    let members = (i64::from(schema.optional)..).zip(schema.fields().iter().zip(values));
-    let mut present = members.filter(|(_, (_, value))| !value.is_null());
-    let (index, (member, value)) = match (present.next(), present.next()) {
-        (Some(only), None) => only,
-        (None, _) if schema.optional => {
-            put_long(out, 0);
-            return Ok(());
+    let value = or_default(&node.schema, value, derived);
+    let wrong = || mismatch(node, value, derived.is_some());
+    match (&node.form, value) {
+        (Form::Null, Value::Null) => {}
+        (Form::Boolean, Value::Boolean(value)) => out.put_u8(u8::from(*value)),
+        (Form::Int | Form::Long, _) => put_long(out, value.as_integer().ok_or_else(wrong)?),
+        (Form::Float, Value::Float32(value)) => out.put_f32_le(*value),
+        (Form::Double, Value::Float64(value)) => out.put_f64_le(*value),
+        (Form::String, Value::String(text)) => put_bytes(out, text.as_bytes()),
+        (Form::Bytes, Value::Bytes(content)) => put_bytes(out, content),
+        (Form::Fixed(size), Value::Bytes(bytes)) => write_fixed(out, &node.schema, bytes, *size)?,
+        (Form::Enum(symbols), Value::String(text)) => {
+            put_long(out, symbols.iter().position(|it| it == text).ok_or_else(wrong)? as i64)
         }
-        _ => return Err(Error::data("a union needs a value for exactly one member")),
-    };
-    put_long(out, index);
-    match (value, fixed_size(&member.schema)) {
-        (Value::Bytes(content), Some(size)) => write_fixed(out, &member.schema, content, size),
-        (Value::String(_), _) => {
-            write_present(out, &member.schema, value, Options { enhanced: true, ..options })
+        (Form::Array(item), Value::Array(values)) => {
+            block(out, values, |out, value| write(out, item, value, derived))?
         }
-        _ => write_present(out, &member.schema, value, options),
+        (Form::Map(key, item), Value::Map(pairs)) => block(out, pairs, |out, (name, value)| {
+            write(out, key, name, derived)?;
+            write(out, item, value, derived)
+        })?,
+        (Form::Record(nodes), Value::Struct(values)) if nodes.len() == values.len() => {
+            for ((node, value), field) in nodes.iter().zip(values).zip(node.schema.fields()) {
+                write(out, node, value, derived).map_err(|error| error.inside(&field.name))?;
+            }
+        }
+        (Form::Optional(nodes), _) => {
+            let fits = |it: &Node| matches!(it.form, Form::Null) == value.is_null();
+            let index = nodes.iter().position(fits).ok_or_else(wrong)?;
+            put_long(out, index as i64);
+            write(out, &nodes[index], value, derived)?;
+        }
+        (Form::Union(nodes), _) => {
+            let (index, member) = branch(nodes, value, derived.is_some()).ok_or_else(wrong)?;
+            put_long(out, index as i64);
+            write(out, &nodes[index], member, derived)?;
+        }
+        _ => return Err(wrong()),
     }
+    Ok(())
+}
+
+/// Returns the branch for the first member of a union's struct that has a value. With a derived
+/// schema, no other member may have one.
+fn branch<'a>(nodes: &[Node], value: &'a Value, is_derived: bool) -> Option<(usize, &'a Value)> {
+    let is_null = |index: &usize| matches!(nodes[*index].form, Form::Null);
+    let members: &[Value] = match value {
+        Value::Struct(members) => members,
+        _ if is_derived => &[],
+        _ => std::slice::from_ref(value),
+    };
+    let others = (0..nodes.len()).filter(|index| !is_null(index)).zip(members);
+    let mut present = others.filter(|(_, member)| !member.is_null());
+    match present.next() {
+        Some(first) => (!is_derived || present.next().is_none()).then_some(first),
+        None => (0..nodes.len()).find(is_null).map(|index| (index, &Value::Null)),
+    }
+}
+
+#[cold]
+fn mismatch(node: &Node, value: &Value, is_derived: bool) -> Error {
+    let kind = &node.schema.kind;
+    Error::Data(match (&node.form, value, is_derived) {
+        (Form::Enum(_), Value::String(it), true) => format!("{it:?} is not a symbol of its enum"),
+        (Form::Enum(_), Value::String(_), false) => "the text is not a symbol of its enum".into(),
+        (Form::Union(_), _, true) => "a union needs a value for exactly one member".into(),
+        (_, _, true) => format!("the value does not match its schema: expected {kind:?}"),
+        (_, Value::Null, false) => "null is not allowed by the Avro schema".into(),
+        _ => "the value does not match the Avro schema".into(),
+    })
 }
 
 /// Appends a value of a fixed type. A shorter decimal is sign-extended.
-pub(super) fn write_fixed(
+fn write_fixed(
     out: &mut Vec<u8>,
     schema: &Schema,
     content: &[u8],
@@ -81,57 +135,7 @@ pub(super) fn write_fixed(
     Ok(())
 }
 
-/// Appends a value as if its schema were not optional.
-fn write_present(
-    out: &mut Vec<u8>,
-    schema: &Schema,
-    value: &Value,
-    options: Options,
-) -> Result<(), Error> {
-    match (&schema.kind, value) {
-        (Kind::Boolean, Value::Boolean(value)) => out.put_u8(u8::from(*value)),
-        (Kind::Float32, Value::Float32(value)) => out.put_f32_le(*value),
-        (Kind::Float64, Value::Float64(value)) => out.put_f64_le(*value),
-        (Kind::String, Value::String(text)) => match symbols(schema).filter(|_| options.enhanced) {
-            Some(symbols) => {
-                let found = (0..).zip(symbols).find(|(_, symbol)| *symbol == &**text);
-                let unknown = || Error::Data(format!("{text:?} is not a symbol of its enum"));
-                put_long(out, found.ok_or_else(unknown)?.0);
-            }
-            None => put_bytes(out, text.as_bytes()),
-        },
-        (Kind::Bytes, Value::Bytes(content)) => put_bytes(out, content),
-        (Kind::Array(element), Value::Array(values)) => {
-            block(out, values, |out, value| write(out, element, value, options))?;
-        }
-        (Kind::Map(key, element), Value::Map(pairs)) => {
-            // The key of an Avro map is a string, also if it was an enum.
-            let of_keys = Options { enhanced: options.enhanced && !is_map_key(key), ..options };
-            block(out, pairs, |out, (name, value)| {
-                write(out, key, name, of_keys)?;
-                write(out, element, value, options)
-            })?;
-        }
-        (Kind::Struct(fields), Value::Struct(values)) if fields.len() == values.len() => {
-            for (field, value) in fields.iter().zip(values) {
-                write(out, &field.schema, value, options)
-                    .map_err(|error| Error::Data(format!("{}: {error}", field.name)))?;
-            }
-        }
-        (Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Int64, value) => {
-            let wrong = || Error::data("the value does not match its schema: expected an integer");
-            put_long(out, value.as_integer().ok_or_else(wrong)?);
-        }
-        (kind, _) => {
-            return Err(Error::Data(format!(
-                "the value does not match its schema: expected {kind:?}"
-            )));
-        }
-    }
-    Ok(())
-}
-
-pub(super) fn block<T>(
+fn block<T>(
     out: &mut Vec<u8>,
     items: &[T],
     mut write: impl FnMut(&mut Vec<u8>, &T) -> Result<(), Error>,

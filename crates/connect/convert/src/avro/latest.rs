@@ -10,7 +10,7 @@ use super::Options;
 use super::read_schema::{self, Form, Node, UNION};
 use super::write_schema::scrubbed;
 use crate::registered::remember;
-use crate::{Error, Payload, SchemaRequest, SchemaResponse};
+use crate::{Error, SchemaRequest, SchemaResponse};
 
 /// A subject, and the text of the records' own schema. When that changes, the latest is fetched again.
 type Key = (String, Arc<str>);
@@ -43,7 +43,8 @@ impl Latest {
             scrubs_names: options.scrub,
         };
         let mut out = ::schema::framing::prefix(*id).to_vec();
-        let written = projection.of(schema, value, node).and_then(|it| node.write(&it, &mut out));
+        let written =
+            projection.of(schema, value, node).and_then(|it| node.write(&it, &mut out, None));
         let id = *id;
         written.map(|()| out.into()).map_err(|error| {
             // A version that fits may be registered at any time.
@@ -215,7 +216,7 @@ mod tests {
         let projected = Projection { is_strict, replaces_null: true, scrubs_names: false }
             .of(&schema, &value, &node);
         projected
-            .and_then(|it| node.write(&it, &mut out))
+            .and_then(|it| node.write(&it, &mut out, None))
             .map(|()| out)
             .map_err(|it| it.to_string())
     }

@@ -12,15 +12,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use connector::{Data, Kind, Setting, SettingError, Settings, Value};
+use connector::{Data, Setting, SettingError, Settings};
 
 use crate::registered::{
     Compiled, IGNORE_DEFAULTS, LATEST, NORMALIZE, REGISTER, Registered, STRICT, URL, head, remember,
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
-use crate::{
-    Converter, ConverterPlugin, Error, Payload, SchemaRequest, SchemaResponse, SchemaType, Side,
-};
+use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
 use latest::Latest;
 pub(crate) use payload::payload;
 use read_schema::Node;
@@ -77,36 +75,32 @@ struct Options {
     enhanced: bool,
 }
 
-struct AvroConverter {
-    registered: Registered,
+/// Encodes data with the Avro schema that follows from its own.
+pub struct AvroEncoder {
     options: Options,
-    texts: Compiled<Arc<str>>,
-    /// Schemas of the registry by their ids.
-    known: HashMap<SchemaRequest, Arc<Node>>,
-    latest: Option<Latest>,
-    has_logical_names: bool,
+    derived: Compiled<Arc<Derived>>,
 }
 
-fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
-    let uses_latest = settings.boolean(&LATEST)? && !settings.boolean(&REGISTER)?;
-    let is_strict = settings.boolean(&STRICT)?;
-    Ok(Box::new(AvroConverter {
-        latest: uses_latest.then(|| Latest::new(is_strict)),
-        registered: Registered::new(settings, side, SchemaType::Avro)?,
-        options: Options {
-            meta_data: settings.boolean(&META_DATA)?,
-            replace_null: !settings.boolean(&IGNORE_DEFAULTS)?,
-            scrub: settings.boolean(&SCRUB)?,
-            enhanced: settings.boolean(&ENHANCED)?,
-        },
-        texts: Compiled::default(),
-        known: HashMap::new(),
-        has_logical_names: settings.boolean(&LOGICAL_TYPES)?,
-    }))
+struct Derived {
+    text: Arc<str>,
+    node: Node,
 }
 
-impl Converter for AvroConverter {
-    fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Error> {
+impl AvroEncoder {
+    /// `meta_data` is `connect.meta.data`. An optional value that is null stays null.
+    pub fn new(meta_data: bool) -> Self {
+        let options = Options { meta_data, replace_null: false, scrub: false, enhanced: false };
+        AvroEncoder { options, derived: Compiled::default() }
+    }
+
+    /// Appends a record of a container file, and returns its schema; `None` for a tombstone.
+    pub fn encode(&mut self, data: &Data, out: &mut Vec<u8>) -> Result<Option<Arc<str>>, Error> {
+        let Some(derived) = self.derive(data)? else { return Ok(None) };
+        binary::write(out, &derived.node, &data.value, Some(self.options))?;
+        Ok(Some(Arc::clone(&derived.text)))
+    }
+
+    fn derive(&mut self, data: &Data) -> Result<Option<Arc<Derived>>, Error> {
         let Some(schema) = &data.schema else {
             return if data.value.is_null() {
                 Ok(None)
@@ -119,20 +113,53 @@ impl Converter for AvroConverter {
         if data.value.is_null() && schema.optional && !is_replaced {
             return Ok(None);
         }
-        let text = self.texts.get(schema, || Ok(write_schema::write(schema, options)?.into()))?;
+        let derived = self.derived.get(schema, || {
+            let text = write_schema::write(schema, options)?.into();
+            Ok(Arc::new(Derived { text, node: write_schema::node(schema, options.enhanced) }))
+        });
+        derived.map(Some)
+    }
+}
+
+struct AvroConverter {
+    registered: Registered,
+    encoder: AvroEncoder,
+    /// Schemas of the registry by their ids.
+    known: HashMap<SchemaRequest, Arc<Node>>,
+    latest: Option<Latest>,
+    has_logical_names: bool,
+}
+
+fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
+    let uses_latest = settings.boolean(&LATEST)? && !settings.boolean(&REGISTER)?;
+    let is_strict = settings.boolean(&STRICT)?;
+    let options = Options {
+        meta_data: settings.boolean(&META_DATA)?,
+        replace_null: !settings.boolean(&IGNORE_DEFAULTS)?,
+        scrub: settings.boolean(&SCRUB)?,
+        enhanced: settings.boolean(&ENHANCED)?,
+    };
+    Ok(Box::new(AvroConverter {
+        latest: uses_latest.then(|| Latest::new(is_strict)),
+        registered: Registered::new(settings, side, SchemaType::Avro)?,
+        encoder: AvroEncoder { options, derived: Compiled::default() },
+        known: HashMap::new(),
+        has_logical_names: settings.boolean(&LOGICAL_TYPES)?,
+    }))
+}
+
+impl Converter for AvroConverter {
+    fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Error> {
+        let Some(derived) = self.encoder.derive(data)? else { return Ok(None) };
+        let (text, schema, options) = (&derived.text, &derived.node.schema, self.encoder.options);
         let name = schema.name.as_deref().map(|name| write_schema::full_name(name, options));
         if let Some(latest) = &mut self.latest {
-            let (subject, _) = self.registered.find(topic, name.as_deref(), &text)?;
-            return latest.write((subject, text), schema, &data.value, options).map(Some);
+            let (subject, _) = self.registered.find(topic, name.as_deref(), text)?;
+            return latest.write((subject, text.clone()), schema, &data.value, options).map(Some);
         }
-        let id = self.registered.id(topic, name.as_deref(), &text)?;
+        let id = self.registered.id(topic, name.as_deref(), text)?;
         let mut out = Vec::<u8>::from(head(id));
-        let value = schema.default.as_ref().filter(|_| data.value.is_null());
-        match (&schema.kind, value.unwrap_or(&data.value)) {
-            // Confluent's serializer writes no length if the whole value is bytes.
-            (Kind::Bytes, Value::Bytes(bytes)) if !schema.optional => out.extend_from_slice(bytes),
-            _ => binary::write(&mut out, schema, &data.value, options)?,
-        }
+        derived.node.write(&data.value, &mut out, Some(options))?;
         Ok(Some(out.into()))
     }
 
@@ -165,7 +192,10 @@ impl Converter for AvroConverter {
         let node = read_schema::read(
             &response.schema,
             &response.references,
-            read_schema::Naming { full: self.options.enhanced, logical: self.has_logical_names },
+            read_schema::Naming {
+                full: self.encoder.options.enhanced,
+                logical: self.has_logical_names,
+            },
         )?;
         remember(&mut self.known, response.request, Arc::new(node));
         Ok(())

@@ -110,7 +110,7 @@ fn wrong(what: &str) -> Error {
     Error::Data(format!("invalid schema: {what}"))
 }
 
-fn simple(kind: Kind, form: Form) -> Node {
+pub(super) fn simple(kind: Kind, form: Form) -> Node {
     Node { schema: Arc::new(Schema::new(kind)), form }
 }
 

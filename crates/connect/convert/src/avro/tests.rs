@@ -131,7 +131,8 @@ fn names_enums_and_defaults_follow_the_settings() {
         assert!(written.contains(part), "{written}");
         assert_eq!(written.contains(r#"{"type":"enum","name":"Kind","symbols":["X","Y"]"#), is_on);
         let mut out = Vec::new();
-        binary::write(&mut out, &node.schema, &value, options).expect("a value");
+        let derived = write_schema::node(&node.schema, is_on);
+        binary::write(&mut out, &derived, &value, Some(options)).expect("a value");
         assert_eq!(out, bytes);
     }
     let union = read_schema::read(
@@ -141,4 +142,26 @@ fn names_enums_and_defaults_follow_the_settings() {
     )
     .expect("a union");
     assert_eq!(&*union.schema.fields()[1].name, "a.R");
+}
+
+#[test]
+fn a_derived_union_takes_one_member_and_bytes_in_a_file_have_a_length() {
+    let encode = |text: &str, value: Value| {
+        let node = read_schema::read(text, &[], read_schema::Naming::default()).unwrap();
+        let mut out = Vec::new();
+        AvroEncoder::new(true).encode(&Data::new(node.schema, value), &mut out).ok()?;
+        Some(out)
+    };
+    let union = r#"[{"type":"enum","name":"E","symbols":["X","Y"]},"null",
+        {"type":"fixed","name":"F","size":1}]"#;
+    let byte = || Value::Bytes(vec![9].into());
+    for (members, bytes) in [
+        (vec![Value::Null, Value::Null], Some(vec![0_u8])),
+        (vec![Value::text("Y"), Value::Null], Some(vec![2, 2])),
+        (vec![Value::Null, byte()], Some(vec![4, 9])),
+        (vec![Value::text("Y"), byte()], None),
+    ] {
+        assert_eq!(encode(union, Value::Struct(members)), bytes);
+    }
+    assert_eq!(encode(r#""bytes""#, byte()), Some(vec![2, 9]));
 }

@@ -4,12 +4,13 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
+use std::sync::{Arc, LazyLock};
 
 use connector::{Kind, Schema, Value, logical};
 use schema::json::{write_f64, write_text};
 
 use super::Options;
-use super::read_schema::{ENUM, FIXED_SIZE, UNION};
+use super::read_schema::{ENUM, FIXED_SIZE, Form, Node, UNION, simple};
 use crate::Error;
 use crate::text::plain;
 
@@ -29,8 +30,51 @@ pub(super) fn write(schema: &Schema, options: Options) -> Result<String, Error> 
     Ok(writer.out)
 }
 
+/// Returns how data is encoded with the text of [`write()`], which has checked the depth.
+pub(super) fn node(schema: &Arc<Schema>, has_enums: bool) -> Node {
+    static NULL: LazyLock<Node> = LazyLock::new(|| simple(Kind::String, Form::Null));
+    let member = |it: &Arc<Schema>| match fixed_size(it) {
+        Some(size) => Node { schema: Arc::clone(it), form: Form::Fixed(size) },
+        None => required(it, has_enums || it.kind == Kind::String),
+    };
+    let form = match (schema.optional, &schema.default) {
+        _ if schema.is(UNION) => {
+            let members = schema.fields().iter().map(|field| member(&field.schema));
+            Form::Union(schema.optional.then(|| NULL.clone()).into_iter().chain(members).collect())
+        }
+        (false, _) => return required(schema, has_enums),
+        (true, Some(_)) => Form::Optional(vec![required(schema, has_enums), NULL.clone()]),
+        (true, None) => Form::Optional(vec![NULL.clone(), required(schema, has_enums)]),
+    };
+    Node { schema: Arc::clone(schema), form }
+}
+
+/// The node of a schema as if it were not optional.
+fn required(schema: &Arc<Schema>, has_enums: bool) -> Node {
+    let inner = |it: &Arc<Schema>| node(it, has_enums);
+    let form = match &schema.kind {
+        Kind::Boolean => Form::Boolean,
+        Kind::Int8 | Kind::Int16 | Kind::Int32 => Form::Int,
+        Kind::Int64 => Form::Long,
+        Kind::Float32 => Form::Float,
+        Kind::Float64 => Form::Double,
+        Kind::Bytes => Form::Bytes,
+        Kind::String => match symbols(schema).filter(|_| has_enums) {
+            Some(symbols) => Form::Enum(symbols.map(Arc::from).collect()),
+            None => Form::String,
+        },
+        Kind::Array(item) => Form::Array(inner(item).into()),
+        // The key of an Avro map is a string, also if it was an enum.
+        Kind::Map(key, item) => {
+            Form::Map(node(key, has_enums && !is_map_key(key)).into(), inner(item).into())
+        }
+        Kind::Struct(fields) => Form::Record(fields.iter().map(|it| inner(&it.schema)).collect()),
+    };
+    Node { schema: Arc::clone(schema), form }
+}
+
 /// The symbols of a string schema that was an enum.
-pub(super) fn symbols(schema: &Schema) -> Option<impl Iterator<Item = &str>> {
+fn symbols(schema: &Schema) -> Option<impl Iterator<Item = &str>> {
     let is_symbol = |name: &str| name.strip_prefix(ENUM).is_some_and(|it| it.starts_with('.'));
     let symbols = schema.parameters.iter().filter(move |(name, _)| is_symbol(name));
     let is_enum = schema.kind == Kind::String && schema.parameters.contains_key(ENUM);
@@ -38,7 +82,7 @@ pub(super) fn symbols(schema: &Schema) -> Option<impl Iterator<Item = &str>> {
 }
 
 /// The size of a bytes schema that was a fixed type.
-pub(super) fn fixed_size(schema: &Schema) -> Option<usize> {
+fn fixed_size(schema: &Schema) -> Option<usize> {
     schema.parameters.get(FIXED_SIZE).filter(|_| schema.kind == Kind::Bytes)?.parse().ok()
 }
 
@@ -60,7 +104,7 @@ fn unnamed_type(schema: &Schema) -> Option<&'static str> {
 }
 
 /// Whether Avro's maps can have such keys. Other maps are arrays of entries.
-pub(super) fn is_map_key(key: &Schema) -> bool {
+fn is_map_key(key: &Schema) -> bool {
     key.kind == Kind::String && !key.optional
 }
 

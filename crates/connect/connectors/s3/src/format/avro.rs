@@ -1,13 +1,15 @@
 //! Avro's object container files.
 
+use std::sync::Arc;
+
 use aws_lc_rs::digest;
 use connector::{Data, Refused, SinkRecord};
-use convert::{Converter, Error, SchemaRequest, SchemaResponse, SchemaType};
+use convert::AvroEncoder;
+use file_formats::avro;
 pub(crate) use file_formats::avro::Codec;
-use file_formats::avro::{self, put_long};
 
+use super::Writer;
 use super::compress::{Compression, Compressor};
-use super::{Writer, converter};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
@@ -18,14 +20,11 @@ pub(crate) struct Options {
     pub(crate) compression: Compression,
 }
 
-/// The bytes before a record that name its schema for a registry.
-const PREFIX: usize = 5;
-
 /// A file of records with one schema.
 pub(super) struct File {
-    converter: Box<dyn Converter>,
+    encoder: AvroEncoder,
     codec: Codec,
-    schema: String,
+    schema: Arc<str>,
     /// Begins with the first record, which gives the schema.
     container: Option<avro::Writer>,
     staged: Vec<u8>,
@@ -34,56 +33,14 @@ pub(super) struct File {
 
 impl File {
     pub(super) fn begin(options: Options) -> Result<Self, String> {
-        let settings = [
-            ("schema.registry.url", "http://localhost"),
-            ("connect.meta.data", if options.meta_data { "true" } else { "false" }),
-            // The connector's own converter has replaced nulls already, if that was wanted.
-            ("ignore.default.for.nullables", "true"),
-        ];
         Ok(File {
-            converter: converter("io.confluent.connect.avro.AvroConverter", &settings)?,
+            encoder: AvroEncoder::new(options.meta_data),
             codec: options.codec,
-            schema: String::new(),
+            schema: Arc::default(),
             container: None,
             staged: Vec::new(),
             output: Compressor::new(options.compression).map_err(|error| error.to_string())?,
         })
-    }
-
-    /// The converter asks for the id of the schema that it has made. No registry is needed: the
-    /// schema stands in the file.
-    fn record(&mut self, record: &SinkRecord, data: &Data) -> Result<Vec<u8>, Refused> {
-        for _ in 0..2 {
-            match self.converter.write(&record.record.topic, data) {
-                Ok(written) => {
-                    let bytes =
-                        written.ok_or_else(|| Refused("the record value is null".to_owned()))?;
-                    let (payload, mut datum) =
-                        (bytes.get(PREFIX..).unwrap_or_default(), Vec::new());
-                    // The converter writes no length if the whole value is bytes; a file needs it.
-                    let schema = data.schema.as_deref();
-                    if schema.is_some_and(|it| it.kind == connector::Kind::Bytes && !it.optional) {
-                        put_long(&mut datum, payload.len() as i64);
-                    }
-                    datum.extend_from_slice(payload);
-                    return Ok(datum);
-                }
-                Err(Error::Missing(request)) => {
-                    let SchemaRequest::Id { schema, .. } = &*request else { break };
-                    self.schema.clone_from(schema);
-                    let response = SchemaResponse {
-                        schema: schema.clone(),
-                        request: *request,
-                        id: 1,
-                        schema_type: SchemaType::Avro,
-                        references: Vec::new(),
-                    };
-                    self.converter.learn(response).map_err(|error| Refused(error.to_string()))?;
-                }
-                Err(error) => return Err(Refused(error.to_string())),
-            }
-        }
-        Err(Refused("the record value has no Avro schema".to_owned()))
     }
 
     fn append_staged(&mut self) -> std::io::Result<()> {
@@ -99,7 +56,7 @@ impl File {
                 container
             }
         };
-        container.push(&std::mem::take(&mut self.staged))?;
+        container.push(&self.staged)?;
         drain(container, &mut self.output)
     }
 
@@ -115,8 +72,11 @@ fn drain(container: &mut avro::Writer, output: &mut Compressor) -> std::io::Resu
 }
 
 impl Writer for File {
-    fn stage(&mut self, record: &SinkRecord, data: &Data) -> Result<(), Refused> {
-        self.staged = self.record(record, data)?;
+    fn stage(&mut self, _: &SinkRecord, data: &Data) -> Result<(), Refused> {
+        self.staged.clear();
+        let schema = self.encoder.encode(data, &mut self.staged);
+        let schema = schema.map_err(|error| Refused(error.to_string()))?;
+        self.schema = schema.ok_or_else(|| Refused("the record value is null".to_owned()))?;
         Ok(())
     }
 
