@@ -94,8 +94,9 @@ async fn without_denied(
     for (group, entries) in
         admin.describe_named_configs(None, GROUP_RESOURCE, groups, &keys).await?
     {
-        if let Err(error @ client_core::Error::Refused { code, .. }) = entries
-            && code == ErrorCode::GroupAuthorizationFailed
+        if let Err(error) = entries
+            && let client_core::Error::Refused { code: ErrorCode::GroupAuthorizationFailed, .. } =
+                error
         {
             all.insert(group, Err(error));
         }
