@@ -11,8 +11,8 @@ use connect::{
     Api, Attached, Catalogue, Herder, Remote, RestAddress, Worker, WorkerSettings, file_connectors,
 };
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, Settings, Sink, SinkRecord,
-    SinkTask, TopicPartition,
+    Connector, Description, Error, Errors, Plugin, Report, Settings, Sink, SinkRecord, SinkTask,
+    TopicPartition,
 };
 use env::{Env, ListenOptions, Sim, SimNode, Task};
 use wire::Str;
@@ -32,22 +32,16 @@ struct Away;
 
 pub(crate) const AWAY: Description = Description {
     class: "test.Away",
-    aliases: &[],
     version: "1",
     title: "Away",
     summary: "It takes no record.",
-    example: &[],
-    tested_with: "",
+    ..Description::DEFAULT
 };
 
 #[async_trait]
 impl Connector for Away {
     fn description(&self) -> &Description {
         &AWAY
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[]
     }
 
     async fn test(&self, _: &Settings) -> Report {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Plugin, Report, Setting, Settings, Sink, SinkRecord,
-    SinkTask, Source, SourceOffsets, SourceRecord, SourceTask, TopicPartition,
+    Connector, Description, Error, Errors, Plugin, Report, Settings, Sink, SinkRecord, SinkTask,
+    Source, SourceOffsets, SourceRecord, SourceTask, TopicPartition,
 };
 use env::{Env, Sim};
 
@@ -38,10 +38,6 @@ impl Flaky {
 impl Connector for Flaky {
     fn description(&self) -> &Description {
         &self.1
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[]
     }
 
     async fn test(&self, _: &Settings) -> Report {

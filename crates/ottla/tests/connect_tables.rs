@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use client_core::{Admin, ClientConfig, Cluster, NewTopic, TOPIC_RESOURCE};
 use connector::{
-    Connector, Data, Description, Error, JsonObject, Record, Report, Setting, Settings, Source,
+    Connector, Data, Description, Error, JsonObject, Record, Report, Settings, Source,
     SourceOffsets, SourceRecord, SourceTable, SourceTask, Value,
 };
 use env::Sim;
@@ -28,10 +28,6 @@ const DESCRIPTION: Description = Description { class: "test.Database", ..AWAY };
 impl Connector for Database {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[]
     }
 
     async fn test(&self, _: &Settings) -> Report {

@@ -121,7 +121,7 @@ pub(crate) fn review(
     let of_kind = if matches!(plugin, Plugin::Source(_)) { OF_SOURCES } else { OF_SINKS };
     let connector = plugin.connector();
     let defined = [connector.settings(), OF_ALL, of_kind].concat();
-    unclaimed.check("", &defined, &[connector.compat(), RUNTIME].concat());
+    unclaimed.check("", &defined, &[connector.description().compat, RUNTIME].concat());
     unclaimed.review
 }
 

@@ -7,8 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use connect::{Catalogue, ConnectorFile, Herder, Worker, WorkerSettings};
 use connector::{
-    Connector, Description, Error, Plugin, Report, Setting, Settings, Source, SourceOffsets,
-    SourceTask,
+    Connector, Description, Error, Plugin, Report, Settings, Source, SourceOffsets, SourceTask,
 };
 use env::{Env, OsOptions};
 use tokio::sync::oneshot;
@@ -18,22 +17,16 @@ struct Niceness(Mutex<Option<oneshot::Sender<String>>>);
 
 const DESCRIPTION: Description = Description {
     class: "test.Niceness",
-    aliases: &[],
     version: "1",
     title: "Niceness",
     summary: "It reads nothing.",
-    example: &[],
-    tested_with: "",
+    ..Description::DEFAULT
 };
 
 #[async_trait]
 impl Connector for Niceness {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[]
     }
 
     async fn test(&self, _: &Settings) -> Report {

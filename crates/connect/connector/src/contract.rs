@@ -11,7 +11,7 @@ use crate::{
     SourceRecord, TopicPartition,
 };
 
-/// What a catalogue shows of a connector.
+/// What a connector declares, for the catalogue and the runtime.
 #[derive(Clone, Copy, Debug)]
 pub struct Description {
     /// The class name that people have in their JSON.
@@ -27,6 +27,28 @@ pub struct Description {
     pub example: &'static [(&'static str, &'static str)],
     /// Servers and versions with which it was tested.
     pub tested_with: &'static str,
+    /// Its own settings. Those of every connector, such as `tasks.max`, are the runtime's.
+    pub settings: &'static [Setting],
+    /// Every setting of the original connector that `settings` does not define. The runtime
+    /// enforces the list at validation and before a task starts.
+    pub compat: &'static [Compat],
+    pub effects: Effects,
+}
+
+impl Description {
+    /// Has Ottla's version, and is otherwise empty.
+    pub const DEFAULT: Description = Description {
+        class: "",
+        aliases: &[],
+        version: env!("CARGO_PKG_VERSION"),
+        title: "",
+        summary: "",
+        example: &[],
+        tested_with: "",
+        settings: &[],
+        compat: &[],
+        effects: Effects::on(&[]),
+    };
 }
 
 /// What sources and sinks have in common.
@@ -34,17 +56,8 @@ pub struct Description {
 pub trait Connector: Send + Sync {
     fn description(&self) -> &Description;
 
-    /// Its own settings. Those of every connector, such as `tasks.max`, are the runtime's.
-    fn settings(&self) -> &'static [Setting];
-
-    /// Every setting of the original connector that [`Connector::settings`] does not define. The
-    /// runtime enforces the list at validation and before a task starts.
-    fn compat(&self) -> &'static [Compat] {
-        &[]
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::default()
+    fn settings(&self) -> &'static [Setting] {
+        self.description().settings
     }
 
     /// Checks what one setting's definition cannot say, without a connection.

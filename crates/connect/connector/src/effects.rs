@@ -15,8 +15,8 @@ pub struct Effects {
 }
 
 impl Effects {
-    pub fn on(systems: &'static [(&'static str, &'static str)]) -> Self {
-        Self { systems, ..Self::default() }
+    pub const fn on(systems: &'static [(&'static str, &'static str)]) -> Self {
+        Self { systems, dropping: &[], holding: None }
     }
 
     /// Whether records may be dropped uncounted. `defined` has the defaults.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink,
-    SinkRecord, SinkTask, TopicPartition,
+    Connector, Description, Error, Errors, Report, SettingError, Settings, Sink, SinkRecord,
+    SinkTask, TopicPartition,
 };
 use convert::java_text;
 use env::{Env, File, OpenOptions};
@@ -23,8 +23,6 @@ impl Connector for FileSink {
     fn description(&self) -> &Description {
         const DESCRIPTION: Description = Description {
             class: "org.apache.kafka.connect.file.FileStreamSinkConnector",
-            aliases: &[],
-            version: env!("CARGO_PKG_VERSION"),
             title: "Records as lines of a file",
             summary: "Appends the value of each record to a text file.",
             example: &[
@@ -32,13 +30,10 @@ impl Connector for FileSink {
                 ("file", "/tmp/orders.txt"),
                 ("topics", "orders"),
             ],
-            tested_with: "",
+            settings: &[FILE],
+            ..Description::DEFAULT
         };
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[FILE]
     }
 
     /// One task, so that lines are never inside each other.

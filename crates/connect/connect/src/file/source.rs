@@ -42,8 +42,6 @@ impl Connector for FileSource {
     fn description(&self) -> &Description {
         const DESCRIPTION: Description = Description {
             class: "org.apache.kafka.connect.file.FileStreamSourceConnector",
-            aliases: &[],
-            version: env!("CARGO_PKG_VERSION"),
             title: "Lines of a file",
             summary: "Writes each line of a text file to a topic, and follows the file.",
             example: &[
@@ -51,13 +49,10 @@ impl Connector for FileSource {
                 ("file", "/var/log/app.log"),
                 ("topic", "app-log"),
             ],
-            tested_with: "",
+            settings: &[FILE, TOPIC, BATCH_SIZE],
+            ..Description::DEFAULT
         };
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[FILE, TOPIC, BATCH_SIZE]
     }
 
     fn tasks(&self, settings: &Settings, _: usize) -> Result<Vec<Settings>, SettingError> {

@@ -35,7 +35,7 @@ impl Herder {
         let given = |key: &str| config.get(key).map(|it| it.trim()).filter(|it| !it.is_empty());
         let shown = |key: &str| given(key).filter(|_| sees_config);
         let (plugin, settings) = (self.plugin(&config), Settings::from_iter(config.iter()));
-        let effects = plugin.map(|it| it.connector().effects()).unwrap_or_default();
+        let effects = plugin.map(|it| it.connector().description().effects).unwrap_or_default();
         let systems = effects.systems.iter().filter_map(|it| Some(origin(shown(it.0)?, it.1)));
         let mut job = self.job_health(name);
         let is_scheduled = given(INTERVAL.name).is_some_and(|it| it != "0");

@@ -18,8 +18,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
@@ -29,7 +29,6 @@ use crate::task::Task;
 const DESCRIPTION: Description = Description {
     class: "com.datastax.oss.kafka.sink.CassandraSinkConnector",
     aliases: &["com.datastax.kafkaconnector.DseSinkConnector"],
-    version: env!("CARGO_PKG_VERSION"),
     title: "Apache Cassandra sink (DataStax)",
     summary: "Writes records as rows to Cassandra tables.",
     example: &[
@@ -43,6 +42,10 @@ const DESCRIPTION: Description = Description {
         ("topic.orders.shop.orders.consistencyLevel", "LOCAL_QUORUM"),
     ],
     tested_with: "Apache Cassandra 5.0.6",
+    settings: ALL,
+    compat: COMPAT,
+    effects: Effects::on(&[("contactPoints", "cassandra")]),
+    ..Description::DEFAULT
 };
 
 #[derive(Debug)]
@@ -59,18 +62,6 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
 impl Connector for Cassandra {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("contactPoints", "cassandra")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -52,8 +52,8 @@ mod tests {
     fn effects_name_the_system_of_the_example_and_what_is_dropped_or_held() {
         for plugin in plugins(&Env::sim(1)) {
             let connector = plugin.connector();
-            let (description, effects) = (connector.description(), connector.effects());
-            let class = description.class;
+            let description = connector.description();
+            let (class, effects) = (description.class, description.effects);
             let settings = Settings::from_iter(description.example.iter().copied());
             let has_system = effects.systems.iter().any(|it| settings.given(it.0).is_some());
             assert_eq!(has_system, !effects.systems.is_empty(), "{class}");

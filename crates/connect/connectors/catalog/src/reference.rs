@@ -95,7 +95,7 @@ fn connector_section(page: &mut String, connector: &dyn Connector) {
         let _ = write!(page, "\nClass aliases: {}.\n", code_list(aliases.iter()));
     }
     settings_table(page, connector.settings());
-    rejected_list(page, connector.settings(), connector.compat());
+    rejected_list(page, connector.settings(), connector.description().compat);
 }
 
 /// Names the original's settings that validation rejects; its message has the reason.

@@ -26,8 +26,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
@@ -36,8 +36,6 @@ use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.clickhouse.kafka.connect.ClickHouseSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "ClickHouse sink",
     summary: "Writes records to ClickHouse tables, exactly once if exactlyOnce is true.",
     example: &[
@@ -52,6 +50,13 @@ const DESCRIPTION: Description = Description {
     ],
     tested_with: "ClickHouse server 18.16; the engine of ClickHouse 26 (chDB) behind a stand-in \
                   for its HTTP server",
+    settings: ALL,
+    compat: COMPAT,
+    effects: Effects {
+        dropping: &[("suppressTableExistenceException", &["false"])],
+        ..Effects::on(&[("hostname", "database")])
+    },
+    ..Description::DEFAULT
 };
 
 #[derive(Debug)]
@@ -68,21 +73,6 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
 impl Connector for ClickHouse {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects {
-            dropping: &[("suppressTableExistenceException", &["false"])],
-            ..Effects::on(&[("hostname", "database")])
-        }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

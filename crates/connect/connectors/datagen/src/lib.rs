@@ -46,26 +46,20 @@ const SEED: Setting =
 
 struct Datagen(Env);
 
+const DESCRIPTION: Description = Description {
+    class: "io.confluent.kafka.connect.datagen.DatagenConnector",
+    title: "Datagen source",
+    summary: "Generates sample records for tutorials and tests.",
+    example: &[("kafka.topic", "users"), ("quickstart", "users")],
+    settings: &[TOPIC, QUICKSTART, SCHEMA, SCHEMA_FILE, KEY_FIELD, INTERVAL, ITERATIONS, SEED],
+    compat: &[Compat::family(TASK_ID), Compat::harmless("generate.timeout")],
+    ..Description::DEFAULT
+};
+
 #[async_trait]
 impl Connector for Datagen {
     fn description(&self) -> &Description {
-        &Description {
-            class: "io.confluent.kafka.connect.datagen.DatagenConnector",
-            aliases: &[],
-            version: env!("CARGO_PKG_VERSION"),
-            title: "Datagen source",
-            summary: "Generates sample records for tutorials and tests.",
-            example: &[("kafka.topic", "users"), ("quickstart", "users")],
-            tested_with: "",
-        }
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &[TOPIC, QUICKSTART, SCHEMA, SCHEMA_FILE, KEY_FIELD, INTERVAL, ITERATIONS, SEED]
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        const { &[Compat::family(TASK_ID), Compat::harmless("generate.timeout")] }
+        &DESCRIPTION
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use connector_io::{Error as RemoteError, Method, Unreachable};
 use env::Env;
@@ -27,8 +27,6 @@ use crate::task::Task;
 
 const ELASTICSEARCH: Description = Description {
     class: "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "Elasticsearch sink (Confluent)",
     summary: "Writes records as documents to Elasticsearch indices or data streams.",
     example: &[
@@ -39,6 +37,10 @@ const ELASTICSEARCH: Description = Description {
         ("behavior.on.null.values", "delete"),
     ],
     tested_with: "OpenSearch 2.19 only, not with Elasticsearch itself",
+    settings: settings::ELASTICSEARCH,
+    compat: compat::ELASTICSEARCH,
+    effects: Effects::on(&[("connection.url", "database")]),
+    ..Description::DEFAULT
 };
 
 const OPENSEARCH: Description = Description {
@@ -54,6 +56,8 @@ const OPENSEARCH: Description = Description {
         ("behavior.on.null.values", "delete"),
     ],
     tested_with: "OpenSearch 2.19",
+    settings: settings::OPENSEARCH,
+    compat: compat::OPENSEARCH,
     ..ELASTICSEARCH
 };
 
@@ -61,43 +65,21 @@ const OPENSEARCH: Description = Description {
 struct SearchSink {
     env: Env,
     description: &'static Description,
-    settings: &'static [Setting],
-    compat: &'static [Compat],
     read: fn(&Settings) -> Result<Config, SettingError>,
 }
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
-    let sink = |description, settings, compat, read| {
-        Plugin::Sink(Box::new(SearchSink { env: env.clone(), description, settings, compat, read }))
+    let sink = |description, read| {
+        Plugin::Sink(Box::new(SearchSink { env: env.clone(), description, read }))
     };
-    vec![
-        sink(
-            &ELASTICSEARCH,
-            settings::ELASTICSEARCH,
-            compat::ELASTICSEARCH,
-            settings::elasticsearch,
-        ),
-        sink(&OPENSEARCH, settings::OPENSEARCH, compat::OPENSEARCH, settings::opensearch),
-    ]
+    vec![sink(&ELASTICSEARCH, settings::elasticsearch), sink(&OPENSEARCH, settings::opensearch)]
 }
 
 #[async_trait]
 impl Connector for SearchSink {
     fn description(&self) -> &Description {
         self.description
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        self.settings
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("connection.url", "database")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        self.compat
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

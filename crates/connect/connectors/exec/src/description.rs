@@ -73,7 +73,6 @@ pub(crate) struct Program {
     pub(crate) env: Env,
     pub(crate) path: PathBuf,
     pub(crate) description: Description,
-    pub(crate) settings: &'static [Setting],
     /// Whether keys and values stand in envelopes with their schemas.
     pub(crate) has_schemas: bool,
     /// Whether the program reads after it was started: a sink, or a source that wants to hear which
@@ -147,18 +146,17 @@ impl Program {
         let example: Box<[(&'static str, &'static str)]> = example.collect();
         let description = Description {
             class: kept(class),
-            aliases: &[],
             version: kept(described.version),
             title: kept(described.title),
             summary: kept(described.summary),
             example: Box::leak(example),
-            tested_with: "",
+            settings: settings.leak(),
+            ..Description::DEFAULT
         };
         Ok(Program {
             env: env.clone(),
             path: path.to_owned(),
             description,
-            settings: Box::leak(settings.into_boxed_slice()),
             has_schemas: described.schemas,
             listens: described.committed || described.r#type == Role::Sink,
             every: Duration::from_secs(described.every.unwrap_or(60).into()),
@@ -180,7 +178,7 @@ impl Program {
     /// The values of its settings for the program, in the types that it gave them.
     pub(crate) fn values(&self, settings: &Settings) -> Result<Value, SettingError> {
         let mut values = serde_json::Map::new();
-        for setting in self.settings {
+        for setting in self.description.settings {
             let value = match settings.text(setting)? {
                 None => Value::Null,
                 Some(text) => match setting.setting_type {
@@ -199,7 +197,12 @@ impl Program {
     /// The passwords that were given.
     pub(crate) fn secrets(&self, settings: &Settings) -> Vec<String> {
         let secret = |setting: &&Setting| setting.setting_type == SettingType::Password;
-        let given = self.settings.iter().filter(secret).filter_map(|at| settings.given(at.name));
+        let given = self
+            .description
+            .settings
+            .iter()
+            .filter(secret)
+            .filter_map(|at| settings.given(at.name));
         given.filter(|given| !given.is_empty()).map(str::to_owned).collect()
     }
 

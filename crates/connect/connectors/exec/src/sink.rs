@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, Description, Error, Errors, Refused, Report, Setting, Settings, Sink, SinkRecord,
-    SinkTask, TopicPartition,
+    Connector, Description, Error, Errors, Refused, Report, Settings, Sink, SinkRecord, SinkTask,
+    TopicPartition,
 };
 use convert::JsonCodec;
 use serde::Deserialize;
@@ -27,10 +27,6 @@ pub(crate) struct ProgramSink(pub(crate) Arc<Program>);
 impl Connector for ProgramSink {
     fn description(&self) -> &Description {
         &self.0.description
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        self.0.settings
     }
 
     async fn test(&self, settings: &Settings) -> Report {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use connector::{
-    Connector, Data, Description, Error, Header, JsonObject, Record, Report, Setting, SettingError,
+    Connector, Data, Description, Error, Header, JsonObject, Record, Report, SettingError,
     Settings, Source, SourceOffsets, SourceRecord, SourceTask,
 };
 use convert::JsonCodec;
@@ -26,10 +26,6 @@ pub(crate) struct ProgramSource(pub(crate) Arc<Program>);
 impl Connector for ProgramSource {
     fn description(&self) -> &Description {
         &self.0.description
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        self.0.settings
     }
 
     /// A program shares nothing out, so there is one.

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use connector_io::Unreachable;
 use env::Env;
@@ -22,8 +22,6 @@ use crate::task::Task;
 
 const AIVEN: Description = Description {
     class: "io.aiven.kafka.connect.http.HttpSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "HTTP sink (Aiven)",
     summary: "Posts records to an HTTP endpoint, singly or in batches.",
     example: &[
@@ -33,6 +31,10 @@ const AIVEN: Description = Description {
         ("http.headers.content.type", "application/json"),
     ],
     tested_with: "Python's http.server",
+    settings: aiven::ALL,
+    compat: aiven::COMPAT,
+    effects: Effects::on(&[("http.api.url", "http"), ("http.url", "http")]),
+    ..Description::DEFAULT
 };
 
 const CONFLUENT: Description = Description {
@@ -46,6 +48,8 @@ const CONFLUENT: Description = Description {
         ("request.method", "PUT"),
         ("request.body.format", "json"),
     ],
+    settings: confluent::ALL,
+    compat: confluent::COMPAT,
     ..AIVEN
 };
 
@@ -53,38 +57,21 @@ const CONFLUENT: Description = Description {
 struct HttpSink {
     env: Env,
     description: &'static Description,
-    settings: &'static [Setting],
-    compat: &'static [Compat],
     read: fn(&Settings) -> Result<Config, SettingError>,
 }
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
-    let sink = |description, settings, compat, read| {
-        Plugin::Sink(Box::new(HttpSink { env: env.clone(), description, settings, compat, read }))
+    let sink = |description, read| {
+        Plugin::Sink(Box::new(HttpSink { env: env.clone(), description, read }))
     };
-    vec![
-        sink(&AIVEN, aiven::ALL, aiven::COMPAT, aiven::read),
-        sink(&CONFLUENT, confluent::ALL, confluent::COMPAT, confluent::read),
-    ]
+    vec![sink(&AIVEN, aiven::read), sink(&CONFLUENT, confluent::read)]
 }
 
 #[async_trait]
 impl Connector for HttpSink {
     fn description(&self) -> &Description {
         self.description
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        self.settings
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("http.api.url", "http"), ("http.url", "http")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        self.compat
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

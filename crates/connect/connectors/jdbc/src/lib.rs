@@ -35,8 +35,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
@@ -48,8 +48,6 @@ const TESTED_WITH: &str = "PostgreSQL 15, MySQL 9.6, MariaDB 10.11, SQLite 3";
 
 const OF_DEBEZIUM: Description = Description {
     class: "io.debezium.connector.jdbc.JdbcSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "JDBC sink (Debezium)",
     summary: "Writes change events and flat records to PostgreSQL, MySQL, MariaDB or SQLite.",
     example: &[
@@ -63,12 +61,15 @@ const OF_DEBEZIUM: Description = Description {
         ("schema.evolution", "basic"),
     ],
     tested_with: TESTED_WITH,
+    settings: DEBEZIUM,
+    compat: compat::DEBEZIUM_SINK,
+    effects: Effects::on(&[("connection.url", "database")]),
+    ..Description::DEFAULT
 };
 
 const OF_CONFLUENT: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSinkConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSinkConnector"],
-    version: env!("CARGO_PKG_VERSION"),
     title: "JDBC sink (Confluent, Aiven)",
     summary: "Writes records to PostgreSQL, MySQL, MariaDB or SQLite tables.",
     example: &[
@@ -82,6 +83,9 @@ const OF_CONFLUENT: Description = Description {
         ("auto.evolve", "true"),
     ],
     tested_with: TESTED_WITH,
+    settings: CONFLUENT,
+    compat: compat::CONFLUENT_SINK,
+    ..OF_DEBEZIUM
 };
 
 /// The sink under one family of names.
@@ -107,24 +111,6 @@ impl Connector for Jdbc {
         match self.flavor {
             Flavor::Debezium => &OF_DEBEZIUM,
             Flavor::Confluent => &OF_CONFLUENT,
-        }
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        match self.flavor {
-            Flavor::Debezium => DEBEZIUM,
-            Flavor::Confluent => CONFLUENT,
-        }
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("connection.url", "database")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        match self.flavor {
-            Flavor::Debezium => compat::DEBEZIUM_SINK,
-            Flavor::Confluent => compat::CONFLUENT_SINK,
         }
     }
 

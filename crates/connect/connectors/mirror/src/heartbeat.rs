@@ -5,8 +5,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use client_core::{Cluster, StateTopic};
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceRecord, SourceTask,
+    Connector, Description, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -18,8 +18,6 @@ use crate::settings::{COMPAT, EMIT_HEARTBEATS, HEARTBEATS_FACTOR, OF_HEARTBEAT};
 
 pub(crate) const DESCRIPTION: Description = Description {
     class: "org.apache.kafka.connect.mirror.MirrorHeartbeatConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MirrorMaker 2 heartbeats",
     summary: "Writes a heartbeat every second, whose copies show that replication works.",
     example: &[
@@ -31,6 +29,9 @@ pub(crate) const DESCRIPTION: Description = Description {
         ("value.converter", crate::dedicated::BYTES_CONVERTER),
     ],
     tested_with: "Apache Kafka 4.3.1",
+    settings: OF_HEARTBEAT,
+    compat: COMPAT,
+    ..Description::DEFAULT
 };
 
 pub(crate) struct MirrorHeartbeat {
@@ -41,14 +42,6 @@ pub(crate) struct MirrorHeartbeat {
 impl Connector for MirrorHeartbeat {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        OF_HEARTBEAT
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -24,8 +24,6 @@ use crate::task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.github.jcustenborder.kafka.connect.redis.RedisSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "Redis sink",
     summary: "Writes the latest value of each key to Redis.",
     example: &[
@@ -36,6 +34,10 @@ const DESCRIPTION: Description = Description {
         ("value.converter", "org.apache.kafka.connect.storage.StringConverter"),
     ],
     tested_with: "Redis 8.8: standalone, Sentinel and Cluster",
+    settings: ALL,
+    compat: COMPAT,
+    effects: Effects::on(&[("redis.hosts", "redis")]),
+    ..Description::DEFAULT
 };
 
 #[derive(Debug)]
@@ -52,18 +54,6 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
 impl Connector for Redis {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("redis.hosts", "redis")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

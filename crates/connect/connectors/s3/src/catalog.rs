@@ -2,22 +2,18 @@
 
 use std::sync::LazyLock;
 
-use connector::{Compat, Description, Setting, SettingError, Settings};
+use connector::{Compat, Description, Effects, Setting, SettingError, Settings};
 use object_storage::cloud::Host;
 
 use crate::settings::{Config, aiven, azure, confluent, gcs, s3};
 
 pub(crate) struct Class {
     pub(crate) description: Description,
-    pub(crate) settings: Vec<Setting>,
-    pub(crate) compat: Vec<Compat>,
     pub(crate) read: fn(&Settings, Host<'_>) -> Result<Config, SettingError>,
 }
 
 const CONFLUENT: Description = Description {
     class: "io.confluent.connect.s3.S3SinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "Amazon S3 sink (Confluent)",
     summary: "Writes records to objects as JSON, Avro, Parquet or raw bytes, each record exactly \
               once.",
@@ -30,6 +26,14 @@ const CONFLUENT: Description = Description {
         ("flush.size", "10000"),
     ],
     tested_with: "MinIO 2025-01",
+    effects: Effects::on(&[
+        ("aws.s3.bucket.name", "s3"),
+        ("azblob.container.name", "az"),
+        ("azure.storage.container.name", "az"),
+        ("gcs.bucket.name", "gs"),
+        ("s3.bucket.name", "s3"),
+    ]),
+    ..Description::DEFAULT
 };
 
 const AIVEN: Description = Description {
@@ -101,17 +105,30 @@ const AIVEN_AZURE: Description = Description {
     ..AIVEN
 };
 
+/// Runs once for each class, so the joined lists can be leaked.
+fn with_settings(base: Description, settings: &[&[Setting]], compat: &[&[Compat]]) -> Description {
+    let settings: &'static [Setting] = settings.concat().leak();
+    // The classes without this setting commit their objects at each flush.
+    let holding = settings.iter().map(|it| it.name).find(|it| *it == "rotate.schedule.interval.ms");
+    let effects = Effects { holding, ..base.effects };
+    Description { settings, compat: compat.concat().leak(), effects, ..base }
+}
+
 pub(crate) static CLASSES: LazyLock<[Class; 6]> = LazyLock::new(|| {
     let of_confluent = |description, settings: &[Setting], compat: &[Compat], read| Class {
-        description,
-        settings: [settings, confluent::SETTINGS].concat(),
-        compat: [compat, confluent::COMPAT].concat(),
+        description: with_settings(
+            description,
+            &[settings, confluent::SETTINGS],
+            &[compat, confluent::COMPAT],
+        ),
         read,
     };
     let of_aiven = |description, settings: &[Setting], compat: &[Compat], read| Class {
-        description,
-        settings: [settings, aiven::SETTINGS].concat(),
-        compat: [compat, aiven::COMPAT].concat(),
+        description: with_settings(
+            description,
+            &[settings, aiven::SETTINGS],
+            &[compat, aiven::COMPAT],
+        ),
         read,
     };
     [

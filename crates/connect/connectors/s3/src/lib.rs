@@ -21,8 +21,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Error, Errors, Plugin, Report, SettingError, Settings, Sink, SinkTask,
 };
 use env::Env;
 use object_storage::cloud::Host;
@@ -53,29 +52,6 @@ impl ObjectSink {
 impl Connector for ObjectSink {
     fn description(&self) -> &Description {
         &self.class.description
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        &self.class.settings
-    }
-
-    fn effects(&self) -> Effects {
-        // The classes without this setting commit their objects at each flush.
-        let schedule = self.settings().iter().find(|it| it.name == "rotate.schedule.interval.ms");
-        Effects {
-            holding: schedule.map(|it| it.name),
-            ..Effects::on(&[
-                ("aws.s3.bucket.name", "s3"),
-                ("azblob.container.name", "az"),
-                ("azure.storage.container.name", "az"),
-                ("gcs.bucket.name", "gs"),
-                ("s3.bucket.name", "s3"),
-            ])
-        }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        &self.class.compat
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -414,7 +414,7 @@ fn settings_that_would_have_no_effect_are_rejected() {
         &months,
     ] {
         let settings = config(given);
-        let mut errors = Review::of(&settings, sink.settings(), sink.compat()).rejected;
+        let mut errors = Review::of(&settings, sink.settings(), sink.description().compat).rejected;
         errors.extend(sink.validate(&settings));
         assert_eq!(errors.iter().map(|error| &*error.name).collect::<Vec<_>>(), [given[0].0]);
     }

@@ -275,7 +275,7 @@ macro_rules! with_common {
 }
 
 impl Format {
-    pub(crate) fn settings(self) -> &'static [Setting] {
+    pub(crate) const fn settings(self) -> &'static [Setting] {
         const CSV: &[Setting] = with_common![
             HEADER,
             SEPARATOR,

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use ::connector::{
-    Compat, Connector, Description, Effects, Error, Plugin, Report, Setting, SettingError,
-    Settings, Source, SourceOffsets, SourceTask,
+    Connector, Description, Effects, Error, Plugin, Report, SettingError, Settings, Source,
+    SourceOffsets, SourceTask,
 };
 use async_trait::async_trait;
 use env::Env;
@@ -14,23 +14,11 @@ use crate::task::Task;
 
 const SAMPLES: usize = 3;
 
-const fn description(
-    class: &'static str,
-    title: &'static str,
-    summary: &'static str,
-    example: &'static [(&'static str, &'static str)],
-) -> Description {
-    let version = env!("CARGO_PKG_VERSION");
-    Description { class, aliases: &[], version, title, summary, example, tested_with: TESTED_WITH }
-}
-
-const TESTED_WITH: &str = "files in UTF-8, UTF-16 and windows-1252";
-
-const CSV: Description = description(
-    "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirCsvSourceConnector",
-    "CSV files",
-    "Writes the rows of the CSV files in a spool directory to a topic.",
-    &[
+const CSV: Description = Description {
+    class: "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirCsvSourceConnector",
+    title: "CSV files",
+    summary: "Writes the rows of the CSV files in a spool directory to a topic.",
+    example: &[
         ("topic", "orders"),
         ("input.path", "/data/in"),
         ("finished.path", "/data/done"),
@@ -38,43 +26,55 @@ const CSV: Description = description(
         ("input.file.pattern", ".*\\.csv"),
         ("csv.first.row.as.header", "true"),
     ],
-);
-const JSON: Description = description(
-    "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirJsonSourceConnector",
-    "JSON files",
-    "Writes the values of the JSON files in a spool directory to a topic. Reads JSON Lines, \
-     concatenated values and arrays.",
-    &[
+    settings: Format::Csv.settings(),
+    tested_with: "files in UTF-8, UTF-16 and windows-1252",
+    compat: crate::compat::COMPAT,
+    effects: Effects { dropping: &[("halt.on.error", &["true"])], ..Effects::on(&[]) },
+    ..Description::DEFAULT
+};
+const JSON: Description = Description {
+    class: "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirJsonSourceConnector",
+    title: "JSON files",
+    summary: "Writes the values of the JSON files in a spool directory to a topic. Reads JSON Lines, \
+              concatenated values and arrays.",
+    example: &[
         ("topic", "orders"),
         ("input.path", "/data/in"),
         ("finished.path", "/data/done"),
         ("error.path", "/data/bad"),
         ("input.file.pattern", ".*\\.json"),
     ],
-);
-const JSON_TEXTS: Description = description(
-    "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirSchemaLessJsonSourceConnector",
-    "JSON files (schemaless)",
-    "Writes the values of the JSON files in a spool directory to a topic, as unparsed strings.",
-    JSON.example,
-);
-const LINES: Description = description(
-    "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirLineDelimitedSourceConnector",
-    "Line-delimited text files",
-    "Writes the lines of the text files in a spool directory to a topic.",
-    &[
+    settings: Format::Json.settings(),
+    ..CSV
+};
+const JSON_TEXTS: Description = Description {
+    class: "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirSchemaLessJsonSourceConnector",
+    title: "JSON files (schemaless)",
+    summary: "Writes the values of the JSON files in a spool directory to a topic, as \
+              unparsed strings.",
+    example: JSON.example,
+    settings: Format::JsonTexts.settings(),
+    ..CSV
+};
+const LINES: Description = Description {
+    class: "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirLineDelimitedSourceConnector",
+    title: "Line-delimited text files",
+    summary: "Writes the lines of the text files in a spool directory to a topic.",
+    example: &[
         ("topic", "lines"),
         ("input.path", "/data/in"),
         ("finished.path", "/data/done"),
         ("error.path", "/data/bad"),
         ("input.file.pattern", ".*\\.log"),
     ],
-);
-const XML: Description = description(
-    "XmlFolderSource",
-    "XML files",
-    "Writes elements of the XML files in a spool directory to a topic.",
-    &[
+    settings: Format::Lines.settings(),
+    ..CSV
+};
+const XML: Description = Description {
+    class: "XmlFolderSource",
+    title: "XML files",
+    summary: "Writes elements of the XML files in a spool directory to a topic.",
+    example: &[
         ("topic", "orders"),
         ("input.path", "/data/in"),
         ("finished.path", "/data/done"),
@@ -82,7 +82,9 @@ const XML: Description = description(
         ("input.file.pattern", ".*\\.xml"),
         ("xml.record.element", "order"),
     ],
-);
+    settings: Format::Xml.settings(),
+    ..CSV
+};
 
 /// Returns the connectors of this crate.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
@@ -105,18 +107,6 @@ impl Connector for SpoolDir {
             Format::Lines => &LINES,
             Format::Xml => &XML,
         }
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        self.format.settings()
-    }
-
-    fn effects(&self) -> Effects {
-        Effects { dropping: &[("halt.on.error", &["true"])], ..Effects::default() }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        crate::compat::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

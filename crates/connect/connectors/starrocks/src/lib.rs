@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Plugin, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
@@ -21,8 +21,6 @@ use task::Task;
 
 const DESCRIPTION: Description = Description {
     class: "com.starrocks.connector.kafka.StarRocksSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "StarRocks sink",
     summary: "Loads records into StarRocks tables with Stream Load.",
     example: &[
@@ -33,6 +31,13 @@ const DESCRIPTION: Description = Description {
         ("starrocks.password", "secret"),
     ],
     tested_with: "not tested against a server",
+    settings: ALL,
+    compat: COMPAT,
+    effects: Effects {
+        dropping: &[("sink.properties.max_filter_ratio", &["0", "0.0"])],
+        ..Effects::on(&[("starrocks.http.url", "http")])
+    },
+    ..Description::DEFAULT
 };
 
 struct StarRocks {
@@ -48,21 +53,6 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
 impl Connector for StarRocks {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects {
-            dropping: &[("sink.properties.max_filter_ratio", &["0", "0.0"])],
-            ..Effects::on(&[("starrocks.http.url", "http")])
-        }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ::connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceTask,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceTask,
 };
 use async_trait::async_trait;
 use env::Env;
@@ -18,12 +18,14 @@ const SAMPLES: usize = 3;
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.syslog.SyslogSourceConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "Syslog",
     summary: "Receives syslog messages (RFC 5424, RFC 3164, CEF) over UDP, TCP or TLS.",
     example: &[("syslog.port", "5140"), ("syslog.listener", "UDP"), ("topic", "syslog")],
     tested_with: "logger from util-linux 2.38, and rsyslog 8",
+    settings: ALL,
+    compat: COMPAT,
+    effects: Effects { dropping: &[("syslog.listener", &["TCP", "TCPSSL"])], ..Effects::on(&[]) },
+    ..Description::DEFAULT
 };
 
 pub(crate) struct Syslog {
@@ -34,18 +36,6 @@ pub(crate) struct Syslog {
 impl Connector for Syslog {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects { dropping: &[("syslog.listener", &["TCP", "TCPSSL"])], ..Effects::default() }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

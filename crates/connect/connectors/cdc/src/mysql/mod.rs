@@ -40,8 +40,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, JsonObject, Report, Setting, SettingError,
-    Settings, SourceOffsets, SourceRecord, SourceTask,
+    Connector, Description, Effects, Error, JsonObject, Report, SettingError, Settings,
+    SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -83,24 +83,31 @@ const EXAMPLE: &[(&str, &str)] = &[
 
 const MYSQL: Description = Description {
     class: "io.debezium.connector.mysql.MySqlConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MySQL CDC source (Debezium)",
     summary: "Change data capture (CDC) from MySQL: takes a snapshot of the tables, then streams \
               changes from the binlog.",
     example: EXAMPLE,
     tested_with: "MySQL 9.6",
+    settings: settings::ALL,
+    compat: settings::COMPAT,
+    effects: Effects {
+        dropping: &[
+            ("event.deserialization.failure.handling.mode", &["fail"]),
+            ("inconsistent.schema.handling.mode", &["fail"]),
+        ],
+        ..Effects::on(&[("database.hostname", "database")])
+    },
+    ..Description::DEFAULT
 };
 
 const MARIADB: Description = Description {
     class: "io.debezium.connector.mariadb.MariaDbConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MariaDB CDC source (Debezium)",
     summary: "Change data capture (CDC) from MariaDB: takes a snapshot of the tables, then \
               streams changes from the binlog.",
     example: EXAMPLE,
     tested_with: "MariaDB 10.11",
+    ..MYSQL
 };
 
 /// The connector for one of the two.
@@ -123,24 +130,6 @@ impl Connector for MySqlSource {
             Flavor::MySql => &MYSQL,
             Flavor::MariaDb => &MARIADB,
         }
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        settings::ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects {
-            dropping: &[
-                ("event.deserialization.failure.handling.mode", &["fail"]),
-                ("inconsistent.schema.handling.mode", &["fail"]),
-            ],
-            ..Effects::on(&[("database.hostname", "database")])
-        }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        settings::COMPAT
     }
 
     async fn validate_connection(&self, settings: &Settings) -> Vec<SettingError> {

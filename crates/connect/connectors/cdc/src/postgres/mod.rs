@@ -47,8 +47,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, JsonObject, Report, Setting, SettingError,
-    Settings, SourceOffsets, SourceRecord, SourceTask,
+    Connector, Description, Effects, Error, JsonObject, Report, SettingError, Settings,
+    SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -62,8 +62,6 @@ use crate::settings as common;
 
 const DESCRIPTION: Description = Description {
     class: "io.debezium.connector.postgresql.PostgresConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "PostgreSQL CDC source (Debezium)",
     summary: "Change data capture (CDC) from PostgreSQL: takes a snapshot of the tables, then \
               streams changes by logical replication.",
@@ -78,6 +76,10 @@ const DESCRIPTION: Description = Description {
         ("publication.autocreate.mode", "filtered"),
     ],
     tested_with: "PostgreSQL 15 and 18",
+    settings: settings::ALL,
+    compat: compat::ALL,
+    effects: Effects::on(&[("database.hostname", "database")]),
+    ..Description::DEFAULT
 };
 
 /// The connector.
@@ -96,18 +98,6 @@ impl PostgresSource {
 impl Connector for PostgresSource {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        settings::ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("database.hostname", "database")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        compat::ALL
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

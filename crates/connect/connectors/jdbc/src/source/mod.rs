@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceTask,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceTask,
 };
 use env::Env;
 
@@ -33,7 +33,6 @@ const SAMPLES: usize = 3;
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSourceConnector",
     aliases: &["io.aiven.connect.jdbc.JdbcSourceConnector"],
-    version: env!("CARGO_PKG_VERSION"),
     title: "JDBC source (Confluent, Aiven)",
     summary: "Polls PostgreSQL, MySQL, MariaDB or SQLite for new rows, and writes them to one \
               topic per table.",
@@ -48,6 +47,10 @@ const DESCRIPTION: Description = Description {
         ("topic.prefix", "shop-"),
     ],
     tested_with: crate::TESTED_WITH,
+    settings: ALL,
+    compat: crate::compat::SOURCE,
+    effects: Effects::on(&[("connection.url", "database")]),
+    ..Description::DEFAULT
 };
 
 pub(crate) struct JdbcSource {
@@ -58,18 +61,6 @@ pub(crate) struct JdbcSource {
 impl Connector for JdbcSource {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("connection.url", "database")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        crate::compat::SOURCE
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -5,8 +5,8 @@ mod translation;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceRecord, SourceTask,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -18,8 +18,6 @@ use crate::settings::{COMPAT, EMIT_CHECKPOINTS, EMIT_SYNCS, ENABLED, OF_CHECKPOI
 
 pub(crate) const DESCRIPTION: Description = Description {
     class: "org.apache.kafka.connect.mirror.MirrorCheckpointConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MirrorMaker 2 checkpoints",
     summary: "Translates the offsets of consumer groups for topics that MirrorMaker 2 replicates.",
     example: &[
@@ -33,6 +31,10 @@ pub(crate) const DESCRIPTION: Description = Description {
         ("value.converter", BYTES_CONVERTER),
     ],
     tested_with: "Apache Kafka 4.3.1",
+    settings: OF_CHECKPOINT,
+    compat: COMPAT,
+    effects: Effects::on(&[("source.cluster.bootstrap.servers", "kafka")]),
+    ..Description::DEFAULT
 };
 
 pub(crate) struct MirrorCheckpoint {
@@ -55,18 +57,6 @@ fn check(env: &Env, settings: &Settings) -> Result<(), SettingError> {
 impl Connector for MirrorCheckpoint {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        OF_CHECKPOINT
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("source.cluster.bootstrap.servers", "kafka")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -8,8 +8,8 @@ mod topics;
 use async_trait::async_trait;
 use client_core::{ConsumerConfig, Isolation, OffsetReset};
 use connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceTask,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceTask,
 };
 use env::Env;
 
@@ -19,8 +19,6 @@ use crate::settings::{COMPAT, ENABLED, OF_SOURCE};
 
 pub(crate) const DESCRIPTION: Description = Description {
     class: "org.apache.kafka.connect.mirror.MirrorSourceConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MirrorMaker 2",
     summary: "Replicates topics of another Kafka cluster, with their settings and ACLs.",
     example: &[
@@ -37,6 +35,10 @@ pub(crate) const DESCRIPTION: Description = Description {
         ("header.converter", BYTES_CONVERTER),
     ],
     tested_with: "Apache Kafka 4.3.1",
+    settings: OF_SOURCE,
+    compat: COMPAT,
+    effects: Effects::on(&[("source.cluster.bootstrap.servers", "kafka")]),
+    ..Description::DEFAULT
 };
 
 pub(crate) struct MirrorSource {
@@ -74,18 +76,6 @@ fn check(env: &Env, settings: &Settings) -> Result<(), SettingError> {
 impl Connector for MirrorSource {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        OF_SOURCE
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("source.cluster.bootstrap.servers", "kafka")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceTask,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceTask,
 };
 use env::Env;
 use filter::Filter;
@@ -23,8 +23,6 @@ use crate::capture::{self, Plan, Task};
 
 const DESCRIPTION: Description = Description {
     class: "io.debezium.connector.mongodb.MongoDbConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MongoDB CDC source (Debezium)",
     summary: "Change data capture (CDC) from MongoDB, with Debezium's change events.",
     example: &[
@@ -35,6 +33,13 @@ const DESCRIPTION: Description = Description {
         ("collection.include.list", "shop.orders"),
     ],
     tested_with: crate::TESTED_WITH,
+    settings: settings::ALL,
+    compat: settings::COMPAT,
+    effects: Effects {
+        dropping: &[("cursor.oversize.handling.mode", &["fail", "split"])],
+        ..Effects::on(&[("mongodb.connection.string", "mongodb")])
+    },
+    ..Description::DEFAULT
 };
 
 pub(crate) struct DebeziumSource {
@@ -52,21 +57,6 @@ impl DebeziumSource {
 impl Connector for DebeziumSource {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        settings::ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects {
-            dropping: &[("cursor.oversize.handling.mode", &["fail", "split"])],
-            ..Effects::on(&[("mongodb.connection.string", "mongodb")])
-        }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

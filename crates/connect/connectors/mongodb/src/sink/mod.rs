@@ -19,15 +19,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use config::Configs;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Outcome, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Outcome, Report, SettingError, Settings, Sink,
+    SinkTask,
 };
 use env::Env;
 
 const DESCRIPTION: Description = Description {
     class: "com.mongodb.kafka.connect.MongoSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MongoDB sink",
     summary: "Writes records and change events as documents to MongoDB.",
     example: &[
@@ -41,6 +39,10 @@ const DESCRIPTION: Description = Description {
         ("delete.on.null.values", "true"),
     ],
     tested_with: "MongoDB 8.3 (standalone, replica set, sharded cluster)",
+    settings: settings::ALL,
+    compat: settings::COMPAT,
+    effects: Effects::on(&[("connection.uri", "mongodb")]),
+    ..Description::DEFAULT
 };
 
 pub(crate) struct MongoSink {
@@ -51,18 +53,6 @@ pub(crate) struct MongoSink {
 impl Connector for MongoSink {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        settings::ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("connection.uri", "mongodb")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

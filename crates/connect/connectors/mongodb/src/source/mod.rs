@@ -11,8 +11,8 @@ mod topics;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceTask,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceTask,
 };
 use env::Env;
 use offsets::Offsets;
@@ -22,8 +22,6 @@ use crate::capture::{self, Plan, Start, Task};
 
 const DESCRIPTION: Description = Description {
     class: "com.mongodb.kafka.connect.MongoSourceConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "MongoDB source",
     summary: "Change data capture (CDC) from MongoDB: writes a change stream to topics.",
     example: &[
@@ -34,6 +32,13 @@ const DESCRIPTION: Description = Description {
         ("publish.full.document.only", "true"),
     ],
     tested_with: crate::TESTED_WITH,
+    settings: settings::ALL,
+    compat: settings::COMPAT,
+    effects: Effects {
+        dropping: &[("mongo.errors.tolerance", &["none"]), ("errors.tolerance", &["none"])],
+        ..Effects::on(&[("connection.uri", "mongodb")])
+    },
+    ..Description::DEFAULT
 };
 
 pub(crate) struct MongoSource {
@@ -59,21 +64,6 @@ pub(crate) fn task(env: &Env, settings: &Settings, stored: &SourceOffsets) -> Re
 impl Connector for MongoSource {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        settings::ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects {
-            dropping: &[("mongo.errors.tolerance", &["none"]), ("errors.tolerance", &["none"])],
-            ..Effects::on(&[("connection.uri", "mongodb")])
-        }
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

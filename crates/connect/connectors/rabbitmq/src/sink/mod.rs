@@ -9,8 +9,7 @@ use std::sync::Arc;
 use amqp_codec::id;
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Errors, Report, Setting, SettingError,
-    Settings, Sink, SinkTask,
+    Connector, Description, Effects, Error, Errors, Report, SettingError, Settings, Sink, SinkTask,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -24,8 +23,6 @@ use crate::settings::Address;
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.rabbitmq.sink.RabbitMQSinkConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "RabbitMQ sink",
     summary: "Publishes records to a RabbitMQ exchange or queue.",
     example: &[
@@ -41,6 +38,10 @@ const DESCRIPTION: Description = Description {
         ("value.converter", "org.apache.kafka.connect.converters.ByteArrayConverter"),
     ],
     tested_with: crate::TESTED_WITH,
+    settings: ALL,
+    compat: crate::settings::COMPAT,
+    effects: Effects::on(&[("rabbitmq.host", "amqp")]),
+    ..Description::DEFAULT
 };
 
 pub(crate) struct RabbitSink {
@@ -51,18 +52,6 @@ pub(crate) struct RabbitSink {
 impl Connector for RabbitSink {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("rabbitmq.host", "amqp")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        crate::settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {

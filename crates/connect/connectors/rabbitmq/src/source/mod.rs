@@ -9,8 +9,8 @@ mod task;
 use amqp_codec::{Malformed, Reader, id};
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
-    Source, SourceOffsets, SourceTask, Value,
+    Connector, Description, Effects, Error, Report, SettingError, Settings, Source, SourceOffsets,
+    SourceTask, Value,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -24,8 +24,6 @@ use crate::settings::Address;
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.rabbitmq.RabbitMQSourceConnector",
-    aliases: &[],
-    version: env!("CARGO_PKG_VERSION"),
     title: "RabbitMQ source",
     summary: "Consumes messages from RabbitMQ queues and writes them to a topic.",
     example: &[
@@ -39,6 +37,10 @@ const DESCRIPTION: Description = Description {
         ("value.converter", "org.apache.kafka.connect.converters.ByteArrayConverter"),
     ],
     tested_with: crate::TESTED_WITH,
+    settings: ALL,
+    compat: crate::settings::COMPAT,
+    effects: Effects::on(&[("rabbitmq.host", "amqp")]),
+    ..Description::DEFAULT
 };
 
 pub(crate) struct RabbitSource {
@@ -49,18 +51,6 @@ pub(crate) struct RabbitSource {
 impl Connector for RabbitSource {
     fn description(&self) -> &Description {
         &DESCRIPTION
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        ALL
-    }
-
-    fn effects(&self) -> Effects {
-        Effects::on(&[("rabbitmq.host", "amqp")])
-    }
-
-    fn compat(&self) -> &'static [Compat] {
-        crate::settings::COMPAT
     }
 
     fn validate(&self, settings: &Settings) -> Vec<SettingError> {
