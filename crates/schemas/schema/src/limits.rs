@@ -1,8 +1,8 @@
 //! Resource limits for schemas and records.
 //!
 //! They are far above realistic sizes; exceeding one is an [`Error::TooLarge`].
-//!
-//! [`Error::TooLarge`]: crate::Error::TooLarge
+
+use crate::{Error, ReferencedSchema};
 
 /// The maximum size in bytes of one schema's text. A record of `_schemas` is 1 MiB unless a topic
 /// setting raises the limit.
@@ -40,3 +40,15 @@ pub const MAX_STEPS: usize = 1_000_000;
 
 /// Bytes of a generated example after which optional values are omitted.
 pub const EXAMPLE_BYTES: usize = 16 << 10;
+
+pub(crate) fn check_references(references: &[ReferencedSchema<'_>]) -> Result<(), Error> {
+    if references.len() > MAX_REFERENCES {
+        return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
+    }
+    let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
+    if bytes > MAX_REFERENCE_BYTES {
+        let what = "bytes of referenced schemas";
+        return Err(Error::TooLarge { what, limit: MAX_REFERENCE_BYTES });
+    }
+    Ok(())
+}

@@ -6,7 +6,7 @@ use super::types::Order;
 use super::{Enum, Field, Fixed, Kind, Name, Record, TypeId, Types, defaults, equality, resolve};
 use crate::error::Path;
 use crate::json::{self, Dialect, Json, Object, Value};
-use crate::limits::{MAX_REFERENCE_BYTES, MAX_REFERENCES};
+use crate::limits::check_references;
 use crate::{Checks, Error, ReferencedSchema};
 
 /// The reserved attributes of a type, which are not custom properties.
@@ -22,16 +22,7 @@ pub(super) fn parse(
     references: &[ReferencedSchema<'_>],
     checks: Checks,
 ) -> Result<Parsed, Error> {
-    if references.len() > MAX_REFERENCES {
-        return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
-    }
-    let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
-    if bytes > MAX_REFERENCE_BYTES {
-        return Err(Error::TooLarge {
-            what: "bytes of referenced schemas",
-            limit: MAX_REFERENCE_BYTES,
-        });
-    }
+    check_references(references)?;
     let mut scope = Scope::default();
     let mut known = Vec::new();
     for reference in references {

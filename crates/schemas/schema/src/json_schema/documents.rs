@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::draft::Draft;
 use super::uri;
 use crate::json::{self, Dialect, Json};
-use crate::limits::{MAX_REFERENCE_BYTES, MAX_REFERENCES};
+use crate::limits::check_references;
 use crate::{Error, ReferencedSchema};
 
 /// The maximum number of subschemas with their own URI.
@@ -46,14 +46,7 @@ pub(super) struct Found<'a> {
 
 impl Documents {
     pub(super) fn new(json: Json, references: &[ReferencedSchema<'_>]) -> Result<Self, Error> {
-        if references.len() > MAX_REFERENCES {
-            return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
-        }
-        let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
-        if bytes > MAX_REFERENCE_BYTES {
-            let what = "bytes of referenced schemas";
-            return Err(Error::TooLarge { what, limit: MAX_REFERENCE_BYTES });
-        }
+        check_references(references)?;
         let mut documents = Documents { all: Vec::new(), places: HashMap::new() };
         documents.add(json, "")?;
         let base = documents.all[0].draft.base_inside(documents.top(), "");

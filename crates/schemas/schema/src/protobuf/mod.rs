@@ -16,7 +16,7 @@ mod tags;
 mod types;
 mod well_known;
 
-use crate::limits::{MAX_REFERENCE_BYTES, MAX_REFERENCES, MAX_SCHEMA_BYTES};
+use crate::limits::{MAX_SCHEMA_BYTES, check_references};
 use crate::{Checks, Error, ReferencedSchema, base64};
 
 use elements::{Definition, File};
@@ -38,14 +38,7 @@ impl Schema {
         references: &[ReferencedSchema<'_>],
         checks: Checks,
     ) -> Result<Self, Error> {
-        if references.len() > MAX_REFERENCES {
-            return Err(Error::TooLarge { what: "schema references", limit: MAX_REFERENCES });
-        }
-        let bytes: usize = references.iter().map(|reference| reference.schema.len()).sum();
-        if bytes > MAX_REFERENCE_BYTES {
-            let what = "bytes of referenced schemas";
-            return Err(Error::TooLarge { what, limit: MAX_REFERENCE_BYTES });
-        }
+        check_references(references)?;
         let file = read(text)?;
         let mut names = Names::default();
         for reference in references {
