@@ -18,7 +18,7 @@ use crate::terminal::Terminal;
 use options::{Settings, Source, Start};
 
 pub(crate) use formatter::Formatter;
-pub(crate) use options::OPTIONS;
+pub(crate) use options::{OPTIONS, check_renamed};
 
 /// The timeout of a poll if the user sets no limit. Its length does not matter.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -111,7 +111,12 @@ pub(super) fn settings(
     }
     given.require(&["bootstrap-server"])?;
     let source = source(given)?;
-    refuse_old_and_new(given, terminal)?;
+    let renamed = [
+        ["property", "formatter-property"],
+        ["consumer-property", "command-property"],
+        ["consumer.config", "command-config"],
+    ];
+    check_renamed(given, &renamed, terminal)?;
     let either = |old, new| if given.has(old) { old } else { new };
     let pairs = given.all(either("property", "formatter-property"));
     let mut formatter = Properties::of(files, given.one("formatter-config")?, pairs)?;
@@ -189,13 +194,13 @@ fn start(given: &Given) -> Result<Start, Refused> {
     }
 }
 
-fn refuse_old_and_new(given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
-    let renamed = [
-        ("property", "formatter-property"),
-        ("consumer-property", "command-property"),
-        ("consumer.config", "command-config"),
-    ];
-    for (old, new) in renamed.into_iter().filter(|(old, _)| given.has(old)) {
+/// Warns of the old name of an option, and rejects it beside the new one.
+pub(crate) fn check_renamed(
+    given: &Given,
+    renamed: &[[&str; 2]],
+    terminal: &mut Terminal,
+) -> Result<(), Error> {
+    for [old, new] in renamed.iter().filter(|[old, _]| given.has(old)) {
         if given.has(new) {
             let text = format!("Options --{old} and --{new} cannot be specified together.");
             return Err(Refused(text).into());

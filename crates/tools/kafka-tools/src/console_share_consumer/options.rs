@@ -5,6 +5,7 @@ use std::time::Duration;
 use client_core::AcknowledgeType;
 use wire::Str;
 
+use crate::console_consumer::check_renamed;
 use crate::error::Error;
 use crate::options::{Given, Options, Refusal, Refused, flag, value};
 use crate::properties::Properties;
@@ -81,19 +82,11 @@ pub(super) fn settings(
         return refuse("At most one of --reject and --release may be specified.".to_owned());
     }
     let renamed = [
-        ("consumer-property", "command-property"),
-        ("consumer-config", "command-config"),
-        ("property", "formatter-property"),
+        ["consumer-property", "command-property"],
+        ["consumer-config", "command-config"],
+        ["property", "formatter-property"],
     ];
-    for (old, new) in renamed.into_iter().filter(|(old, _)| given.has(old)) {
-        if given.has(new) {
-            return refuse(format!("Options --{old} and --{new} cannot be specified together."));
-        }
-        terminal.print(format!(
-            "Option --{old} is deprecated and will be removed in a future version. Use --{new} \
-             instead."
-        ))?;
-    }
+    check_renamed(given, &renamed, terminal)?;
     let either = |old, new| if given.has(old) { old } else { new };
     let path = given.one(either("consumer-config", "command-config"))?;
     let pairs = given.all(either("consumer-property", "command-property"));

@@ -8,12 +8,11 @@ use wire::Str;
 
 use super::description::{Description, Member, describe};
 use super::{Context, Error};
+use crate::group_tool::{WIDTH, widest};
 use crate::table::padded;
 
 /// Stands for a missing value.
 const NOTHING: &str = "-";
-/// The minimum width of columns.
-const WIDTH: usize = 15;
 
 /// Describes the groups, sorted by name.
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
@@ -139,10 +138,6 @@ fn offset_lines(group: &Description, rows: &[Row<'_>], verbose: bool) -> Vec<Str
         padded(line)
     };
     std::iter::once(String::new()).chain(cells.iter().map(line)).collect()
-}
-
-fn widest<'a>(cells: impl Iterator<Item = &'a str>) -> usize {
-    cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(WIDTH)
 }
 
 fn members(context: &mut Context<'_>, group: &Description, verbose: bool) -> Result<(), Error> {

@@ -1,7 +1,9 @@
 //! The options of `kafka-consumer-groups`, and their valid combinations.
 
+use sorting::SharedSort as _;
+
 use crate::error::Error;
-use crate::group_tool::{available, check_describe, usage};
+use crate::group_tool::{SCENARIOS, available, check_describe, usage};
 use crate::options::{Given, Options, Refusal, Spec, Takes, flag, value};
 use crate::specs;
 use crate::terminal::Terminal;
@@ -62,36 +64,6 @@ pub(crate) const OPTIONS: Options = Options {
 
 const ACTIONS: [&str; 6] =
     ["list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex"];
-/// The options for the new offsets. Apache Kafka's tool lists them in an order that changes from
-/// run to run.
-const SCENARIOS: [&str; 8] = [
-    "by-duration",
-    "from-file",
-    "shift-by",
-    "to-current",
-    "to-datetime",
-    "to-earliest",
-    "to-latest",
-    "to-offset",
-];
-/// The same options, in the order in which conflicts are checked.
-const SCENARIOS_CHECKED: [&str; 8] = [
-    "to-offset",
-    "to-datetime",
-    "by-duration",
-    "to-earliest",
-    "to-latest",
-    "to-current",
-    "shift-by",
-    "from-file",
-];
-
-/// Returns the error for a reset without one of these options.
-pub(super) fn no_scenario<T>() -> Result<T, Error> {
-    let all: Vec<String> = SCENARIOS.iter().map(|name| format!("[{name}]")).collect();
-    let all = all.join(", ");
-    usage(format!("Option '[reset-offsets]' requires one of the following scenarios: [{all}]"))
-}
 
 /// Returns the requested action.
 ///
@@ -161,8 +133,11 @@ fn reset(given: &Given, has_group: bool, terminal: &mut Terminal) -> Result<(), 
     if !has_group {
         return usage("Option [reset-offsets] takes one of these options: [all-groups], [group]");
     }
-    for scenario in SCENARIOS_CHECKED {
-        let others = SCENARIOS.into_iter().filter(|other| *other != scenario);
+    // Apache Kafka's tool lists them in an order that changes from run to run.
+    let mut sorted = SCENARIOS;
+    sorted.shared_sort();
+    for scenario in SCENARIOS {
+        let others = sorted.into_iter().filter(|other| *other != scenario);
         given.forbid_with(scenario, &others.collect::<Vec<_>>())?;
     }
     Ok(())

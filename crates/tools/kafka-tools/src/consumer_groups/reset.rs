@@ -3,8 +3,8 @@
 use wire::Str;
 
 use super::description::{describe, is_missing};
-use super::{Context, Error, options};
-use crate::group_tool::Offsets;
+use super::{Context, Error};
+use crate::group_tool::{Offsets, no_scenario};
 use crate::java::hash_order;
 use crate::options::Refused;
 
@@ -28,7 +28,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         }
         let partitions = Box::pin(scope(context, &group)).await?;
         let offsets = Box::pin(context.new_offsets(&group, partitions)).await?;
-        let Some(offsets) = offsets else { return options::no_scenario() };
+        let Some(offsets) = offsets else { return no_scenario() };
         if context.given.has("execute") {
             context.set_group_offsets(&group, &offsets).await?;
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client_core::Admin;
 use env::Env;
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::messages::list_groups_response::ListedGroup;
 
@@ -19,6 +20,20 @@ use crate::table::padded;
 use crate::terminal::Terminal;
 
 pub(crate) use new_offsets::Offsets;
+
+/// The minimum width of a column of names.
+pub(crate) const WIDTH: usize = 15;
+/// The options for the new offsets, in the order in which conflicts are checked.
+pub(crate) const SCENARIOS: [&str; 8] = [
+    "to-offset",
+    "to-datetime",
+    "by-duration",
+    "to-earliest",
+    "to-latest",
+    "to-current",
+    "shift-by",
+    "from-file",
+];
 
 /// The kind of groups that a tool manages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -159,10 +174,10 @@ impl<'a> Context<'a> {
             }
             return Ok(());
         }
-        let width = groups.iter().map(|group| group.group_id.chars().count()).max().unwrap_or(0);
-        self.terminal.print(padded([("GROUP", width.max(15)), ("STATE", 0)]))?;
+        let width = widest(groups.iter().map(|group| &*group.group_id));
+        self.terminal.print(padded([("GROUP", width), ("STATE", 0)]))?;
         for group in &groups {
-            let cells = [(&*group.group_id, width.max(15)), (&*group.group_state, 0)];
+            let cells = [(&*group.group_id, width), (&*group.group_state, 0)];
             self.terminal.print(padded(cells))?;
         }
         Ok(())
@@ -206,6 +221,18 @@ impl<'a> Context<'a> {
         partitions.dedup();
         Ok((partitions, missing))
     }
+}
+
+/// Returns the error for a reset without one of [`SCENARIOS`].
+pub(crate) fn no_scenario<T>() -> Result<T, Error> {
+    let mut all = SCENARIOS.map(|name| format!("[{name}]"));
+    all.shared_sort();
+    let all = all.join(", ");
+    usage(format!("Option '[reset-offsets]' requires one of the following scenarios: [{all}]"))
+}
+
+pub(crate) fn widest<'a>(cells: impl Iterator<Item = &'a str>) -> usize {
+    cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(WIDTH)
 }
 
 /// Returns a usage error.

@@ -7,11 +7,8 @@ use wire::Str;
 use wire::messages::share_group_describe_response::{DescribedGroup, Member};
 
 use crate::error::Error;
-use crate::group_tool::Context;
+use crate::group_tool::{Context, WIDTH, widest};
 use crate::table::padded;
-
-/// The minimum width of columns.
-const WIDTH: usize = 15;
 
 /// Describes the groups, sorted by name.
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
@@ -31,10 +28,6 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         }
     }
     Ok(())
-}
-
-fn widest<'a>(cells: impl Iterator<Item = &'a str>) -> usize {
-    cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(WIDTH)
 }
 
 async fn offsets(context: &mut Context<'_>, group: &Str, verbose: bool) -> Result<(), Error> {

@@ -10,12 +10,9 @@ use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::internal_topics::subtopologies;
 use crate::error::Error;
-use crate::group_tool::Context;
+use crate::group_tool::{Context, WIDTH, widest};
 use crate::java::hash_order;
 use crate::table::padded;
-
-/// The minimum width of columns.
-const WIDTH: usize = 15;
 
 /// Describes the groups. For a group without members, only the state can be shown, as in Apache
 /// Kafka's tool: only the members' tasks tell which partitions it reads.
@@ -33,10 +30,6 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         }
     }
     Ok(())
-}
-
-fn widest<'a>(cells: impl Iterator<Item = &'a str>) -> usize {
-    cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(WIDTH)
 }
 
 async fn state(

@@ -1,9 +1,7 @@
 //! The options of `kafka-streams-groups`, and their valid combinations.
 
-use sorting::SharedSort as _;
-
 use crate::error::Error;
-use crate::group_tool::{available, check_describe, usage};
+use crate::group_tool::{SCENARIOS, available, check_describe, usage};
 use crate::options::{Given, Options, Refusal, flag, value};
 use crate::specs;
 
@@ -58,25 +56,6 @@ pub(crate) const OPTIONS: Options = Options {
 };
 
 const ACTIONS: [&str; 5] = ["list", "describe", "reset-offsets", "delete", "delete-offsets"];
-/// The options for the new offsets, in the order in which conflicts are checked.
-const SCENARIOS: [&str; 8] = [
-    "to-offset",
-    "to-datetime",
-    "by-duration",
-    "to-earliest",
-    "to-latest",
-    "to-current",
-    "shift-by",
-    "from-file",
-];
-
-/// Returns the error for a reset without one of these options.
-pub(super) fn no_scenario<T>() -> Result<T, Error> {
-    let mut all = SCENARIOS.map(|name| format!("[{name}]"));
-    all.shared_sort();
-    let all = all.join(", ");
-    usage(format!("Option '[reset-offsets]' requires one of the following scenarios: [{all}]"))
-}
 
 /// Returns the requested action.
 ///

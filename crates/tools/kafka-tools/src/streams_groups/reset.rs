@@ -4,10 +4,9 @@ use client_core::Error as ClientError;
 use wire::{ErrorCode, Str};
 
 use super::internal_topics::{self, input_topics};
-use super::options::no_scenario;
 use crate::error::Error;
 use crate::exception::shown;
-use crate::group_tool::{Context, Offsets, usage};
+use crate::group_tool::{Context, Offsets, no_scenario, usage};
 use crate::java::hash_order;
 
 /// Sets the offsets, or shows the new ones.
