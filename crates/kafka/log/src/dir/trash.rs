@@ -4,7 +4,7 @@
 //! known in memory only; their owners register them again after a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
@@ -58,12 +58,7 @@ impl LogDir {
         self.0.trash.items.lock().insert(item.path.clone(), item);
     }
 
-    /// Takes an item out of the trash, which protects it from eviction. `None` if it was evicted.
-    pub fn trash_take(&self, path: &Path) -> Option<TrashItem> {
-        self.0.trash.items.lock().remove(path)
-    }
-
-    /// As [`trash_take`](Self::trash_take), for all selected items.
+    /// Takes the selected items out of the trash, which protects them from eviction.
     pub fn trash_take_all(&self, selects: &dyn Fn(&TrashItem) -> bool) -> Vec<TrashItem> {
         self.0.trash.items.lock().extract_if(.., |_, it| selects(it)).map(|it| it.1).collect()
     }

@@ -11,7 +11,7 @@ use wire::stored::metadata::MetadataRecord;
 use wire::{Str, Uuid};
 
 use crate::error::Result;
-use crate::image::{Image, Provenance, Topic, TrashedTopic};
+use crate::image::{Image, Provenance};
 
 /// Records that are being applied to a copy of an image, while readers still use the original.
 #[derive(Clone, Debug)]
@@ -67,16 +67,6 @@ impl Update {
         let trashed = self.before.trash.iter().take_while(|_| self.changes.trash);
         let all = deleted.chain(trashed.map(|it| (it.id, &it.name)));
         all.filter(|it| !self.after.keeps_topic(it.0)).map(|it| (it.0, it.1.clone())).collect()
-    }
-
-    /// The topics that the update has restored, each after its entry in the trash.
-    pub fn restored_topics(&self) -> Vec<(&Arc<TrashedTopic>, &Arc<Topic>)> {
-        let created = self.changes.topics.iter().filter(|it| *it.1 == TopicChange::Created);
-        let restored = created.filter_map(|(id, _)| {
-            let entry = self.after.trash.restored(*id).or_else(|| self.before.trash.get(*id))?;
-            Some((entry, self.after.topics.by_id(*id)?))
-        });
-        restored.collect()
     }
 
     /// Returns the effects of the update on the replicas of `broker`.
