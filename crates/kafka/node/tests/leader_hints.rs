@@ -65,6 +65,8 @@ fn kafka_apis_41_waiting_requests_name_the_new_leader() {
             FetchRequest { max_wait_ms: 10_000, min_bytes: 1 << 20, ..fetch_request(0) };
         fetch.topics[0].topic = Str::new();
         fetch.topics[0].topic_id = topic_id;
+        // Without an epoch, the former leader would serve the fetch as a follower.
+        fetch.topics[0].partitions[0].current_leader_epoch = 0;
         let connection = consumer.broker(1).await.expect("a connection");
         let (fetched, first, second, ()) = tokio::join!(
             connection.call_version(&fetch, 16, LIMIT),
@@ -81,7 +83,8 @@ fn kafka_apis_41_waiting_requests_name_the_new_leader() {
         }
         let fetched = fetched.expect("a response");
         let partition = &fetched.responses[0].partitions[0];
-        assert_eq!((partition.error_code, partition.current_leader.leader_id), moved);
+        let fenced = (ErrorCode::FencedLeaderEpoch.code(), 2);
+        assert_eq!((partition.error_code, partition.current_leader.leader_id), fenced);
         assert_eq!(fetched.node_endpoints[0].node_id, 2);
     });
 }

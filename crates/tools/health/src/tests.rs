@@ -256,10 +256,10 @@ fn a_failure_does_not_hide_an_overdue_erasure() {
     let mut site = Site::default();
     site.job("table", "a", JobState::Failed, "t");
     site.seen.jobs.all[0].warnings.insert(JobStatus::ERASURE_OVERDUE.to_owned(), "tag".to_owned());
-    for seconds in (1..600).step_by(30) {
-        assert_eq!(site.at(seconds), ["table/a Firing []"]);
+    // A failed table cannot catch up, so there is no grace period.
+    for seconds in (1..=601).step_by(30) {
+        assert_eq!(site.at(seconds), ["table/a Firing []", "table/a/erasure Firing []"]);
     }
-    assert_eq!(site.at(601), ["table/a Firing []", "table/a/erasure Firing []"]);
     site.seen.jobs.all[0].state = JobState::Running;
     assert_eq!(site.at(610), ["table/a/erasure Firing []"]);
     site.seen.jobs.all[0].warnings.clear();
