@@ -79,8 +79,8 @@ class Databases:
 
 
 def jvms_of(host: Host) -> list[int]:
-    assert host.node
-    return jvms(host.node.pid)
+    assert host.process
+    return jvms(host.process.pid)
 
 
 def move_sink_in(stack: ExitStack, directory: Path, cluster: SecureHosts, uri: str) -> None:

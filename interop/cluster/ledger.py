@@ -1,4 +1,4 @@
-"""A topic that remembers its acknowledged records, and three nodes on loopback to hold it."""
+"""A topic that remembers its acknowledged records, and three nodes to hold it."""
 
 import contextlib
 import itertools
@@ -10,11 +10,12 @@ from pathlib import Path
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from linked_nodes import in_sync
+from linked_nodes import Host, in_sync
 
 from harness.crash import QUIET
+from harness.formation import remove
 from harness.load import Loop
-from harness.local_cluster import LocalCluster
+from harness.local_cluster import Cluster, LocalCluster
 from harness.nodes import Ottla
 from harness.waiting import TIMEOUT_SECONDS, expect, until
 
@@ -30,6 +31,14 @@ PAUSE_SECONDS = 0.25
 def three_nodes(directory: Path, settings: dict[str, object] | None = None) -> LocalCluster[Ottla]:
     common = {"offsets.topic.replication.factor": 3, "offsets.topic.num.partitions": 1}
     return LocalCluster(Ottla, directory, 3, {**common, **(settings or {})})
+
+
+def three_linked(directory: Path, stack: contextlib.ExitStack, **settings: object) -> Cluster[Host]:
+    """Returns nodes whose links can be cut. The stack removes their hosts."""
+    cluster = Cluster(directory, (Host(number, directory / f"node-{number}", settings) for number in (1, 2, 3)))
+    for node in cluster.nodes:
+        stack.callback(remove, node.host)
+    return cluster
 
 
 def degraded(cluster: LocalCluster[Ottla]) -> dict[int, str]:

@@ -8,7 +8,7 @@ import os
 import signal
 import subprocess
 
-from harness import formation, hosts, nodes
+from harness import hosts, nodes
 
 NOWHERE = "02:00:00:00:00:99"
 
@@ -49,33 +49,6 @@ class Host(nodes.Ottla):
     def heal(self):
         """Others are found again."""
         ip("-n", self.space, "neigh", "flush", "dev", "eth0", "nud", "permanent")
-
-
-class ThreeNodes:
-    """The nodes, and the network between them."""
-
-    def __init__(self, folder, stack, **settings):
-        self.folder, self.stack = folder, stack
-        self.nodes = [Host(number, folder / f"node-{number}", settings) for number in (1, 2, 3)]
-        stack.callback(self.stop)
-
-    @property
-    def bootstrap(self):
-        return ",".join(node.bootstrap for node in self.nodes)
-
-    def start(self):
-        for node in self.nodes:
-            node.start()
-        for node in self.nodes:
-            node.wait_ready()
-        return self
-
-    def stop(self):
-        for node in self.nodes:
-            if node.process and node.process.poll() is None:
-                node.pause(False)
-                node.stop(kill=True)
-            formation.remove(node.host)
 
 
 class OneOfThree:

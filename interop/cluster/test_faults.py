@@ -8,9 +8,11 @@ from pathlib import Path
 import faults
 import pytest
 import replicas
-from linked_nodes import OneOfThree, ThreeNodes
+from ledger import three_linked
+from linked_nodes import Host, OneOfThree
 
 from harness import copier
+from harness.local_cluster import Cluster
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip"), pytest.mark.usefixtures("network")]
 
@@ -19,13 +21,13 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip"), pytest.mark.us
 @pytest.mark.timeout(3600)
 def test_random(rounds: int, seed: int, directory: Path, stack: ExitStack, pytestconfig: pytest.Config) -> None:
     """No acknowledged record is lost, duplicated or reordered, and all replicas are equal."""
-    cluster = ThreeNodes(directory, stack).start()
+    cluster = stack.enter_context(three_linked(directory, stack))
     assert faults.scenario(cluster, rounds, seed, pytestconfig.getoption("fault"), stack)
 
 
 @pytest.mark.parametrize("scenario", replicas.SCENARIOS)
-def test_replicas(scenario: Callable[[ThreeNodes], str], directory: Path, stack: ExitStack) -> None:
-    print(scenario(ThreeNodes(directory, stack, **replicas.SETTINGS).start()))
+def test_replicas(scenario: Callable[[Cluster[Host]], str], directory: Path, stack: ExitStack) -> None:
+    print(scenario(stack.enter_context(three_linked(directory, stack, **replicas.SETTINGS))))
 
 
 @pytest.mark.requires("Apache Kafka")
@@ -33,5 +35,5 @@ def test_replicas(scenario: Callable[[ThreeNodes], str], directory: Path, stack:
 def test_copier(rounds: int, seed: int, directory: Path, stack: ExitStack) -> None:
     """TransactionalMessageCopier copies exactly once while it and the nodes are killed."""
     randomness = random.Random(seed)
-    node = OneOfThree(ThreeNodes(directory, stack).start(), randomness)
+    node = OneOfThree(stack.enter_context(three_linked(directory, stack)), randomness)
     assert copier.scenario(node, directory, rounds, randomness)

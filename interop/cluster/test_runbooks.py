@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.formation import FILE, Cluster, Formation, setting, start
+from harness.formation import FILE, Formation, HostCluster, setting, start
 from harness.hosts import READY, Host
 from harness.nodes import ROOT
 from harness.waiting import expect, until
@@ -24,7 +24,7 @@ SCHEMA_SECONDS = 10
 TOPICS = "ottla kafka-topics --bootstrap-server localhost:9092"
 OFFLINE = f"{TOPICS} --describe --unavailable-partitions"
 
-Scenario = Callable[[Cluster], None]
+Scenario = Callable[[HostCluster], None]
 SCENARIOS: dict[str, tuple[Scenario, Formation]] = {}
 
 
@@ -45,7 +45,7 @@ def blocks(section: str) -> list[str]:
     return re.findall(r"```console\n(.*?)```", rest.split("\n## ")[0], re.DOTALL)
 
 
-def follow(cluster: Cluster, block: str) -> None:
+def follow(cluster: HostCluster, block: str) -> None:
     """Runs a block on the hosts that its first line names, with the changes that the page's text asks for."""
     place, *lines = block.splitlines()
     hosts = [host for host in cluster.hosts if host.name in place]
@@ -57,14 +57,14 @@ def follow(cluster: Cluster, block: str) -> None:
                 start(host)
             elif line.startswith("ottla start"):
                 host.start(line)
-                host.wait_until_ready()
+                host.wait_ready()
             elif line.startswith("ottla recover-quorum"):
                 host.shell(f"{line} {FILE}" if cluster.formation is VOTERS else line)
             else:
                 host.shell(line)
 
 
-def registry(cluster: Cluster, host: Host, path: str, body: object = None) -> str:
+def registry(cluster: HostCluster, host: Host, path: str, body: object = None) -> str:
     line = f"curl -sS --fail-with-body -m {SCHEMA_SECONDS} http://localhost:8081{path}"
     if cluster.formation is SECURE:
         login = setting(cluster.root / "admin.properties", "sasl.jaas.config")
@@ -75,7 +75,7 @@ def registry(cluster: Cluster, host: Host, path: str, body: object = None) -> st
 
 
 @scenario()
-def setup(cluster: Cluster) -> None:
+def setup(cluster: HostCluster) -> None:
     """Each node's registry takes a schema, and all of them serve it."""
     for host in cluster.hosts:
         schema = json.dumps({"type": "record", "name": host.name, "fields": []})
@@ -86,7 +86,7 @@ def setup(cluster: Cluster) -> None:
 
 
 @scenario()
-def one_without_disk(cluster: Cluster) -> None:
+def one_without_disk(cluster: HostCluster) -> None:
     """A node starts empty beside a quorum, takes part in writes, and then gets its disk back."""
     host = cluster.hosts[1]
     host.kill()
@@ -102,7 +102,7 @@ def one_without_disk(cluster: Cluster) -> None:
 
 
 @scenario(VOTERS)
-def disk_returns_out_of_date(cluster: Cluster) -> None:
+def disk_returns_out_of_date(cluster: HostCluster) -> None:
     """Node 2 has voted from an empty directory. Its real one comes back beside node 3, which has missed that time."""
     complete, unmounted, lagging = cluster.hosts
     unmounted.kill()
@@ -121,7 +121,7 @@ def disk_returns_out_of_date(cluster: Cluster) -> None:
 
 
 @scenario(JOIN, SECURE)
-def first_without_disk(cluster: Cluster) -> None:
+def first_without_disk(cluster: HostCluster) -> None:
     """The first node's command does not found a second cluster, and the others still restart."""
     first, second, _ = cluster.hosts
     first.kill()
@@ -137,7 +137,7 @@ def first_without_disk(cluster: Cluster) -> None:
     start(first)
 
 
-def start_without_disks(cluster: Cluster, empty: list[Host]) -> None:
+def start_without_disks(cluster: HostCluster, empty: list[Host]) -> None:
     cluster.cut_power()
     disks = [cluster.remove_disk(host) for host in empty]
     for host in cluster.hosts:
@@ -156,19 +156,19 @@ def start_without_disks(cluster: Cluster, empty: list[Host]) -> None:
 
 
 @scenario()
-def first_two_without_disks(cluster: Cluster) -> None:
+def first_two_without_disks(cluster: HostCluster) -> None:
     """After a power cut, nodes 1 and 2 start empty. Their disks come back one at a time."""
     start_without_disks(cluster, cluster.hosts[:2])
 
 
 @scenario(JOIN, SECURE)
-def last_two_without_disks(cluster: Cluster) -> None:
+def last_two_without_disks(cluster: HostCluster) -> None:
     """The same for the two nodes that joined."""
     start_without_disks(cluster, cluster.hosts[1:])
 
 
 @scenario()
-def not_mounted(cluster: Cluster) -> None:
+def not_mounted(cluster: HostCluster) -> None:
     """No node starts below an fstab entry that is not mounted, even if all are empty."""
     cluster.cut_power()
     for host in cluster.hosts:
@@ -184,7 +184,7 @@ def not_mounted(cluster: Cluster) -> None:
 
 
 @scenario()
-def replace_disk(cluster: Cluster) -> None:
+def replace_disk(cluster: HostCluster) -> None:
     """The runbook; afterwards the new disk has to stand in for another node."""
     with_voters, with_join = blocks("Replace a disk")
     host, block = (cluster.hosts[1], with_voters) if cluster.formation is VOTERS else (cluster.hosts[0], with_join)
@@ -200,7 +200,7 @@ def replace_disk(cluster: Cluster) -> None:
 
 
 @scenario()
-def replace_host(cluster: Cluster) -> None:
+def replace_host(cluster: HostCluster) -> None:
     """A copy of the directory runs at a new address: under the old name with a voter list, otherwise a new one."""
     old, new = cluster.hosts[1], cluster.spare
     old.stop()
@@ -224,7 +224,7 @@ def replace_host(cluster: Cluster) -> None:
 
 
 @scenario()
-def lost_majority(cluster: Cluster) -> None:
+def lost_majority(cluster: HostCluster) -> None:
     """The runbook, after the disks of nodes 1 and 2 are lost."""
     mark, join, drain, elect = blocks("Recover from a lost majority")
     *lost, survivor = cluster.hosts
@@ -252,7 +252,7 @@ def lost_majority(cluster: Cluster) -> None:
 
 
 @scenario()
-def survivor_with_most_metadata(cluster: Cluster) -> None:
+def survivor_with_most_metadata(cluster: HostCluster) -> None:
     """The offsets by which the runbook chooses a survivor put a node that stopped early behind those that crashed."""
     lagging, *complete = cluster.hosts
     cluster.wait_until_restart_is_safe(lagging)
@@ -267,14 +267,14 @@ def survivor_with_most_metadata(cluster: Cluster) -> None:
 
 
 @scenario()
-def power_loss(cluster: Cluster) -> None:
+def power_loss(cluster: HostCluster) -> None:
     """All nodes die at once, and start in the opposite order."""
     cluster.cut_power()
     start(*reversed(cluster.hosts))
 
 
 @scenario()
-def power_loss_and_old_copy(cluster: Cluster) -> None:
+def power_loss_and_old_copy(cluster: HostCluster) -> None:
     """Node 1 comes back from an old copy, first only beside node 2, which has missed the last writes as well."""
     restored, lagging, complete = cluster.hosts
     restored.stop()
@@ -293,7 +293,7 @@ def power_loss_and_old_copy(cluster: Cluster) -> None:
 
 
 @scenario()
-def two_killed(cluster: Cluster) -> None:
+def two_killed(cluster: HostCluster) -> None:
     """Two nodes come back with their commands while the third, which has no quorum, keeps running."""
     for host in cluster.hosts[1:]:
         host.kill()
@@ -302,7 +302,7 @@ def two_killed(cluster: Cluster) -> None:
 
 
 @scenario(JOIN, SECURE)
-def without_flags(cluster: Cluster) -> None:
+def without_flags(cluster: HostCluster) -> None:
     """Members keep their addresses."""
     before = [row["address"] for row in cluster.rows("cluster")]
     for host in cluster.hosts:
@@ -315,7 +315,7 @@ def without_flags(cluster: Cluster) -> None:
 
 
 @scenario()
-def twin(cluster: Cluster) -> None:
+def twin(cluster: HostCluster) -> None:
     """A copy of a running node's directory starts on another host, and does not displace the original."""
     original, copy = cluster.hosts[1], cluster.spare
     cluster.copy_disk(original, cluster.directory(copy))
@@ -331,7 +331,7 @@ def twin(cluster: Cluster) -> None:
 
 
 @scenario(JOIN)
-def unknown_names(cluster: Cluster) -> None:
+def unknown_names(cluster: HostCluster) -> None:
     """No host has a default route, or its name in a hosts file: the nodes announce their IP addresses."""
     for row in cluster.rows("cluster"):
         expect(row["address"].startswith("10."), f"node {row['broker']} announces {row['address']}")
@@ -345,7 +345,7 @@ def unknown_names(cluster: Cluster) -> None:
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_nothing_is_lost(name: str, directory: Path) -> None:
     function, formation = SCENARIOS[name]
-    with closing(Cluster(directory, formation)) as cluster:
+    with closing(HostCluster(directory, formation)) as cluster:
         cluster.form(with_names=function is not unknown_names)
         function(cluster)
         cluster.verify()

@@ -16,12 +16,13 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaException, Producer
 from faults import Faults
-from ledger import PARTITIONS, Ledger
-from linked_nodes import ThreeNodes
+from ledger import PARTITIONS, Ledger, three_linked
+from linked_nodes import Host
 from lossy_proxy import LossyProxy
 
 from harness.crash import QUIET
 from harness.load import Loop
+from harness.local_cluster import Cluster
 from harness.nodes import NO_HTTP
 from harness.waiting import TIMEOUT_SECONDS, until
 
@@ -125,10 +126,10 @@ class Writer:
 class Workload:
     """Writers that reach the nodes through proxies. Create it before the nodes start."""
 
-    def __init__(self, cluster: ThreeNodes, seed: int) -> None:
+    def __init__(self, cluster: Cluster[Host], stack: ExitStack, seed: int) -> None:
         self.chance = random.Random(seed)
         self.lost: collections.Counter[str] = collections.Counter()
-        proxies = [LossyProxy(cluster.stack, (node.address, PROXIED_PORT), self.loses) for node in cluster.nodes]
+        proxies = [LossyProxy(stack, (node.address, PROXIED_PORT), self.loses) for node in cluster.nodes]
         for node, proxy in zip(cluster.nodes, proxies, strict=True):
             node.settings["listeners"] += f",PROXIED://{node.address}:{PROXIED_PORT}"
             node.settings["advertised.listeners"] = f"PLAINTEXT://{node.bootstrap},PROXIED://{proxy.address}"
@@ -154,9 +155,9 @@ class Workload:
 
 @pytest.mark.timeout(900 + COUNT // 2)
 def test_none_is_torn(seed: int, directory: Path, stack: ExitStack, reports: list[Callable[[], str]]) -> None:
-    cluster, chance, stop = ThreeNodes(directory, stack, **SETTINGS), random.Random(seed), threading.Event()
-    workload, faults, cuts = Workload(cluster, seed), Faults(cluster, chance, "cut"), 0
-    ledger, writers = Ledger(cluster.start().bootstrap, TOPIC), workload.writers.values()
+    cluster, chance, stop = three_linked(directory, stack, **SETTINGS), random.Random(seed), threading.Event()
+    workload, faults, cuts = Workload(cluster, stack, seed), Faults(cluster, chance, "cut"), 0
+    ledger, writers = Ledger(stack.enter_context(cluster).bootstrap, TOPIC), workload.writers.values()
     stack.callback(stop.set)
     loops = [Loop(writer.run_one, 0, stop) for writer in writers]
     while workload.wait_for(min(CUT_EVERY, COUNT // 3 + 1)):

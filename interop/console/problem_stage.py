@@ -17,7 +17,7 @@ from typing import Any
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from harness.formation import Cluster, Formation, setting
+from harness.formation import Formation, HostCluster, setting
 from harness.hosts import RUNNER, Host, run
 from harness.waiting import expect, succeed
 
@@ -99,7 +99,7 @@ class Stage:
             "transaction.state.log.num.partitions": "3",
             "share.coordinator.state.topic.num.partitions": "3",
         }
-        self.cluster = cluster = Cluster(root, Formation.SECURE, settings, with_outages=True)
+        self.cluster = cluster = HostCluster(root, Formation.SECURE, settings, with_outages=True)
         stack.callback(cluster.close)
         # Certificates have the hosts' names. This process has a private mount namespace.
         run(f"mount --bind {cluster.client.home}/etc/hosts /etc/hosts")

@@ -1,6 +1,5 @@
 """A cluster of three nodes, formed as the guide says, that remembers what it has acknowledged."""
 
-import contextlib
 import enum
 import itertools
 import json
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from harness.hosts import Host, run
+from harness.local_cluster import Cluster
 from harness.waiting import expect, until
 
 TOPIC = "payments"
@@ -31,7 +31,7 @@ class Formation(enum.Enum):
     SECURE = "secure"
 
 
-class Cluster:
+class HostCluster(Cluster[Host]):
     """Hosts 1 to 3, and a spare one. Clients run on a further host, so they use the announced addresses.
 
     In `settings`, `{host}` stands for the host name. A test that silences hosts needs `with_outages`.
@@ -44,17 +44,14 @@ class Cluster:
         self.settings = dict(settings or {})
         #: The binary of the nodes that start from now on.
         self.program = "ottla"
-        self.hosts = [Host(root, number) for number in (1, 2, 3)]
-        self.spare, self.client = Host(root, 4), Host(root, 9)
-        self.all_hosts = [*self.hosts, self.spare, self.client]
         self.port = 9093 if formation is Formation.SECURE else 9092
-        self.bootstrap = ",".join(f"{host.name}:{self.port}" for host in self.hosts)
+        self.all_hosts = [Host(root, number, self.port) for number in (1, 2, 3, 4, 9)]
+        *self.hosts, self.spare, self.client = self.all_hosts
+        super().__init__(root, self.hosts)
         self.id = ""
         self.records: set[str] = set()
         self.topics: set[str] = set()
         self.serial = itertools.count()
-        #: Undoes what a test has done to the hosts, once their nodes are killed.
-        self.stack = contextlib.ExitStack()
         self.programs: list[subprocess.Popen[str]] = []
         if with_outages:
             self.pin_neighbours()
@@ -251,7 +248,7 @@ class Cluster:
         for host in self.all_hosts:
             host.kill()
             remove(host)
-        self.stack.close()
+        super().close()
 
 
 def remove(host: Host) -> None:
@@ -269,4 +266,4 @@ def start(*hosts: Host) -> None:
     for host in hosts:
         host.start()
     for host in hosts:
-        host.wait_until_ready()
+        host.wait_ready()

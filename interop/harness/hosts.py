@@ -20,8 +20,9 @@ import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
+from harness.nodes import Node
 from harness.waiting import TIMEOUT_SECONDS, expect, until
 
 PATIENCE_SECONDS = 90
@@ -69,14 +70,14 @@ def create_network(root: Path, binary: Path) -> None:
     run(f"ip address add {RUNNER}/24 dev switch")
 
 
-class Host:
-    """A host that runs one node. It has no default route."""
+class Host(Node):
+    """A node on a host of its own, which has no default route."""
 
-    def __init__(self, root: Path, number: int) -> None:
+    def __init__(self, root: Path, number: int, port: int = KAFKA_PORT) -> None:
         self.number, self.name, self.address = number, f"kafka{number}", f"10.9.0.{number}"
         self.home = root / self.name
-        self.log = self.home / "log"
-        self.node: subprocess.Popen[bytes] | None = None
+        super().__init__(self.home)
+        self.port, self.log = port, self.home / "log"
         self.usual_command = ""
         self.log_start = 0
         for directory in ("etc/ottla", "var/lib"):
@@ -90,6 +91,10 @@ class Host:
         run(f"ip -n {self.name} address add {self.address}/24 dev eth0")
         for device in ("eth0", "lo"):
             run(f"ip -n {self.name} link set {device} up")
+
+    @property
+    def bootstrap(self) -> str:
+        return f"{self.name}:{self.port}"
 
     def set_names(self, addresses: dict[str, str]) -> None:
         lines = [f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **addresses}.items()]
@@ -118,49 +123,52 @@ class Host:
         expect(done.returncode == 0, f"on {self.name}, exit {done.returncode}: {script}\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def start(self, line: str = "") -> None:
+    def start(self, line: str = "") -> Self:
         """Starts the node in the background, with its usual command unless another is given."""
         expect(not self.is_running(), f"{self.name} already runs a node")
         line = line or self.usual_command
         with self.log.open("a") as log:
             print(f"$ {line}", file=log, flush=True)
             self.log_start = self.log.stat().st_size
-            self.node = subprocess.Popen(self.command(f"exec {line}"), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            command = self.command(f"exec {line}")
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        return self
 
     def output(self) -> str:
         """Returns what the node has printed since its last start."""
         return self.log.read_bytes()[self.log_start :].decode(errors="replace")
 
     def is_running(self) -> bool:
-        return self.node is not None and self.node.poll() is None
+        return self.process is not None and self.process.poll() is None
 
-    def wait_for_output(self, pattern: str) -> None:
+    def wait_for_output(self, pattern: str, seconds: float = TIMEOUT_SECONDS) -> None:
         def has_printed() -> bool:
             running = self.is_running()
             found = re.search(pattern, self.output())
             expect(found or running, f"{self.name} has exited: {self.output()[-600:]}")
             return bool(found)
 
-        until(f"{self.name} prints {pattern!r}", has_printed)
+        until(f"{self.name} prints {pattern!r}", has_printed, seconds)
 
-    def wait_until_ready(self) -> None:
-        self.wait_for_output(READY)
+    def wait_ready(self, seconds: float = TIMEOUT_SECONDS) -> Self:
+        self.wait_for_output(READY, seconds)
+        return self
 
     def wait_for_refusal(self, pattern: str) -> None:
         """Waits until the node exits with an error that matches."""
         until(f"{self.name} exits", lambda: not self.is_running())
-        expect(self.node and self.node.returncode, f"{self.name} has exited with 0")
+        expect(self.process and self.process.returncode, f"{self.name} has exited with 0")
         expect(re.search(pattern, self.output()), f"{self.name} does not say {pattern!r}: {self.output()[-600:]}")
 
-    def stop(self) -> None:
-        if self.node:
-            self.node.terminate()
+    def stop(self, kill: bool = False) -> None:
+        if self.process:
+            self.process.send_signal(signal.SIGKILL if kill else signal.SIGTERM)
             until(f"{self.name} stops", lambda: not self.is_running())
 
     def kill(self) -> None:
-        if self.node:
-            self.node.kill()
-            self.node.wait()
+        if self.process:
+            self.process.kill()
+            self.process.wait()
 
     @contextlib.contextmanager
     def local(self) -> Iterator[None]:
@@ -203,7 +211,7 @@ class Host:
 
     @contextlib.contextmanager
     def silenced(self, fault: Fault) -> Iterator[None]:
-        process = self.node
+        process = self.process
         assert process
         if fault is Fault.SIGSTOP:
             process.send_signal(signal.SIGSTOP)

@@ -1,9 +1,9 @@
-"""Nodes on loopback, alone or as a cluster, and the `ottla` command."""
+"""Clusters, nodes on loopback, and the `ottla` command."""
 
 import contextlib
 import socket
 import subprocess
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Generic, Self, TypeVar
 
@@ -90,8 +90,31 @@ def running(*nodes: Node) -> Iterator[None]:
         yield
 
 
-class LocalCluster(Generic[N]):
-    """Brokers that are also the voters of a static quorum, with IDs from 1. They run inside a `with` block.
+class Cluster(Generic[N]):
+    """Nodes that are configured as one cluster. They run inside a `with` block."""
+
+    def __init__(self, folder: Path, nodes: Iterable[N]) -> None:
+        self.folder, self.nodes = folder, list(nodes)
+        #: Ends with the cluster.
+        self.stack = contextlib.ExitStack()
+
+    @property
+    def bootstrap(self) -> str:
+        return ",".join(node.bootstrap for node in self.nodes)
+
+    def __enter__(self) -> Self:
+        self.stack.enter_context(running(*self.nodes))
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self.stack.close()
+
+
+class LocalCluster(Cluster[N]):
+    """Brokers that are also the voters of a static quorum, with IDs from 1.
 
     A node has no HTTP listener unless its settings name one. Replication factors are left to the settings.
     """
@@ -99,31 +122,19 @@ class LocalCluster(Generic[N]):
     def __init__(
         self, kind: Callable[[Path, Settings], N], directory: Path, size: int, settings: Mapping[str, object]
     ) -> None:
-        self.nodes = [kind(directory / f"node{number}", dict(settings)) for number in range(1, size + 1)]
+        super().__init__(directory, (kind(directory / f"node{n}", dict(settings)) for n in range(1, size + 1)))
         voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(self.nodes, 1))
         for number, node in enumerate(self.nodes, 1):
             node.id = number
             node.settings = {**NO_HTTP, **node.settings, "node.id": number, "controller.quorum.voters": voters}
-        self.directory, self.stack = directory, contextlib.ExitStack()
 
     def add_broker(self, kind: Callable[[Path, Settings], N], settings: Mapping[str, object]) -> N:
         """Adds a node that is no controller, with the next ID and otherwise the first node's settings."""
         number = len(self.nodes) + 1
         own = {**self.nodes[0].settings, "node.id": number, "process.roles": "broker", **settings}
-        self.nodes.append(kind(self.directory / f"node{number}", own))
+        self.nodes.append(kind(self.folder / f"node{number}", own))
         self.nodes[-1].id = number
         return self.nodes[-1]
-
-    def __enter__(self) -> Self:
-        self.stack.enter_context(running(*self.nodes))
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.stack.close()
-
-    @property
-    def bootstrap(self) -> str:
-        return ",".join(node.bootstrap for node in self.nodes)
 
     def ottla(self, *words: object, stdin: str = "") -> str:
         return ottla(*words, "--server", self.bootstrap, stdin=stdin)

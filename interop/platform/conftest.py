@@ -8,10 +8,10 @@ import prepare
 import pytest
 from shop.cells import Table
 
-from harness.formation import Cluster, Formation
+from harness.formation import Formation, HostCluster
 from harness.plugin import kept_after_failure
 
-NewCluster = Callable[[Mapping[str, str]], contextlib.AbstractContextManager[Cluster]]
+NewCluster = Callable[[Mapping[str, str]], contextlib.AbstractContextManager[HostCluster]]
 
 
 @pytest.fixture(scope="session")
@@ -24,10 +24,10 @@ def new_cluster(network: None, request: pytest.FixtureRequest) -> NewCluster:
     """Forms a cluster with further settings. One exists at a time."""
 
     @contextlib.contextmanager
-    def formed(settings: Mapping[str, str]) -> Iterator[Cluster]:
+    def formed(settings: Mapping[str, str]) -> Iterator[HostCluster]:
         with (
             kept_after_failure(request.session) as root,
-            contextlib.closing(Cluster(root, Formation.VOTERS, settings, with_outages=True)) as cluster,
+            contextlib.closing(HostCluster(root, Formation.VOTERS, settings, with_outages=True)) as cluster,
         ):
             cluster.form()
             yield cluster

@@ -18,7 +18,7 @@ from shop.kafka import REQUEST_SECONDS, Client, Login
 from shop.ledger import Ledger
 from shop.site import PARTITIONS, SQL
 
-from harness.formation import Cluster, Formation
+from harness.formation import Formation, HostCluster
 from harness.hosts import JSON, run
 from harness.load import Loop
 from harness.waiting import expect, succeed, until
@@ -52,7 +52,7 @@ def payment(name: str) -> dict[str, Any]:
 class Bank:
     """Payments, and their outputs. These run as the user `shop`, and the administrator makes the mistakes."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: HostCluster) -> None:
         self.cluster, self.ledger = cluster, Ledger()
         properties, saved = cluster.root / "admin.properties", cluster.root / "shop.properties"
         cluster.ottla(f"user create shop --prefix shop. --save {saved}")
@@ -155,7 +155,7 @@ def retention_typo(bank: Bank) -> None:
 
 def test_each_accident_is_undone_with_one_command(network: None, directory: Path) -> None:
     with contextlib.ExitStack() as stack:
-        cluster = stack.enter_context(contextlib.closing(Cluster(directory, Formation.SECURE, SETTINGS)))
+        cluster = stack.enter_context(contextlib.closing(HostCluster(directory, Formation.SECURE, SETTINGS)))
         # The checker resolves the nodes' names as the client's host does.
         run(f"mount --bind {cluster.client.home}/etc/hosts /etc/hosts")
         stack.callback(run, "umount /etc/hosts")

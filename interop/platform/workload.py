@@ -17,7 +17,7 @@ from typing import Any
 
 import pika
 
-from harness.formation import Cluster
+from harness.formation import HostCluster
 from harness.hosts import Host
 from harness.load import Arrivals, Loop
 from harness.waiting import expect, succeed, until
@@ -48,7 +48,7 @@ class Pipeline:
 class Workload:
     """Runs until `stack` is closed."""
 
-    def __init__(self, cluster: Cluster, word_count: Path, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: HostCluster, word_count: Path, stack: contextlib.ExitStack) -> None:
         self.cluster, self.stack = cluster, stack
         self.stop = threading.Event()
         self.serial = itertools.count()
@@ -191,7 +191,7 @@ class Workload:
     def start_mirror(self) -> None:
         target = self.cluster.spare
         target.start("ottla start")
-        target.wait_until_ready()
+        target.wait_ready()
         target.shell(f"ottla mirror create copy --from {self.cluster.bootstrap} --topics {ORDERS}")
         until("the mirror has its topic", lambda: ORDERS in target.shell("ottla topic"))
         self.follow("mirror link", ORDERS, target)

@@ -93,7 +93,7 @@ def restart(hosts: list[Host]) -> None:
 @pytest.mark.requires("ip", "ss", "openssl")
 @pytest.mark.usefixtures("network")
 def test_no_record_is_lost(directory: Path, stack: ExitStack) -> None:
-    cluster = formation.Cluster(directory, formation.Formation.VOTERS, with_outages=True)
+    cluster = formation.HostCluster(directory, formation.Formation.VOTERS, with_outages=True)
     stack.callback(cluster.close)
     hosts, first = cluster.hosts, cluster.hosts[0]
     for host in hosts:

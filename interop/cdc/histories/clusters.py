@@ -144,7 +144,7 @@ class SecureHosts(Cluster):
 
     def __init__(self, stack: ExitStack, directory: Path, settings: dict[str, str]) -> None:
         settings = settings | {"sql.postgres.listener": f"{LOOPBACK}:{SQL_PORT}"}
-        self.formed = formation.Cluster(directory, formation.Formation.SECURE, settings)
+        self.formed = formation.HostCluster(directory, formation.Formation.SECURE, settings)
         stack.callback(self.formed.close)
         self.hosts, self.properties = self.formed.hosts, directory / "admin.properties"
         self.form()

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness.formation import Cluster, Formation, start
+from harness.formation import Formation, HostCluster, start
 from harness.hosts import JSON, RUNNER, Fault, Host, run
 from harness.servers import Minio, Postgres
 from harness.waiting import Failure, succeed, until
@@ -47,7 +47,7 @@ SETTINGS = {
 class Side:
     """The first cluster or its standby. Both run on the hosts of `cluster`."""
 
-    cluster: Cluster
+    cluster: HostCluster
     nodes: list[Host]
     #: The administrator's client properties, which have the CA.
     properties: Path
@@ -92,7 +92,7 @@ class Site:
         self.key_store = root / "keys.properties"
         self.key_store.write_text(f"encryption.key.file={self.key_file}\n")
         settings = SETTINGS | {"encryption.key.file": str(self.key_file)}
-        self.cluster = Cluster(root, Formation.SECURE, settings, with_outages=True)
+        self.cluster = HostCluster(root, Formation.SECURE, settings, with_outages=True)
         stack.callback(self.cluster.close)
         # The checker resolves the nodes' names as the client's host does.
         run(f"mount --bind {self.cluster.client.home}/etc/hosts /etc/hosts")
@@ -119,7 +119,7 @@ class Site:
         """Starts another cluster with the same broker settings, but with its own prefix for tiers, and no backups."""
         cluster, settings = self.cluster, self.cluster.settings
         while len(self.spares) < size:
-            self.spares.append(Host(self.root, self.spares[-1].number + 1))
+            self.spares.append(Host(self.root, self.spares[-1].number + 1, cluster.port))
             cluster.all_hosts.append(self.spares[-1])
             for host in cluster.all_hosts:
                 host.set_names({it.name: it.address for it in (*cluster.hosts, *self.spares)})

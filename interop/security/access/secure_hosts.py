@@ -16,7 +16,7 @@ from all_ports import ADMIN, RECORD, User
 from api_scenarios import SECRET
 from confluent_kafka import Consumer, TopicPartition
 
-from harness.formation import Cluster, Formation, setting, start
+from harness.formation import Formation, HostCluster, setting, start
 from harness.hosts import Host, run
 from harness.nodes import CLUSTER_ID, ROOT
 from harness.waiting import expect, succeed
@@ -44,7 +44,7 @@ def accepted(response: tuple[int, str]) -> str:
 
 class Site:
     def __init__(self, root: Path) -> None:
-        self.cluster = Cluster(root, Formation.SECURE)
+        self.cluster = HostCluster(root, Formation.SECURE)
         self.home = self.cluster.client.home
         self.authority = root / "ca.pem"
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -77,7 +77,7 @@ class Cluster(LocalCluster[Ottla]):
     def login(self, user: str, broker: int = 0, password: str | None = None) -> list[str]:
         """The options of a command that an LDAP user runs."""
         module = "org.apache.kafka.common.security.plain.PlainLoginModule"
-        properties, name = self.directory / "user.properties", user.replace("\\", "\\" * 4)
+        properties, name = self.folder / "user.properties", user.replace("\\", "\\" * 4)
         properties.write_text(
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
             f'sasl.jaas.config={module} required username="{name}" password="{password or f"of {user}"}";\n'

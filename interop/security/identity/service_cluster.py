@@ -81,7 +81,7 @@ class ServiceCluster(Cluster):
 
     def token(self, name: str, *groups: str) -> str:
         claims = {"sub": name, "groups": groups, "iat": int(time.time()), "exp": int(time.time()) + 3600}
-        signed, signature = self.directory / "signed", self.directory / "signature"
+        signed, signature = self.folder / "signed", self.folder / "signature"
         signed.write_text(".".join(encoded(json.dumps(part).encode()) for part in ({"alg": "EdDSA"}, claims)))
         openssl("pkeyutl", "-sign", "-rawin", "-inkey", self.signing_key, "-in", signed, "-out", signature)
         return f"{signed.read_text()}.{encoded(signature.read_bytes())}"

@@ -150,7 +150,7 @@ def administrator(cluster: Cluster, tenant: str, *limits: object) -> Callable[[s
     """Creates a tenant, and returns a function that runs commands as its administrator."""
     cluster.ottla("tenant", "create", tenant, *limits)
     add_user(cluster, f"{tenant}/admin")
-    file = cluster.directory / f"{tenant}.properties"
+    file = cluster.folder / f"{tenant}.properties"
     module = "org.apache.kafka.common.security.scram.ScramLoginModule"
     file.write_text(
         f"bootstrap.servers={cluster.brokers[0].bootstrap}\nsecurity.protocol=SASL_PLAINTEXT\n"

@@ -109,7 +109,7 @@ class SecureHosts(Site):
         settings = SETTINGS | {"services.expose": "true"}
         for name, value in (("session.timeout.ms", "10000"), ("heartbeat.interval.ms", "1000")):
             settings |= {f"group.streams.{name}": value, f"group.streams.min.{name}": value}
-        self.cluster = cluster = formation.Cluster(directory, formation.Formation.SECURE, settings)
+        self.cluster = cluster = formation.HostCluster(directory, formation.Formation.SECURE, settings)
         stack.callback(cluster.close)
         # This process resolves the nodes' names as the client's host does.
         run(f"mount --bind {cluster.client.home}/etc/hosts /etc/hosts")
