@@ -109,6 +109,7 @@ impl Command {
 
     /// Returns the Job, without a name. It stops if a Secret is missing, for which a pod would wait.
     pub(super) fn job(&self, pass: &Pass<'_>, cluster: Cluster<'_>, retries: u32) -> Step<Value> {
+        let cluster_id = cluster.kafka.status()["clusterId"].as_str();
         let cluster = cluster.reference();
         let variable = |name: &str, value: &str| json!({"name": name, "value": literal(value)});
         let mut env = vec![
@@ -117,6 +118,8 @@ impl Command {
             variable("KEEP_LAST", &self.keep[0]),
             variable("KEEP_WITHIN", &self.keep[1]),
         ];
+        // It limits the prune. An older image ignores the variable, but would reject the flag.
+        env.extend(cluster_id.map(|id| variable("OTTLA_BACKUP_CLUSTER_ID", id)));
         if let Some((name, key)) = &self.passphrase {
             pass.secret_text(name, key)?;
             let source = json!({"secretKeyRef": {"name": name, "key": key}});

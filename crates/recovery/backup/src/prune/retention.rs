@@ -25,6 +25,8 @@ pub struct Retention {
     /// The backup that a schedule has just taken. It replaces the earlier scheduled ones, whatever
     /// their selection. All backups of other histories stay.
     pub scheduled: Option<Summary>,
+    /// If set, all backups of clusters with another ID stay.
+    pub cluster_id: Option<String>,
 }
 
 /// The manifests of complete and of unfinished backups.
@@ -94,6 +96,7 @@ impl Retention {
             it.covers(&backup.selection) || (backup.is_scheduled && scheduled == Some(*it))
         };
         now_ms.saturating_sub(backup.time_ms) < self.keep_within_ms
+            || self.cluster_id.as_ref().is_some_and(|own| *own != backup.cluster_id)
             || scheduled.is_some_and(|own| History::from(own) != History::from(backup))
             || newer.iter().filter(replaces).count() < self.keep_last.max(1)
     }
@@ -103,7 +106,16 @@ impl Retention {
 mod tests {
     use object_storage::{ErrorKind, Fault, Operation, SimStore};
 
-    use super::Retention;
+    use super::{Retention, Summary};
+
+    #[test]
+    fn the_retention_of_one_cluster_keeps_the_backups_of_others() {
+        let retention = Retention { cluster_id: Some("own".to_owned()), ..Retention::default() };
+        for (id, stays) in [("own", false), ("other", true)] {
+            let backup = || Summary { cluster_id: id.to_owned(), ..Summary::default() };
+            assert_eq!(retention.keeps(&backup(), &[backup()], 1), stays, "{id}");
+        }
+    }
 
     #[test]
     fn a_listed_manifest_that_is_not_found_stops_a_prune() {

@@ -82,6 +82,9 @@ pub enum BackupCommand {
         /// Keeps the backups that are younger than this, such as 12h or 30d.
         #[arg(long, value_name = "DURATION", value_parser = duration)]
         keep_within: Option<i64>,
+        /// Applies --keep-last and --keep-within only to the backups of this cluster.
+        #[arg(long, value_name = "ID", env = "OTTLA_BACKUP_CLUSTER_ID")]
+        cluster_id: Option<String>,
         /// Deletes only this backup, even if it is the newest. Can be repeated.
         #[arg(long = "backup", value_name = "ID", conflicts_with_all = ["keep_last", "keep_within"])]
         backups: Vec<String>,
@@ -218,9 +221,10 @@ pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Re
             let options = VerifyOptions { backup, passphrase, key_store };
             verify(context, &location.open(&env)?, &options).await
         }
-        BackupCommand::Prune { location, keep_last, keep_within, backups, execute } => {
+        BackupCommand::Prune { location, keep_last, keep_within, cluster_id, backups, execute } => {
             let (keep_last, keep_within_ms) = (keep_last.unwrap_or(1), keep_within.unwrap_or(0));
-            let retention = Retention { keep_last, keep_within_ms, only: backups, scheduled: None };
+            let retention =
+                Retention { keep_last, keep_within_ms, only: backups, scheduled: None, cluster_id };
             prune(context, &location.open(&env)?, &retention, execute).await
         }
         BackupCommand::Restore { location, restore } => restore.run(context, &location).await,
