@@ -1,4 +1,4 @@
-//! Bounds on a statement. `docs/guide/standard-sql-queries.md` lists them for users.
+//! Bounds on a statement. `docs/reference/standard-sql.md` lists them for users.
 
 use sql_scalar::{Error, code};
 

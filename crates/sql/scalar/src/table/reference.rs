@@ -10,7 +10,7 @@ const INTRODUCTION: &str = "\
 # Standard SQL functions and operators
 
 These are the built-in functions of [standard SQL](../guide/standard-sql.md). They follow PostgreSQL 15;
-[Data types](../guide/standard-sql-types.md) lists the types, casts, limits and differences.
+the [standard SQL reference](standard-sql.md) lists the types, casts, limits and differences.
 
 In a signature, `?` marks an optional argument, `=` a default, and `...` an argument that can be repeated.
 `anyelement` and `anyarray` arguments share one element type. `anycompatible` arguments are cast to a common type.
