@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sql_client::{Event, Reply, Rows, Server, Session, items, type_name};
-use sql_syntax::{StatementText, split, tokenize};
+use sql_syntax::{Position, StatementText, tokenize};
 use system_topics::SQL_COMMANDS;
 use web::client::Target;
 use web::{BodyStream, Response};
@@ -213,6 +213,20 @@ struct Script {
     dialect: Dialect,
 }
 
+impl Script {
+    fn statements(&self) -> Vec<StatementText<'_>> {
+        let mut rest = StatementText { text: &self.sql, position: Position::START };
+        let is_postgres = self.dialect == Dialect::Postgres;
+        std::iter::from_fn(|| rest.take_first(is_postgres)).map(|it| it.0).collect()
+    }
+
+    fn only_reads(&self) -> bool {
+        let mut first_words =
+            self.statements().into_iter().filter_map(|it| tokenize(it.text).next());
+        first_words.all(|first| READING.iter().any(|word| first.is(word)))
+    }
+}
+
 #[derive(Default, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
 enum Dialect {
@@ -239,13 +253,11 @@ struct Run<'a> {
 
 impl<'a> Run<'a> {
     fn new(mut session: Session, script: &'a Script) -> Self {
-        let mut parts = split(&script.sql);
         session.is_postgres = script.dialect == Dialect::Postgres;
         if script.from_beginning {
             session.properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
         }
-        parts.statements.extend(parts.rest);
-        let statements = parts.statements.into_iter();
+        let statements = script.statements().into_iter();
         Self { session, statements, entities: VecDeque::new(), rows: None }
     }
 
@@ -276,7 +288,7 @@ impl<'a> Run<'a> {
 /// Responds with a line of JSON per result, column list, row and message, until the script ends.
 pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     let (script, session): (Script, _) = (call.json().await?, session(&call.console)?);
-    if call.console.settings().is_read_only && !only_reads(&script.sql) {
+    if call.console.settings().is_read_only && !script.only_reads() {
         return Err(Error::read_only());
     }
     let lines = BodyStream::made_by(|lines| async move {
@@ -295,27 +307,20 @@ pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     Ok(Response::new(200, "application/x-ndjson", lines))
 }
 
-fn only_reads(sql: &str) -> bool {
-    let script = split(sql);
-    let statements = script.statements.iter().chain(&script.rest);
-    let mut first_words = statements.filter_map(|it| tokenize(it.text).next());
-    first_words.all(|first| READING.iter().any(|word| first.is(word)))
-}
-
 /// Runs statements that change nothing, and responds with what they give within a time and a limit.
 pub(crate) async fn query(call: Call) -> Result<Response, Error> {
     let sql = call.query.get("sql").unwrap_or_default();
-    if !only_reads(sql) {
+    let dialect: Dialect =
+        serde_json::from_value(call.query.get("dialect").unwrap_or("ksql").into())
+            .map_err(|_| Error::bad_request("the dialect must be postgres or ksql"))?;
+    let script = Script { sql: sql.to_owned(), from_beginning: true, dialect };
+    if !script.only_reads() {
         return Err(Error::bad_request(format!(
             "only these statements are read-only: {}",
             READING.join(", ")
         )));
     }
     let limit = call.query_number("limit")?.unwrap_or(COLLECTED_ROWS).min(COLLECTED_ROWS_MAX);
-    let dialect: Dialect =
-        serde_json::from_value(call.query.get("dialect").unwrap_or("ksql").into())
-            .map_err(|_| Error::bad_request("the dialect must be postgres or ksql"))?;
-    let script = Script { sql: sql.to_owned(), from_beginning: true, dialect };
     collect(session_of(&call)?, &script, limit).await
 }
 
@@ -356,4 +361,21 @@ async fn collect(session: Session, script: &Script, limit: usize) -> Result<Resp
     })?;
     let body = format!("{{\"output\":[{}],\"end\":{}}}", outputs.join(","), Value::from(end));
     Ok(Response::new(200, crate::call::JSON, body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dialect, Script};
+
+    #[test]
+    fn a_script_is_split_and_checked_in_its_dialect() {
+        for (sql, dialect, count, only_reads) in [
+            ("SELECT $$a;b$$; SELECT 1", Dialect::Postgres, 2, true),
+            ("SELECT $$a;b$$; SELECT 1", Dialect::Ksql, 3, false),
+            ("SELECT $$it's$$; DROP TABLE t", Dialect::Postgres, 2, false),
+        ] {
+            let script = Script { sql: sql.to_owned(), from_beginning: false, dialect };
+            assert_eq!((script.statements().len(), script.only_reads()), (count, only_reads));
+        }
+    }
 }
