@@ -149,7 +149,7 @@ impl Task {
     pub fn push(&mut self, input: usize, record: Upsert, host: &mut dyn Host) -> Result<()> {
         // Sending a table's records again repairs an exchange topic that has lost them.
         if self.progress.advance(input, &record)? || self.plan.is_idempotent() {
-            if self.is_timely(input, &record) {
+            if self.is_timely(input, &record, host) {
                 self.plan.inputs[input].push(record, &mut self.graph);
             }
             (self.queued, self.has_changed) = (self.queued + 1, true);

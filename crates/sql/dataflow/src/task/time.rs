@@ -15,6 +15,8 @@ use crate::time::Watermarks;
 use crate::{Upsert, keys};
 
 pub(super) const REPORT: i64 = -1;
+/// A day, because a `timestamp` in local time can be 14 hours ahead of the clock.
+const AHEAD_MAX_MS: i64 = 86_400_000;
 
 #[derive(Default)]
 pub(super) struct Timing {
@@ -26,6 +28,7 @@ pub(super) struct Timing {
     due_ms: BTreeMap<i32, i64>,
     /// The last report since the task was opened.
     sent: Vec<i64>,
+    has_logged_future: bool,
 }
 
 fn array(numbers: &mut dyn Iterator<Item = i64>) -> Value {
@@ -67,8 +70,24 @@ impl Task {
     }
 
     /// Returns false for a record that is behind the watermark of its partition.
-    pub(super) fn is_timely(&mut self, input: usize, record: &Upsert) -> bool {
-        self.timing.watermarks.admit(&self.plan.inputs, input, record, &mut self.graph.books.time)
+    pub(super) fn is_timely(&mut self, input: usize, record: &Upsert, host: &mut dyn Host) -> bool {
+        let Timing { watermarks, has_logged_future, .. } = &mut self.timing;
+        if watermarks.admit(&self.plan.inputs, input, record, &mut self.graph.books.time) {
+            return true;
+        }
+        if !*has_logged_future
+            && let Some(&micros) = watermarks.reports.get(&(input, record.partition))
+            && micros / 1_000 > host.now_ms().saturating_add(AHEAD_MAX_MS)
+        {
+            *has_logged_future = true;
+            host.log(&format!(
+                "Rows are dropped as late, because a row before offset {} of partition {} has moved \
+                 the watermark more than a day into the future. If its time is wrong, create the \
+                 materialized view again from a topic without that row.",
+                record.offset, record.partition
+            ));
+        }
+        false
     }
 
     /// Announces the epoch that stage 0 is reading. Time then moves before that ends, so that a

@@ -29,6 +29,7 @@ struct Written {
     epoch: i64,
     /// With their epochs, and whether they are deleted.
     published: Vec<(i64, Row, bool)>,
+    logged: String,
 }
 
 impl Store for Written {
@@ -69,7 +70,9 @@ impl Host for Written {
         self.epoch = time;
     }
 
-    fn log(&mut self, _: &str) {}
+    fn log(&mut self, message: &str) {
+        self.logged.push_str(message);
+    }
 }
 
 #[derive(Default)]
@@ -120,6 +123,10 @@ impl<'a> Model<'a> {
 
     pub(super) fn published(&self) -> Vec<Row> {
         self.workers.iter().flat_map(|it| &it.committed.published).map(|it| it.1.clone()).collect()
+    }
+
+    pub(super) fn has_logged(&self, text: &str) -> bool {
+        self.workers.iter().any(|it| it.committed.logged.contains(text))
     }
 
     pub(super) fn late_rows(&self) -> i64 {

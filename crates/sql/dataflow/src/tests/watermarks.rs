@@ -147,3 +147,18 @@ fn an_idle_partition_is_passed_and_its_next_row_is_counted_as_late() {
         assert_eq!(epoch(1, &[2, 2]), (1, 2, false));
     }
 }
+
+#[test]
+fn a_watermark_in_the_future_is_logged_once_it_makes_a_row_late() {
+    let far = 2 * 86_400_000_000;
+    for (times, is_logged) in [([20, 1], false), ([1, far], false), ([far, 1], true)] {
+        let random = &Random::new(1);
+        let mut model = Model::new(random, &tumbling(events(0)), Output::Closed);
+        for at in times {
+            write(&mut model.log, 0, 0, [0, at, 0]);
+        }
+        model.add_epoch();
+        model.run_all().unwrap();
+        assert_eq!(model.has_logged("into the future"), is_logged, "{times:?}");
+    }
+}
