@@ -7,7 +7,9 @@ use connector::{Compat, Plugin, Review, Setting, SettingError, Settings};
 use sorting::CollectMap as _;
 
 use crate::catalogue::Catalogue;
-use crate::connector_settings::{OF_ALL, OF_SINKS, OF_SOURCES, PREDICATES, TRANSFORMS};
+use crate::connector_settings::{
+    CREATION_GROUPS, OF_ALL, OF_SINKS, OF_SOURCES, PREDICATES, TRANSFORMS,
+};
 use crate::owner::{OWNER, OWNER_ID};
 
 /// What every connector may have beside the runtime's definitions.
@@ -17,7 +19,6 @@ const RUNTIME: &[Compat] = &[
     Compat::family(OWNER),
     Compat::family(OWNER_ID),
     Compat::family("ottla.copy*"),
-    Compat::family("topic.creation.*.*"),
     Compat::rejected(
         crate::java::RUNTIME,
         "its only value is java, which needs a distributed worker with jars in plugin.path, and \
@@ -118,6 +119,7 @@ pub(crate) fn review(
     for prefix in ["producer.override.", "consumer.override.", "admin.override."] {
         unclaimed.check(prefix, &[], CLIENT);
     }
+    unclaimed.topic_groups(connector);
     let of_kind = if matches!(plugin, Plugin::Source(_)) { OF_SOURCES } else { OF_SINKS };
     let connector = plugin.connector();
     let defined = [connector.settings(), OF_ALL, of_kind].concat();
@@ -164,6 +166,25 @@ impl Unclaimed {
         if let Some(plugin) = worker.given(side).and_then(find) {
             let found = Review::of(&worker.below(&prefix), plugin.settings, plugin.compat);
             self.review.rejected.extend(prefixed(&prefix, found.rejected));
+        }
+    }
+
+    /// The broker checks a group's settings when it creates a topic, but only if the group is used.
+    fn topic_groups(&mut self, connector: &Settings) {
+        let has_default = !self.take("topic.creation.default.").values().is_empty();
+        for group in connector.list(&CREATION_GROUPS).unwrap_or_default() {
+            let prefix = format!("topic.creation.{group}.");
+            if has_default {
+                _ = self.take(&prefix);
+            } else {
+                self.inert(&prefix, "topic.creation.default.partitions is not set");
+            }
+        }
+        let names = connector.values().keys();
+        for (group, _) in names.filter_map(|it| it.strip_prefix("topic.creation.")?.split_once('.'))
+        {
+            let cause = "its group is not listed in topic.creation.groups";
+            self.inert(&format!("topic.creation.{group}."), cause);
         }
     }
 
@@ -224,6 +245,22 @@ mod tests {
             "task.max: is unknown and has no effect; did you mean tasks.max?",
         ];
         assert_eq!(findings(&[], &connector), [&[][..], &expected]);
+    }
+
+    #[test]
+    fn topic_groups_that_are_not_used_are_warnings() {
+        let connector = [
+            ("topic.creation.default.partitions", "1"),
+            ("topic.creation.keyed.cleanup.policy", "compact"),
+            ("topic.creation.groups", "keyed"),
+        ];
+        let warning = |settings: &[(&str, &str)]| {
+            let [_, unknown] = findings(&[], settings);
+            unknown.into_iter().find(|it| it.starts_with("topic.creation.keyed."))
+        };
+        assert_eq!(warning(&connector), None);
+        assert!(warning(&connector[..2]).unwrap().contains("is not listed"));
+        assert!(warning(&connector[1..]).unwrap().contains("is not set"));
     }
 
     #[test]

@@ -135,7 +135,13 @@ fn guess(first: &[u8]) -> &'static Encoding {
         Ok(_) => UTF_8,
         // The last sign may be cut off.
         Err(error) if error.error_len().is_none() => UTF_8,
-        Err(_) if looks_western(first) => WINDOWS_1252,
+        Err(_) if looks_western(first) => {
+            tracing::warn!(
+                "a file is not valid UTF-8, and is read as windows-1252; set file.charset, or \
+                 csv.file.charset for CSV"
+            );
+            WINDOWS_1252
+        }
         // Decoding reports the byte, and asks for the character set.
         Err(_) => UTF_8,
     }

@@ -74,6 +74,8 @@ async fn steps(
         wanted.iter().map(|(database, table)| format!("{database}.{table}")).collect();
     check::tables(&names, "database.table", report)?;
     check::warn(report, warnings(&mut connection, &config, &names).await.map_err(plain)?);
+    let cascades = super::cascades::warning(&mut connection, &config).await.map_err(plain)?;
+    check::warn(report, cascades.into_iter().collect());
     let records = samples(env, &mut connection, &config, &wanted).await.map_err(plain)?;
     check::samples(records, report);
     Ok(())

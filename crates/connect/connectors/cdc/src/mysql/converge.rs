@@ -34,7 +34,7 @@ pub(super) fn changed_tables(statement: &Statement, schemas: &Schemas) -> Vec<Ta
             altered.apply(statement);
             let is_same =
                 old.zip(altered.tables.get(id)).is_some_and(|(old, new)| keeps_rows(old, new));
-            if is_same && !edit.removes_rows && edit.drops.is_empty() {
+            if is_same && !edit.removes_rows && edit.drops.is_empty() && !edit.generates_values() {
                 return Vec::new();
             }
             [id].into_iter().chain(&edit.new_name).chain(&edit.exchanged).cloned().collect()
@@ -261,11 +261,13 @@ mod tests {
         let parse = |sql: &str| Statement::parse(sql, &Session::new(Flavor::MySql, "d")).unwrap();
         let mut schemas = Schemas::default();
         schemas.apply(&parse("CREATE TABLE t (id int PRIMARY KEY, a varchar(5)) CHARSET latin1"));
+        schemas.apply(&parse("ALTER TABLE t ADD g int AS (id * 2) STORED"));
         for (sql, expected) in [
             ("ALTER TABLE t ADD b int, ADD INDEX (a)", ""),
             ("ALTER TABLE t MODIFY a varchar(9)", ""),
             ("CREATE TABLE u (id int)", ""),
             ("ALTER TABLE t ADD b int DEFAULT 1", "t"),
+            ("ALTER TABLE t MODIFY g int AS (id * 3) STORED", "t"),
             ("ALTER TABLE t DROP a, ADD a varchar(5)", "t"),
             ("ALTER TABLE t RENAME COLUMN a TO b", "t"),
             ("ALTER TABLE t EXCHANGE PARTITION p WITH TABLE u", "tu"),

@@ -1,6 +1,7 @@
 //! MySQL and MariaDB: rows and changes, by the binary log.
 
 mod binlog;
+mod cascades;
 mod catalog;
 mod charset;
 mod check;

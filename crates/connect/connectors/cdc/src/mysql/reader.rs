@@ -114,6 +114,9 @@ async fn check_binlog(config: &Config, queries: &mut Conn) -> Result<(), MySqlEr
     if let Some(warning) = retention::warning(queries).await? {
         config.options.log.once(warning);
     }
+    if let Some(warning) = Box::pin(super::cascades::warning(queries, config)).await? {
+        config.options.log.once(warning);
+    }
     check_complete(config, queries).await
 }
 

@@ -373,6 +373,13 @@ impl<'a> Stream<'a> {
                 query.uses_temporary_table && !self.catalog.schemas.tables.contains_key(id);
             if !is_temporary && config.takes(&id.0, &id.1)? {
                 self.logged_as_statement(&format!("{}.{}", id.0, id.1))?;
+            } else if !is_temporary && config.takes_database(&id.0)? {
+                config.options.log.once(format!(
+                    "a write in database {} was logged as a statement; if it changed a captured \
+                     table through a trigger or a view, that change is missing. Use \
+                     binlog_format=ROW in every session",
+                    id.0
+                ));
             }
         }
         Ok(parsed)

@@ -153,7 +153,7 @@ impl Reader<'_> {
         slot::enable_failover(changes, self.config, slot).await
     }
 
-    /// Warns of row-level security, and of masks and exclusions that match no column.
+    /// Warns of row-level security, deferrable keys, and masks and exclusions that match no column.
     async fn check_tables(
         &self,
         queries: &mut Connection,
@@ -163,6 +163,11 @@ impl Reader<'_> {
         if options.snapshot != SnapshotMode::Never {
             let tables: Vec<_> = capture.tables.iter().map(|it| &it.table).collect();
             row_security::report(queries, self.config, &tables).await?;
+        }
+        if options.snapshot != SnapshotMode::InitialOnly {
+            for warning in super::warnings::deferrable_keys(queries, capture).await? {
+                options.log.once(warning);
+            }
         }
         if !options.columns.hides_columns() {
             return Ok(());

@@ -42,6 +42,16 @@ pub(super) async fn tables(
     }
     let tables: Vec<&CatalogTable> = capture.tables.iter().map(|it| &it.table).collect();
     warnings.extend(row_security::warnings(connection, &tables).await?.into_iter().flatten());
+    warnings.extend(deferrable_keys(connection, capture).await?);
+    Ok(warnings)
+}
+
+/// Returns a warning for each captured table with a deferrable primary key.
+pub(super) async fn deferrable_keys(
+    connection: &mut Connection,
+    capture: &Capture,
+) -> Result<Vec<String>, PgError> {
+    let mut warnings = Vec::new();
     let query = "SELECT conrelid FROM pg_constraint WHERE contype = 'p' AND condeferrable";
     for row in connection.query(query, &[]).await? {
         if let Some(captured) = capture.table(catalog::number(&row, 0)?) {

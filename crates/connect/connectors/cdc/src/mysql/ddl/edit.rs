@@ -51,6 +51,12 @@ pub(super) struct Key {
 type Slot = (Column, Option<usize>);
 
 impl Edit {
+    /// Returns whether it defines a generated column. Definitions do not keep the expression, so
+    /// it may be a new one.
+    pub(crate) fn generates_values(&self) -> bool {
+        self.columns.iter().any(|spec| spec.column.generated)
+    }
+
     /// Returns whether rows are logged and keyed the same way before and after it.
     pub(super) fn keeps_columns(&self) -> bool {
         self.drops.is_empty()
