@@ -20,6 +20,16 @@ pub fn null_setting(converter: &str) -> Option<(&'static str, &'static str)> {
     }
 }
 
+/// How to keep Protobuf from writing NULL as zero or empty, if a connector's settings let it.
+pub fn protobuf_null_remedy<'a>(given: impl Fn(&str) -> Option<&'a str>) -> Option<&'static str> {
+    let is_on = |name: &str| given(name).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+    let is_lost =
+        given("value.converter")?.trim().trim_end_matches("Converter").ends_with("Protobuf")
+            && !is_on("value.converter.optional.for.nullables")
+            && !is_on("value.converter.wrapper.for.nullables");
+    is_lost.then_some("set value.converter.optional.for.nullables=true here and in sinks")
+}
+
 /// The placeholder in a binary column of schemaless JSON.
 const UNAVAILABLE_BASE64: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
 /// The placeholder in an array of UUIDs: its name-based UUID.

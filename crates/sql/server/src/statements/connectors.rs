@@ -125,6 +125,12 @@ fn keep_nulls(session: &Session, config: &mut Map<String, Json>) {
     if let Some((name, value)) = connector::debezium::null_setting(converter) {
         config.entry(name).or_insert_with(|| value.into());
     }
+    if let Some(remedy) =
+        connector::debezium::protobuf_null_remedy(|name| config.get(name).and_then(Json::as_str))
+    {
+        let message = format!("Protobuf replaces NULL with zero or an empty value; {remedy}");
+        session.notices.push(Severity::Warning, message);
+    }
 }
 
 pub(super) async fn create(

@@ -115,6 +115,7 @@ struct Findings {
     /// The tables with such columns, or with unlogged keys, that must not have `FULL`.
     partly_published: Vec<String>,
     unlogged_keys: Vec<String>,
+    nullable: Vec<String>,
     defaults: Vec<String>,
     unmapped: Vec<String>,
     unpublished: Vec<String>,
@@ -220,8 +221,11 @@ impl Tables<'_> {
             }
             let place = mapped.names.iter().position(|name| *name == column.name);
             match place.map(|place| mapped.table.column(place)) {
-                Some(schema) if schema.optional && schema.default.is_some() => {
-                    found.defaults.push(name);
+                Some(schema) if schema.optional => {
+                    if schema.default.is_some() {
+                        found.defaults.push(name.clone());
+                    }
+                    found.nullable.push(name);
                 }
                 Some(_) => {}
                 None if mapped.unmapped.contains(&column.name) => found.unmapped.push(name),
@@ -288,6 +292,9 @@ impl Findings {
         identity.extend(warning(&self.toasted, problem, &full_or("set converge.enabled=true")));
         let problem = "Converters replace NULL with the column's default in";
         columns.extend(null_remedy(settings).and_then(|it| warning(&self.defaults, problem, &it)));
+        let problem = "Protobuf replaces NULL with zero or an empty value in";
+        let remedy = connector::debezium::protobuf_null_remedy(|name| settings.given(name));
+        columns.extend(remedy.and_then(|it| warning(&self.nullable, problem, it)));
         let problem = "Left out because their type has no mapping";
         columns.extend(warning(&self.unmapped, problem, "set include.unknown.datatypes=true"));
         let problem = "Left out because the publication does not send them";
@@ -299,6 +306,22 @@ impl Findings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nullable_columns_are_reported_if_protobuf_cannot_keep_null() {
+        let found = Findings { nullable: vec!["public.t.n".to_owned()], ..Findings::default() };
+        for (class, setting, count) in [
+            ("ProtobufConverter", "value.converter.ignore.default.for.nullables", 1),
+            ("ProtobufConverter", "value.converter.optional.for.nullables", 0),
+            ("ProtobufConverter", "value.converter.wrapper.for.nullables", 0),
+            ("AvroConverter", "value.converter.ignore.default.for.nullables", 0),
+        ] {
+            let settings = Settings::from_iter([("value.converter", class), (setting, "true")]);
+            let mut columns = Vec::new();
+            found.report(&settings, &mut Vec::new(), &mut columns);
+            assert_eq!(columns.len(), count, "{class} with {setting}");
+        }
+    }
 
     #[test]
     fn the_remedy_for_nulls_is_that_of_the_converter_in_use() {
