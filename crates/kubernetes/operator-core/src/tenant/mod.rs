@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use config::table;
 use config::tenant::STATE;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::calls::{Alter, Create, Delete, Describe, Tenant};
 use crate::cluster::Cluster;
@@ -117,7 +117,19 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
             "the Kafka has no authorization, so every client outside a tenant can access this one",
         );
     }
+    release_password(pass, cluster, &spec);
     set_password(pass, cluster, &spec)
+}
+
+/// Reports a password that the resource has set and no longer manages. Clients may still use it.
+fn release_password(pass: &Pass<'_>, cluster: Cluster<'_>, spec: &Spec) {
+    let old = text(&pass.object.status()["username"]);
+    let is_managed = spec.password.is_some() && old == spec.login;
+    if !is_managed && !declared::applied(pass, cluster, PASSWORD_HASH).is_null() {
+        let message = format!("the password of {old} stays valid until you delete that user");
+        pass.event("PasswordRetained", message);
+        pass.status(PASSWORD_HASH, Value::Null);
+    }
 }
 
 fn create(pass: &Pass<'_>, cluster: Cluster<'_>, spec: &Spec) -> Step<Tenant> {
