@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client_core::{AcknowledgeType, ConsumerConfig, ShareEvent, ShareStream, Str};
+use client_core::{
+    AcknowledgeType, AclRule, ConsumerConfig, ResourcePattern, ShareEvent, ShareStream, Str,
+};
 use queue_admin::{Changes, Deletion, PartitionDepth, Peeked, Purge, Queue, Redrive, Source};
 
-use crate::support::{SECOND, World, changes, run};
+use crate::support::{SECOND, World, changes, run, run_as};
 
 const OWN: Source = Source::NewTopic { partitions: Some(1), retention_ms: None };
 
@@ -294,5 +296,30 @@ fn a_rejected_creation_leaves_nothing_behind() {
             assert_eq!(topics(world).await, ["dlq.jobs", "jobs"]);
             assert_eq!(queue_admin::list(&world.admin).await.expect("a list").len(), 1);
         }
+    });
+}
+
+#[test]
+fn a_deletion_that_is_denied_on_the_group_keeps_the_topics() {
+    run_as(false, 1, 1, async |world| {
+        let admin = &world.admin;
+        world.create("jobs", OWN, Changes::new()).await.expect("a queue");
+        world.produce("jobs", 0..3, 3).await;
+        world.settle("jobs", 3, 0).await;
+        let (group, literal, all, delete, deny, allow) = (3, 3, 2, 6, 2, 3);
+        let pattern =
+            ResourcePattern { resource_type: group, name: "jobs".into(), pattern_type: literal };
+        let rule = |operation, permission| AclRule {
+            principal: "User:ANONYMOUS".into(),
+            host: "*".into(),
+            operation,
+            permission,
+        };
+        admin.create_acls(&pattern, &[rule(all, allow), rule(delete, deny)]).await.expect("ACLs");
+        world.env.sleep(SECOND).await;
+        let deletion = Deletion::plan(admin, &world.queue("jobs").await).await.expect("a plan");
+        let error = deletion.execute(admin).await.expect_err("a denial").to_string();
+        assert!(error.contains("nothing was deleted"), "{error}");
+        world.settle("jobs", 3, 0).await;
     });
 }

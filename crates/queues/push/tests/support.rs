@@ -30,11 +30,17 @@ pub(crate) struct World {
     pub(crate) env: Env,
     pub(crate) brokers: Vec<SimNode>,
     pub(crate) admin: Admin,
+    /// Otherwise clients may use the resources that have no ACL.
+    is_super_user: bool,
     /// Of the broker that started last.
     scheduler: Arc<Mutex<Weak<Scheduler>>>,
 }
 
 pub(crate) fn run(seed: u64, size: usize, test: impl AsyncFnOnce(&World)) {
+    run_as(true, seed, size, test);
+}
+
+pub(crate) fn run_as(is_super_user: bool, seed: u64, size: usize, test: impl AsyncFnOnce(&World)) {
     let filter = std::env::var("LOG").unwrap_or_else(|_| "off".to_owned());
     let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
     let sim = Sim::new(seed);
@@ -44,7 +50,7 @@ pub(crate) fn run(seed: u64, size: usize, test: impl AsyncFnOnce(&World)) {
     let config = ClientConfig::new(&servers.join(","), "test").expect("addresses");
     let brokers = (1..=size).map(|id| sim.node(&format!("broker{id}"))).collect();
     let admin = Admin::new(&Cluster::new(&env, config));
-    let world = World { admin, sim, env, brokers, scheduler: Arc::default() };
+    let world = World { admin, sim, env, brokers, is_super_user, scheduler: Arc::default() };
     world.sim.block_on(async {
         (0..size).for_each(|index| world.start(index));
         let brokers = || world.admin.cluster().metadata(Some(&[]));
@@ -127,7 +133,11 @@ impl World {
             ("encryption.key.file", "/keys"),
             ("push.allowed.urls", "http://target/hooks"),
             ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-            ("super.users", "User:ANONYMOUS"),
+            if self.is_super_user {
+                ("super.users", "User:ANONYMOUS")
+            } else {
+                ("allow.everyone.if.no.acl.found", "true")
+            },
         ] {
             settings.set(name, value, Origin::CommandLine);
         }

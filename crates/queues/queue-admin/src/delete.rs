@@ -9,6 +9,8 @@ use crate::describe::all_settings;
 use crate::{Error, Queue, amqp, settings};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The bits of Delete and AlterConfigs in "authorized operations".
+const GROUP_OPERATIONS: i32 = (1 << 6) | (1 << 11);
 
 /// The plan to delete a queue.
 pub struct Deletion {
@@ -58,6 +60,14 @@ impl Deletion {
     /// A step was rejected. The deletion can be planned again.
     pub fn execute<'a>(&'a self, admin: &'a Admin) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
+            let (cluster, group) = (admin.cluster(), self.queue.group());
+            let allowed = admin.share_group_operations(&group).await?;
+            if allowed.is_some_and(|bits| (bits & GROUP_OPERATIONS) != GROUP_OPERATIONS) {
+                return Err(Error::Rejected(format!(
+                    "deleting queue {group} requires the Delete and AlterConfigs permissions on \
+                     its group; nothing was deleted"
+                )));
+            }
             // The topics go first, because only the settings say which they are.
             let topics: Vec<Str> = self.topics.iter().map(|topic| Str::copy_from(topic)).collect();
             if !topics.is_empty() {
@@ -67,7 +77,6 @@ impl Deletion {
             }
             let changes = self.queue.settings.0.keys().map(|name| (name.clone(), None)).collect();
             settings::write(admin, &self.queue.name, &changes).await?;
-            let (cluster, group) = (admin.cluster(), self.queue.group());
             let deadline = cluster.env().now() + cluster.config().api_timeout;
             loop {
                 match admin.delete_group(&group).await {

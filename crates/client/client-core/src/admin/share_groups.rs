@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use wire::Str;
 use wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -13,6 +12,7 @@ use wire::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
 };
+use wire::{ErrorCode, Str};
 
 use super::groups::nothing;
 use super::{Admin, Partitions, by_topic};
@@ -46,6 +46,31 @@ impl Admin {
                 let described = response.groups.into_iter().next().ok_or_else(nothing)?;
                 check(described.error_code, described.error_message.as_deref())?;
                 Ok(described)
+            })
+            .await
+        })
+    }
+
+    /// Returns this client's "authorized operations" on a share group; `None` if the coordinator
+    /// omits them, or the group does not exist.
+    ///
+    /// # Errors
+    /// The coordinator rejects the request.
+    pub fn share_group_operations<'a>(&'a self, group: &'a Str) -> CallFuture<'a, Option<i32>> {
+        Box::pin(async move {
+            let request = |_| ShareGroupDescribeRequest {
+                group_ids: vec![group.clone()],
+                include_authorized_operations: true,
+                ..ShareGroupDescribeRequest::default()
+            };
+            self.call_coordinator(group, i16::MAX, request, |response| {
+                let described = response.groups.into_iter().next().ok_or_else(nothing)?;
+                if described.error_code == ErrorCode::GroupIdNotFound.code() {
+                    return Ok(None);
+                }
+                check(described.error_code, described.error_message.as_deref())?;
+                let bits = described.authorized_operations;
+                Ok((bits >= 0).then_some(bits))
             })
             .await
         })
