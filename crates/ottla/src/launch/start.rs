@@ -113,7 +113,8 @@ pub(crate) struct Beginning {
 impl Beginning {
     fn start_logging(&self) -> Result<std::sync::Arc<node::Loggers>, StartError> {
         let loggers = logging::start(self.log.as_deref(), self.log_format)?;
-        self.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        let unresolved = config_providers::warnings(&self.settings);
+        self.warnings.iter().chain(&unresolved).for_each(|warning| tracing::warn!("{warning}"));
         Ok(loggers)
     }
 }

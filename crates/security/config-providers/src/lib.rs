@@ -133,6 +133,24 @@ pub fn resolve(
     Ok(())
 }
 
+/// Returns a warning for each setting with a placeholder whose provider is not declared. As in
+/// Apache Kafka, the placeholder itself is then the value, even of a password.
+pub fn warnings(settings: &StaticConfig) -> Vec<String> {
+    let declared = settings.get(PROVIDERS).unwrap_or_default();
+    let is_declared = |provider: &str| declared.split(',').any(|it| it.trim() == provider);
+    let mut warnings = Vec::new();
+    for (name, text) in settings.iter().filter(|(name, _)| !is_own(name)) {
+        if substitute(text, &|it| (!is_declared(it.provider)).then_some(Err(String::new())))
+            .is_err()
+        {
+            warnings.push(format!(
+                "a placeholder in {name} is used literally: its provider is not in {PROVIDERS}"
+            ));
+        }
+    }
+    warnings
+}
+
 fn is_own(setting: &str) -> bool {
     setting.starts_with(PROVIDERS)
 }

@@ -53,6 +53,15 @@ fn values_are_resolved_once_and_never_described() {
 }
 
 #[test]
+fn a_placeholder_of_an_undeclared_provider_is_reported_without_its_value() {
+    let settings = ["plugin.a=${env:APP_LOOP}", "plugin.b=${topic}", "plugin.c=${flie:/run/a:b}"];
+    assert_eq!(
+        crate::warnings(load(&settings).unwrap().static_config()),
+        ["a placeholder in plugin.c is used literally: its provider is not in config.providers"]
+    );
+}
+
+#[test]
 fn a_misspelled_restriction_is_rejected() {
     let settings = ["broker.rack=${dir:/run:other}", "config.providers.dir.param.allowed.path=/x"];
     assert!(load(&settings).unwrap_err().contains("param.allowed.path is unknown"));
