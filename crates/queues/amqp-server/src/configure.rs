@@ -26,6 +26,8 @@ const INITIAL: [&str; 5] = [
     "share.auto.offset.reset",
     "share.isolation.level",
 ];
+/// The topic settings that decide when records are deleted.
+const CLEANUP: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
 /// The sources of the settings that a topic or a group has itself.
 const OWN_SOURCES: [i8; 2] = [1, 8];
 /// A change is made again, after ever longer pauses, until the brokers report it.
@@ -127,13 +129,20 @@ impl Node {
             if present.get(&name).is_some_and(|old| *old == value || !replaces) {
                 continue;
             }
-            let change = vec![(name.clone(), ConfigChange::Set(value))];
+            let change = vec![(name.clone(), ConfigChange::Set(value.clone()))];
             match repeating(admin, || admin.alter_configs(TOPIC_RESOURCE, topic, change.clone()))
                 .await
             {
                 Err(error)
                     if is_code(&error, ErrorCode::PolicyViolation)
                         && BOUNDED_BY_TENANT.contains(&&*name) => {}
+                Ok(()) if replaces && CLEANUP.contains(&&*name) => {
+                    let old = present.get(&name).map_or("the default", Str::as_str);
+                    tracing::warn!(
+                        "an AMQP queue has adopted topic {topic}, and changed its {name} from \
+                         {old} to {value}"
+                    );
+                }
                 result => result?,
             }
         }
