@@ -134,15 +134,18 @@ impl Admin {
     }
 
     /// Returns the setting that encrypts a new topic like the first of these existing ones that is
-    /// encrypted at rest. A topic whose settings the client may not describe does not count.
+    /// encrypted at rest. A topic whose settings the client may not describe does not count, and
+    /// is logged.
     ///
     /// # Errors
     /// The request failed, or a topic does not exist.
     pub fn encryption_of<'a>(&'a self, topics: &'a [Str]) -> CallFuture<'a, Option<(Str, Str)>> {
         let describe = move || async move {
-            for (_, entries) in self.describe_configs(TOPIC_RESOURCE, topics).await? {
+            let mut denied = Vec::new();
+            for (topic, entries) in self.describe_configs(TOPIC_RESOURCE, topics).await? {
                 let entries = match entries {
                     Err(Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
+                        denied.push(topic.to_string());
                         continue;
                     }
                     entries => entries?,
@@ -151,6 +154,13 @@ impl Admin {
                 if let Some(key) = entry.and_then(|it| it.value).filter(|key| !key.is_empty()) {
                     return Ok(Some((Str::from_static(ENCRYPTION_KEY), key)));
                 }
+            }
+            if !denied.is_empty() {
+                tracing::warn!(
+                    "cannot tell whether these topics are encrypted at rest, so topics derived from \
+                     them inherit no key; grant DescribeConfigs on: {}",
+                    denied.join(", ")
+                );
             }
             Ok(None)
         };
