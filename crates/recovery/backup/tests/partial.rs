@@ -1,7 +1,7 @@
 //! Backups of some topics: those that are selected, or those that can be read.
 
 use backup::{CreateOptions, Created, Error, Passphrase, Progress, RestoreOptions, Selection};
-use client_core::{ConfigChange, NewTopic};
+use client_core::{AclRule, ConfigChange, NewTopic, ResourcePattern};
 use encryption::KeyStore;
 use wire::Str;
 
@@ -198,5 +198,50 @@ fn a_topic_that_is_restored_with_fewer_replicas_has_a_warning() {
         }
         let warnings = world.restore(&small, &renamed("orders", "c")).await.expect("a restore");
         assert!(warnings.concat().contains("replication factor of c from 3 to 1"), "{warnings:?}");
+    });
+}
+
+#[test]
+fn a_user_who_may_not_describe_all_topics_gets_a_warning() {
+    run(1, async |world| {
+        let settings = [
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("allow.everyone.if.no.acl.found", "true"),
+        ];
+        let site = world.site("site", 1, &settings).await;
+        site.create("orders", 1, &[]).await;
+        site.create("ledger", 1, &[]).await;
+        // The ACL for ann closes all topics to other users.
+        for (user, topic, is_hidden) in
+            [("User:ANONYMOUS", "orders", false), ("User:ann", "*", true)]
+        {
+            let pattern =
+                ResourcePattern { resource_type: 2, name: Str::from(topic), pattern_type: 3 };
+            let (principal, host) = (Str::from(user), Str::from("*"));
+            let rule = AclRule { principal, host, operation: 2, permission: 3 };
+            site.admin().create_acls(&pattern, &[rule]).await.expect("an ACL");
+            world.env.sleep(SECOND).await;
+            let created = create(world, &site, &CreateOptions::default()).await.expect("a backup");
+            assert_eq!(created.warnings.concat().contains("may not describe"), is_hidden);
+        }
+    });
+}
+
+#[test]
+fn a_restore_warns_of_a_partly_expired_topic() {
+    run(1, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        site.create("orders", 2, &[("retention.ms", "60000")]).await;
+        write(&site.producer(None), "orders", 0, "k", Some("old")).await;
+        world.env.sleep(SECOND * 40).await;
+        write(&site.producer(None), "orders", 1, "k", Some("new")).await;
+        world.backup(&site).await;
+        for has_expired in [false, true] {
+            let options = renamed("orders", "copy");
+            let plan = backup::Plan::new(&site.cluster, &world.store, &options).await;
+            let warnings = plan.expect("a plan").warnings.concat();
+            assert_eq!(warnings.contains("oldest records"), has_expired, "{warnings}");
+            world.env.sleep(SECOND * 30).await;
+        }
     });
 }

@@ -7,7 +7,7 @@ use job_status::Units;
 use sorting::SharedSort as _;
 use system_topics::settings::MIRROR_LINK;
 use system_topics::{CONSUMER_OFFSETS, Names};
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use super::probe::{is_wanted, probe};
 use super::upload::Uploader;
@@ -21,6 +21,10 @@ use crate::selection::{matches, matches_any};
 use crate::{Error, gate, topics};
 
 const ADDRESSES_MAX: usize = 8;
+/// A topic that does not exist. Only a permission for all topics is expected to cover it.
+const ANY_TOPIC: &str = "ottla-backup-permission-check";
+const HIDDEN_TOPICS: &str = "the backup lacks any topics that its user may not describe; grant \
+    access to all topics, or select some with --topic";
 
 pub(super) struct Described {
     pub(super) cut: Cut,
@@ -61,14 +65,28 @@ async fn try_describe(
     let has_topic = |name: &str| is_wanted(name, options, &uploader.failures);
     let mut cut =
         uploader.hold.cut(Scope { has_topic: &has_topic, has_groups: true, names: &names }).await?;
-    let warnings = check_patterns(options, &cut.layout)?;
+    let mut warnings = check_patterns(options, &cut.layout)?;
     groups.append(&mut cut.groups);
     groups.retain(|group| !group.offsets.is_empty());
     groups.shared_sort_by(|a, b| a.id.cmp(&b.id));
     settings(uploader, options, &cut, &names).await?;
     uploader.manifest.contents.groups = groups;
     let arrivals = arrivals::read(cluster, &cut.layout).await;
+    if options.selection.topics.is_empty()
+        && !uploader.manifest.contents.acls.is_empty()
+        && may_hide_topics(cluster).await
+    {
+        warnings.push(HIDDEN_TOPICS.to_owned());
+    }
     Ok(Described { cut, arrivals, warnings })
+}
+
+/// Brokers leave forbidden topics out of a list, but return an error for one that is named.
+async fn may_hide_topics(cluster: &Cluster) -> bool {
+    let names = [Str::from_static(ANY_TOPIC)];
+    let denied = ErrorCode::TopicAuthorizationFailed.code();
+    let response = cluster.metadata(Some(&names)).await;
+    response.is_ok_and(|it| it.topics.iter().any(|topic| topic.error_code == denied))
 }
 
 /// Gives the uploader a new manifest with settings, access rules and empty topics.

@@ -31,6 +31,7 @@ impl Plan {
                 listed(&changed)
             ));
         }
+        let mut shortened = BTreeSet::new();
         for topic in &self.topics {
             let (name, copy) = (&topic.name, self.copy_at(topic.origins[0]));
             // A whole restore has one warning for all topics.
@@ -43,10 +44,14 @@ impl Plan {
                     copy.replication_factor
                 ));
             }
-            if self.has_expired(topic) {
+            let pieces = || topic.parts.iter().flat_map(|it| it.kept());
+            let timestamps = || pieces().map(|it| it.chunk.max_timestamp).filter(|it| *it >= 0);
+            if timestamps().max().is_some_and(|it| self.has_expired(topic, it)) {
                 warnings.push(format!(
                     "retention will delete all records of {name}; --set retention.ms=-1 keeps them"
                 ));
+            } else if timestamps().min().is_some_and(|it| self.has_expired(topic, it)) {
+                shortened.insert(name.as_str().to_owned());
             }
             let is_known = topic.row.is_some_and(|row| row.holds_secrets);
             if self.is_whole && copy.is_secret && !is_known {
@@ -60,6 +65,12 @@ impl Plan {
                      name; new backups store it {how} unless a setting or --secret-topic names it"
                 ));
             }
+        }
+        if !shortened.is_empty() {
+            warnings.push(format!(
+                "the oldest records of these topics have expired; --set retention.ms=-1 keeps them: {}",
+                listed(&shortened)
+            ));
         }
         self.warnings.append(&mut warnings);
     }
@@ -190,14 +201,11 @@ impl Plan {
         changed
     }
 
-    fn has_expired(&self, topic: &TopicPlan) -> bool {
+    fn has_expired(&self, topic: &TopicPlan, timestamp: i64) -> bool {
         let copy = self.copy_at(topic.origins[0]);
         let set = topic.settings.get("retention.ms").and_then(|text| text.parse().ok());
         let retention_ms = set.filter(|_| copy.retention_ms >= 0).unwrap_or(copy.retention_ms);
-        let newest =
-            topic.parts.iter().flat_map(|it| it.kept()).map(|it| it.chunk.max_timestamp).max();
         let now_ms = self.cluster.env().clock().wall_ms();
-        retention_ms >= 0
-            && newest.is_some_and(|newest| newest >= 0 && now_ms - newest > retention_ms)
+        retention_ms >= 0 && now_ms - timestamp > retention_ms
     }
 }
