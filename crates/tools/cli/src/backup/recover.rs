@@ -18,7 +18,8 @@ use crate::{Context, Format, take_over};
 const REPEAT_WITHIN_MS: i64 = 3_600_000;
 const ON_ACTIVATION: &str = "Activation starts the jobs, alerts and scheduled backups, and takes \
     over Iceberg tables and replication slots. Tables go back to their topics, and built-in CDC takes \
-    a new snapshot if changes are missing. Java sources are not checked: reset the offsets of \
+    a new snapshot if changes are missing. MongoDB's snapshot writes no deletes, so its topics keep \
+    the documents that were deleted meanwhile. Java sources are not checked: reset the offsets of \
     Debezium's PostgreSQL jar, unless its slot has kept the changes.";
 const OMITTED: &str = "that needs its service's topic, from a backup with a passphrase";
 const HELD: &str = "All jobs are held. To replace the source, run `ottla recover --activate`.";

@@ -16,7 +16,7 @@ use super::{PAUSE, abridged, print};
 
 /// How long the controller may take without moving a leader.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
-const BROKER_RESOURCE: i8 = 4;
+pub(super) const BROKER_RESOURCE: i8 = 4;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 

@@ -1,15 +1,17 @@
 //! `ottla cluster drain`: a node leaves the cluster for good.
 
 use clap::Args;
-use client_core::{Admin, Partitions};
+use client_core::{Admin, ConfigEntry, Partitions};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
 use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of};
 use sorting::SharedSort as _;
-use wire::{ErrorCode, Uuid};
+use system_topics::settings::WAREHOUSE_BROKER;
+use wire::{ErrorCode, Str, Uuid};
 
 use super::super::Context;
 use super::super::show::{Cell, counted, titled_table};
+use super::demote::BROKER_RESOURCE;
 use super::moving::carry_out_while_led;
 use super::{PAUSE, Speed, cost_of, listed, patiently, print, quorum_of, size};
 
@@ -66,6 +68,13 @@ impl Drain {
                 context,
                 &format!("Node {node} has the only up-to-date replica of: {}.", listed(&lost)),
             )?;
+        }
+        if has_warehouse(&context.admin, &survey, node).await {
+            context.terminal.print_error(format!(
+                "node {node} has the Iceberg tables in its data directory, and a drain does not \
+                 move them. Before you stop it, set iceberg.warehouse.url on all brokers, and run \
+                 `ottla table move`"
+            ));
         }
         if !execute {
             return print(
@@ -172,6 +181,30 @@ impl Drain {
     }
 }
 
+/// Whether the default warehouse is in use, and on this node. A drain does not depend on the answer.
+async fn has_warehouse(admin: &Admin, survey: &Survey, node: i32) -> bool {
+    let Some(live) = survey.brokers.iter().find(|it| !it.is_fenced) else { return false };
+    let mut settings = Vec::new();
+    for name in [Str::new(), Str::from(live.broker_id.to_string())] {
+        let described = admin.describe_config_synonyms(BROKER_RESOURCE, &name).await;
+        settings.extend(described.unwrap_or_default());
+        if warehouse_broker(&settings) != Some(node) {
+            return false;
+        }
+    }
+    true
+}
+
+/// The broker stays recorded after the tables have moved to a shared warehouse.
+fn warehouse_broker(settings: &[ConfigEntry]) -> Option<i32> {
+    let find = |name: &str| settings.iter().find(|it| it.name.as_str() == name);
+    let is_set = |name: &str| find(name).is_some_and(|it| it.value.as_deref() != Some(""));
+    if is_set("iceberg.warehouse.url") || is_set("iceberg.catalog.uri") {
+        return None;
+    }
+    find(WAREHOUSE_BROKER)?.value.as_deref()?.parse().ok()
+}
+
 /// Waits until an observer has taken the vote of the removed node, which a node that was started
 /// with `--join` does by itself. Two voters do not survive the loss of either.
 async fn wait_for_voters(context: &mut Context<'_>) {
@@ -273,5 +306,24 @@ async fn remove_voter(admin: &Admin, node: i32) -> Result<bool, Error> {
     match admin.remove_voter(node, voter.replica_directory_id).await {
         Err(client_core::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }) => Ok(false),
         done => Ok(done.map(|()| true)?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_has_the_warehouse_until_a_shared_one_is_set() {
+        let entry = |name: &str, value: &str| ConfigEntry {
+            name: Str::copy_from(name),
+            value: Some(Str::copy_from(value)),
+            ..ConfigEntry::default()
+        };
+        assert_eq!(warehouse_broker(&[]), None);
+        for (url, expected) in [("", Some(2)), ("s3://lake", None)] {
+            let settings = [entry(WAREHOUSE_BROKER, "2"), entry("iceberg.warehouse.url", url)];
+            assert_eq!(warehouse_broker(&settings), expected);
+        }
     }
 }
