@@ -112,6 +112,11 @@ impl SwitchPlan {
             plan.add_cut(state, report, part.is_none());
         }
         let SwitchPlan { steps, warnings, topics, groups } = &mut plan;
+        if scope.fence && part.is_none() && state.schemas.is_some() {
+            let text = "Leave the source's registry writable. Its later schemas are not copied, so \
+                        restart clients with this cluster's registry.";
+            steps.push(text.to_owned());
+        }
         if (part.is_none() && state.reserves_schema_ids())
             || topics.iter().any(|it| has_schemas(it))
         {
