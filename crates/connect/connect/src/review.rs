@@ -1,5 +1,6 @@
 //! Finds the settings of a connector that would have no effect: those of the connector itself, of its
-//! converters, transforms and predicates, and of its clients.
+//! converters, transforms and predicates, and of its clients. Also finds converters that would
+//! rewrite the records of MirrorMaker 2.
 
 use std::collections::BTreeMap;
 
@@ -39,6 +40,7 @@ const PLUGIN: &[Compat] = &[
     Compat::harmless("plugin.version"),
 ];
 
+const MIRROR_SOURCE: &str = "org.apache.kafka.connect.mirror.MirrorSourceConnector";
 const JAVA_CLASS: &str = "Java classes cannot be loaded";
 
 /// The settings after `producer.override.`, `consumer.override.` and `admin.override.`.
@@ -101,6 +103,10 @@ pub(crate) fn review(
     let mut unclaimed = Unclaimed { values: connector.values().clone(), review: Review::default() };
     for side in ["key.converter", "value.converter", "header.converter"] {
         unclaimed.converter(catalogue, side, worker);
+        if plugin.connector().description().class == MIRROR_SOURCE {
+            let class = connector.given(side).or_else(|| worker.given(side));
+            unclaimed.review.unknown.extend(rewriting(catalogue, side, class));
+        }
     }
     for alias in connector.list(&TRANSFORMS).unwrap_or_default() {
         let prefix = format!("transforms.{alias}.");
@@ -125,6 +131,15 @@ pub(crate) fn review(
     let defined = [connector.settings(), OF_ALL, of_kind].concat();
     unclaimed.check("", &defined, &[connector.description().compat, RUNTIME].concat());
     unclaimed.review
+}
+
+/// Returns a warning unless the converter passes bytes through, which the default ones do not.
+fn rewriting(catalogue: &Catalogue, side: &str, class: Option<&str>) -> Option<SettingError> {
+    let converter = class.and_then(|it| catalogue.converter(it.trim()));
+    let reason = "is not ByteArrayConverter, so the copied records differ from the source's";
+    converter
+        .is_none_or(|it| !it.class.ends_with(".ByteArrayConverter"))
+        .then(|| SettingError::new(side, reason))
 }
 
 /// The settings that no part of the connector has taken yet, and the findings so far.
@@ -225,6 +240,14 @@ mod tests {
             ("consumer.override.max.poll.records", "5"),
         ];
         assert_eq!(findings(&[], &connector), [[""; 0]; 2]);
+    }
+
+    #[test]
+    fn only_the_byte_array_converter_keeps_mirrored_records() {
+        let catalogue = Catalogue::new(crate::file_connectors(&env::Env::sim(1)), &[]);
+        let classes = [None, Some("JsonConverter"), Some(" ByteArrayConverter")];
+        let warns = classes.map(|it| rewriting(&catalogue, "key.converter", it).is_some());
+        assert_eq!(warns, [true, true, false]);
     }
 
     #[test]
