@@ -72,7 +72,7 @@ impl Drain {
         if has_warehouse(&context.admin, &survey, node).await {
             context.terminal.print_error(format!(
                 "node {node} has the Iceberg tables in its data directory, and a drain does not \
-                 move them. Before you stop it, set iceberg.warehouse.url on all brokers, and run \
+                 move them. First set iceberg.warehouse.url on all brokers, and run \
                  `ottla table move`"
             ));
         }
