@@ -231,7 +231,7 @@ impl Commands {
     ) -> Result<Vec<(i32, i64)>, Refusal> {
         let (topic, _) = self.readable(sender, topic)?;
         let Tables(shared) = self.0.runner().await.map_err(rejected)?;
-        let group = Str::copy_from(&format!("{}{topic}", system_topics::ICEBERG_GROUP_PREFIX));
+        let group = group_of(&topic);
         let committed =
             Admin::new(&shared.cluster).group_offsets(&group, None).await.map_err(rejected)?;
         Ok(committed.iter().map(|(at, it)| (at.1, it.offset)).collect())
@@ -267,14 +267,29 @@ impl Commands {
         }
         let permit = self.0.host.admit(&topic).map_err(rejected)?;
         tracing::info!(topic, "{} drops the table {name}", sender.principal);
+        let ends_group = written.is_none() && !table.ends_with(config::iceberg::ERRORS_SUFFIX);
         self.with_catalog(move |catalog| async move {
             let _permit = permit;
             for other in others {
                 catalog.drop_table(&other, true).await?;
             }
-            catalog.drop_table(&name, true).await.map(|_| Vec::new())
+            catalog.drop_table(&name, true).await
         })
-        .await
+        .await?;
+        if ends_group {
+            self.delete_group(&topic).await;
+        }
+        Ok(Vec::new())
+    }
+
+    /// Deletes the group that shows a table's lag. A failure only warns, since the table is gone.
+    async fn delete_group(&self, topic: &str) {
+        let Ok(Tables(shared)) = self.0.runner().await else { return };
+        let (admin, group) = (Admin::new(&shared.cluster), group_of(topic));
+        match admin.delete_group(&group).await {
+            Ok(()) | Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {}
+            Err(error) => tracing::warn!("cannot delete group {group}: {error}"),
+        }
     }
 
     /// The list also has a table whose metadata is lost.
@@ -335,6 +350,10 @@ impl Commands {
 fn is_busy(status: &Status) -> bool {
     let has_work = status.is_rebuilding || status.replay.is_some_and(|it| !it.is_done);
     status.state == State::Starting || status.state == State::Running && has_work
+}
+
+fn group_of(topic: &str) -> Str {
+    Str::copy_from(&format!("{}{topic}", system_topics::ICEBERG_GROUP_PREFIX))
 }
 
 fn name_of(table: &TopicTable<'_>) -> TableName {
