@@ -82,8 +82,14 @@ pub enum BackupCommand {
         /// Keeps the backups that are younger than this, such as 12h or 30d.
         #[arg(long, value_name = "DURATION", value_parser = duration)]
         keep_within: Option<i64>,
-        /// Applies --keep-last and --keep-within only to the backups of this cluster.
-        #[arg(long, value_name = "ID", env = "OTTLA_BACKUP_CLUSTER_ID")]
+        /// Applies the retention only to the backups of this cluster (or OTTLA_BACKUP_CLUSTER_ID).
+        #[arg(
+            long,
+            value_name = "ID",
+            env = "OTTLA_BACKUP_CLUSTER_ID",
+            hide_env = true,
+            allow_hyphen_values = true
+        )]
         cluster_id: Option<String>,
         /// Deletes only this backup, even if it is the newest. Can be repeated.
         #[arg(long = "backup", value_name = "ID", conflicts_with_all = ["keep_last", "keep_within"])]
