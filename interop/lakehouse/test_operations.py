@@ -108,6 +108,7 @@ def test_a_table_outlives_its_setting_until_it_is_dropped(lake):
     assert list(cli.tables()) == [ORDERS] and list(lake.node.folder.rglob("*.parquet"))
     cli(f"table drop {ORDERS}")
     assert cli.tables() == {} and not list(lake.node.folder.rglob("*.parquet"))
+    assert "_ottla_iceberg.orders" not in ottla("kafka-groups", "--list", "--bootstrap-server", lake.bootstrap)
     assert "there is no table" in cli.error(f"table drop {ORDERS}")
 
 
