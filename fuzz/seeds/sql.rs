@@ -7,7 +7,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
     let directory = crate::corpus("sql_statement");
     fs::create_dir_all(&directory)?;
-    let guide = fs::read_to_string(root.join("../docs/guide/sql-language.md"))?;
+    let guide = fs::read_to_string(root.join("../docs/guide/ksqldb/language.md"))?;
     let blocks = guide.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next());
     for (index, block) in blocks.enumerate() {
         fs::write(directory.join(format!("seed-{index}")), block)?;

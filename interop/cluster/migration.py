@@ -1,6 +1,6 @@
 """A cluster of Apache Kafka becomes one of Ottla, node by node and under load, and goes back.
 
-Runs the commands of docs/guide/migration.md as they stand there, on three nodes of Apache Kafka, first those of the way there
+Runs the commands of docs/guide/migration/README.md as they stand there, on three nodes of Apache Kafka, first those of the way there
 for each node, then those of the way back. An idempotent producer writes meanwhile, and a group reads and commits: nothing
 that was acknowledged may be lost or doubled, and what the group read is what the log holds. Java clients produce and
 consume once all nodes are Ottla's.
@@ -25,7 +25,7 @@ from harness import nodes
 from harness.crash import PARTITIONS, QUIET, TOPIC, Member, Sender, judge, read_log
 from harness.waiting import until
 
-PAGE = nodes.ROOT / "docs" / "guide" / "migration.md"
+PAGE = nodes.ROOT / "docs" / "guide" / "migration" / "README.md"
 HEADING = "## Rolling migration"
 
 

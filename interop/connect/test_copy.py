@@ -28,7 +28,7 @@ def copy(here: Here, words: str, fails: bool = False) -> str:
 
 
 def check_guide(here: Here, postgres: Postgres) -> None:
-    for commands, wanted in blocks(ROOT / "docs" / "guide" / "database-copy.md"):
+    for commands, wanted in blocks(ROOT / "docs" / "guide" / "cdc" / "database-copy.md"):
         if wanted is None:
             assert "warning" not in here.run(commands)
         else:

@@ -1,4 +1,4 @@
-"""The commands of docs/guide/cdc-pipeline.md work against PostgreSQL, ClickHouse and MinIO."""
+"""The commands of docs/guide/cdc/pipeline.md work against PostgreSQL, ClickHouse and MinIO."""
 
 import os
 from contextlib import ExitStack
@@ -45,7 +45,7 @@ def test_commands_of_the_guide(directory: Path, stack: ExitStack, binary: Path) 
     here = Here(directory, {5432: postgres.port, 8123: clickhouse.port, 9000: minio.port}, environment)
     keys = f"AWS_ACCESS_KEY_ID={minio.KEY} AWS_SECRET_ACCESS_KEY={minio.SECRET} AWS_DEFAULT_REGION=us-east-1"
     here.run(f"{keys} aws --endpoint-url http://localhost:9000 s3 mb s3://lake")
-    for commands, wanted in blocks(ROOT / "docs" / "guide" / "cdc-pipeline.md"):
+    for commands, wanted in blocks(ROOT / "docs" / "guide" / "cdc" / "pipeline.md"):
         if wanted is None:
             assert "warning" not in here.run(commands).lower()
         else:

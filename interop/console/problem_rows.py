@@ -18,7 +18,7 @@ from harness.formation import start
 from harness.hosts import Fault
 from harness.waiting import until
 
-#: The delays of docs/guide/problems.md. That of a crash includes the broker's session.
+#: The delays of docs/guide/monitoring/problems.md. That of a crash includes the broker's session.
 RETRY_SECONDS, CRASH_SECONDS, QUORUM_SECONDS = 120, 19, 30
 BACKUP_GRACE_SECONDS = 300
 BRIEF_SECONDS = 8

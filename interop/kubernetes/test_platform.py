@@ -26,7 +26,7 @@ DELETE = {"spec": {"deletionPolicy": "Delete"}}
 
 
 def example(name: str) -> Object:
-    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/guide/kubernetes-platform.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/guide/kubernetes/platform.md").read_text(), re.DOTALL)
     found: Object = next(it for it in map(yaml.safe_load, blocks) if it["metadata"]["name"] == name)
     return found
 

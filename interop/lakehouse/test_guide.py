@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guide/iceberg.md as they stand there."""
+"""Runs the commands of docs/guide/iceberg/README.md as they stand there."""
 
 import os
 import sys
@@ -34,7 +34,7 @@ def test_guide(directory, stack, binary):
     environment = {**os.environ, "PATH": f"{tools}:{postgres.programs}:{os.environ['PATH']}", "HOME": str(directory),
                    "PGPORT": str(postgres.port), "OTTLA_SERVER": lake.bootstrap, "OTTLA_CONNECT": connect}
     shell = page.Here(directory, {5432: postgres.port, 8181: lake.url.rsplit(":", 1)[1]}, environment)
-    for commands, wanted in page.blocks(nodes.ROOT / "docs" / "guide" / "iceberg.md"):
+    for commands, wanted in page.blocks(nodes.ROOT / "docs" / "guide" / "iceberg" / "README.md"):
         if wanted is None:
             shell.run(commands)
         else:

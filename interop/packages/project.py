@@ -24,7 +24,7 @@ PLATFORM = f"{sys.platform}-{'x64' if platform.machine() == 'x86_64' else 'arm64
 
 def guide_block(start: str) -> str:
     """Returns the one code block of the testing guide that starts with this text."""
-    page = (ROOT / "docs" / "guide" / "testing.md").read_text().replace("linux-x64", PLATFORM)
+    page = (ROOT / "docs" / "guide" / "testing" / "README.md").read_text().replace("linux-x64", PLATFORM)
     [block] = [it for it in re.findall(r"^```\w+\n(.*?)^```", page, re.S | re.M) if it.startswith(start)]
     return str(block)
 

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guide/sql.md as they stand there, against PostgreSQL on loopback."""
+"""Runs the commands of docs/guide/ksqldb/README.md as they stand there, against PostgreSQL on loopback."""
 
 import contextlib
 import os
@@ -29,7 +29,7 @@ def test_tutorial(directory: pathlib.Path, stack: contextlib.ExitStack, binary: 
         "OTTLA_SERVER": node.bootstrap,
     }
     here = page.Here(directory, {5432: postgres.port, 8088: node.url.rsplit(":", 1)[1]}, environment)
-    for commands, wanted in page.blocks(nodes.ROOT / "docs" / "guide" / "sql.md"):
+    for commands, wanted in page.blocks(nodes.ROOT / "docs" / "guide" / "ksqldb" / "README.md"):
         commands = commands.replace("'5432'", f"'{postgres.port}'")
         if wanted is None:
             here.run(commands)

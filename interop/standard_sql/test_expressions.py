@@ -21,7 +21,7 @@ pytestmark = pytest.mark.requires("PostgreSQL")
 
 FIRST, LAST = map(int, os.environ.get("EXPRESSION_SEEDS", "0:0").split(":"))
 FLOAT8 = (known_types["float8"].oid, -1)
-#: The rejections that docs/guide/standard-sql-types.md lists.
+#: The rejections that docs/guide/sql/types.md lists.
 LIMITS = re.compile("NaN or [Ii]nfinity|infinite numeric|multidimensional")
 #: Patterns of queries, with the code that we give or PostgreSQL gives, where the answers differ. "" is success.
 KNOWN_DIFFERENCES = [

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guide/standard-sql.md as they stand there."""
+"""Runs the commands of docs/guide/sql/README.md as they stand there."""
 
 import os
 import pathlib
@@ -9,7 +9,7 @@ from standard_node import StandardNode
 from harness import nodes, page
 from harness.servers import Postgres
 
-GUIDE = nodes.ROOT / "docs" / "guide" / "standard-sql.md"
+GUIDE = nodes.ROOT / "docs" / "guide" / "sql" / "README.md"
 
 
 @pytest.mark.requires("PostgreSQL")

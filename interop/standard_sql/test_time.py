@@ -7,7 +7,7 @@ from typing import Any
 import psycopg
 from standard_node import sqlstate
 
-GUIDE = pathlib.Path(__file__).parents[2] / "docs/guide/sql-time.md"
+GUIDE = pathlib.Path(__file__).parents[2] / "docs/guide/sql/time.md"
 WINDOWS = "SELECT count(*) FROM {} GROUP BY page, window_start, window_end"
 
 

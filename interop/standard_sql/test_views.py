@@ -22,7 +22,7 @@ from standard_node import StandardNode, sqlstate
 from harness.local_cluster import start
 from harness.waiting import until
 
-GUIDE = pathlib.Path(__file__).parents[2] / "docs/guide/sql-views.md"
+GUIDE = pathlib.Path(__file__).parents[2] / "docs/guide/sql/views.md"
 
 # Each gives the same rows or error code in PostgreSQL.
 DEFINITIONS = """

@@ -81,7 +81,7 @@ def guide_program(request: pytest.FixtureRequest) -> Iterator[Path]:
     if "STREAMS_GUIDE" in os.environ:
         yield nodes.ROOT / os.environ["STREAMS_GUIDE"]
         return
-    page = (nodes.ROOT / "docs" / "guide" / "stream-processing.md").read_text()
+    page = (nodes.ROOT / "docs" / "guide" / "streams" / "README.md").read_text()
     manifest, program = (re.findall(rf"```{kind}.*?\n(.*?)```", page, re.DOTALL)[0] for kind in ("toml", "rust"))
     # Cargo would find the checkout's configuration in any directory below it.
     with kept_after_failure(request.session) as crate:

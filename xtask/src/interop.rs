@@ -50,6 +50,5 @@ pub(crate) fn build(is_release: bool) -> Result<PathBuf, Box<dyn std::error::Err
 
 /// Returns where Cargo puts the binary.
 pub(crate) fn binary(is_release: bool) -> PathBuf {
-    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    workspace::root().join(target).join(if is_release { "release" } else { "debug" }).join("ottla")
+    workspace::target().join(if is_release { "release" } else { "debug" }).join("ottla")
 }

@@ -14,6 +14,7 @@ mod image;
 mod interop;
 mod layers;
 mod licenses;
+mod markdown;
 mod optimize;
 mod package;
 mod scripts;
@@ -43,7 +44,11 @@ const TASKS: &[Task] = &[
         run: ci::run,
     },
     Task { name: "codegen", about: "generate the protocol messages [--check]", run: run_codegen },
-    Task { name: "docs", about: "generate docs/reference [--check] [--no-build]", run: docs::run },
+    Task {
+        name: "docs",
+        about: "generate docs/reference [--check] [--no-build], or the site: --site [--no-rustdoc]",
+        run: docs::run,
+    },
     Task { name: "web", about: "build the console's frontend [--check]", run: run_web },
     Task { name: "tidy", about: "check source conventions, and links in docs", run: tidy::run },
     Task { name: "check-layers", about: "check dependencies against layers.txt", run: layers::run },

@@ -1,5 +1,4 @@
-//! `lint-workflows`: checks the workflows for GitHub Actions with actionlint, which is installed below
-//! `target/lint`.
+//! `lint-workflows`: checks the workflows for GitHub Actions with actionlint.
 
 use std::process::Command;
 
@@ -9,13 +8,7 @@ const VERSION: &str = "1.7.7";
 
 pub(crate) fn run(_arguments: &[String]) -> Outcome {
     let root = workspace::root();
-    let prefix = root.join(format!("target/lint/actionlint-{VERSION}"));
-    let program = prefix.join("bin/actionlint");
-    if !program.exists() {
-        let mut install = Command::new("micromamba");
-        install.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]);
-        workspace::output(install.arg(&prefix).arg(format!("actionlint={VERSION}")))?;
-    }
+    let program = workspace::conda_program("actionlint", VERSION)?;
     let files = std::fs::read_dir(root.join(".github/workflows"))?;
     let files = files.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
     let status = Command::new(program).args(files).current_dir(root).status()?;

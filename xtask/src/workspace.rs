@@ -67,6 +67,23 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Box<dyn Error>> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
+/// Returns Cargo's target directory.
+pub(crate) fn target() -> PathBuf {
+    root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
+/// Returns the path of a program from conda-forge, which is installed below `target/tools` once.
+pub(crate) fn conda_program(name: &str, version: &str) -> Result<PathBuf, Box<dyn Error>> {
+    let prefix = root().join(format!("target/tools/{name}-{version}"));
+    let program = prefix.join("bin").join(name);
+    if !program.exists() {
+        let mut install = Command::new("micromamba");
+        install.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]);
+        output(install.arg(&prefix).arg(format!("{name}={version}")))?;
+    }
+    Ok(program)
+}
+
 /// Returns the target triple of this host.
 pub(crate) fn host() -> Result<String, Box<dyn Error>> {
     let triple = output(Command::new("rustc").args(["--print", "host-tuple"]).current_dir(root()))?;

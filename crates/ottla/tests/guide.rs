@@ -17,10 +17,10 @@ impl Node {
     fn start(page: &str) -> Self {
         let name = format!("guide-{page}");
         let more = match page {
-            "encryption" => {
+            "security-encryption" => {
                 format!("encryption.key.file={}/{name}/ottla.keys\n", env!("CARGO_TARGET_TMPDIR"))
             }
-            _ if page.starts_with("sql") || ["README", "quickstart"].contains(&page) => {
+            _ if page.contains("sql") || ["README", "quickstart"].contains(&page) => {
                 "ksql.listeners=http://127.0.0.1:0\n".to_owned()
             }
             _ => String::new(),
@@ -158,27 +158,48 @@ fn blocks(page: &str) -> Vec<Block> {
     blocks
 }
 
+/// Returns the files below a directory.
+fn pages_in(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("a directory");
+    let paths = entries.map(|entry| entry.expect("a page").path());
+    paths.flat_map(|path| if path.is_dir() { pages_in(&path) } else { vec![path] }).collect()
+}
+
+/// Returns `cluster` for the guide's `cluster/README.md`, `cluster-scaling` for its
+/// `cluster/scaling.md`, and the file's stem for a page outside the guide.
+fn page_name(page: &Path, guide: &Path) -> String {
+    let page = page.with_extension("");
+    let name = page.strip_prefix(guide).ok().map(Path::as_os_str).or_else(|| page.file_name());
+    name.expect("a name").to_string_lossy().trim_end_matches("/README").replace('/', "-")
+}
+
 #[test]
 fn commands_of_the_guide_work() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let guide = std::fs::read_dir(root.join("docs/guide")).expect("the guide");
-    let mut pages: Vec<PathBuf> = guide.map(|entry| entry.expect("a page").path()).collect();
+    let guide = root.join("docs/guide");
+    let mut pages = pages_in(&guide);
+    pages.extend(pages_in(&root.join("docs/reference")));
     pages.push(root.join("README.md"));
-    pages.push(root.join("docs/reference/tools.md"));
     pages.sort();
-    let read = |name| std::fs::read_to_string(root.join("docs/guide").join(name)).expect("a page");
+    let read = |name| std::fs::read_to_string(guide.join(name)).expect("a page");
     for page in pages {
         let text = std::fs::read_to_string(&page).expect("a page");
         let blocks = blocks(&text);
         if blocks.is_empty() {
             continue;
         }
-        let name = page.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
+        let name = page_name(&page, &guide);
         let node = match &*name {
-            "cluster" | "scaling" | "upgrades" => Node::start_three(&read("cluster.md")),
-            "security" | "authorization" | "roles" | "service-accounts" | "tenants"
-            | "tenant-services" => Node::start_secure(&read("security.md")),
-            "disaster-recovery" | "migration-by-mirror" => {
+            "cluster" | "cluster-scaling" | "cluster-upgrades" => {
+                Node::start_three(&read("cluster/README.md"))
+            }
+            "security"
+            | "security-authorization"
+            | "security-roles"
+            | "security-service-accounts"
+            | "tenants"
+            | "tenants-services" => Node::start_secure(&read("security/README.md")),
+            "mirroring" | "migration-by-mirror" => {
                 let start = |side| Process::start_with(&format!("guide-{name}-{side}"), "");
                 Node::with(start("mirror"), vec![start("source")])
             }

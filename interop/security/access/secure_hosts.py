@@ -33,7 +33,7 @@ SECONDS = 60
 
 def guide(heading: str) -> list[str]:
     """Returns the commands of the first block under a heading."""
-    section = (ROOT / "docs/guide/security.md").read_text().split(f"\n## {heading}\n")[1]
+    section = (ROOT / "docs/guide/security/README.md").read_text().split(f"\n## {heading}\n")[1]
     return section.split("```console\n")[1].split("```")[0].splitlines()
 
 

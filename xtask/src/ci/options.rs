@@ -195,7 +195,7 @@ mod tests {
         assert_eq!([selected(""), selected("--budget 5")].concat(), selected("--full"));
         assert_eq!(selected("--full --budget 5"), selected("--full"));
         assert!(options("--budget 0").unwrap_err().contains("--budget"));
-        let change = Change::new(&["docs/guide/sql.md".to_owned()], &[]);
+        let change = Change::new(&["docs/guide/ksqldb/README.md".to_owned()], &[]);
         let options = options("--changed --budget 5").unwrap();
         let changed = steps::all().filter(|it| options.selects(it, Some(&change)));
         assert!(changed.map(|it| it.name).eq(selected("").into_iter().chain(["sql"])));

@@ -152,8 +152,8 @@ mod tests {
         let services = touched("crates/ottla/src/services/mod.rs", &crates);
         assert!(["amqp", "connect", "sql"].iter().all(|name| services.contains(name)));
         assert_eq!(touched("crates/sql/README.md", &crates), [""; 0]);
-        assert_eq!(touched("docs/guide/sql.md", &crates), ["sql"]);
-        assert_eq!(touched("docs/guide/tls.md", &crates), [""; 0]);
+        assert_eq!(touched("docs/guide/ksqldb/README.md", &crates), ["sql"]);
+        assert_eq!(touched("docs/guide/security/tls.md", &crates), [""; 0]);
         let suite = touched("interop/platform/shop/events.py", &crates);
         assert!(suite.contains(&"platform") && !suite.contains(&"amqp"));
         assert!(touched("interop/harness/nodes.py", &crates).contains(&"amqp"));

@@ -21,7 +21,7 @@ Each node serves these endpoints on a separate port, by default `http://localhos
 If the setting is unset and the port is in use, the node starts without the endpoints, so a second node on the same host needs no configuration.
 
 Metric names match what Apache Kafka dashboards expect from the JMX exporter (with Strimzi's rules) and from kafka_exporter.
-[Your own rules](../guide/monitoring.md#jmx-exporter-rules) see each metric as the MBean in the last column.
+[Your own rules](../guide/monitoring/README.md#jmx-exporter-rules) see each metric as the MBean in the last column.
 Each broker, partition and group is reported by exactly one node, so sums across nodes are correct.
 Empty labels are omitted: `kafka_server_brokertopicmetrics_bytesin_total` without `topic` is the total for all topics.
 Summaries have a `quantile` label (0.50, 0.75, 0.95, 0.98, 0.99, 0.999), and `_sum` and `_count` series that accumulate from startup.

@@ -1,11 +1,13 @@
 //! `docs [--check] [--no-build]`: generates the reference pages from the same tables that the code
-//! uses. `--no-build` leaves out the pages that the `ottla` binary prints.
+//! uses. `--no-build` leaves out the pages that the `ottla` binary prints. `docs --site` builds
+//! the documentation site instead.
 
 mod compat;
 mod config;
 mod errors;
 mod metrics;
 mod services;
+mod site;
 mod tools;
 
 use std::error::Error;
@@ -15,10 +17,14 @@ use crate::Outcome;
 use crate::workspace;
 
 pub(crate) fn run(arguments: &[String]) -> Outcome {
-    if let Some(other) = arguments.iter().find(|it| *it != "--check" && *it != "--no-build") {
+    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
+    let flags = if has("--site") { ["--site", "--no-rustdoc"] } else { ["--check", "--no-build"] };
+    if let Some(other) = arguments.iter().find(|it| !flags.contains(&it.as_str())) {
         return Err(format!("unexpected argument {other}").into());
     }
-    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
+    if has("--site") {
+        return site::build(!has("--no-rustdoc"));
+    }
     let documents = documents(!has("--no-build"))?;
     if has("--check") { check(documents) } else { write(documents) }
 }
@@ -34,7 +40,7 @@ fn documents(with_binary: bool) -> Result<Documents, Box<dyn Error>> {
         with_tables("docs/guide/ports.md", &[("listeners", services::listeners())])?,
         with_tables("COMPAT.md", &[("apis", compat::table(&workspace::root())?)])?,
         with_tables(
-            "docs/guide/overview.md",
+            "docs/guide/concepts/overview.md",
             &[("services", services::services()), ("topics", services::topics())],
         )?,
     ];

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use super::{Complaint, SourceFile, markdown};
+use super::{Complaint, SourceFile};
+use crate::markdown;
 
 /// The folders with which a path of the project begins.
 const ROOTS: &[&str] =

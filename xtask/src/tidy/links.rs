@@ -1,13 +1,11 @@
-//! Checks that links in Markdown lead to existing files and anchors, and that an index links to
-//! every page under `docs`. An index is a `README.md` that a page in the root, or another index,
-//! links to.
+//! Checks that links in Markdown lead to existing files and anchors, and that `docs/SUMMARY.md`
+//! lists every page under `docs`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
-use super::{Complaint, SourceFile, markdown};
-
-const INDEX: &str = "README.md";
+use super::{Complaint, SourceFile};
+use crate::markdown::{self, SUMMARY, is_local};
 
 type Pages<'a> = BTreeMap<&'a Path, &'a str>;
 
@@ -37,54 +35,21 @@ pub(super) fn check(
             complaints.push(Complaint { file: page.to_path_buf(), line: Some(line), what });
         }
     }
-    let indexed = indexed(&pages);
-    for page in pages.keys().filter(|page| page.starts_with("docs") && !indexed.contains(**page)) {
-        let what = format!("no index links to this page: add it to a {INDEX}");
+    let summary = Path::new(SUMMARY);
+    let entries = markdown::links(pages.get(summary).copied().unwrap_or_default());
+    let entries = entries.iter().filter_map(|entry| markdown::resolve(summary, entry.1));
+    let listed: BTreeSet<PathBuf> = entries.chain([summary.to_owned()]).collect();
+    for page in pages.keys().filter(|page| page.starts_with("docs") && !listed.contains(**page)) {
+        let what = format!("add this page to {SUMMARY}");
         complaints.push(Complaint { file: page.to_path_buf(), line: None, what });
     }
 }
 
-fn is_local(link: &str) -> bool {
-    !link.contains("://") && !link.starts_with("mailto:")
-}
-
-/// Returns the path from the root that a link leads to, or `None` if it leaves the repository. A
-/// directory stands for its index, if it has one.
+/// A link to a directory stands for its `README.md`, if it has one.
 fn resolve(page: &Path, link: &str, pages: &Pages<'_>) -> Option<PathBuf> {
-    let file = link.split_once('#').map_or(link, |(file, _)| file);
-    if file.is_empty() {
-        return Some(page.to_owned());
-    }
-    let mut path = page.parent()?.to_owned();
-    for component in Path::new(file).components() {
-        match component {
-            Component::Normal(name) => path.push(name),
-            Component::ParentDir => path = path.parent()?.to_owned(),
-            Component::RootDir => path.clear(),
-            Component::CurDir | Component::Prefix(_) => {}
-        }
-    }
-    let index = path.join(INDEX);
-    Some(if pages.contains_key(index.as_path()) { index } else { path })
-}
-
-/// Returns everything that an index links to.
-fn indexed(pages: &Pages<'_>) -> BTreeSet<PathBuf> {
-    let mut found = BTreeSet::new();
-    let in_root = pages.keys().filter(|page| page.components().count() == 1);
-    let mut pending: Vec<PathBuf> = in_root.map(|page| page.to_path_buf()).collect();
-    while let Some(page) = pending.pop() {
-        let text = pages.get(page.as_path()).copied().unwrap_or_default();
-        let links = markdown::links(text).into_iter().filter(|(_, link)| is_local(link));
-        for target in links.filter_map(|(_, link)| resolve(&page, link, pages)) {
-            let is_index = target.ends_with(INDEX);
-            let is_new = (is_index || page.ends_with(INDEX)) && found.insert(target.clone());
-            if is_new && is_index {
-                pending.push(target);
-            }
-        }
-    }
-    found
+    let path = markdown::resolve(page, link)?;
+    let readme = path.join("README.md");
+    Some(if pages.contains_key(readme.as_path()) { readme } else { path })
 }
 
 #[cfg(test)]
@@ -107,6 +72,7 @@ mod tests {
         let found = complaints(&[
             ("README.md", "# Top\n[a](docs/a.md#one) [b](docs/a.md#two) [c](https://c.example/#d)"),
             ("docs/a.md", "# One\n[a](../README.md#top) [b](README.md) [c](#one) [d](#top)"),
+            (SUMMARY, "[a](a.md)"),
         ]);
         let expected = [
             "README.md: dead link `docs/a.md#two`: the page has no such heading",
@@ -117,15 +83,20 @@ mod tests {
     }
 
     #[test]
-    fn only_links_of_a_reachable_index_count() {
+    fn the_summary_lists_every_page() {
         let found = complaints(&[
-            ("ARCHITECTURE.md", "[guide](docs/guide/) [b](docs/guide/b.md)"),
+            (SUMMARY, "[guide](guide/README.md)"),
             ("docs/guide/README.md", "[a](a.md)"),
-            ("docs/guide/a.md", "[b](b.md)"),
-            ("docs/guide/b.md", ""),
-            ("docs/other/README.md", "[b](../guide/b.md)"),
+            ("docs/guide/a.md", ""),
         ]);
-        let pages: Vec<_> = found.iter().filter_map(|found| found.split(':').next()).collect();
-        assert_eq!(pages, ["docs/guide/b.md", "docs/other/README.md"]);
+        assert_eq!(found, ["docs/guide/a.md: add this page to docs/SUMMARY.md"]);
+    }
+
+    #[test]
+    fn pages_that_released_binaries_name_keep_their_paths() {
+        let docs = crate::workspace::root().join("docs");
+        assert!(docs.join("reference/config.md").exists());
+        let runbooks = std::fs::read_to_string(docs.join("guide/runbooks.md")).unwrap();
+        assert!(markdown::anchors(&runbooks).contains("secure-a-running-cluster"));
     }
 }

@@ -4,7 +4,6 @@
 mod dependencies;
 mod documents;
 mod links;
-mod markdown;
 mod modules;
 mod ratchets;
 mod rules;

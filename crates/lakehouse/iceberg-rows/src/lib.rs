@@ -4,7 +4,7 @@
 //! lookup in Schema Registry, or a change of the table's schema. All that it has decided is in the
 //! table's schema and properties, so another writer continues with the same columns.
 //!
-//! `docs/guide/iceberg-columns.md` has the rules.
+//! `docs/guide/iceberg/columns.md` has the rules.
 
 mod cell;
 mod change;

@@ -1,6 +1,6 @@
 //! Kafka records as rows, which SQL and Iceberg map to their own types.
 //!
-//! Nothing here connects: schemas come in as data. `docs/guide/topic-rows.md` has the rules.
+//! Nothing here connects: schemas come in as data. `docs/guide/concepts/topic-rows.md` has the rules.
 
 pub mod debezium;
 pub mod decoded;

@@ -63,5 +63,5 @@ pub use watermark::TaskWatermark;
 
 /// Compiles and runs the examples of the guide.
 #[cfg(all(doctest, feature = "registry"))]
-#[doc = include_str!("../../../../docs/guide/stream-processing.md")]
+#[doc = include_str!("../../../../docs/guide/streams/README.md")]
 struct Guide;

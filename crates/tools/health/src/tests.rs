@@ -357,7 +357,7 @@ fn the_rule_files_and_the_guide_are_current() {
         }
         assert!(read(path) == rules, "{path}: run UPDATE=1 cargo test -p ottla-health");
     }
-    let guide = read("docs/guide/problems.md");
+    let guide = read("docs/guide/monitoring/problems.md");
     for row in KINDS {
         assert!(guide.contains(&format!("`{}`", row.name)), "the guide lacks {}", row.name);
     }

@@ -15,9 +15,9 @@ Every plugin that is built into Ottla's Kafka Connect, with all of its own setti
 all connectors share, such as `topics` and `tasks.max`, are not repeated here.
 
 `ottla connector list --available` lists the connectors of a running worker, including \
-[external connectors](../guide/custom-connectors.md). `ottla connector new orders.json CLASS` \
+[external connectors](../guide/connect/custom-connectors.md). `ottla connector new orders.json CLASS` \
 writes a connector's example to a file. \
-[Kafka Connect](../guide/connect.md) explains how to create, test and monitor connectors.
+[Kafka Connect](../guide/connect/README.md) explains how to create, test and monitor connectors.
 
 - [Source connectors](#source-connectors)
 - [Sink connectors](#sink-connectors)
