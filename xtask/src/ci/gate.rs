@@ -103,6 +103,7 @@ pub(super) const GATE: &[Step] = &[
         "dev/test_dev.py::test_everything_works_after_restarts \
          dev/test_dev.py::test_only_a_dropped_response_makes_a_duplicate"),
     cases("gate-packages", 2, "packages", "packages/test_python.py::test_the_guide packages/test_archive.py"),
+    cases("gate-examples", 5, "packages queues cdc iceberg streams security", "examples/test_readmes.py"),
     cases("gate-container", 1, "container", "container/test_quick.py"),
     cases("gate-kubernetes", 6, "kubernetes",
         "kubernetes/test_chart.py::test_install \

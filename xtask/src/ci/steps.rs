@@ -265,6 +265,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("macos", "ports/test_macos.py", "env").takes(10),
     suite("arm", "ports/test_arm.py", "env records").takes(25),
     suite("guide", "broker/test_guide.py", "node docs/guide/clients.md").takes(3),
+    suite("examples", "examples", "examples/ packages/python/ deploy/prometheus/").takes(4),
     suite("site", "docs", "xtask/src/docs/ xtask/src/markdown.rs docs/SUMMARY.md docs/book.toml").takes(6),
     suite("tools", "broker/test_tools.py", "kafka-tools crates/ottla/tests/tools/ node").takes(11),
     suite("tools-4.3", "broker/test_tools.py -k storage_files", "kafka-tools").with_previous_kafka(),

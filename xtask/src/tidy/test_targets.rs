@@ -24,7 +24,7 @@ pub(super) fn check(files: &[SourceFile], crates: &[Crate], complaints: &mut Vec
     };
     let (mut tested, mut doctested) = (BTreeSet::<&Path>::new(), BTreeSet::<&Path>::new());
     for target in crates.iter().flat_map(|krate| &krate.targets) {
-        let own = modules::reachable(&target.root, &sources);
+        let own = modules::reachable(&modules::normalize(&target.root), &sources);
         if target.test {
             tested.extend(own.keys().copied());
             if own.values().all(|text| first_test(text).is_none()) {
