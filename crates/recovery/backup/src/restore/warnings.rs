@@ -10,6 +10,10 @@ use super::{Plan, TopicPlan};
 use crate::gate;
 use crate::manifest::{Configs, Quota, format_time};
 
+/// A live topic loses its oldest records too, so that is reported only once the restored state is
+/// older than the retention divided by this.
+const RETENTION_PARTS: i64 = 10;
+
 pub(super) fn listed(names: &BTreeSet<String>) -> String {
     Vec::from_iter(names.iter().map(String::as_str)).join(", ")
 }
@@ -32,6 +36,8 @@ impl Plan {
             ));
         }
         let mut shortened = BTreeSet::new();
+        let now_ms = self.cluster.env().clock().wall_ms();
+        let restored_ms = self.at_ms.unwrap_or(i64::MAX).min(self.backup.time_ms);
         for topic in &self.topics {
             let (name, copy) = (&topic.name, self.copy_at(topic.origins[0]));
             // A whole restore has one warning for all topics.
@@ -46,11 +52,16 @@ impl Plan {
             }
             let pieces = || topic.parts.iter().flat_map(|it| it.kept());
             let timestamps = || pieces().map(|it| it.chunk.max_timestamp).filter(|it| *it >= 0);
-            if timestamps().max().is_some_and(|it| self.has_expired(topic, it)) {
+            let age_ms = now_ms.saturating_sub(copy.stale_ms.unwrap_or(restored_ms));
+            if timestamps().max().is_some_and(|it| self.exceeds_retention(topic, now_ms - it)) {
                 warnings.push(format!(
                     "retention will delete all records of {name}; --set retention.ms=-1 keeps them"
                 ));
-            } else if timestamps().min().is_some_and(|it| self.has_expired(topic, it)) {
+            } else if timestamps()
+                .min()
+                .is_some_and(|it| self.exceeds_retention(topic, now_ms - it))
+                && self.exceeds_retention(topic, age_ms.saturating_mul(RETENTION_PARTS))
+            {
                 shortened.insert(name.as_str().to_owned());
             }
             let is_known = topic.row.is_some_and(|row| row.holds_secrets);
@@ -201,11 +212,10 @@ impl Plan {
         changed
     }
 
-    fn has_expired(&self, topic: &TopicPlan, timestamp: i64) -> bool {
+    fn exceeds_retention(&self, topic: &TopicPlan, age_ms: i64) -> bool {
         let copy = self.copy_at(topic.origins[0]);
         let set = topic.settings.get("retention.ms").and_then(|text| text.parse().ok());
         let retention_ms = set.filter(|_| copy.retention_ms >= 0).unwrap_or(copy.retention_ms);
-        let now_ms = self.cluster.env().clock().wall_ms();
-        retention_ms >= 0 && now_ms - timestamp > retention_ms
+        retention_ms >= 0 && age_ms > retention_ms
     }
 }
