@@ -1,9 +1,9 @@
-"""The two charts, as SVG. They have their own background, since a site's theme may differ from the browser's."""
+"""The charts, as SVG. They have their own background, since a site's theme may differ from the browser's."""
 
 import math
 from html import escape
 
-from results import Middle, number
+from results import Middle, cell, number
 
 #: Ottla's and Apache Kafka's figure, by label.
 Pairs = dict[str, tuple[float, float]]
@@ -37,6 +37,21 @@ def chart(title: str, rows: float, ticks: dict[float, str], shapes: list[str]) -
 
 def marked(label: str, value: float) -> str:
     return f"{label} ‡" if isinstance(value, Middle) and not value.is_warm else label
+
+
+def summary(pairs: Pairs) -> str:
+    """Each pair has its own scale, since the units differ."""
+    left, longest, step = LEFT + 110, 230, 2.2
+    shapes = []
+    for index, (label, (ours, theirs)) in enumerate(pairs.items()):
+        top = index * step
+        shapes.append(text(12, top + 0.4, label))
+        for row, kind, name, value in ((top, "ottla", "Ottla", ours), (top + 0.8, "kafka", "Kafka", theirs)):
+            width = max(1, longest * value / max(ours, theirs))
+            shapes.append(text(left - 8, row, name, "end") + box(kind, left, row, width, 14)
+                          + text(left + width + 6, row, cell(value)))
+    return chart("Ottla and Apache Kafka (lower is better; range of samples in parentheses)",
+                 max(len(pairs) * step - 1.4, 0), {}, shapes)
 
 
 def shares(pairs: Pairs) -> str:

@@ -26,6 +26,15 @@ FORMS: dict[str, Callable[[Values], list[str]]] = {
     "bare": lambda it: [*FORMS["pair"](it), ratio(it[0], it[2])],
     "each": lambda it: [*map(cell, it)],
 }
+#: The chart in the project's README.
+SUMMARY = {
+    "Start to first acknowledged record, s": ("startup", "start to first acknowledged record, s"),
+    "Idle memory, MiB": ("startup", "resident when idle, MiB"),
+    "Broker CPU per 1 KB record produced, µs": ("clients", f"1 KB, produce: {CPU}"),
+    "Broker CPU per 1 KB record consumed, µs": ("clients", f"1 KB, consume: {CPU}"),
+    "End-to-end p99 beside 40 MB/s, ms": ("sustained", "end-to-end p99, ms"),
+    "Failover after kill -9, Java producer, ms": ("failover", "kill -9: Java producer, ms"),
+}
 SHARES = {
     "librdkafka, keyed, LZ4": ("production", f"100 partitions, librdkafka: {CPU}"),
     "Java client, keyed, LZ4": ("production", f"100 partitions, java: {CPU}"),
@@ -74,6 +83,7 @@ def write(measured: dict[str, Measured], build: str, folder: Path) -> Path:
     text = re.sub(r"{{(\w+) (\w+): (.*?)}}", lambda it: " | ".join(FORMS[it[1]](values(it[2], it[3]))), text)
     latencies = {name: ("sustained", f"end-to-end {name}, ms") for name in sustained.PERCENTILES.values()}
     (folder / "images").mkdir(exist_ok=True)
+    (folder / "images" / "benchmark-summary.svg").write_text(charts.summary(pairs(SUMMARY)))
     (folder / "images" / "benchmark-cpu.svg").write_text(charts.shares(pairs(SHARES)))
     (folder / "images" / "benchmark-latency.svg").write_text(charts.latencies(pairs(latencies)))
     (folder / "benchmarks.md").write_text(text)
