@@ -4,10 +4,11 @@ use replication::{ReadOutcome, RemoteState};
 use wire::messages::{
     FetchRequest, FetchResponse,
     fetch_response::{
-        AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, PartitionData,
+        AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch,
+        PartitionData, SnapshotId,
     },
 };
-use wire::{ErrorCode, Records, Str, Uuid};
+use wire::{ErrorCode, Records, Str, TaggedFields, Uuid};
 
 use super::plan::{Outcome, Plan, TOPIC_IDS, topic_name};
 use crate::fetch_session::{FetchContext, FetchKey, TopicRef};
@@ -26,7 +27,7 @@ pub(super) fn to_wire(
     request: &Request,
     context: &FetchContext,
     plan: Plan,
-    outcomes: Vec<Outcome>,
+    mut outcomes: Vec<Outcome>,
 ) -> FetchResponse {
     let (session_id, selected) = match super::selection(request, context, &plan, &outcomes) {
         Ok(selection) => selection,
@@ -37,7 +38,8 @@ pub(super) fn to_wire(
     let is_of_follower = plan.is_of_follower();
     let mut hints = LeaderHints::default();
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
-    let mut answers = outcomes.into_iter().zip(selected);
+    // Outcomes are large, and each iterator adapter would copy them if they were moved.
+    let mut answers = outcomes.iter_mut().zip(selected);
     let mut last_topic = None;
     for keys in plan.keys_by_topic() {
         let count = keys.len();
@@ -52,7 +54,14 @@ pub(super) fn to_wire(
                 });
             }
             if let Some(response) = responses.last_mut() {
-                response.partitions.push(partition(request, key, outcome, &mut hints));
+                let partitions = &mut response.partitions;
+                match outcome {
+                    Outcome::Read(read) => partitions.push(read_partition(key.partition, read)),
+                    Outcome::Unknown(error) => partitions.push(failed(key.partition, *error)),
+                    Outcome::Failed(error) => {
+                        partitions.push(failed_read(request, key, *error, &mut hints))
+                    }
+                }
             }
         }
     }
@@ -102,41 +111,36 @@ fn names(key: &FetchKey) -> (Str, Uuid) {
     }
 }
 
-fn partition(
+#[cold]
+fn failed_read(
     request: &Request,
     key: &FetchKey,
-    outcome: Outcome,
+    error: ErrorCode,
     hints: &mut LeaderHints,
 ) -> PartitionData {
-    match outcome {
-        Outcome::Read(read) => read_partition(key.partition, read),
-        Outcome::Unknown(error) => failed(key.partition, error),
-        Outcome::Failed(error) => {
-            let mut data = PartitionData {
-                partition_index: key.partition,
-                error_code: old_code(request.version, error).code(),
-                high_watermark: -1,
-                records: Some(Records::default()),
-                aborted_transactions: None,
-                ..PartitionData::default()
-            };
-            if request.version >= LEADER_HINTS
-                && let Some(topic) = topic_name(request, &key.topic)
-                && let Some(leader) = hints.leader_for(request, topic, key.partition, error)
-            {
-                data.current_leader = LeaderIdAndEpoch {
-                    leader_id: leader.id,
-                    leader_epoch: leader.epoch,
-                    ..LeaderIdAndEpoch::default()
-                };
-            }
-            data
-        }
+    let mut data = PartitionData {
+        partition_index: key.partition,
+        error_code: old_code(request.version, error).code(),
+        high_watermark: -1,
+        records: Some(Records::default()),
+        aborted_transactions: None,
+        ..PartitionData::default()
+    };
+    if request.version >= LEADER_HINTS
+        && let Some(topic) = topic_name(request, &key.topic)
+        && let Some(leader) = hints.leader_for(request, topic, key.partition, error)
+    {
+        data.current_leader = LeaderIdAndEpoch {
+            leader_id: leader.id,
+            leader_epoch: leader.epoch,
+            ..LeaderIdAndEpoch::default()
+        };
     }
+    data
 }
 
-fn read_partition(index: i32, read: ReadOutcome) -> PartitionData {
-    let aborted = read.aborted_transactions.map(|aborted| {
+fn read_partition(index: i32, read: &mut ReadOutcome) -> PartitionData {
+    let aborted = read.aborted_transactions.take().map(|aborted| {
         let entries = aborted.into_iter().map(|transaction| AbortedTransaction {
             producer_id: transaction.producer_id,
             first_offset: transaction.first_offset,
@@ -163,8 +167,11 @@ fn read_partition(index: i32, read: ReadOutcome) -> PartitionData {
         }),
         aborted_transactions: aborted,
         preferred_read_replica: read.preferred_read_replica.unwrap_or(NO_REPLICA),
-        records: Some(read.range.map_or_else(Records::default, Records::from)),
-        ..PartitionData::default()
+        records: Some(read.range.take().map_or_else(Records::default, Records::from)),
+        // `..Default::default()` would build and drop a second struct for every partition.
+        current_leader: LeaderIdAndEpoch::default(),
+        snapshot_id: SnapshotId::default(),
+        unknown_tagged_fields: TaggedFields::new(),
     }
 }
 
