@@ -86,8 +86,7 @@ impl Broker {
         if let Some(env) = self.thread.get() {
             return Ok(env);
         }
-        // Erasure has a deadline and retention waits for the tables, so they must not starve.
-        let env = self.env.separate_equal("tables").map_err(|it| Halt::Blocked(it.to_string()))?;
+        let env = self.env.separate("tables").map_err(|it| Halt::Blocked(it.to_string()))?;
         Ok(self.thread.get_or_init(|| env))
     }
 
