@@ -16,8 +16,8 @@ from runs import use_memory
 from workloads import COMPILER_SHARE_MAX, CPU, KIB
 
 SAMPLES = 3
-#: The longest warm-ups of a JVM, in seconds: for its first measurement, its second, and each later one.
-WARM_UP_SECONDS = (45, 12, 4)
+#: The longest warm-ups of a JVM, in seconds: for its first measurement, and for each later one.
+WARM_UP_SECONDS = (120, 25)
 
 
 def large_batches(codec: str, records: int) -> Traffic:
