@@ -104,6 +104,7 @@ REPLICATED = Workload("1 KB", 6, 128 * KIB, replicas=3, rows=("rate",))
 PARTS = {
     "batches": [LARGE, PACED, SMALL, SINGLE],
     "single": [SINGLE],
+    "small": [Workload("100 partitions, single records", 100, 0, record_bytes=500, rate=5000, consumers=1)],
     "partitions": [
         Workload("1 partition, 16 KB batches", 1, 16 * KIB, backlogs=("consume",)),
         Workload("16 partitions, 16 KB batches", 16, 16 * KIB, batches_per_request=16, backlogs=("consume",)),
