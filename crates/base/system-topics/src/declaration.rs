@@ -62,6 +62,8 @@ pub enum Tenants {
 pub struct SystemTopic {
     /// The default name. One `*` may stand for any text.
     pub name: &'static str,
+    /// Whether a server outside the nodes may add a suffix to the name, after `_` or `-`.
+    pub takes_suffix: bool,
     pub contents: &'static str,
     /// The title of the part of the service that the topic belongs to, if that part has its own jobs.
     /// It is mirrored and held on its own.
@@ -126,6 +128,7 @@ impl SystemTopic {
     pub const fn new(name: &'static str, contents: &'static str) -> Self {
         Self {
             name,
+            takes_suffix: false,
             contents,
             part: None,
             setting: None,
@@ -156,11 +159,15 @@ impl SystemTopic {
         Self { loss: Some(loss), ..self }
     }
 
-    /// Whether this is the topic's default name.
+    /// Whether this is the topic's default name, or that name with a permitted suffix.
     pub fn matches(&self, name: &str) -> bool {
+        // Names with a dot are those of tenants and of temporary copies.
+        let is_suffix = |it: &str| it.starts_with(['_', '-']) && !it.contains('.');
         match self.name.split_once('*') {
             Some((start, end)) => name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
-            None => self.name == name,
+            None => name
+                .strip_prefix(self.name)
+                .is_some_and(|rest| rest.is_empty() || (self.takes_suffix && is_suffix(rest))),
         }
     }
 }

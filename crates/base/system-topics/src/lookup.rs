@@ -15,13 +15,8 @@ pub fn all() -> impl Iterator<Item = &'static SystemTopic> {
     DECLARATIONS.iter().flat_map(|service| service.topics)
 }
 
-/// Returns the row of a topic with its default name, the cluster's own or a tenant's. A registry
-/// outside the nodes may add a suffix to the name of its keys topic.
+/// Returns the row of a topic with its default name, the cluster's own or a tenant's.
 pub fn find(name: &str) -> Option<&'static SystemTopic> {
-    // Names with a dot are those of tenants and of temporary copies.
-    let is_suffix = |it: &str| it.starts_with(['_', '-']) && !it.contains('.');
-    let has_suffix = name.strip_prefix(DEK_REGISTRY_KEYS).is_some_and(is_suffix);
-    let name = if has_suffix { DEK_REGISTRY_KEYS } else { name };
     split(name).map(|(row, _)| row).or_else(|| all().find(|row| row.matches(name)))
 }
 
@@ -168,7 +163,8 @@ mod tests {
         }
         assert_eq!(tenant_of("_schemas.tenant.acme.ottla-old"), Some("acme"));
         assert_eq!(tenant_of("orders.tenant.acme"), None);
-        assert_eq!(find("_dek_registry_keys-eu").unwrap().name, DEK_REGISTRY_KEYS);
+        assert!(find(DEK_REGISTRY_KEYS).unwrap().matches("_dek_registry_keys-eu"));
+        assert!(find("_schemas-eu").is_none());
         assert!(find("_dek_registry_keys_eu.ottla-old").is_none());
     }
 

@@ -74,6 +74,7 @@ pub const REGISTRY: Declaration = Declaration {
         },
         // The keys are wrapped, and a backup without a passphrase needs them too.
         SystemTopic {
+            takes_suffix: true,
             per_tenant: Some(DEK_REGISTRY_KEYS),
             cut_order: CutOrder::AfterRecords,
             mirror: Mirror::Copy,
