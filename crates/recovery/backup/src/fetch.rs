@@ -74,6 +74,7 @@ pub(crate) struct Reader<K> {
     retry: Retry,
     /// Whether a topic that cannot be read is skipped, instead of being an error.
     skips: bool,
+    partition_bytes: i32,
     /// The partitions that made no progress in the last round, with their errors.
     stalled: BTreeMap<K, Option<Error>>,
     /// The skipped topics, with the reasons.
@@ -92,6 +93,7 @@ impl<K: Copy + Ord> Reader<K> {
             replicas: ReadReplicas::new(Str::new()),
             retry,
             skips: false,
+            partition_bytes: PARTITION_BYTES,
             stalled: BTreeMap::new(),
             failed: BTreeMap::new(),
             sources: BTreeSet::new(),
@@ -100,6 +102,15 @@ impl<K: Copy + Ord> Reader<K> {
 
     pub(crate) fn skipping_failures(self) -> Self {
         Reader { skips: true, ..self }
+    }
+
+    /// Fetches less of each partition at a time, for a caller that may [stop](Self::stop) early.
+    pub(crate) fn limited_to(self, partition_bytes: i32) -> Self {
+        Reader { partition_bytes, ..self }
+    }
+
+    pub(crate) fn stop(&mut self, key: &K) {
+        self.cursors.remove(key);
     }
 
     /// Reads from followers in the client's rack, until one of them fails.
@@ -225,7 +236,8 @@ impl<K: Copy + Ord> Reader<K> {
     }
 
     fn request(&self, keys: &Keys<K>) -> FetchRequest {
-        let mut request = request(keys.values().map(|key| &self.cursors[key]));
+        let mut request =
+            request(keys.values().map(|key| &self.cursors[key]), self.partition_bytes);
         request.rack_id = self.replicas.rack(self.cluster.env().now());
         if !request.rack_id.is_empty() {
             // A former leader, or a follower of one, has to reject the request.
@@ -377,10 +389,10 @@ impl Cursor {
 }
 
 /// The cursors of a topic follow each other.
-fn request<'a>(cursors: impl Iterator<Item = &'a Cursor>) -> FetchRequest {
+fn request<'a>(cursors: impl Iterator<Item = &'a Cursor>, partition_bytes: i32) -> FetchRequest {
     let mut request = empty_request(RESPONSE_BYTES);
     for cursor in cursors {
-        let max_bytes = if cursor.offset < cursor.end { PARTITION_BYTES } else { 1 };
+        let max_bytes = if cursor.offset < cursor.end { partition_bytes } else { 1 };
         let mut position = raw_fetch::position(cursor.index, cursor.offset, max_bytes);
         position.last_fetched_epoch = cursor.last_epoch.unwrap_or(-1);
         raw_fetch::add(&mut request, Str::new(), cursor.topic_id, position);
@@ -425,7 +437,7 @@ pub fn why_unreadable(
         }
         for (leader, cursors) in led {
             if let Err(Error::Rejected(reason)) =
-                fetch(cluster, leader, request(cursors.iter())).await
+                fetch(cluster, leader, request(cursors.iter(), PARTITION_BYTES)).await
             {
                 return Some(reason);
             }

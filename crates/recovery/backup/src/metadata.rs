@@ -60,6 +60,10 @@ impl TopicSettings {
         entry.and_then(|entry| entry.value.as_deref()).unwrap_or_default()
     }
 
+    pub(crate) fn is_compacted(&self) -> bool {
+        self.get("cleanup.policy").contains("compact")
+    }
+
     pub(crate) fn number(&self, name: &str) -> i64 {
         self.get(name).parse().unwrap_or(-1)
     }

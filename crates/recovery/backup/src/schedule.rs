@@ -4,6 +4,7 @@
 //! the lowest ID takes a backup when one is due, and each other one a while later, if there still
 //! is none. Between backups, [`continuous`] stores cuts.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -42,6 +43,8 @@ pub struct Schedule {
     status: Mutex<Status>,
     /// The topics that the next backup reads.
     selected: Mutex<Vec<Endpoint>>,
+    /// The ID and the risks of the last backup that this broker has taken.
+    risks: Mutex<(String, BTreeMap<String, String>)>,
     /// A backup is due if the newest one is older.
     wanted_ms: Mutex<Option<i64>>,
     /// Whether the cluster or the location has changed since the last listing.
@@ -73,6 +76,7 @@ impl Schedule {
             options,
             status: Mutex::new(status),
             selected: Mutex::default(),
+            risks: Mutex::default(),
             cut_interval: None,
             wanted_ms: Mutex::default(),
             is_active: AtomicBool::new(false),
@@ -137,11 +141,14 @@ impl Schedule {
             None if backups.is_empty() => JobState::Starting,
             None => JobState::Running,
         };
+        let (id, mut warnings) = self.risks.lock().clone();
+        warnings.retain(|_, _| backups.last().is_some_and(|newest| newest.id == id));
         JobStatus {
             kind: "backup".to_owned(),
             name: "scheduled".to_owned(),
             state,
-            reason: problem.or(waiting),
+            reason: problem.or(waiting).or_else(|| warnings.values().next().cloned()),
+            warnings,
             lag_ms: unprotected_since_ms.map(|since_ms| (now_ms - since_ms.max(stored_ms)).max(0)),
             commit_interval_ms: Some(period.as_millis().try_into().unwrap_or(i64::MAX)),
             reads: self.selected.lock().clone(),
@@ -296,7 +303,10 @@ impl Schedule {
         let mut status = self.lock();
         status.is_running = false;
         match &created {
-            Ok(created) => self.log(created),
+            Ok(created) => {
+                self.log(created);
+                *self.risks.lock() = (created.summary.id.clone(), created.risks.clone());
+            }
             Err(rival) if status.waiting.is_none() => {
                 tracing::info!("the scheduled backup waits: {rival}")
             }
@@ -306,7 +316,7 @@ impl Schedule {
         Ok(created.ok().map(|created| created.summary))
     }
 
-    fn log(&self, Created { summary, omitted, failed, warnings }: &Created) {
+    fn log(&self, Created { summary, omitted, failed, warnings, .. }: &Created) {
         let Summary { id, bytes, new_bytes, .. } = summary;
         tracing::info!(bytes, new_bytes, "created backup {id} in {}", self.store);
         failed.iter().for_each(|topic| tracing::error!("backup {id}: {topic}"));

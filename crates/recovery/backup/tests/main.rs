@@ -5,6 +5,7 @@ mod branches;
 mod continuous;
 mod encrypted;
 mod faults;
+mod free_names;
 mod offset_gaps;
 mod partial;
 mod partial_restores;

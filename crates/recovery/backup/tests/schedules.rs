@@ -150,3 +150,25 @@ fn a_continuous_backup_begins_within_seconds_of_the_first_topic() {
         assert_eq!(schedule.status().backups.len(), 1);
     });
 }
+
+#[test]
+fn the_next_backup_reports_objects_that_the_bucket_has_expired() {
+    run(8, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        site.create("orders", 1, &[]).await;
+        fill(&site.producer(None), "orders", 3, 3, 1).await;
+        let first = world.backup(&site).await;
+        world.bucket.remove(&world.bucket.keys().remove(1));
+        let (interval, create) = (SECOND * 10, CreateOptions::default());
+        let options = ScheduleOptions { node_id: 1, interval, retention: None, create };
+        let schedule = Schedule::new(world.store.clone(), options);
+        let user = async {
+            world.until("a second backup", async || schedule.status().backups.len() == 2).await;
+            let warning = String::from_iter(schedule.job(0).warnings.into_values());
+            assert!(warning.contains(&format!("backup {} are missing", first.id)), "{warning}");
+            world.until("a third backup", async || schedule.status().backups.len() == 3).await;
+            assert!(schedule.job(0).warnings.is_empty());
+        };
+        tokio::select! { biased; () = schedule.run(&site.cluster) => {}, () = user => {} }
+    });
+}

@@ -24,6 +24,8 @@ pub(super) struct Base {
     pub(super) secrets: Option<Secrets>,
     losses: Losses,
     pub(super) pack_sizes: BTreeMap<u64, u64>,
+    /// The newest of the backups that were read whose packs are not all there.
+    pub(super) damaged: Option<String>,
     /// The time of the newest backup that covers the selection.
     pub(super) previous_ms: Option<i64>,
     /// The size of the chunks that were taken from cuts.
@@ -67,6 +69,7 @@ impl Base {
             secrets: None,
             losses: Losses::new(),
             pack_sizes: repository::pack_sizes(store).await?,
+            damaged: None,
             previous_ms: None,
             adopted_bytes: 0,
             seams: BTreeMap::new(),
@@ -87,6 +90,9 @@ impl Base {
             let Some(manifest) = entry.load_if_intact(store).await? else { continue };
             if is_complete {
                 covered.insert(&summary.selection);
+                if base.damaged.is_none() && !manifest.contents.chunks().all(|it| base.has(it)) {
+                    base.damaged = Some(id.clone());
+                }
                 relied_on
                     .extend(manifest.contents.failed.iter().filter_map(|it| it.kept_in.clone()));
                 base.previous_ms = base
@@ -100,6 +106,10 @@ impl Base {
             base.reusable.clear();
         }
         Ok(base)
+    }
+
+    fn has(&self, chunk: &Chunk) -> bool {
+        self.pack_sizes.get(&chunk.pack) >= Some(&chunk.end_position())
     }
 
     /// Manifests are added newest first.
@@ -160,7 +170,7 @@ impl Base {
         let copy = self.reusable.remove(&topic.id);
         let copy =
             copy.filter(|it| it.topic.is_secret == topic.is_secret && it.is_readable_with(key))?;
-        let exists = |it: &Chunk| self.pack_sizes.get(&it.pack) >= Some(&it.end_position());
+        let exists = |it: &Chunk| self.has(it);
         let mut earlier = copy.topic.clone();
         for partition in earlier.partitions.iter_mut().filter(|it| !it.chunks.iter().all(exists)) {
             *partition = Partition::default();

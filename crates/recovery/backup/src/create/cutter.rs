@@ -232,7 +232,7 @@ impl<'a> Cutter<'a> {
 
     async fn draft(&mut self, cut: &Cut) -> Result<Draft, Error> {
         let (mut rekeyed, mut rest, current) = (BTreeSet::new(), None, shape(&cut.layout));
-        if self.rereads > 0 || current != self.described {
+        if self.rereads > 0 || current != self.described || self.uploader.samples.are_behind(cut) {
             (self.rereads, self.described) = (self.rereads.max(1), current);
             Box::pin(describe::settings(&mut self.uploader, self.options, cut, &self.names))
                 .await?;

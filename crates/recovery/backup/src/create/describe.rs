@@ -1,6 +1,6 @@
 //! Takes the cut of a backup, and reads everything for its manifest except the records.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::{Admin, Cluster, ClusterSnapshot, Partitions, TopicSnapshot};
 use job_status::Units;
@@ -10,6 +10,7 @@ use system_topics::{CONSUMER_OFFSETS, Names};
 use wire::{ErrorCode, Str};
 
 use super::probe::{is_wanted, probe};
+use super::samples::Kind;
 use super::upload::Uploader;
 use super::{CreateOptions, share_groups};
 use crate::arrivals::{self, Span};
@@ -113,7 +114,7 @@ pub(super) async fn settings(
     let brokers = cut.layout.brokers.values().take(ADDRESSES_MAX);
     contents.addresses = brokers.map(|(host, port)| format!("{host}:{port}")).collect();
     uploader.manifest = Manifest { summary, contents };
-    add_topics(uploader, options, &cut.layout, names).await
+    Box::pin(add_topics(uploader, options, cut, names)).await
 }
 
 /// Returns the queries and the outputs of source connectors. While a broker's jobs are unknown, none
@@ -165,19 +166,19 @@ fn check_patterns(options: &CreateOptions, layout: &ClusterSnapshot) -> Result<V
     Ok(unmatched.map(|pattern| format!("no topic matches {pattern}")).collect())
 }
 
-async fn add_topics(
+/// Returns the readable topics of the backup with their settings, and marks those with secrets.
+async fn read_topics(
     uploader: &mut Uploader<'_>,
     options: &CreateOptions,
-    layout: &ClusterSnapshot,
+    cut: &Cut,
     system: &Names,
-) -> Result<(), Error> {
-    let (Manifest { summary, contents }, failures) =
-        (&mut uploader.manifest, &mut uploader.failures);
+) -> Result<Vec<(Topic, TopicSettings)>, Error> {
+    let (cluster, failures) = (uploader.cluster, &mut uploader.failures);
     let names: Vec<Str> =
-        layout.topics.keys().filter(|it| is_wanted(it, options, failures)).cloned().collect();
-    let mut links = BTreeSet::new();
-    for (name, settings) in TopicSettings::of_each(uploader.cluster, &names).await? {
-        let Some(layout) = layout.topics.get(&name) else { continue };
+        cut.layout.topics.keys().filter(|it| is_wanted(it, options, failures)).cloned().collect();
+    let (mut topics, mut to_sample) = (Vec::new(), BTreeMap::new());
+    for (name, settings) in TopicSettings::of_each(cluster, &names).await? {
+        let Some(layout) = cut.layout.topics.get(&name) else { continue };
         let settings = match settings {
             Err(error) if !error.is_transient() => {
                 failures.insert(name, error.to_string());
@@ -190,6 +191,39 @@ async fn add_topics(
         topic.is_secret = row.is_some_and(|row| row.holds_secrets)
             || system.holds_secrets(&name)
             || (*name != *CONSUMER_OFFSETS && matches_any(&options.secret_topics, &name));
+        let has_shape = topic.is_compacted && layout.partitions.len() == 1;
+        let at = (name.clone(), 0);
+        if has_shape
+            && row.is_none()
+            && !topic.is_secret
+            && gate::mark_of(&settings).is_none()
+            && let Some((start, end)) = cut.starts.get(&at).zip(cut.ends.get(&at))
+        {
+            to_sample.insert(name, *start.min(end)..*end);
+        }
+        topics.push((topic, settings));
+    }
+    failures.extend(uploader.samples.take(cluster, &cut.layout, to_sample).await?);
+    topics.retain(|(topic, _)| !failures.contains_key(&*topic.name));
+    for (topic, _) in &mut topics {
+        let layout = cut.layout.topics.get(&*topic.name);
+        let kind = layout.and_then(|it| uploader.samples.kind(it.id));
+        topic.is_secret |= kind == Some(Kind::ConnectConfigs);
+    }
+    Ok(topics)
+}
+
+async fn add_topics(
+    uploader: &mut Uploader<'_>,
+    options: &CreateOptions,
+    cut: &Cut,
+    system: &Names,
+) -> Result<(), Error> {
+    let topics = read_topics(uploader, options, cut, system).await?;
+    let Manifest { summary, contents } = &mut uploader.manifest;
+    let mut links = BTreeSet::new();
+    for (topic, settings) in topics {
+        let name = &topic.name;
         // A suffix after a colon is the state of the link.
         let link = settings.get(MIRROR_LINK).split(':').next();
         links.extend(link.filter(|link| !link.is_empty()).map(str::to_owned));
@@ -219,7 +253,7 @@ fn empty_topic(name: &str, layout: &TopicSnapshot, settings: &TopicSettings) -> 
         // A reassignment adds replicas for a while.
         replication_factor: replicas.min().unwrap_or(1),
         configs: settings.own(true),
-        is_compacted: policy.contains("compact"),
+        is_compacted: settings.is_compacted(),
         retention_ms: if policy.contains("delete") { settings.number("retention.ms") } else { -1 },
         delete_retention_ms: settings.number("delete.retention.ms"),
         partitions: vec![Partition::default(); layout.partitions.len()],

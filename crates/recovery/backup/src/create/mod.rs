@@ -7,6 +7,7 @@ mod cutter;
 mod describe;
 mod probe;
 mod reuse;
+mod samples;
 mod share_groups;
 mod upload;
 
@@ -55,6 +56,8 @@ pub struct Created {
     pub omitted: Vec<String>,
     pub failed: Vec<FailedTopic>,
     pub warnings: Vec<String>,
+    /// The warnings that mean that a restore would lose data, by a key for each.
+    pub risks: BTreeMap<String, String>,
 }
 
 /// A partition by its place in a manifest.
@@ -163,9 +166,36 @@ async fn attempt(
     }
     complete(uploader, &base, &mut described)?;
     uploader.commit(&base.unfinished).await?;
+    let risks = Box::pin(risks(uploader, &base, &described.cut, options)).await;
+    described.warnings.extend(risks.values().cloned());
     let Manifest { summary, contents } = std::mem::take(&mut uploader.manifest);
     let Contents { omitted, failed, .. } = contents;
-    Ok(Created { summary, omitted, failed, warnings: described.warnings })
+    Ok(Created { summary, omitted, failed, warnings: described.warnings, risks })
+}
+
+async fn risks(
+    uploader: &Uploader<'_>,
+    base: &Base,
+    cut: &Cut,
+    options: &CreateOptions,
+) -> BTreeMap<String, String> {
+    let mut risks = BTreeMap::new();
+    if let Some(id) = &base.damaged {
+        let text = format!(
+            "objects of backup {id} are missing in {}; remove any expiry rule of the bucket, and \
+             find the damaged backups with `ottla backup verify`",
+            uploader.store
+        );
+        risks.insert("missing objects".to_owned(), text);
+    }
+    for name in samples::unselected_keys(uploader.cluster, &cut.layout, &options.selection).await {
+        let text = format!(
+            "topic {name} has keys of encrypted fields, which cannot be decrypted without it; add it \
+             to the selected topics, or exclude it"
+        );
+        risks.insert(format!("keys {name}"), text);
+    }
+    risks
 }
 
 /// Gives a topic its data key, and each of its partitions what can be kept of the base.

@@ -10,6 +10,7 @@ use object_storage::Store;
 use sorting::CollectMap as _;
 use system_topics::CONSUMER_OFFSETS;
 
+use super::samples::Samples;
 use super::{Failures, Place};
 use crate::cut::Hold;
 use crate::cuts::PACK_COUNTER_BITS;
@@ -46,6 +47,7 @@ pub(super) struct Uploader<'a> {
     /// It may name chunks that are still in `packs`.
     pub(super) manifest: Manifest,
     pub(super) failures: Failures,
+    pub(super) samples: Samples,
     pub(super) has_saved: bool,
     /// The compacted partitions in which some of the offsets that were read have no record.
     pub(super) thinned: BTreeSet<Place>,
@@ -74,6 +76,7 @@ impl<'a> Uploader<'a> {
             topic_keys: TopicKeys::new(),
             manifest: Manifest::default(),
             failures: Failures::new(),
+            samples: Samples::default(),
             has_saved: false,
             thinned: BTreeSet::new(),
             series: 0,

@@ -73,7 +73,8 @@ impl Plan {
                 };
                 warnings.push(format!(
                     "topic {name} was backed up as a secret, but no service of this cluster uses that \
-                     name; new backups store it {how} unless a setting or --secret-topic names it"
+                     name; new backups store it {how} unless it has connector configs, or a setting or \
+                     --secret-topic names it"
                 ));
             }
         }
