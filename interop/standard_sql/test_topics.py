@@ -87,6 +87,14 @@ def test_change_events_are_the_databases_rows(node, sql, directory, stack, conve
     assert sqlstate(sql, "DELETE FROM kinds")
     assert sqlstate(sql, "CREATE TABLE half (a bigint PRIMARY KEY) WITH (topic = 'shop.public.pairs')") == "42P16"
 
+    database.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text); INSERT INTO notes VALUES (1, 'a')")
+    follows("notes")
+    sql.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text) WITH (topic = 'shop.public.notes')")
+    database.execute("ALTER TABLE notes RENAME body TO renamed; INSERT INTO notes VALUES (2, 'b')")
+    follows("notes WHERE id = 2")
+    assert sqlstate(sql, "SELECT body FROM notes") == "22000"
+    assert sorted(sql.execute("SELECT id FROM notes")) == [(1,), (2,)]
+
 
 @pytest.mark.requires("PostgreSQL")
 def test_a_sink_connector_copies_an_avro_table(node, sql, postgres, oracle, registry):

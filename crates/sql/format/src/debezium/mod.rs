@@ -36,6 +36,12 @@ pub fn described_columns(schema: &str, is_value: bool) -> Result<Vec<Field>> {
     registry::columns(row_schema(&JsonPayload::parse(schema)?.0, is_value)?.0, types::logical)
 }
 
+/// Returns whether an event without a schema has a member for each column of its table. `JsonConverter`
+/// writes every null, even the `before` of an insert. Other producers may leave nulls out.
+pub fn has_all_columns(event: &str) -> bool {
+    crate::json::members(event, ["before"]).is_ok_and(|[before]| before.is_some())
+}
+
 fn row_schema(schema: &Arc<Schema>, is_value: bool) -> Result<(&Arc<Schema>, Option<Envelope>)> {
     let envelope =
         is_value.then(|| Envelope::declared(schema).ok_or_else(no_envelope)).transpose()?;

@@ -39,14 +39,15 @@ impl<'a> Target<'a> {
     }
 }
 
+/// Returns how many of the members were wanted.
 pub(super) fn object(
     json: &str,
     target: Target<'_>,
     convention: Convention,
     row: &mut [Value],
-) -> Result<()> {
+) -> Result<usize> {
     // Members usually come in the order of the fields.
-    let mut next = 0;
+    let (mut next, mut wanted) = (0, 0);
     each_member(json, &mut |name, raw| {
         let is_next = target.fields.get(next).is_some_and(|field| field.name == name);
         let Some(at) = is_next.then_some(next).or_else(|| target.find(name)) else {
@@ -62,9 +63,11 @@ pub(super) fn object(
                 _ => value(raw, &field.ty, convention, target.unit),
             };
             row[slot] = read.map_err(|error| error.inside(&field.name))?;
+            wanted += 1;
         }
         Ok(())
-    })
+    })?;
+    Ok(wanted)
 }
 
 /// Converts `raw`, which is one valid JSON value without white space around it.

@@ -1,5 +1,6 @@
 //! Reads the wanted columns of a key or a value, by the schema that each record names or contains.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,8 +20,8 @@ use super::{Codec, Convention, EpochUnit, Form, text};
 use crate::debezium::{self, Event};
 use crate::{Error, RegistrySchema, Result, Schemas, json};
 
-const GONE: &str =
-    "the column was dropped or renamed in the database; a view that reads it must be created again";
+const GONE: &str = "the column was dropped or renamed in the database; a table that declares it \
+                    and a view that reads it must be created again";
 
 pub struct RowReader {
     codec: Codec,
@@ -30,6 +31,8 @@ pub struct RowReader {
     fields: Vec<Field>,
     /// `None` for a key, all of whose fields are read.
     slots: Option<Vec<Option<usize>>>,
+    /// Wanted fields, each with the timestamp after which a change event must have it.
+    required: Vec<(usize, i64)>,
     schemas: Arc<dyn Schemas>,
     /// An application's JSON Schema has no decoder: it says nothing that reading needs.
     decoders: Decoders<RegistrySchema, Option<Decoder>>,
@@ -53,6 +56,8 @@ pub struct Reading {
     pub image: Image,
     /// Whether a wanted column that the event's schema lacks is an error, and not NULL.
     pub needs_columns: bool,
+    /// Of the record, for [`RowReader::with_required`].
+    pub timestamp: i64,
 }
 
 struct Decoder {
@@ -75,7 +80,17 @@ impl RowReader {
         schemas: Arc<dyn Schemas>,
     ) -> Self {
         let decoders = Decoders::new(RegistrySchema::is_protobuf);
-        RowReader { codec, unit: None, unframed: None, fields, slots, schemas, decoders }
+        let required = Vec::new();
+        RowReader { codec, unit: None, unframed: None, fields, slots, required, schemas, decoders }
+    }
+
+    /// Makes it an error, and not NULL, if a change event lacks one of these columns and is later than
+    /// the column's timestamp.
+    pub fn with_required(self, after_ms: &BTreeMap<String, i64>) -> Self {
+        let wanted = (0..self.fields.len()).filter(|at| self.target().slot(*at).is_some());
+        let required =
+            wanted.filter_map(|at| Some((at, *after_ms.get(&*self.fields[at].name)?))).collect();
+        RowReader { required, ..self }
     }
 
     /// Sets what the numbers of JSON mean as timestamps.
@@ -183,6 +198,7 @@ impl RowReader {
         if text == "null" {
             return Ok(false);
         }
+        let event = text;
         if form.is_envelope() {
             let found = match how.image {
                 Image::Before => json::members(text, ["before"])?[0].filter(|it| *it != "null"),
@@ -194,7 +210,36 @@ impl RowReader {
         if !text.starts_with('{') {
             return Err(Error::invalid("the record has no schema ID, and is not a JSON object"));
         }
-        json_read::object(text, self.target(), convention, row).map(|()| true)
+        let found = json_read::object(text, self.target(), convention, row)?;
+        if self.required.iter().any(|it| how.timestamp > it.1)
+            && how.image != Image::Before
+            && found < self.slots.iter().flatten().flatten().count()
+            && debezium::has_all_columns(event)
+        {
+            self.check_members(how, text)?;
+        }
+        Ok(true)
+    }
+
+    /// Fails if the row of a change event without a schema lacks a required column.
+    fn check_members(&self, how: Reading, row: &str) -> Result<()> {
+        let mut is_present = vec![false; self.fields.len()];
+        json::each_member(row, &mut |name, _| {
+            if let Some(at) = self.target().find(name) {
+                is_present[at] = true;
+            }
+            Ok(())
+        })?;
+        self.check_required(how, &|at| !is_present[at])
+    }
+
+    fn check_required(&self, how: Reading, is_missing: &dyn Fn(usize) -> bool) -> Result<()> {
+        let gone = self.required.iter().find(|it| how.timestamp > it.1 && is_missing(it.0));
+        gone.map_or(Ok(()), |it| Err(self.gone(it.0)))
+    }
+
+    fn gone(&self, field: usize) -> Error {
+        Error::invalid(GONE).inside(&self.fields[field].name)
     }
 
     fn changes(&self, how: Reading) -> Changes {
@@ -257,8 +302,9 @@ impl RowReader {
                     _ => topic_rows::debezium::row(&data, *envelope, self.changes(how))?,
                 };
                 let Some(values) = values else { return Ok(false) };
-                match (&members.missing, how.image) {
-                    (Some(name), _) if how.needs_columns => Err(Error::invalid(GONE).inside(name)),
+                self.check_required(how, &|at| members.missing.contains(&at))?;
+                match (members.missing.first(), how.image) {
+                    (Some(at), _) if how.needs_columns => Err(self.gone(*at)),
                     (_, Image::Whole) => members.read(values, row).map(|()| true),
                     _ => members.read_partial(values, row).map(|()| true),
                 }

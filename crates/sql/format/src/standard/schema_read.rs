@@ -40,8 +40,8 @@ pub(super) struct Members {
     read: Vec<(SmolStr, usize, usize, Conversion)>,
     /// The fields of a key that have no column.
     unread: Vec<(usize, String)>,
-    /// A wanted column that the schema lacks.
-    pub(super) missing: Option<SmolStr>,
+    /// The wanted fields that the schema lacks.
+    pub(super) missing: Vec<usize>,
 }
 
 impl Members {
@@ -67,8 +67,8 @@ impl Members {
         let is_missing = |at: &usize| {
             target.slot(*at).is_some_and(|slot| read.iter().all(|member| member.2 != slot))
         };
-        let missing = (0..target.fields.len()).find(is_missing);
-        Members { missing: missing.map(|at| target.fields[at].name.clone()), read, unread }
+        let missing = (0..target.fields.len()).filter(is_missing).collect();
+        Members { read, unread, missing }
     }
 
     /// As [`Self::read`], with [`Value::unchanged`] for the placeholder of a TOASTed value.

@@ -176,7 +176,9 @@ pub(super) fn table(
     if let Some((column, delay_micros)) = create.watermark {
         defined.set_watermark(from_dialect(&column, scope.dialect), delay_micros)?;
     }
+    let notices = defined.require_columns(context, None)?;
     let mut outcome = created(context, new, &defined)?;
+    outcome.notices.extend(notices);
     outcome.reads.push(defined.source.topic);
     Ok(outcome)
 }
@@ -201,8 +203,10 @@ pub(super) fn add_column(context: &Context<'_>, scope: &Scope, add: AddColumn) -
         }
         fail!(code::DUPLICATE_COLUMN, "{message}");
     }
-    let defined = table::add_column(context, source, column)?;
+    let added = column.name.clone();
+    let mut defined = table::add_column(context, source, column)?;
     let mut outcome = declared(Declaration::clone(table), "alter");
+    outcome.notices.extend(defined.require_columns(context, Some(&added))?);
     outcome.changes.push(Change::PutSource(Arc::new(defined.source)));
     outcome.register = defined.register;
     Ok(outcome)

@@ -10,7 +10,6 @@ use super::create::{check_name, created, declare_view};
 use super::replace::{self, Replaced};
 use super::stored::{RunOptions, StoredPlan, ViewPlan};
 use super::{Request, Scope};
-use crate::SourceKind;
 use crate::catalog::{Declaration, Kind};
 use crate::command::{PLAN_VERSION, StoredSource};
 use crate::error::{Error, Result, fail};
@@ -18,6 +17,7 @@ use crate::planner::Context;
 use crate::settings::TOPIC_PREFIX;
 use crate::statement::{Outcome, add_query, check_new_id, is_valid_topic, query_name};
 use crate::table::{self, Attribute, Definition};
+use crate::{Source, SourceKind};
 
 const PARALLELISM_MAX: u32 = 256;
 
@@ -98,8 +98,18 @@ pub(super) fn plan(
     maintenance.has_epochs = super::epochs::has_epochs(context, &plan, &source_of, &defined)?;
     let query = plan.assemble(context, &source_of, defined, maintenance)?;
     old.map_or(Ok(()), |old| old.check(&query))?;
+    outcome.notices.extend(query.sources.iter().filter_map(|it| only_inserts_notice(it)));
     add_query(context, query, plan.options.dead_letter_topic, &mut outcome)?;
     Ok(outcome)
+}
+
+fn only_inserts_notice(input: &Source) -> Option<String> {
+    input.shape.as_ref().filter(|it| it.is_captured() && it.is_append_only())?;
+    Some(format!(
+        "the view reads only the inserts of topic \"{}\", whose table has no key; an update or a \
+         delete is a failed row. To follow them, set message.key.columns in the connector",
+        input.topic
+    ))
 }
 
 pub(super) fn new_id(context: &Context<'_>, view: &str) -> Result<String> {

@@ -198,10 +198,7 @@ fn plan(context: &Context<'_>, request: &Request<'_>) -> Result<Outcome> {
                 return planned;
             }
             // CREATE STREAM and options such as `retention_ms` need a result that is append-only.
-            let mut outcome = plan(context, request)?;
-            let notice = "This view reads only the inserts of captured tables without a key.";
-            outcome.notices.push(notice.to_owned());
-            Ok(outcome)
+            plan(context, request)
         }
         Statement::AddColumn(add) => create::add_column(context, &scope, add),
         Statement::Alter(it) => alter::plan(context, it, scope.dialect),

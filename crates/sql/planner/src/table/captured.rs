@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use schema::framing::{Frame, Part, SchemaId};
 use sql_format::RegistrySchema;
-use sql_format::debezium::Event;
-use sql_format::standard::{Codec, Inference, RowReader};
+use sql_format::debezium::{Event, has_all_columns};
+use sql_format::standard::{Codec, Form, Inference, RowReader};
+use sql_scalar::Field;
 
+use super::shape::Place;
+use super::{Defined, Shape};
 use crate::error::Result;
 use crate::planner::Context;
 use crate::undeclared;
@@ -45,6 +48,74 @@ pub(super) fn newest_columns(
     }
     let is_described = matches!(Event::parse(bytes, None), Ok(Event::Described { .. }));
     Ok(is_described.then(|| Inference::of_samples(&[bytes])))
+}
+
+/// Returns the members of the newest row, if events without a schema show all columns of their table.
+pub(super) fn newest_members(
+    context: &Context<'_>,
+    topic: &str,
+    codec: Codec,
+) -> Result<Option<Vec<Field>>> {
+    let omits_nulls = |bytes: &[u8]| matches!(Event::parse(bytes, None), Ok(Event::Plain(json)) if !has_all_columns(json));
+    if undeclared::samples(context, topic, Part::Value)?.iter().any(|it| omits_nulls(it.0)) {
+        return Ok(None);
+    }
+    let found = newest(context, topic, codec, true)?.map(|it| Inference::of_samples(&[it.bytes]));
+    Ok(found.filter(|it| it.codec.form.is_envelope()).map(|it| it.fields))
+}
+
+pub(super) fn has_field(fields: &[Field], name: &str) -> bool {
+    fields.iter().any(|it| it.name.eq_ignore_ascii_case(name))
+}
+
+/// Returns the latest timestamp of the sample.
+pub(super) fn sampled_until_ms(context: &Context<'_>, topic: &str) -> Result<i64> {
+    Ok(context.facts.sample(topic)?.iter().map(|it| it.timestamp).max().unwrap_or(0))
+}
+
+impl Shape {
+    /// Returns the columns that only the value has.
+    pub(super) fn value_names(&self) -> Vec<String> {
+        let key = self.record_key();
+        let columns = self.columns_in(Place::Value).into_iter().filter(|at| !key.contains(at));
+        columns.map(|at| self.columns[at].name.clone()).collect()
+    }
+}
+
+impl Defined {
+    /// Makes later change events unreadable if they lack a declared column, or only the `added` one.
+    /// Returns a notice for each column that the database already lacks.
+    pub(crate) fn require_columns(
+        &mut self,
+        context: &Context<'_>,
+        added: Option<&str>,
+    ) -> Result<Vec<String>> {
+        let (mut shape, topic) = (Shape::clone(&Shape::of(&self.source)), &self.source.topic);
+        // A stored command has no sample.
+        let is_checked = shape.is_captured() && context.command.is_none();
+        let Some([_, codec]) = shape.codecs.filter(|_| is_checked) else { return Ok(Vec::new()) };
+        let codec = Codec { form: Form::Envelope, ..codec };
+        let present = match newest_columns(context, topic, codec)? {
+            Some(found) => Some(found.fields),
+            None => newest_members(context, topic, codec)?,
+        };
+        if present.is_none() && newest(context, topic, codec, true)?.is_some() {
+            return Ok(Vec::new());
+        }
+        let (after_ms, mut notices) = (sampled_until_ms(context, topic)?, Vec::new());
+        for name in shape.value_names().into_iter().filter(|it| added.is_none_or(|new| new == it)) {
+            if present.as_ref().is_none_or(|fields| has_field(fields, &name)) {
+                shape.observed.required_after_ms.insert(name, after_ms);
+            } else {
+                notices.push(format!(
+                    "the newest row of topic \"{topic}\" has no column \"{name}\"; it is NULL in \
+                     every row that lacks it"
+                ));
+            }
+        }
+        self.source.shape = Some(Arc::new(shape));
+        Ok(notices)
+    }
 }
 
 /// Returns whether a table without a key is read with its updates and deletes. `codec` takes only inserts.

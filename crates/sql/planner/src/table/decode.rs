@@ -150,6 +150,7 @@ impl Decoder {
             PartReader::Standard(Box::new(
                 RowReader::new(codec, fields, slots, Arc::clone(schemas))
                     .with_unframed(shape.unframed)
+                    .with_required(&shape.observed.required_after_ms)
                     .with_unit(shape.timestamp_unit),
             ))
         } else {
@@ -309,7 +310,8 @@ impl Decoder {
             PartReader::Standard(reader) => {
                 let needs_columns =
                     self.shape.observed.columns_at_ms.is_some_and(|at_ms| record.timestamp > at_ms);
-                reader.read_as(Reading { image, needs_columns }, bytes, schema_id, &mut row)?
+                let how = Reading { image, needs_columns, timestamp: record.timestamp };
+                reader.read_as(how, bytes, schema_id, &mut row)?
             }
             PartReader::Ksql(reader) => {
                 let mut values: SmallVec<[Value; 16]> =

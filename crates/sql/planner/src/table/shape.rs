@@ -1,5 +1,6 @@
 //! The columns of a relation as standard SQL sees them, and where its records hold them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -33,7 +34,7 @@ pub struct Shape {
     pub(super) watermark: Option<(String, i64)>,
 }
 
-/// What an undeclared topic was like when its columns were inferred.
+/// What a topic was like when its columns were inferred or declared.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Observed {
@@ -43,6 +44,9 @@ pub struct Observed {
     pub(super) columns_at_ms: Option<i64>,
     /// It has the change events of a table without a key, whose updates and deletes are applied.
     pub(super) counts_copies: bool,
+    /// As `columns_at_ms`, for single columns of a declared table or of events without a schema.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) required_after_ms: BTreeMap<String, i64>,
 }
 
 impl Observed {

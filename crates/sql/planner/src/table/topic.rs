@@ -43,11 +43,14 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
         return Err(sql_scalar::Error::new(code::UNDEFINED_TABLE, message).with_hint(hint).into());
     };
     let is_envelope = value.codec.form.is_envelope();
-    if is_envelope
-        && value.unframed.is_none()
-        && let Some(newest) = captured::newest_columns(context, topic, value.codec)?
-    {
-        value = newest;
+    let mut requires_members = false;
+    if is_envelope && value.unframed.is_none() {
+        if let Some(newest) = captured::newest_columns(context, topic, value.codec)? {
+            value = newest;
+        } else if let Some(members) = captured::newest_members(context, topic, value.codec)? {
+            value.fields.retain(|it| captured::has_field(&members, &it.name));
+            requires_members = true;
+        }
     }
     let columns = value.fields.iter().map(|it| Attribute::new(&*it.name, it.ty.clone())).collect();
     let mut shape = Shape { unframed: value.unframed, ..Shape::new(columns) };
@@ -70,8 +73,12 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
         }
     };
     if is_envelope {
-        let times = context.facts.sample(topic)?.iter().map(|it| it.timestamp);
-        shape.observed.columns_at_ms = Some(times.max().unwrap_or(0));
+        let at_ms = captured::sampled_until_ms(context, topic)?;
+        shape.observed.columns_at_ms = Some(at_ms);
+        if requires_members {
+            let names = shape.value_names().into_iter();
+            shape.observed.required_after_ms.extend(names.map(|name| (name, at_ms)));
+        }
     }
     shape.observed.lacks_start =
         (is_envelope || shape.key.is_some()) && context.facts.is_trimmed(topic)?;

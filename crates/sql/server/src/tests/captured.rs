@@ -5,7 +5,7 @@ use connector::debezium::{DELETES_FOLLOW, UNAVAILABLE};
 use serde_json::{Value as Json, json};
 use wire::Str;
 
-use super::{World, simulate};
+use super::{Api, World, simulate};
 
 impl World {
     /// Writes an event with its schema to the topic `t`. The table has one `char` column beside its key.
@@ -28,6 +28,19 @@ impl World {
             "schema": {"type": "struct", "fields": parts},
             "payload": {"before": before, "after": after, "source": null, "op": op},
         });
+        self.send_event(key, op, event).await;
+    }
+
+    /// Writes an insert without a schema.
+    async fn insert_plain(&self, id: i32, row: Json, writes_nulls: bool) {
+        let mut event = json!({"after": row, "source": {}, "op": "c"});
+        if writes_nulls {
+            event["before"] = Json::Null;
+        }
+        self.send_event(Some(json!({"id": id})), "c", event).await;
+    }
+
+    async fn send_event(&self, key: Option<Json>, op: &str, event: Json) {
         let mark = Header { key: DELETES_FOLLOW.into(), value: Some("true".into()) };
         let record = ProducerRecord {
             headers: if op == "t" { vec![mark] } else { Vec::new() },
@@ -163,5 +176,70 @@ fn a_view_that_must_be_append_only_takes_the_inserts_of_a_table_without_a_key() 
         world.settle().await;
         let query = "WITH r AS (SELECT a FROM v) SELECT count(*) FROM r;";
         assert_eq!(api.rows(query).await, json!([[1]]));
+    });
+}
+
+/// Returns the response to a statement in PostgreSQL's dialect.
+async fn run(api: &Api, sql: &str) -> String {
+    let (status, result) = api.post("/ksql", json!({"sql": sql, "dialect": "postgres"})).await;
+    assert_eq!(status, 200, "{sql}: {result}");
+    result.to_string()
+}
+
+#[test]
+fn a_declared_table_reports_a_column_that_the_database_has_lost() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        world.create("t", 1, &[]).await;
+        world.change(Some(1), "before_a", "c", [None, Some("x")]).await;
+        world.change(Some(2), "a", "c", [None, Some("x")]).await;
+        run(&api, "CREATE TABLE d (id int PRIMARY KEY, a text) WITH (topic = 't')").await;
+        let added = run(&api, "ALTER TABLE d ADD COLUMN planned text").await;
+        assert!(added.contains("has no column"), "{added}");
+        run(&api, "CREATE MATERIALIZED VIEW v AS SELECT count(a) n, count(planned) p FROM d").await;
+        world.change(Some(3), "a", "c", [None, Some("x")]).await;
+        assert_eq!(api.rows(READ).await, json!([[2, 0]]));
+        assert!(!api.warnings(READ).await.contains("incomplete"));
+        world.change(Some(4), "renamed", "c", [None, Some("x")]).await;
+        assert!(api.warnings(READ).await.contains("left out 1 failed row"));
+    });
+}
+
+#[test]
+fn events_without_a_schema_show_a_lost_column_unless_they_leave_out_nulls() {
+    for (relation, writes_nulls) in [("t", true), ("d", true), ("t", false), ("d", false)] {
+        simulate(async |world| {
+            let api = world.start("a", &[]);
+            world.create("t", 1, &[]).await;
+            world.insert_plain(1, json!({"id": 1, "dropped": 1}), writes_nulls).await;
+            world.insert_plain(2, json!({"id": 2, "a": "x"}), writes_nulls).await;
+            if relation == "d" {
+                run(&api, "CREATE TABLE d (id int PRIMARY KEY, a text) WITH (topic = 't')").await;
+            }
+            run(&api, &format!("CREATE MATERIALIZED VIEW v AS SELECT * FROM {relation}")).await;
+            world.insert_plain(3, json!({"id": 3, "a": null}), writes_nulls).await;
+            assert!(!api.warnings(READ).await.contains("incomplete"));
+            world.insert_plain(4, json!({"id": 4, "renamed": "x"}), writes_nulls).await;
+            let warnings = api.warnings(READ).await;
+            assert_eq!(warnings.contains("left out 1 failed row"), writes_nulls, "{relation}");
+            let rows = api.rows(READ).await;
+            assert_eq!(rows.as_array().unwrap().len(), if writes_nulls { 3 } else { 4 });
+        });
+    }
+}
+
+#[test]
+fn a_view_of_only_the_inserts_says_so_and_reports_each_update() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        world.create("t", 1, &[]).await;
+        world.change(None, "a", "c", [None, Some("x")]).await;
+        assert!(run(&api, VIEW).await.contains("reads only the inserts"));
+        world.change(None, "a", "u", [Some("x"), Some("y")]).await;
+        assert!(api.warnings(READ).await.contains("left out 1 failed row"));
+        run(&api, "DROP MATERIALIZED VIEW v").await;
+        world.settle().await;
+        assert!(!run(&api, VIEW).await.contains("reads only the inserts"));
+        assert_eq!(api.rows(READ).await, json!([[0]]));
     });
 }
