@@ -162,6 +162,11 @@ impl Executor {
         self.graph.books.time.late_rows
     }
 
+    /// Returns the rows that were too far in the future to move a watermark.
+    pub fn future_rows(&self) -> i64 {
+        self.graph.books.time.future_rows
+    }
+
     fn advance(&mut self, to: &Moment) {
         let time = &mut self.graph.books.time;
         time.set_clock(to.now_ms);

@@ -1,5 +1,6 @@
 //! The processing log: errors of single records, as JSON in a topic.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -22,6 +23,8 @@ use crate::error::{ApiError, Result};
 const QUEUE_BYTES_MAX: usize = 16 << 20;
 /// A longer message or record is cut off.
 const TEXT_BYTES_MAX: usize = 64 << 10;
+/// How long a query's status has a warning after it was last given.
+const WARNING_MS: i64 = 86_400_000;
 
 const COLUMNS: &str = "LOGGER STRING, LEVEL STRING, TIME BIGINT, MESSAGE STRUCT<TYPE INT, \
     DESERIALIZATIONERROR STRUCT<TARGET STRING, ERRORMESSAGE STRING, RECORDB64 STRING, \
@@ -149,6 +152,8 @@ pub(crate) struct QueryLog {
     pub(crate) failed_rows: AtomicI64,
     /// The late rows of those tasks. Unlike `late_records`, they outlast a restart.
     pub(crate) late_rows: AtomicI64,
+    /// By key: when it was last given, and its text.
+    warnings: Mutex<BTreeMap<&'static str, (i64, String)>>,
 }
 
 fn cut(text: &str) -> &str {
@@ -166,7 +171,19 @@ impl QueryLog {
             late_records: Counter::new(),
             failed_rows: AtomicI64::new(0),
             late_rows: AtomicI64::new(0),
+            warnings: Mutex::default(),
         })
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.writer.topic.cluster().env().clock().wall_ms()
+    }
+
+    /// Returns the keys and texts of the present warnings.
+    pub(crate) fn warnings(&self) -> Vec<(String, String)> {
+        let mut all = self.warnings.lock();
+        all.retain(|_, it| self.now_ms() - it.0 < WARNING_MS);
+        all.iter().map(|(key, it)| ((*key).to_owned(), it.1.clone())).collect()
     }
 
     /// Logs the error that stopped the query.
@@ -186,6 +203,12 @@ impl ProcessingLog for QueryLog {
 
     fn add_failed_rows(&self, count: i64) {
         self.failed_rows.fetch_add(count, Ordering::Relaxed);
+    }
+
+    fn warn(&self, key: &'static str, message: &str) {
+        if self.warnings.lock().insert(key, (self.now_ms(), message.to_owned())).is_none() {
+            tracing::warn!("query {}: {message}", self.query_id);
+        }
     }
 
     fn log(&self, error: RecordError) {

@@ -88,6 +88,7 @@ const QUERY_DETAILS: Columns = &[
     ("Watermark", "/watermark"),
     ("Waiting", "/waitingFor"),
     ("Warnings", "/keyWarnings"),
+    ("Result warnings", "/resultWarnings"),
     ("Reads", "/sources"),
     ("Writes", "/sinks"),
     ("SQL", "/statementText"),

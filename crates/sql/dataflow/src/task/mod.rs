@@ -66,6 +66,11 @@ pub trait Host: Store {
 
     /// Writes to the processing log.
     fn log(&mut self, message: &str);
+
+    /// Sets the warning with this key in the view's status.
+    fn warn(&mut self, _key: &'static str, message: &str) {
+        self.log(message);
+    }
 }
 
 /// After an error it must be dropped, and its writes since the last commit undone.

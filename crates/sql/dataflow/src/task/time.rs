@@ -5,18 +5,19 @@
 //! tasks in stage 0, and each input's watermark.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use sql_scalar::{Datum, Result};
 use sql_types::{Value, binary};
 
 use super::{Host, Task};
 use crate::state::corrupt;
-use crate::time::Watermarks;
+use crate::time::{AHEAD_MAX_MS, Watermarks};
 use crate::{Upsert, keys};
 
 pub(super) const REPORT: i64 = -1;
-/// A day, because a `timestamp` in local time can be 14 hours ahead of the clock.
-const AHEAD_MAX_MS: i64 = 86_400_000;
+/// How often a task repeats each warning while rows keep causing it.
+const WARNING_INTERVAL_MS: i64 = 60_000;
 
 #[derive(Default)]
 pub(super) struct Timing {
@@ -28,7 +29,18 @@ pub(super) struct Timing {
     due_ms: BTreeMap<i32, i64>,
     /// The last report since the task was opened.
     sent: Vec<i64>,
-    has_logged_future: bool,
+    /// By the key of a warning: when it was last given.
+    warned_ms: BTreeMap<&'static str, i64>,
+}
+
+impl Timing {
+    fn warn(&mut self, key: &'static str, text: fmt::Arguments<'_>, host: &mut dyn Host) {
+        let now_ms = host.now_ms();
+        if self.warned_ms.get(key).is_none_or(|last| now_ms - last >= WARNING_INTERVAL_MS) {
+            self.warned_ms.insert(key, now_ms);
+            host.warn(key, &text.to_string());
+        }
+    }
 }
 
 fn array(numbers: &mut dyn Iterator<Item = i64>) -> Value {
@@ -71,23 +83,28 @@ impl Task {
 
     /// Returns false for a record that is behind the watermark of its partition.
     pub(super) fn is_timely(&mut self, input: usize, record: &Upsert, host: &mut dyn Host) -> bool {
-        let Timing { watermarks, has_logged_future, .. } = &mut self.timing;
-        if watermarks.admit(&self.plan.inputs, input, record, &mut self.graph.books.time) {
-            return true;
+        let (timing, time) = (&mut self.timing, &mut self.graph.books.time);
+        let (&Upsert { offset, partition, .. }, future_rows) = (record, time.future_rows);
+        let is_timely = timing.watermarks.admit(&self.plan.inputs, input, record, time);
+        if time.future_rows > future_rows {
+            let text = format_args!(
+                "the row at offset {offset} of partition {partition} is more than a day ahead of its \
+                 record's timestamp, so it has not moved the watermark or closed any window"
+            );
+            timing.warn("future-row", text, host);
         }
-        if !*has_logged_future
-            && let Some(&micros) = watermarks.reports.get(&(input, record.partition))
+        if !is_timely
+            && let Some(&micros) = timing.watermarks.reports.get(&(input, partition))
             && micros / 1_000 > host.now_ms().saturating_add(AHEAD_MAX_MS)
         {
-            *has_logged_future = true;
-            host.log(&format!(
-                "Rows are dropped as late, because a row before offset {} of partition {} has moved \
-                 the watermark more than a day into the future. If its time is wrong, create the \
-                 materialized view again from a topic without that row.",
-                record.offset, record.partition
-            ));
+            let text = format_args!(
+                "rows are dropped as late, because rows before offset {offset} of partition \
+                 {partition} have moved the watermark more than a day into the future. If their time \
+                 is wrong, create the materialized view again from a topic without them"
+            );
+            timing.warn("future-watermark", text, host);
         }
-        false
+        is_timely
     }
 
     /// Announces the epoch that stage 0 is reading. Time then moves before that ends, so that a

@@ -151,7 +151,8 @@ fn an_idle_partition_is_passed_and_its_next_row_is_counted_as_late() {
 #[test]
 fn a_watermark_in_the_future_is_logged_once_it_makes_a_row_late() {
     let far = 2 * 86_400_000_000;
-    for (times, is_logged) in [([20, 1], false), ([1, far], false), ([far, 1], true)] {
+    for (times, is_logged) in [([20, 20, 1], false), ([1, far, far], false), ([far, far, 1], true)]
+    {
         let random = &Random::new(1);
         let mut model = Model::new(random, &tumbling(events(0)), Output::Closed);
         for at in times {
@@ -160,5 +161,28 @@ fn a_watermark_in_the_future_is_logged_once_it_makes_a_row_late() {
         model.add_epoch();
         model.run_all().unwrap();
         assert_eq!(model.has_logged("into the future"), is_logged, "{times:?}");
+    }
+}
+
+#[test]
+fn a_stray_row_in_the_future_closes_no_window_and_test_data_there_does() {
+    let far = 2 * 86_400_000_000;
+    for (times, closed) in [
+        ([1, far, 2, 20], [1, 2]),
+        ([far, 1, 2, 20], [1, 2]),
+        ([far, far + 1, far + 20, 2 * far], [2, 3]),
+    ] {
+        let random = &Random::new(1);
+        let mut model = Model::new(random, &tumbling(events(0)), Output::Closed);
+        for (row, at) in (0..).zip(times) {
+            (0..2).for_each(|partition| write(&mut model.log, 0, partition, [0, at, row]));
+        }
+        model.add_epoch();
+        model.run_all().unwrap();
+        let windows = model.published();
+        let rows: i64 = windows.iter().map(|it| sql_scalar::Datum::int(&it[2])).sum();
+        assert_eq!([windows.len() as i64, rows / 2], closed, "{times:?}");
+        assert_eq!(model.late_rows(), 0, "{times:?}");
+        assert!(model.has_logged("has not moved the watermark"), "{times:?}");
     }
 }

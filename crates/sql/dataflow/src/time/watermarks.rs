@@ -13,6 +13,8 @@ use super::Time;
 use crate::{Input, Upsert};
 
 const IDLE_MS: i64 = 5_000;
+/// A day, because a `timestamp` in local time can be 14 hours ahead of the clock.
+pub(crate) const AHEAD_MAX_MS: i64 = 86_400_000;
 
 /// By input and partition. After stage 1, a partition is a task of the stage before.
 type Reports = BTreeMap<(usize, i32), i64>;
@@ -26,6 +28,19 @@ pub(crate) struct Watermarks {
 
 fn of_input(reports: &Reports, input: usize) -> impl Iterator<Item = (&(usize, i32), &i64)> {
     reports.range((input, i32::MIN)..=(input, i32::MAX))
+}
+
+/// Whether a row would move its partition's `watermark` from the present far into the future. The
+/// present is the record's timestamp, so that a replay decides the same.
+///
+/// If a partition begins with two rows in the future, as test data does, that is where its time is.
+/// After the first of them, its watermark is `i64::MIN`.
+fn is_outlier(watermark: Option<i64>, proposed: i64, record_ms: i64) -> bool {
+    let limit = record_ms.saturating_add(AHEAD_MAX_MS).saturating_mul(1_000);
+    let is_jump = |from: i64| {
+        from > i64::MIN && from <= limit && proposed.saturating_sub(from) > AHEAD_MAX_MS * 1_000
+    };
+    proposed > limit && record_ms >= 0 && watermark.is_none_or(is_jump)
 }
 
 fn encode(reports: &Reports) -> Value {
@@ -71,12 +86,16 @@ impl Watermarks {
         let (Some(declared), Some(row)) = (inputs[input].watermark, &record.row) else {
             return true;
         };
-        let own = self.reports.get(&(input, record.partition)).copied().unwrap_or(i64::MIN);
+        let own = self.reports.get(&(input, record.partition)).copied();
         match row.get(declared.column) {
             // `infinity` must not close every window.
             Some(Value::Bigint(i64::MAX)) => {}
-            Some(&Value::Bigint(at)) if at >= own.max(time.watermark(input)) => {
-                self.report(input, record.partition, at.saturating_sub(declared.delay_micros));
+            Some(&Value::Bigint(at)) if Some(at) >= own && at >= time.watermark(input) => {
+                let mut proposed = at.saturating_sub(declared.delay_micros);
+                if is_outlier(own, proposed, record.time_ms) {
+                    (proposed, time.future_rows) = (i64::MIN, time.future_rows + 1);
+                }
+                self.report(input, record.partition, proposed);
             }
             _ => {
                 time.late_rows += 1;

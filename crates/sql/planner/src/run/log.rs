@@ -20,6 +20,8 @@ pub struct Hooks {
     /// If set, a TIMESTAMP column more than an hour ahead of it is an error of its record, which a
     /// broker would reject.
     pub clock: Option<Clock>,
+    /// The `retention.ms` of the sink's topic, and the clock by which a result is older than that.
+    pub retention: Option<(i64, Clock)>,
     /// The largest state of a group that a changelog record can hold.
     pub state_bytes_max: usize,
     pub indexes: IndexedColumns,
@@ -49,6 +51,9 @@ pub trait ProcessingLog: Send + Sync {
 
     /// Changes the number of late rows that those tasks have dropped, also before their last start.
     fn add_late_rows(&self, _count: i64) {}
+
+    /// Sets the warning with this key in the query's status, for what is not the error of a record.
+    fn warn(&self, _key: &'static str, _message: &str) {}
 }
 
 #[derive(Clone, Debug)]
@@ -94,6 +99,7 @@ impl Hooks {
             log,
             schemas,
             clock: None,
+            retention: None,
             state_bytes_max: usize::MAX,
             indexes: Arc::new(Vec::<Vec<String>>::new),
             is_muted: false,
@@ -152,6 +158,10 @@ impl Log {
 
     pub(crate) fn add_late_rows(&self, count: i64) {
         self.0.iter().for_each(|log| log.add_late_rows(count));
+    }
+
+    pub(crate) fn warn(&self, key: &'static str, message: &str) {
+        self.0.iter().for_each(|log| log.warn(key, message));
     }
 
     /// Counts and logs a late row of a materialized view.

@@ -38,6 +38,7 @@ pub(super) fn property<T: std::str::FromStr>(
 }
 
 /// Makes a time in the far future an error of its record, if the brokers would reject it in a topic.
+/// Also notes the topic's retention, which only a sink uses.
 pub(super) async fn limit_event_time(
     server: &Server,
     topic: &str,
@@ -50,11 +51,14 @@ pub(super) async fn limit_event_time(
         described.into_iter().filter_map(|(_, entries)| entries.ok()).flatten().collect();
     let value = |name: &str| entries.iter().find(|it| *it.name == *name)?.value.as_deref();
     let limit = value("message.timestamp.after.max.ms").and_then(|ms| ms.parse::<i64>().ok());
-    if limit.is_some_and(|ms| ms <= AHEAD_MAX_MS)
-        && value("message.timestamp.type") != Some("LogAppendTime")
-    {
-        hooks.clock = Some(Arc::clone(&server.host.context));
+    if value("message.timestamp.type") == Some("LogAppendTime") {
+        return Ok(());
     }
+    let clock = || Arc::clone(&server.host.context);
+    hooks.clock = limit.is_some_and(|ms| ms <= AHEAD_MAX_MS).then(clock);
+    let expires = value("cleanup.policy").is_some_and(|it| it.contains("delete"));
+    let retention_ms = value("retention.ms").and_then(|ms| ms.parse::<i64>().ok());
+    hooks.retention = retention_ms.filter(|ms| expires && *ms >= 0).map(|ms| (ms, clock()));
     Ok(())
 }
 

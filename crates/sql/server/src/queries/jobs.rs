@@ -111,5 +111,6 @@ fn health(running: &Running) -> JobStatus {
         job.reason = Some(step.text);
     }
     job.warnings.extend(warning.map(|text| ("inexact".to_owned(), text)));
+    job.warnings.extend(log.warnings());
     job
 }

@@ -43,6 +43,8 @@ pub(crate) struct QueryReport {
     /// For each task that waits, what it waits for.
     pub(crate) waiting: Vec<String>,
     pub(crate) warnings: Vec<String>,
+    /// Those that do not concern keys. They quote no records.
+    pub(crate) result_warnings: Vec<String>,
     pub(crate) tasks: Vec<TaskReport>,
 }
 
@@ -119,6 +121,7 @@ impl Running {
                 application.misplaced_keys().into_iter().filter(|it| it.is_joined || !it.is_crc32);
             report.warnings = misplaced.map(|it| format!("{it}. {MISPLACED_REMEDY}")).collect();
         }
+        report.result_warnings.extend(self.log.warnings().into_iter().map(|(_, text)| text));
         report.waiting.extend(self.step.lock().as_ref().map(|it| it.text.clone()));
         let status = self.status.lock();
         // Only a topic with a second partition is affected, and only one server reads that.

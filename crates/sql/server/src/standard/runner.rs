@@ -71,6 +71,7 @@ pub(super) struct Runner {
     /// Present if the rows are sent in ksqlDB's types.
     conversion: Option<Vec<Type>>,
     has_late_rows: bool,
+    has_future_rows: bool,
     /// The number of unreadable records, if the session has them left out.
     skipped: Option<u64>,
     checked: Instant,
@@ -111,6 +112,7 @@ impl Runner {
             is_done: false,
             conversion: (dialect == Dialect::Ksql).then(|| plan.query.types()),
             has_late_rows: false,
+            has_future_rows: false,
             skipped: plan.skips_unreadable.then_some(0),
             checked: session.server.env.now(),
             stoppages: Vec::new(),
@@ -276,6 +278,11 @@ impl Runner {
             partitions[input.index] = feed.partition_count(&input.source.topic);
         }
         self.executor.set_time(Moment { now_ms, complete_ms, partitions });
+        if self.executor.future_rows() > 0 && !std::mem::replace(&mut self.has_future_rows, true) {
+            let message = "a row is more than a day ahead of its record's timestamp, so it has not \
+                           moved the watermark";
+            self.session.notices.push(Severity::Warning, message.to_owned());
+        }
         if self.executor.late_rows() > 0 && !std::mem::replace(&mut self.has_late_rows, true) {
             let message = "the subscription leaves out rows that are behind the watermark";
             self.session.notices.push(Severity::Warning, message.to_owned());

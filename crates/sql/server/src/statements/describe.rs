@@ -158,7 +158,7 @@ pub(super) fn query_details(
     with_event_time(json, cluster, &query.id)
 }
 
-/// Adds `lateRecords`, `watermark`, `waitingFor` and `keyWarnings` of all servers.
+/// Adds `lateRecords`, `watermark`, `waitingFor`, `keyWarnings` and `resultWarnings` of all servers.
 fn with_event_time(mut json: Json, cluster: &ClusterReport, id: &str) -> Json {
     let known = || reports(cluster, id).filter_map(|(_, report)| report);
     let watermark = known().filter_map(|report| report.watermark_ms).min();
@@ -166,6 +166,7 @@ fn with_event_time(mut json: Json, cluster: &ClusterReport, id: &str) -> Json {
     json["watermark"] = watermark.map(|ms| format!("{}Z", time::format_timestamp(ms))).into();
     json["waitingFor"] = known().flat_map(|report| report.waiting.clone()).collect();
     json["keyWarnings"] = known().flat_map(|report| report.warnings.clone()).collect();
+    json["resultWarnings"] = known().flat_map(|report| report.result_warnings.clone()).collect();
     json
 }
 

@@ -280,8 +280,10 @@ impl Audit<'_> {
             let message = "The view's topic cannot be compared with its state, because records have \
                 expired or an older release wrote them. After an unplanned failover, it may lack or \
                 repeat the last rows before that";
-            tracing::warn!("query {}: {message}", self.query.id);
-            self.server.queries.get(&self.query.id).inspect(|it| it.log.failed(message));
+            if let Some(running) = self.server.queries.get(&self.query.id) {
+                running.log.failed(message);
+                sql::ProcessingLog::warn(&*running.log, "not-compared", message);
+            }
         } else if expected != Some(digest) {
             return Err(inconsistent("its topic has other rows than its state has written"));
         }

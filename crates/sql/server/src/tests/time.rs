@@ -92,3 +92,46 @@ fn a_partition_with_an_open_transaction_is_not_idle() {
         assert_eq!(api.rows("SELECT n FROM counted;").await, json!([[2]]));
     });
 }
+
+#[test]
+fn a_row_far_in_the_future_makes_no_row_late_and_is_reported() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        api.execute(
+            "CREATE TABLE clicks (seen timestamptz, WATERMARK FOR seen AS seen - interval '5 seconds')
+               APPEND ONLY WITH (format = 'json');
+             CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n
+               FROM TUMBLE(clicks, seen, interval '1 minute') GROUP BY window_start
+               EMIT ON WINDOW CLOSE;
+             INSERT INTO clicks VALUES ('2020-01-01 00:00:10'), ('2200-01-01 00:00:15'),
+               ('2020-01-01 00:00:20'), ('2020-01-01 00:01:05');
+             REFRESH MATERIALIZED VIEW counted;",
+        )
+        .await;
+        assert_eq!(api.rows("SELECT n FROM counted;").await, json!([[2]]));
+        let queries = api.execute("SHOW QUERIES EXTENDED;").await.to_string();
+        assert!(queries.contains("of partition 0 is more than a day ahead"), "{queries}");
+    });
+}
+
+#[test]
+fn a_result_that_is_older_than_its_topics_retention_is_reported() {
+    for (retention_ms, warns) in [(86_400_000, true), (-1, false)] {
+        simulate(async |world| {
+            let api = world.start("a", &[]);
+            api.execute(&format!(
+                "CREATE STREAM s (t BIGINT)
+                   WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON', TIMESTAMP='t');
+                 CREATE STREAM copied WITH (RETENTION_MS={retention_ms}) AS SELECT * FROM s;"
+            ))
+            .await;
+            let now_ms = world.env.clock().wall_ms();
+            for (time, warns) in [(now_ms, false), (now_ms - 2 * 86_400_000, warns)] {
+                api.execute(&format!("INSERT INTO s VALUES ({time});")).await;
+                world.settle().await;
+                let queries = api.execute("SHOW QUERIES EXTENDED;").await.to_string();
+                assert_eq!(queries.contains("can be deleted at once"), warns, "{queries}");
+            }
+        });
+    }
+}

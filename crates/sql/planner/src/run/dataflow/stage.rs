@@ -416,4 +416,8 @@ impl Host for Runtime<'_, '_> {
     fn log(&mut self, message: &str) {
         self.setup.log.processing("View", &message, &[]);
     }
+
+    fn warn(&mut self, key: &'static str, message: &str) {
+        self.setup.log.warn(key, message);
+    }
 }
