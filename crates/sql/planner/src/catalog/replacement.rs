@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sql_scalar::code;
 
-use super::{Catalog, Change, Declaration, QueryDefinition};
+use super::{Catalog, Change, Declaration, Index, QueryDefinition};
 use crate::command::{Effect, PLAN_VERSION};
 use crate::error::{Result, fail, list};
 use crate::table::Shape;
@@ -216,10 +216,13 @@ fn reads(query: &QueryDefinition, topic: &str, column: &str) -> bool {
 }
 
 impl Declaration {
+    pub(crate) fn has_columns_of(&self, index: &Index) -> bool {
+        index.columns.iter().all(|name| self.columns().iter().any(|it| it.0 == *name))
+    }
+
     /// Takes the query of another, and keeps what belongs to the relation.
     fn redefine(&mut self, new: Declaration) {
-        let exists = |name: &String| new.columns().iter().any(|it| it.0 == *name);
-        self.indexes.retain(|index| index.columns.iter().all(exists));
+        self.indexes.retain(|index| new.has_columns_of(index));
         (self.statement, self.query, self.topics) = (new.statement, new.query, new.topics);
         (self.uses, self.undeclared, self.renamed) = (new.uses, new.undeclared, new.renamed);
     }

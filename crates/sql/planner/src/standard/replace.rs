@@ -118,6 +118,10 @@ impl<'a> Replaced<'a> {
         }
         self.check_views(&sink.source)?;
         let mut outcome = cancel(self.view, action)?;
+        for index in self.view.indexes.iter().filter(|it| !new.has_columns_of(it)) {
+            let name = &index.name;
+            outcome.notices.push(format!("the replacement drops index \"{name}\" with its column"));
+        }
         outcome.reads.clone_from(&new.topics);
         outcome.register.clone_from(&sink.register);
         let query_id = sink.source.query_id.clone().unwrap_or_default();

@@ -134,3 +134,21 @@ fn a_view_keeps_its_properties_with_another_parallelism() {
         assert_eq!(view.properties()["linger.ms"], "7");
     });
 }
+
+#[test]
+fn a_replacement_names_the_indexes_that_it_drops() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        api.execute(
+            "CREATE TABLE t (id int PRIMARY KEY, n int, k int) WITH (format = 'json');
+             CREATE MATERIALIZED VIEW m AS SELECT id, n, k FROM t;
+             CREATE INDEX lost ON m (n);
+             CREATE INDEX kept ON m (k);",
+        )
+        .await;
+        let done =
+            api.execute("CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT id, k FROM t;").await;
+        let warnings = done[0]["warnings"].to_string();
+        assert!(warnings.contains("lost") && !warnings.contains("kept"), "{done}");
+    });
+}
