@@ -108,6 +108,20 @@ def test_each_rejection_has_a_remedy_that_works(sql: Connection, oracle: Connect
     rows(sql, "DROP TABLE t CASCADE")
 
 
+@pytest.mark.requires("PostgreSQL")
+def test_the_warnings_of_the_connection_test_are_passed_on(
+    sql: Connection, oracle: Connection, postgres: Postgres
+) -> None:
+    rows(oracle, "CREATE ROLE unchecked LOGIN; GRANT ALL ON SCHEMA public TO unchecked")
+    rows(oracle, "REVOKE EXECUTE ON FUNCTION has_schema_privilege(text, text) FROM PUBLIC")
+    rows(sql, "CREATE TABLE warned (id int PRIMARY KEY)")
+    notices: list[str] = []
+    sql.add_notice_handler(lambda notice: notices.append(f"{notice.severity}: {notice.message_primary}"))
+    rows(sql, f"CREATE SINK w FROM warned {target(postgres).replace('postgres@', 'unchecked@')}")
+    assert [it for it in notices if it.startswith("WARNING: target: rights") and "has_schema_privilege" in it], notices
+    rows(sql, "DROP SINK w")
+
+
 def test_streams_and_queries_are_managed_on_the_standard_port(node: StandardNode, sql: Connection) -> None:
     Ksql(node).execute("CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', PARTITIONS=1, VALUE_FORMAT='JSON');")
     assert rows(sql, "DESCRIBE s") == [("n", "integer", "false")]

@@ -31,8 +31,8 @@ pub(super) async fn put(call: Call) -> Answer {
 
 pub(super) async fn put_sink(call: Call) -> Answer {
     let request: SinkRequest = call.json()?;
-    Box::pin(copies(&call).create_sink(call.argument(0), &request)).await?;
-    json(201, &serde_json::json!({"message": "The sink was created"}))
+    let warnings = Box::pin(copies(&call).create_sink(call.argument(0), &request)).await?;
+    json(201, &serde_json::json!({"message": "The sink was created", "warnings": warnings}))
 }
 
 pub(super) async fn delete(call: Call) -> Answer {

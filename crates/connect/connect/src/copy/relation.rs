@@ -90,12 +90,13 @@ impl SinkRequest {
 }
 
 impl Copies<'_> {
-    /// The caller has the permission to create this connector.
+    /// The caller has the permission to create this connector. Returns the warnings of the
+    /// connection test.
     pub(crate) async fn create_sink(
         self,
         name: &str,
         request: &SinkRequest,
-    ) -> Result<(), ApiError> {
+    ) -> Result<Vec<String>, ApiError> {
         if self.herder.existing(name).is_ok() {
             return Err(ApiError::new(409, format!("Connector {name} already exists")));
         }
@@ -120,7 +121,13 @@ impl Copies<'_> {
                 error
             },
         )?;
-        Box::pin(self.herder.put(name, config, (None, false), Depth::Offline)).await.map(drop)
+        Box::pin(self.herder.put(name, config, (None, false), Depth::Offline)).await?;
+        // The missing schema has just been created.
+        let warnings = steps.iter().filter(|it| {
+            matches!(it.outcome, connector::Outcome::Warning)
+                && !matches!(it.cause, Some(connector::WarningCause::MissingSchema))
+        });
+        Ok(warnings.map(|it| format!("target: {}: {}", it.name, it.detail)).collect())
     }
 
     /// A row of nulls, as the task would get it.

@@ -92,9 +92,14 @@ pub(super) async fn create(
         }
         body[key.as_str()] = text_of(&option.value)?.into();
     }
-    if call(session, (Method::PUT, &format!("{path}/sql-sink")), Some(body), 404).await?.is_none() {
+    let created =
+        call(session, (Method::PUT, &format!("{path}/sql-sink")), Some(body), 404).await?;
+    let Some(created) = created else {
         let error = Error::unsupported("with this Kafka Connect worker, CREATE SINK");
         return Err(error.with_hint("Upgrade all workers to this release of Ottla.").into());
+    };
+    for text in created["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str) {
+        session.notices.push(Severity::Warning, text.to_owned());
     }
     Ok(entity("connector_info", json!({"info": {"name": name, "type": "sink"}})))
 }
