@@ -94,6 +94,17 @@ impl Directory {
         }
     }
 
+    /// The groups of a login outside tenants that LDAP has not checked, such as one with Kerberos.
+    /// Those of a tenant's user grant nothing there, while their DENY ACLs still apply.
+    pub fn groups_outside_tenants(&self, user: &str) -> UserGroups {
+        let mut groups = self.groups_of(user);
+        if self.settings.tenant_groups.as_ref().is_some_and(|it| it.confine(&groups)) {
+            groups.ambiguous.append(&mut groups.names);
+            groups.is_unknown = true;
+        }
+        groups
+    }
+
     /// Whether this is a known user who can log in without being in a group.
     pub fn admits_without_groups(&self, user: &str) -> bool {
         let is_listed = |all: &Memberships| all.without_groups.contains(&user.to_lowercase());

@@ -30,7 +30,8 @@ pub(crate) struct User {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UserGroups {
     pub names: Vec<String>,
-    /// Groups that grant nothing, because several entries have their name or the user's.
+    /// Groups that grant nothing, because several entries have their name or the user's, or because
+    /// they count only in the user's tenant.
     pub ambiguous: Vec<String>,
     /// The user could be in further groups: some are ambiguous, or the directory does not answer.
     pub is_unknown: bool,

@@ -42,6 +42,13 @@ impl TenantGroups {
         }
     }
 
+    /// Whether the groups make a user a tenant's, and none of them admits it outside tenants.
+    pub(crate) fn confine(&self, groups: &UserGroups) -> bool {
+        let mut all = groups.names.iter().chain(&groups.ambiguous);
+        all.any(|group| group.to_lowercase().starts_with(&self.prefix))
+            && !groups.names.iter().any(|group| self.of_cluster.contains(&group.to_lowercase()))
+    }
+
     pub(crate) fn tenant_of(&self, groups: &UserGroups) -> Result<Option<String>, TenantError> {
         if groups.ambiguous.iter().any(|group| group.to_lowercase().starts_with(&self.prefix)) {
             return Err(TenantError::Ambiguous);

@@ -142,7 +142,9 @@ impl Principals {
             // Users that tenants create are not in LDAP.
             Some(_) => None,
             None if source == Source::Anonymous => None,
-            None => (!is_local || self.settings.is_shared(Source::Local, name)).then_some(name),
+            None if is_local && !self.settings.is_shared(Source::Local, name) => None,
+            None if source == Source::Directory => Some(name),
+            None => return directory.groups_outside_tenants(name),
         };
         listed.map(|name| directory.groups_of(name)).unwrap_or_default()
     }
