@@ -461,3 +461,59 @@ fn a_group_or_a_claim_puts_a_user_into_a_tenant_under_its_stored_name() {
         assert!(is_refused(&in_acme()).await);
     });
 }
+
+#[test]
+fn the_groups_of_a_user_of_a_tenant_grant_nothing_outside_it() {
+    let sim = Sim::new(1);
+    let host = sim.node("n1");
+    sim.block_on(async {
+        let (env, directory) = (host.start(), Arc::new(Directory::default()));
+        let by_groups = [("ldap.tenant.group.prefix", "tenant-"), ("ldap.cluster.groups", "ops")];
+        let settings = [&WITH_LDAP[..], &by_groups].concat();
+        let _node = start_node(&env, 1, &settings, Some(directory.clone())).await;
+        let rules = [
+            owner("Group:billing", "b."),
+            owner("User:*", "all."),
+            denied("Group:billing", "all.x"),
+        ];
+        add(&administrator(&env, "n1:9094"), rules.concat()).await;
+        for (groups, is_granted) in [
+            (vec!["billing", "Tenant-acme"], false),
+            (vec!["billing", "tenant-acme", "tenant-globex"], false),
+            (vec!["billing", "tenant-acme", "ops"], true),
+            (vec!["billing"], true),
+        ] {
+            *directory.groups_of_ann.lock().expect("a lock") = groups.clone();
+            env.sleep(Duration::from_secs(2)).await;
+            let ann = by_token(&env, "n1:9092", "");
+            assert_eq!(may_create(&ann, "b.1").await, is_granted, "{groups:?}");
+            assert!(may_create(&ann, "all.1").await && !may_create(&ann, "all.x").await);
+        }
+    });
+}
+
+#[test]
+fn a_reader_learns_the_encryption_key_of_a_topic_and_no_other_setting() {
+    let sim = Sim::new(1);
+    let host = sim.node("n1");
+    sim.block_on(async {
+        let (env, keys) = (host.start(), b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=");
+        env.files().write_atomically("/keys", keys).expect("a file");
+        let _node = start_node(&env, 1, &[("encryption.key.file", "/keys")], None).await;
+        let (admin, topics) = (administrator(&env, "n1:9094"), [Str::from_static("pay.in")]);
+        let configs = vec![("encryption.key".into(), "k".into())];
+        let topic = NewTopic { configs, ..NewTopic::default() };
+        StateTopic::new(&admin, topics[0].clone()).create(topic).await.expect("a topic");
+        let user = Admin::new(&by_password(&env, "local", "own"));
+        assert_eq!(user.encryption_of(&topics).await.expect("a response"), None);
+        let read = security::Operation::Read.code();
+        let to_read = |acl| Acl { operation: read, ..acl };
+        add(&admin, owner("User:local", "pay.").into_iter().map(to_read).collect()).await;
+        let found = user.encryption_of(&topics).await.expect("a response");
+        assert_eq!(found.map(|it| it.1).as_deref(), Some("k"));
+        let keys = ["encryption.key", "retention.ms"].map(Str::from_static);
+        let kind = client_core::TOPIC_RESOURCE;
+        let described = user.describe_named_configs(None, kind, &topics, &keys).await;
+        assert!(described.expect("a response")[0].1.is_err());
+    });
+}

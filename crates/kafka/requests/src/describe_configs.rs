@@ -2,7 +2,10 @@
 
 use std::collections::HashSet;
 
-use config::{DynamicSettings, Entry, Query, RequestError, ServerConfig, describe_client_metrics};
+use config::{
+    DynamicSettings, ENCRYPTION_KEY, Entry, Query, RequestError, ServerConfig,
+    describe_client_metrics,
+};
 use metadata::controller::{Error, Reason, validate_topic_name};
 use metadata::{ConfigMap, Image, ResourceType, Tenant};
 use security::{Operation, Resource};
@@ -81,7 +84,13 @@ fn denied(
     // Dashboards poll the reports for every user, and leave out what they do not get.
     let is_report =
         matches!(resource.configuration_keys.as_deref(), Some([key]) if key.starts_with("ottla."));
+    // Whoever copies a topic's records has to know its key, or the copy would not be encrypted.
+    let is_key_name =
+        matches!(resource.configuration_keys.as_deref(), Some([key]) if *key == ENCRYPTION_KEY);
     let is_allowed = match resource_type {
+        ResourceType::Topic if is_key_name && context.may_unlogged(Operation::Describe, asked) => {
+            true
+        }
         ResourceType::Broker if is_report => {
             context.may_on_own_cluster_unlogged(Operation::DescribeConfigs)
         }

@@ -134,15 +134,16 @@ impl Admin {
     }
 
     /// Returns the setting that encrypts a new topic like the first of these existing ones that is
-    /// encrypted at rest. A topic whose settings the client may not describe does not count, and
-    /// is logged.
+    /// encrypted at rest. Describe on the topics is enough, except with Apache Kafka and older
+    /// brokers. A topic that the client may not describe does not count, and is logged.
     ///
     /// # Errors
     /// The request failed, or a topic does not exist.
     pub fn encryption_of<'a>(&'a self, topics: &'a [Str]) -> CallFuture<'a, Option<(Str, Str)>> {
         let describe = move || async move {
-            let mut denied = Vec::new();
-            for (topic, entries) in self.describe_configs(TOPIC_RESOURCE, topics).await? {
+            let (mut denied, keys) = (Vec::new(), [Str::from_static(ENCRYPTION_KEY)]);
+            let request = describe(TOPIC_RESOURCE, topics, Some(&keys[..]));
+            for (topic, entries) in described(self.cluster.call_control_once(&request).await?) {
                 let entries = match entries {
                     Err(Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
                         denied.push(topic.to_string());
