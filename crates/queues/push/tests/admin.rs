@@ -219,6 +219,27 @@ fn contradictory_settings_and_missing_topics_are_warned_of() {
 }
 
 #[test]
+fn a_shared_topic_that_is_about_to_delete_unfinished_records_is_warned_of() {
+    run(8, 1, async |world| {
+        let shared = Source::NewTopic { partitions: Some(1), retention_ms: Some(60_000) };
+        world.create("orders", shared, Changes::new()).await.expect("a queue");
+        world.produce("orders", 0..1, 1).await;
+        world.settle("orders", 1, 0).await;
+        let warnings = async || world.queue("orders").await.warnings.join("\n");
+        assert_eq!(warnings().await, "");
+        world.admin.cluster().env().sleep(SECOND * 31).await;
+        assert!(warnings().await.contains("unfinished records after 60000 ms"));
+        let set = |name: &'static str, value: &'static str| {
+            (Str::from(name), client_core::ConfigChange::Set(value.into()))
+        };
+        let more = vec![set("retention.bytes", "9999"), set("cleanup.policy", "compact,delete")];
+        let (kind, topic) = (client_core::TOPIC_RESOURCE, Str::from("orders"));
+        world.admin.alter_configs(kind, &topic, more).await.expect("settings");
+        world.until("three warnings", async || warnings().await.lines().count() == 3).await;
+    });
+}
+
+#[test]
 fn a_queue_whose_group_is_deleted_starts_again_at_its_earliest_record() {
     run(9, 1, async |world| {
         let kept = Source::NewTopic { partitions: Some(1), retention_ms: Some(3_600_000) };

@@ -172,7 +172,7 @@ impl Redrive {
                     if reader::delete_in(admin, at, start).await? > start {
                         return Err(Error::Rejected(format!(
                             "another redrive, a purge or retention is deleting the dead letters \
-                             in {}; check the queue, and run one redrive at a time",
+                             in {}; after two redrives at once, the queue may have some records twice",
                             at.0
                         )));
                     }

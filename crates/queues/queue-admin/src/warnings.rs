@@ -41,7 +41,7 @@ pub(crate) async fn of_topics(admin: &Admin, queue: &Queue) -> Vec<String> {
     for (name, entries) in described {
         let is_for_dead_letters = queue.dead_letter_topic.as_deref() == Some(&*name);
         match (entries, is_for_dead_letters) {
-            (Ok(entries), false) => found.extend(of_topic(&queue.settings, &name, &entries)),
+            (Ok(entries), false) => found.extend(of_topic(queue, &name, &entries)),
             (Ok(entries), true) if value(&entries, queue::DEAD_LETTER_ENABLE) != "true" => {
                 let setting = queue::DEAD_LETTER_ENABLE;
                 found.push(format!("dead letters wait until topic {name} has {setting}=true"));
@@ -67,10 +67,12 @@ fn value<'a>(entries: &'a [ConfigEntry], name: &str) -> &'a str {
     entry.and_then(|entry| entry.value.as_deref()).unwrap_or_default()
 }
 
-fn of_topic(settings: &Settings, name: &str, entries: &[ConfigEntry]) -> Vec<String> {
-    let mut found = Vec::new();
-    let is_own = settings.owns(name);
-    if is_own && value(entries, "cleanup.policy").contains("compact") {
+fn of_topic(queue: &Queue, name: &str, entries: &[ConfigEntry]) -> Vec<String> {
+    let (settings, mut found) = (&queue.settings, Vec::new());
+    // A shared topic is meant to have a retention, which matters once records wait for half of it.
+    let is_at_risk =
+        |retention: i64| settings.owns(name) || queue.oldest_age_ms > Some(retention / 2);
+    if value(entries, "cleanup.policy").contains("compact") {
         found.push(format!("compaction of topic {name} deletes unfinished records"));
     }
     let delay = millis(settings, "queue.delay.ms").unwrap_or(0);
@@ -79,10 +81,16 @@ fn of_topic(settings: &Settings, name: &str, entries: &[ConfigEntry]) -> Vec<Str
             "topic {name} can delete records before they are due: its retention is {retention} ms \
              and the delay {delay} ms"
         )),
-        Ok(retention @ 0..) if is_own => found.push(format!(
+        Ok(retention @ 0..) if is_at_risk(retention) => found.push(format!(
             "topic {name} deletes unfinished records after {retention} ms (retention.ms)"
         )),
         _ => {}
+    }
+    if let Ok(bytes @ 0..) = value(entries, "retention.bytes").parse::<i64>() {
+        found.push(format!(
+            "topic {name} deletes unfinished records above {bytes} bytes in a partition \
+             (retention.bytes)"
+        ));
     }
     found
 }
