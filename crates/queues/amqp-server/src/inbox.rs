@@ -27,6 +27,7 @@ const SENDER: &str = "amqp.sender";
 /// Present in the receipt for a rejected message.
 const REJECTED: &str = "amqp.rejected";
 /// No receipt comes from a node of an older release, or from one that has failed with its queues.
+/// The message then counts as rejected, although the queue may have taken it.
 const RECEIPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client can make up reply addresses on nodes that do not exist.
 const WRITERS_MAX: usize = 1_000;
@@ -86,7 +87,7 @@ pub(crate) fn send_with_receipt(
             Outcome::Stored => tokio::select! {
                 biased;
                 Ok(outcome) = receipt => outcome,
-                () = waiting.env.sleep(RECEIPT_TIMEOUT) => Outcome::Stored,
+                () = waiting.env.sleep(RECEIPT_TIMEOUT) => Outcome::Refused,
             },
             failure => failure,
         };

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Stored,
-    /// A queue is full.
+    /// A queue is full, or may be.
     Refused,
     Failed(Exception),
 }

@@ -16,6 +16,7 @@ use wire::queue::header;
 use super::limits::Limits;
 use crate::error::from_kafka;
 use crate::node::Node;
+use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
 
 /// A consumer that acquires one record reads its whole batch, so batches stay small.
@@ -292,12 +293,18 @@ impl WriterTask {
 
     fn discard(&mut self) {
         self.entries.close();
-        let unsent =
-            self.taken.drain(..).chain(std::iter::from_fn(|| self.entries.try_recv().ok()));
+        self.taken.extend(std::iter::from_fn(|| self.entries.try_recv().ok()));
+        let messages = usize::from(self.oldest.is_some())
+            + self.sent.iter().filter(|it| it.0.is_some()).count()
+            + usize::from(self.sending.is_some())
+            + self.taken.iter().filter(|it| it.message.is_some()).count();
+        if let Some(limits) = self.limits.as_ref().filter(|_| messages > 0) {
+            limits.stored.node.statistics.dropped(Loss::QueueDeleted, messages as u64);
+        }
         let tickets = (self.oldest.take().map(|(_, ticket)| ticket).into_iter())
             .chain(self.sent.drain(..).map(|(_, ticket)| ticket))
             .chain(self.sending.take())
-            .chain(unsent.map(|entry| entry.ticket));
+            .chain(self.taken.drain(..).map(|entry| entry.ticket));
         tickets.for_each(|ticket| ticket.finish(Outcome::Stored));
     }
 }

@@ -63,6 +63,23 @@ fn a_full_exclusive_queue_rejects_messages_from_another_node() {
 }
 
 #[test]
+fn a_message_is_not_confirmed_without_the_receipt_of_its_exclusive_queue() {
+    on_three_nodes(5, async |world, [mut owner, mut publisher, _]| {
+        let arguments =
+            [("x-max-length", Value::I32(1)), ("x-overflow", Value::text("reject-publish"))];
+        owner.declare("own", true, Table::from(arguments)).await.unwrap();
+        assert_eq!(publisher.counts("own").await, Err(405));
+        publisher.confirms().await;
+        world.hosts[0].kill();
+        publisher.publish("own", &["a"]).await;
+        let began = world.env.now();
+        let confirm = publisher.next_within(seconds(90)).await.unwrap().unwrap();
+        assert_eq!(confirm.id, id::BASIC_NACK);
+        assert!(world.env.now() < began + seconds(50), "the inbox has it");
+    });
+}
+
+#[test]
 fn a_dead_node_leaves_no_consumer_and_no_temporary_queue() {
     on_three_nodes(2, async |world, [mut victim, mut standby, mut observer]| {
         let single = Table::from([("x-single-active-consumer", Value::Bool(true))]);

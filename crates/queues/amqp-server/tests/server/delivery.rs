@@ -251,6 +251,44 @@ fn an_adopted_topic_keeps_its_records_and_their_keys_do_not_route() {
     });
 }
 
+#[test]
+fn a_topic_with_its_own_retention_or_compaction_is_not_adopted() {
+    for (name, value) in
+        [("cleanup.policy", "compact"), ("retention.ms", "86400000"), ("retention.bytes", "1000")]
+    {
+        on_one_node(async |world| {
+            let (mut peer, admin) = (world.connect(1).await, Admin::new(&world.kafka));
+            let configs = vec![(name.into(), value.into())];
+            let topic =
+                client_core::NewTopic { name: "amqp.q".into(), configs, ..Default::default() };
+            admin.create_topics(vec![topic]).await.unwrap().remove(0).1.unwrap();
+            world.env.sleep(seconds(1)).await;
+            assert_eq!(peer.declare("q", false, Table::default()).await.err(), Some(406));
+            assert_eq!(setting(world, TOPIC_RESOURCE, name).await, value);
+            assert_eq!(setting(world, 32, "share.auto.offset.reset").await, "latest");
+            let removal = vec![(name.into(), ConfigChange::Delete)];
+            admin.alter_configs(TOPIC_RESOURCE, &"amqp.q".into(), removal).await.unwrap();
+            world.env.sleep(seconds(1)).await;
+            world.connect(1).await.queue("q").await;
+        });
+    }
+}
+
+#[test]
+fn messages_for_a_queue_whose_topic_is_deleted_are_counted_as_dropped() {
+    on_one_node(async |world| {
+        let mut peer = world.connect(1).await;
+        peer.queue("q").await;
+        Admin::new(&world.kafka).delete_topics(&["amqp.q".into()]).await.unwrap();
+        world.env.sleep(seconds(1)).await;
+        peer.publish("q", &["a", "b"]).await;
+        world.env.sleep(seconds(30)).await;
+        assert_eq!(peer.counts("q").await, Err(404));
+        let counted = r#"ottla_amqp_dropped_total{reason="queue_deleted"} 2"#;
+        assert!(world.metrics().contains(counted), "{}", world.metrics());
+    });
+}
+
 async fn setting(world: &World, resource: i8, name: &str) -> String {
     let described = Admin::new(&world.kafka).describe_configs(resource, &["amqp.q".into()]).await;
     let entries = described.expect("a response").remove(0).1.expect("settings");
