@@ -120,6 +120,19 @@ fn user_commands_grant_only_the_prefix_and_never_lock_the_operator_out() {
     assert!(!accepted(home, "user password ann --save new").contains("warning"));
     accepted(home, "topic create team.orders --config new");
     rejected(home, "topic --config old", "SCRAM-SHA-512");
+    accepted(home, "record write team.orders a b c");
+    accepted(home, "user create bob --save bob");
+    accepted(
+        home,
+        &format!(
+            "kafka-acls --bootstrap-server {server} --command-config \
+             .local/share/ottla/client.properties --add --allow-principal User:bob \
+             --operation Delete --topic team.orders"
+        ),
+    );
+    rejected(home, "topic trim team.orders -o -1 --execute --config bob", "needs Read");
+    let created = accepted(home, "tenant create acme --retention 1d");
+    assert!(created.contains("lose the records that wait longer"), "{created}");
 
     let listeners = format!("listeners=SASL_SSL://{server},CONTROLLER://127.0.0.1:{}", port + 1);
     // Its exit code also depends on this machine's disk and limits.
@@ -357,4 +370,16 @@ fn commands_find_the_services_of_the_profile_or_of_the_server_variable() {
     }
     let error = run(&["connector", "--profile", "own", "--connect", connect.as_str()], None);
     assert!(error.is_some_and(|it| it.contains("cannot be combined")));
+
+    // The client properties lead to the first node's services, which are not this cluster's.
+    let other = Process::start_with("other-services", "ksql.listeners=\nconnect.listeners=\n");
+    let file = node.folder.join("own.properties");
+    std::fs::write(&file, format!("bootstrap.servers={server}\n")).expect("a file");
+    for words in [&["sql", "-e", "SHOW STREAMS;"][..], &["connector", "list"]] {
+        let mut command = Command::new(BINARY);
+        command.args(words).env_clear().env("HOME", &node.folder).env("OTTLA_CONFIG", &file);
+        command.env("OTTLA_SERVER", format!("127.0.0.1:{}", other.port));
+        let error = String::from_utf8(command.output().expect("it ends").stderr).expect("text");
+        assert!(error.contains("belongs to cluster"), "{words:?}: {error}");
+    }
 }

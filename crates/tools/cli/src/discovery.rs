@@ -1,6 +1,8 @@
 //! Finds a node's HTTP service in its broker's settings, and decides whether it gets the login.
 
-use client_core::{Admin, ClientConfig, Cluster, ConfigEntry};
+use std::time::Duration;
+
+use client_core::{Admin, ClientConfig, Cluster, ConfigEntry, Error as ClientError};
 use config::endpoint::{is_loopback, parse_host_port};
 use config::services;
 use env::Env;
@@ -9,14 +11,18 @@ use kafka_tools::properties::Properties;
 use sorting::SharedSort as _;
 use system_topics::Declaration;
 use web::Credentials;
+use web::client::{ClientRequest, ClientResponse, Target, ask_over};
+use web::header::AUTHORIZATION;
 use wire::Str;
 use wire::extension::report::TRAFFIC;
 
-use crate::client_file::{self, credentials, has_tls};
+use crate::client_file::{self, credentials, has_tls, tls_settings};
 use crate::{ClusterOptions, Format, profile};
 
 /// The resource type of a broker in DescribeConfigs.
 const BROKER: i8 = 4;
+/// The port of a node without settings.
+const DEFAULT_PORT: u16 = 9092;
 
 /// A service that a node of the cluster runs.
 pub struct Service {
@@ -42,8 +48,8 @@ impl Service {
     /// `ottla start --secure`.
     ///
     /// # Errors
-    /// The service of a profile is not found, or a server on another host does not respond. The
-    /// caller's default may be another cluster's.
+    /// The service of a profile is not found, or that of a server is not and the one on this host
+    /// may be another cluster's.
     pub fn by_default(
         env: &Env,
         url: Option<&str>,
@@ -70,38 +76,43 @@ impl Service {
             let found = Self::of_file(env, &to, &profile::path(env, &name)?, service);
             return found.map(Some).ok_or_else(|| missing(&format!("profile {name}")));
         }
-        if let Some(server) = to.server.as_deref().filter(|it| !it.is_empty()) {
+        let mut named = None;
+        if let Some(server) = to.server.clone().filter(|it| !it.is_empty()) {
             let properties = client_file::properties(env, to.config.as_deref())?;
             let connection = client_file::connection(&to, &properties)?;
             let mut servers = connection.bootstrap_servers.iter();
             let port = servers.find(|it| env.block_on(is_this_host(env, &it.0))).map(|it| it.1);
-            let has_saved_login = to.config.is_none() && port.is_some() && port == secure_port(env);
-            if !has_saved_login {
-                if port.is_none() && !responds(env, connection.clone()) {
+            let is_secure_node = port.is_some() && port == secure_port(env);
+            let is_default_node = is_secure_node || port == Some(DEFAULT_PORT);
+            if to.config.is_some() || !is_secure_node {
+                if let Some(id) = cluster_id(env, connection.clone()) {
+                    let error = match Self::of_cluster(env, connection, &properties, service) {
+                        Ok(Some(found)) => return Ok(Some(found)),
+                        lookup => lookup.err(),
+                    };
+                    named = Some(NamedCluster { server, id, is_default_node, error });
+                } else if !is_default_node {
                     return Err(missing(&format!("OTTLA_SERVER={server}")));
-                }
-                // If the brokers name no such service, it may be a process of its own.
-                if let Some(found) = Self::of_cluster(env, connection, &properties, service) {
-                    return Ok(Some(found));
-                }
-                if port.is_none() {
-                    eprintln!(
-                        "warning: cannot find the service in the cluster of OTTLA_SERVER={server}; \
-                         using the one on this host"
-                    );
                 }
             }
         }
         to.server = None;
         let path = to.config.clone().or_else(|| client_file::of_secure_node(env));
         let found = path.and_then(|path| Self::of_file(env, &to, &path, service));
-        Ok(found.filter(|it| it.is_local))
+        let found = found.filter(|it| it.is_local);
+        // The service may be a process of its own, or hidden from this user.
+        if let Some(named) = named {
+            let served = env.block_on(Box::pin(served_cluster(env, found.as_ref(), service)));
+            named.check(served.as_deref())?.iter().for_each(|text| eprintln!("warning: {text}"));
+        }
+        Ok(found)
     }
 
     fn of_file(env: &Env, to: &ClusterOptions, path: &str, service: &Declaration) -> Option<Self> {
         let properties = client_file::properties(env, Some(path)).ok();
         let properties = properties.filter(|it| it.has("bootstrap.servers"))?;
-        Self::of_cluster(env, client_file::connection(to, &properties).ok()?, &properties, service)
+        let connection = client_file::connection(to, &properties).ok()?;
+        Self::of_cluster(env, connection, &properties, service).ok()?
     }
 
     fn of_cluster(
@@ -109,7 +120,7 @@ impl Service {
         connection: ClientConfig,
         properties: &Properties,
         service: &Declaration,
-    ) -> Option<Self> {
+    ) -> Result<Option<Self>, ClientError> {
         env.block_on(Box::pin(async {
             let admin = Admin::new(&Cluster::new(env, connection));
             Self::find(&admin, properties, service, None).await
@@ -122,12 +133,14 @@ impl Service {
         properties: &Properties,
         service: &Declaration,
         url: Option<&str>,
-    ) -> Option<Self> {
-        let (cluster, listener) = (admin.cluster(), service.listeners.first()?);
-        let metadata = cluster.metadata(Some(&[])).await.ok()?;
+    ) -> Result<Option<Self>, ClientError> {
+        let (cluster, Some(listener)) = (admin.cluster(), service.listeners.first()) else {
+            return Ok(None);
+        };
+        let metadata = cluster.metadata(Some(&[])).await?;
         let mut brokers = Vec::new();
         for broker in &metadata.brokers {
-            let address = (broker.host.to_string(), u16::try_from(broker.port).ok()?);
+            let address = (broker.host.to_string(), u16::try_from(broker.port).unwrap_or_default());
             let is_bootstrap = cluster.config().bootstrap_servers.contains(&address);
             brokers.push((is_this_host(cluster.env(), &broker.host).await, is_bootstrap, broker));
         }
@@ -149,10 +162,25 @@ impl Service {
                 .filter(|it| url.is_none_or(|url| url.trim_end_matches('/') == it.url))
                 .min_by_key(|it| it.login.is_none());
             if found.is_some() {
-                return found;
+                return Ok(found);
             }
         }
-        None
+        Ok(None)
+    }
+
+    /// Sends a request with the login and the TLS settings of the Kafka client.
+    pub(crate) async fn send(
+        &self,
+        env: &Env,
+        mut request: ClientRequest,
+        timeout: Duration,
+    ) -> Result<ClientResponse, Error> {
+        let invalid = || Error::Refused("its URL is not valid".to_owned());
+        let target = Target::parse(&self.url).ok_or_else(invalid)?;
+        let tls = target.is_tls.then(|| tls::Connector::new(tls_settings(&self.properties)));
+        request.headers.extend(self.login.as_ref().map(|it| (AUTHORIZATION, it.header())));
+        let address = (target.host.as_str(), target.port);
+        ask_over(env, tls.as_ref(), address, request, timeout).await.map_err(Error::Refused)
     }
 
     fn of_listener(url: &str, broker: &str, is_local: bool, client: &Properties) -> Option<Self> {
@@ -175,9 +203,59 @@ impl Service {
     }
 }
 
-pub(crate) async fn broker_settings(admin: &Admin, broker: i32) -> Option<Vec<ConfigEntry>> {
-    let id = Str::from(broker.to_string());
-    admin.describe_config_synonyms(BROKER, &id).await.ok()
+/// The cluster of OTTLA_SERVER, in which a service was not found.
+struct NamedCluster {
+    server: String,
+    id: Str,
+    /// Whether it is the node that commands use without the variable.
+    is_default_node: bool,
+    /// Why its settings are unknown.
+    error: Option<ClientError>,
+}
+
+impl NamedCluster {
+    /// Decides whether the service on this host, which reports the cluster ID `served`, may stand
+    /// in. Returns a warning if that is a guess.
+    fn check(&self, served: Option<&str>) -> Result<Option<String>, Error> {
+        let missing =
+            format!("cannot find the service in the cluster of OTTLA_SERVER={}", self.server);
+        let reason = match (served, &self.error) {
+            (Some(id), _) if self.id == id => return Ok(None),
+            (Some(id), _) => format!("the one on this host belongs to cluster {id}"),
+            (None, _) if self.is_default_node => return Ok(None),
+            (None, Some(error)) => format!("cannot read the brokers' settings: {error}"),
+            (None, None) => return Ok(Some(format!("{missing}; using the one on this host"))),
+        };
+        Err(Error::Refused(format!("{missing}: {reason}; pass the service's URL")))
+    }
+}
+
+/// The cluster ID that a service reports: the `found` one, or else the one at its default URL.
+async fn served_cluster(
+    env: &Env,
+    found: Option<&Service>,
+    service: &Declaration,
+) -> Option<String> {
+    let (path, field) = if service.name == system_topics::SQL.name {
+        ("/info", "/KsqlServerInfo/kafkaClusterId")
+    } else {
+        ("/", "/kafka_cluster_id")
+    };
+    let url = service.listeners.first()?.default.to_owned();
+    let default = Service { url, login: None, properties: Properties::default(), is_local: true };
+    let (headers, body) = Default::default();
+    let request =
+        ClientRequest { method: web::Method::GET, target: path.to_owned(), headers, body };
+    let response = found.unwrap_or(&default).send(env, request, crate::TIMEOUT).await.ok()?;
+    let info: serde_json::Value = serde_json::from_slice(&response.body).ok()?;
+    info.pointer(field)?.as_str().filter(|id| !id.is_empty()).map(str::to_owned)
+}
+
+pub(crate) async fn broker_settings(
+    admin: &Admin,
+    broker: i32,
+) -> Result<Vec<ConfigEntry>, ClientError> {
+    admin.describe_config_synonyms(BROKER, &Str::from(broker.to_string())).await
 }
 
 /// Apache Kafka returns no entries for this report.
@@ -191,10 +269,11 @@ async fn is_this_host(env: &Env, host: &str) -> bool {
     addresses.into_iter().any(|address| env.network().bind_datagrams(address, None).is_ok())
 }
 
-fn responds(env: &Env, connection: ClientConfig) -> bool {
+/// `None` if no broker responds.
+fn cluster_id(env: &Env, connection: ClientConfig) -> Option<Str> {
     env.block_on(Box::pin(async {
         let cluster = Cluster::new(env, connection);
-        cluster.metadata(Some(&[])).await.is_ok()
+        Some(cluster.metadata(Some(&[])).await.ok()?.cluster_id.unwrap_or_default())
     }))
 }
 
@@ -229,6 +308,38 @@ pub async fn cluster(env: &Env, flags: ClusterFlags<'_>) -> Result<client_core::
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn another_port_of_this_host_is_not_the_default_node() {
+        let env = Env::sim(1);
+        assert!(env.block_on(is_this_host(&env, "127.0.0.1")));
+        let find = |server| {
+            let flags = ClusterFlags { server: Some(server), ..ClusterFlags::default() };
+            Service::by_default(&env, None, flags, &system_topics::CONNECT).map(|it| it.is_some())
+        };
+        assert!(find("127.0.0.1:19092").is_err_and(|it| it.to_string().contains("OTTLA_SERVER")));
+        assert!(matches!(find("127.0.0.1:9092"), Ok(false)));
+    }
+
+    #[test]
+    fn the_service_on_this_host_stands_in_only_for_its_own_cluster() {
+        let denied =
+            || ClientError::refused(wire::ErrorCode::ClusterAuthorizationFailed.code(), None);
+        for (served, is_denied, is_default_node, expected) in [
+            (Some("own"), true, false, "used"),
+            (Some("other"), false, false, "rejected"),
+            (Some("other"), false, true, "rejected"),
+            (None, true, false, "rejected"),
+            (None, true, true, "used"),
+            (None, false, false, "warned"),
+        ] {
+            let (server, error) = ("kafka1:9092".to_owned(), is_denied.then(denied));
+            let named = NamedCluster { server, id: Str::from("own"), is_default_node, error };
+            let outcome =
+                named.check(served).map_or("rejected", |it| it.map_or("used", |_| "warned"));
+            assert_eq!(outcome, expected, "{served:?} {is_denied} {is_default_node}");
+        }
+    }
 
     #[test]
     fn a_login_leaves_this_host_only_over_tls() {

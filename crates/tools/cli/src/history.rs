@@ -8,11 +8,9 @@ use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use serde_json::json;
 use undo::{Options, Plan, Services, ShownEntry};
-use web::client::{ClientRequest, ClientResponse, Target, ask_over};
-use web::header::AUTHORIZATION;
+use web::client::{ClientRequest, ClientResponse};
 
 use crate::backup::warn;
-use crate::client_file::tls_settings;
 use crate::discovery::Service;
 use crate::show::{Cell, age, duration, printable, table};
 use crate::{Context, Format};
@@ -158,7 +156,7 @@ impl Services for Discovered<'_> {
     fn send(
         &self,
         to: undo::Service,
-        mut request: ClientRequest,
+        request: ClientRequest,
     ) -> BoxFuture<'_, Result<ClientResponse, undo::Error>> {
         Box::pin(async move {
             let declaration = match to {
@@ -173,15 +171,10 @@ impl Services for Discovered<'_> {
                 ))
             };
             let service = Service::find(self.admin, self.properties, &declaration, None).await;
+            let service = service.map_err(|it| failed(&it.to_string()))?;
             let service = service.ok_or_else(|| failed("no broker shows you its listener"))?;
-            let target =
-                Target::parse(&service.url).ok_or_else(|| failed("its URL is not valid"))?;
-            let tls = target.is_tls.then(|| tls::Connector::new(tls_settings(self.properties)));
-            request.headers.extend(service.login.map(|it| (AUTHORIZATION, it.header())));
-            let (env, address) = (self.admin.cluster().env(), (target.host.as_str(), target.port));
-            ask_over(env, tls.as_ref(), address, request, SERVICE_TIMEOUT)
-                .await
-                .map_err(|it| failed(&it))
+            let sent = service.send(self.admin.cluster().env(), request, SERVICE_TIMEOUT).await;
+            sent.map_err(|it| failed(&it.to_string()))
         })
     }
 }

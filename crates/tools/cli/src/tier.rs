@@ -77,10 +77,8 @@ pub(super) async fn run(command: TierCommand, context: &mut Context<'_>) -> Resu
 }
 
 async fn has_store(admin: &Admin) -> Result<bool, Error> {
-    const BROKER_RESOURCE: i8 = 4;
     let broker = admin.cluster().snapshot(Some(&[])).await?.broker_ids().pop().unwrap_or_default();
-    let settings =
-        admin.describe_config_synonyms(BROKER_RESOURCE, &broker.to_string().into()).await?;
+    let settings = crate::discovery::broker_settings(admin, broker).await?;
     Ok(settings.iter().any(|it| match (it.name.as_str(), it.value.as_deref()) {
         ("remote.log.storage.system.enable", value) => value == Some("true"),
         ("remote.log.storage.url", value) => value.is_some_and(|url| !url.is_empty()),

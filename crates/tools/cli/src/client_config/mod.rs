@@ -59,7 +59,7 @@ async fn discover(client: &mut Client, context: &mut Context<'_>) -> Result<(), 
         let port = u16::try_from(broker.port).unwrap_or_default();
         client.brokers.push(HostPort { host: broker.host.to_string(), port });
         let described = broker_settings(&context.admin, broker.node_id).await;
-        let settings = described.filter(|_| !is_tenant);
+        let settings = described.ok().filter(|_| !is_tenant);
         is_assumed |= settings.is_none();
         for listener in DECLARATIONS.iter().flat_map(|it| it.listeners) {
             let value = match &settings {

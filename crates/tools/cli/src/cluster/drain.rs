@@ -10,6 +10,7 @@ use system_topics::settings::WAREHOUSE_BROKER;
 use wire::{ErrorCode, Str, Uuid};
 
 use super::super::Context;
+use super::super::discovery::broker_settings;
 use super::super::show::{Cell, counted, titled_table};
 use super::demote::BROKER_RESOURCE;
 use super::moving::carry_out_while_led;
@@ -184,15 +185,12 @@ impl Drain {
 /// Whether the default warehouse is in use, and on this node. A drain does not depend on the answer.
 async fn has_warehouse(admin: &Admin, survey: &Survey, node: i32) -> bool {
     let Some(live) = survey.brokers.iter().find(|it| !it.is_fenced) else { return false };
-    let mut settings = Vec::new();
-    for name in [Str::new(), Str::from(live.broker_id.to_string())] {
-        let described = admin.describe_config_synonyms(BROKER_RESOURCE, &name).await;
-        settings.extend(described.unwrap_or_default());
-        if warehouse_broker(&settings) != Some(node) {
-            return false;
-        }
+    let of_cluster = admin.describe_config_synonyms(BROKER_RESOURCE, &Str::new()).await;
+    let mut settings = of_cluster.unwrap_or_default();
+    if warehouse_broker(&settings) == Some(node) {
+        settings.extend(broker_settings(admin, live.broker_id).await.unwrap_or_default());
     }
-    true
+    warehouse_broker(&settings) == Some(node)
 }
 
 /// The broker stays recorded after the tables have moved to a shared warehouse.

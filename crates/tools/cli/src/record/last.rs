@@ -20,8 +20,7 @@ const STEP_MAX: i64 = 4_000_000;
 const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Returns the offsets from which `count` committed records lie before the ends. Records after the
-/// start of an open transaction are not counted. A user who may not read the topic can still trim it,
-/// so for that user every offset counts.
+/// start of an open transaction are not counted.
 pub(super) async fn last(
     admin: &Admin,
     ends: &Partitions<i64>,
@@ -47,11 +46,7 @@ pub(super) async fn last(
             }
         }
         missing.retain(|partition, _| ranges.contains_key(partition));
-        let Some(found) = committed_offsets(admin, ranges).await? else {
-            let by_offset =
-                ends.iter().map(|(at, end)| (at.clone(), (end - count).max(start_of(at))));
-            return Ok(by_offset.collect());
-        };
+        let found = committed_offsets(admin, ranges).await?;
         for (partition, offset) in
             found.iter().flat_map(|(at, all)| all.iter().rev().map(move |it| (at, *it)))
         {
@@ -77,11 +72,11 @@ async fn step_back(
     begin.map_err(|it| Error::Refused(it.to_string()))
 }
 
-/// Returns the offsets of the committed records in the ranges, or `None` if the user may not read them.
+/// Returns the offsets of the committed records in the ranges.
 async fn committed_offsets(
     admin: &Admin,
     mut ranges: Partitions<Range<i64>>,
-) -> Result<Option<Partitions<Vec<i64>>>, Error> {
+) -> Result<Partitions<Vec<i64>>, Error> {
     let (cluster, env) = (admin.cluster(), admin.cluster().env());
     let config = ConsumerConfig {
         isolation: Isolation::ReadCommitted,
@@ -103,7 +98,10 @@ async fn committed_offsets(
             polled,
             Err(client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. })
         ) {
-            return Ok(None);
+            return Err(Error::Refused(
+                "counting records from the end needs Read on the topic; give an offset or a time"
+                    .to_owned(),
+            ));
         }
         // The consumer would wait for ever for a partition that is offline or has lost an object.
         if polled.is_err() || env.now() >= checked + TIMEOUT {
@@ -128,5 +126,5 @@ async fn committed_offsets(
         });
     }
     consumer.close().await?;
-    Ok(Some(found))
+    Ok(found)
 }

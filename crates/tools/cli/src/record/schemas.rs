@@ -36,7 +36,10 @@ impl RegistryOption {
             None => used_by_broker(context).await,
         };
         let own = if url.is_none() || credentials(properties).is_some() {
-            Box::pin(Service::find(admin, properties, &REGISTRY, url.as_deref())).await
+            Box::pin(Service::find(admin, properties, &REGISTRY, url.as_deref()))
+                .await
+                .ok()
+                .flatten()
         } else {
             None
         };
@@ -74,7 +77,7 @@ impl RegistryOption {
 async fn used_by_broker(context: &Context<'_>) -> Option<String> {
     let metadata = context.admin.cluster().metadata(Some(&[])).await.ok()?;
     let broker = metadata.brokers.first()?;
-    let settings = broker_settings(&context.admin, broker.node_id).await?;
+    let settings = broker_settings(&context.admin, broker.node_id).await.ok()?;
     let urls = settings.iter().find(|it| &*it.name == "confluent.schema.registry.url")?;
     seen_from_here(urls.value.as_deref()?.split(',').next()?.trim(), &broker.host)
 }

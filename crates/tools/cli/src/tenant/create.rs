@@ -52,6 +52,7 @@ impl Create {
         }
         let login = format!("{name}/{admin}");
         let password = NewPassword::generate(context, &login, self.save.as_deref()).await?;
+        self.limits.warning().into_iter().for_each(|text| context.terminal.print_error(text));
         let mut changes = self.limits.changes();
         changes.push(("super.users".to_owned(), Some(format!("User:{admin}"))));
         if let Err(error) = creation.execute(&context.admin, changes).await {

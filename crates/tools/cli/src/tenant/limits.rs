@@ -94,6 +94,13 @@ fn count_with_default(text: &str) -> Result<Limit, String> {
 }
 
 impl Limits {
+    pub(super) fn warning(&self) -> Option<&'static str> {
+        self.retention.as_ref().is_some_and(|it| it.0.is_some()).then_some(
+            "warning: --retention also applies to the tenant's new queues, including those of AMQP, \
+             which lose the records that wait longer",
+        )
+    }
+
     pub(super) fn changes(self) -> Changes {
         let all = [
             ("producer_byte_rate", self.produce_rate),

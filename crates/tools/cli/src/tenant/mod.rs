@@ -61,6 +61,7 @@ pub(super) async fn run(command: TenantCommand, context: &mut Context<'_>) -> Re
         TenantCommand::List => list(context).await,
         TenantCommand::Create(create) => create.run(context).await,
         TenantCommand::Set { name, limits } => {
+            limits.warning().into_iter().for_each(|text| context.terminal.print_error(text));
             let changes = limits.changes();
             if changes.is_empty() {
                 return Err(Error::Refused("no limit was given; see --help".to_owned()));
