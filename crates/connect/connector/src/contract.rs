@@ -336,6 +336,13 @@ pub trait SinkTask: Send {
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error>;
 
+    /// Returns whether it makes the IDs of a topic's records of their partition and offset, which a
+    /// new topic of that name has again.
+    fn identifies_by_offset(&self, topic: &str) -> bool {
+        let _ = topic;
+        false
+    }
+
     /// Returns the partitions for which it wants [`SinkTask::unread`] after this [`SinkTask::put`].
     fn watched_partitions(&self) -> Vec<TopicPartition> {
         Vec::new()

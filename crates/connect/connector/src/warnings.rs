@@ -22,6 +22,8 @@ struct State {
     by_key: BTreeMap<String, String>,
     /// The keys of the warnings about past events.
     lasting: BTreeSet<String>,
+    /// How often the cause of a warning has occurred. Offsets do not store this.
+    counts: BTreeMap<String, u64>,
 }
 
 impl Warnings {
@@ -50,10 +52,21 @@ impl Warnings {
         is_new
     }
 
+    /// Counts an occurrence of what a warning that is set describes, such as a value left null.
+    pub fn count(&self, key: &str) {
+        let mut state = self.state();
+        if let Some(count) = state.counts.get_mut(key) {
+            *count += 1;
+        } else if state.by_key.contains_key(key) {
+            state.counts.insert(key.to_owned(), 1);
+        }
+    }
+
     pub fn clear(&self, key: &str) {
         let mut state = self.state();
         state.by_key.remove(key);
         state.lasting.remove(key);
+        state.counts.remove(key);
     }
 
     /// Clears the warnings about past events.
@@ -61,16 +74,23 @@ impl Warnings {
         let mut state = self.state();
         let lasting = std::mem::take(&mut state.lasting);
         state.by_key.retain(|key, _| !lasting.contains(key));
+        state.counts.retain(|key, _| !lasting.contains(key));
     }
 
     pub fn entries(&self) -> BTreeMap<String, String> {
         self.state().by_key.clone()
     }
 
-    /// As [`Self::entries`], with the command that dismisses a warning about a past event.
+    /// As [`Self::entries`], with the counts, and the command that dismisses a warning about a past
+    /// event.
     pub fn entries_with_advice(&self, connector: &str) -> BTreeMap<String, String> {
         let state = self.state();
         let mut entries = state.by_key.clone();
+        for (key, count) in &state.counts {
+            if let Some(text) = entries.get_mut(key) {
+                *text = format!("{text} (occurrences since the task started: {count})");
+            }
+        }
         for (_, text) in entries.iter_mut().filter(|it| state.lasting.contains(it.0)) {
             *text = format!("{text} (to dismiss: `ottla connector dismiss-warnings {connector}`)");
         }
@@ -115,6 +135,21 @@ mod tests {
         warnings.store(&mut offset);
         next.restore(&offset);
         next
+    }
+
+    #[test]
+    fn a_count_is_shown_until_its_warning_ends() {
+        let warnings = Warnings::default();
+        for expected in [2, 1] {
+            for _ in 0..expected {
+                warnings.set_lasting("null", "a value");
+                warnings.count("null");
+            }
+            let shown = &warnings.entries_with_advice("shop")["null"];
+            assert!(shown.contains(&format!("started: {expected})")), "{shown}");
+            assert_eq!(restarted(&warnings).entries()["null"], "a value");
+            warnings.dismiss();
+        }
     }
 
     #[test]

@@ -419,6 +419,12 @@ impl Consumer {
         self.assigned.get(partition).and_then(|state| state.position)
     }
 
+    /// Takes the jump of `auto.offset.reset` from a position that the log did not have to the next
+    /// one. It runs backwards if the log ended before that position. A seek discards it.
+    pub fn take_jump(&mut self, partition: &TopicPartition) -> Option<std::ops::Range<i64>> {
+        self.assigned.get_mut(partition)?.jump.take()
+    }
+
     /// Seeks to `offset` in an assigned partition.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
         if let Some(state) = self.assigned.get_mut(partition) {

@@ -1,5 +1,7 @@
 //! The state of a consumer in one partition.
 
+use std::ops::Range;
+
 use env::Instant;
 use wire::{Str, Uuid};
 
@@ -23,6 +25,10 @@ pub(super) struct PartitionState {
     pub(super) is_default_reset: bool,
     /// The position to continue at, unless the committed offset is higher.
     pub(super) resume_at: Option<i64>,
+    /// The position that the log did not have, until `reset` has found the next one.
+    out_of_range: Option<i64>,
+    /// From that position to the next one, until the caller takes it.
+    pub(super) jump: Option<Range<i64>>,
     /// The last positions in deleted topics of this name, the most recent first.
     former: Vec<(Uuid, i64)>,
     pub(super) fetched: Option<Fetched>,
@@ -45,6 +51,14 @@ impl PartitionState {
         (self.position, self.reset) = (position, reset);
         (self.fetched, self.epoch, self.validated) = (None, None, None);
         (self.is_default_reset, self.resume_at) = (false, None);
+        (self.out_of_range, self.jump) = (None, None);
+    }
+
+    /// Continues at the offset that `reset` stands for.
+    pub(super) fn complete_reset(&mut self, offset: i64) {
+        let jump = self.out_of_range.map(|position| position..offset);
+        self.restart(Some(offset), None);
+        self.jump = jump;
     }
 
     /// Remembers the position in a topic that another one has replaced.
@@ -89,6 +103,7 @@ impl PartitionState {
              deleted unread; continuing at the {target} offset"
         );
         self.restart(None, Some(config.offset_reset));
+        self.out_of_range = Some(position);
         Ok(())
     }
 

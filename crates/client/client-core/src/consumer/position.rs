@@ -179,7 +179,7 @@ impl Consumer {
             for (at, offset) in found {
                 let Some(offset) = self.or_later(offset)? else { continue };
                 if let Some(state) = self.assigned.get_mut(&at) {
-                    state.restart(Some(offset), None);
+                    state.complete_reset(offset);
                 }
             }
         }

@@ -57,6 +57,10 @@ pub(super) struct SinkRun<'a> {
     is_unflushed: bool,
     /// Whether the task's partitions had no committed offset at its first skipped record.
     is_new: Option<bool>,
+    /// By topic, how many offsets the task has passed because its position was deleted.
+    unread: BTreeMap<Str, i64>,
+    /// The last ID of each topic that the task has opened. It outlasts the topic's deletion.
+    topic_ids: BTreeMap<Str, TopicId>,
 }
 
 impl<'a> SinkRun<'a> {
@@ -80,6 +84,8 @@ impl<'a> SinkRun<'a> {
             outage: None,
             is_unflushed: false,
             is_new: None,
+            unread: BTreeMap::new(),
+            topic_ids: BTreeMap::new(),
         }
     }
 
@@ -219,6 +225,7 @@ impl<'a> SinkRun<'a> {
         if !moved.is_empty() {
             records.retain(|it| !moved.contains(&(it.topic.clone(), it.partition)));
         }
+        self.report_jumps(task);
         let count = self.opened.len() as u64;
         self.context.counts.partitions.store(count, std::sync::atomic::Ordering::Relaxed);
         Ok(records)
@@ -245,6 +252,33 @@ impl<'a> SinkRun<'a> {
             }
         }
         found
+    }
+
+    /// Warns of the positions that their partitions no longer had.
+    fn report_jumps(&mut self, task: &dyn SinkTask) {
+        for at in self.opened.keys() {
+            let Some(jump) = self.consumer.take_jump(at) else { continue };
+            let topic = &at.0;
+            if jump.end < jump.start && task.identifies_by_offset(topic) {
+                self.report_reused_offsets(topic);
+            } else if jump.end > jump.start {
+                let count = self.unread.entry(topic.clone()).or_default();
+                *count += jump.end - jump.start;
+                let text = format!(
+                    "the sink lacks up to {count} records of topic {topic}, because records were \
+                     deleted before it had read them; write them again, and raise the topic's retention"
+                );
+                connector::Errors::warning(&*self.errors, &format!("unread:{topic}"), &text);
+            }
+        }
+    }
+
+    fn report_reused_offsets(&self, topic: &str) {
+        let text = format!(
+            "the offsets of topic {topic} have started again, and the sink makes its IDs of them, so \
+             new records replace earlier ones or are not written; write them to another target"
+        );
+        connector::Errors::warning(&*self.errors, &format!("offsets:{topic}"), &text);
     }
 
     /// Opens the new partitions whose topic is known. Returns those whose position the sink has moved.
@@ -280,6 +314,11 @@ impl<'a> SinkRun<'a> {
             if let Some(offset) = offset {
                 self.consumer.seek(&at, offset);
                 moved.push(at.clone());
+            }
+            if let Some(id) = partition.topic_id.filter(|_| task.identifies_by_offset(&at.0))
+                && self.topic_ids.insert(at.0.clone(), id).is_some_and(|former| former != id)
+            {
+                self.report_reused_offsets(&at.0);
             }
             self.opened.insert(at, partition);
         }

@@ -76,6 +76,11 @@ pub(crate) struct Stream {
 }
 
 impl Config {
+    pub(crate) fn ids_of(&self, topic: &str) -> Ids {
+        let is_keyless = self.keyless.iter().any(|known| known == topic);
+        if is_keyless && self.ids == Ids::Key { Ids::Place } else { self.ids }
+    }
+
     /// Whether a version conflict is examined, and the version overridden if it is another partition's.
     pub(crate) fn overrides_versions(&self) -> bool {
         let has_offsets =

@@ -29,8 +29,7 @@ pub(crate) fn append(
         Nulls::Delete => {}
         Nulls::Refuse => return Err(Refused("the record has no value".to_owned())),
     }
-    let is_keyless = config.keyless.iter().any(|known| **known == **topic);
-    let ids = if is_keyless && config.ids == Ids::Key { Ids::Place } else { config.ids };
+    let ids = config.ids_of(topic);
     // Generated IDs are unknown; a tombstone can only mean the document with its key.
     let ids = if is_gone && ids == Ids::None { Ids::Key } else { ids };
     let mut target = json!({ "_index": index });

@@ -99,9 +99,7 @@ impl Task {
             let path = format!("/{}/_mapping", encode(index, b""));
             self.server.call(Method::PUT, path, Some(types.to_string().into())).await?;
         }
-        let updates = config.ids == Ids::Key
-            && config.stream.is_none()
-            && !config.keyless.iter().any(|known| **known == **topic);
+        let updates = config.ids_of(topic) == Ids::Key && config.stream.is_none();
         if updates && indices.len() > 1 {
             self.errors
                 .warning(&format!("rollover:{index}"), &format!("alias {index} {ROLLED_OVER}"));
@@ -292,6 +290,10 @@ impl Task {
 
 #[async_trait]
 impl SinkTask for Task {
+    fn identifies_by_offset(&self, topic: &str) -> bool {
+        self.config.ids_of(topic) == Ids::Place
+    }
+
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
         // A batch that was retried meanwhile may have had records of them, which are now read again.
         self.close(&partitions.keys().cloned().collect::<Vec<_>>()).await;

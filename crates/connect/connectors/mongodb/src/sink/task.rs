@@ -9,6 +9,7 @@ use connector::{Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
 use env::Env;
 
 use super::config::{Config, Configs, OnError};
+use super::id::IdStrategy;
 use super::model::{Input, models};
 use super::writer::{BYTES_MAX, Statement, Writer};
 use crate::capture::Namespace;
@@ -161,6 +162,10 @@ impl Task {
 
 #[async_trait]
 impl SinkTask for Task {
+    fn identifies_by_offset(&self, topic: &str) -> bool {
+        matches!(self.configs.of(topic).id, IdStrategy::KafkaMetadata)
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
         let Some(first) = records.first() else { return Ok(()) };
         let batch = Some((first.origin.clone(), first.offset, records.len()));
