@@ -18,12 +18,17 @@ use crate::notifications::{INCREMENTAL, Notice};
 use crate::records::RowValues;
 pub(crate) use crate::signal::{COLUMNS, Signal};
 use crate::table::Table;
+use crate::warning_log::WarningLog;
 
 /// The key of offsets with what is still to read, in our own form: Debezium's holds Java objects.
 pub(crate) const OFFSET: &str = "incremental_snapshot";
 
 pub(crate) const NO_KEY: &str = "it has no primary key; name a column that is unique and never null \
     in the signal's surrogate-key or in message.key.columns, or use a blocking snapshot";
+
+/// The status leaves out the server's message, which can quote a value.
+pub(crate) const QUERY_REJECTED: &str =
+    "the query of a signaled snapshot failed; see the worker's log";
 
 /// Tables that have to be read, and how far the first one is. `M` is a table as its database
 /// describes it.
@@ -37,6 +42,7 @@ pub(crate) struct Incremental<M> {
     pub(crate) awaited: Vec<u32>,
     is_paused: bool,
     notices: Vec<Notice>,
+    log: WarningLog,
 }
 
 /// A table that has to be read.
@@ -164,7 +170,7 @@ impl<M: AsRef<Table>> Window<M> {
 
 impl<M: AsRef<Table>> Incremental<M> {
     /// Reads what [`state`](Self::state) wrote.
-    pub(crate) fn restore(state: Option<&str>) -> Self {
+    pub(crate) fn restore(state: Option<&str>, log: &WarningLog) -> Self {
         let json: Json =
             state.and_then(|state| serde_json::from_str(state).ok()).unwrap_or_default();
         let text = |json: &Json| json.as_str().map(str::to_owned);
@@ -188,6 +194,7 @@ impl<M: AsRef<Table>> Incremental<M> {
             awaited: serde_json::from_value(json[0]["awaited"].clone()).unwrap_or_default(),
             is_paused: false,
             notices: Vec::new(),
+            log: log.clone(),
         }
     }
 
@@ -239,6 +246,8 @@ impl<M: AsRef<Table>> Incremental<M> {
     pub(crate) fn give_up(&mut self, outcome: Outcome, reason: &str) {
         if let Some(PendingTable { path: [schema, table], .. }) = self.jobs.front() {
             tracing::warn!("skipping the incremental snapshot of {schema}.{table}: {reason}");
+            let shown = if outcome == Outcome::SqlException { QUERY_REJECTED } else { reason };
+            self.log.snapshot_missing(&format!("{schema}.{table}"), shown);
         }
         self.finish(outcome);
     }
@@ -247,6 +256,9 @@ impl<M: AsRef<Table>> Incremental<M> {
     fn finish(&mut self, outcome: Outcome) {
         let tables = self.tables();
         let Some(job) = self.jobs.pop_front() else { return };
+        if matches!(outcome, Outcome::Succeeded | Outcome::Empty) {
+            self.log.snapshot_ended(&job.path.join("."));
+        }
         let data = vec![
             tables,
             ("scanned_collection", job.path.join(".")),
@@ -278,7 +290,13 @@ impl<M: AsRef<Table>> Incremental<M> {
     /// Takes a signal about the `captured` tables. Returns the chunk that it completes.
     pub(crate) fn signal(&mut self, signal: &Signal, captured: &[[String; 2]]) -> Option<Chunk<M>> {
         let is = |own: [String; 2]| own[0] == signal.id;
-        let ignore = |error| tracing::warn!("ignoring signal {}: {error}", signal.id);
+        let log = self.log.clone();
+        let ignore = |error: SettingError| {
+            tracing::warn!("ignoring signal {}: {error}", signal.id);
+            let warning =
+                format!("an invalid {} signal was ignored; see the worker's log", signal.kind);
+            log.report_event("signal", warning);
+        };
         match signal.kind.as_str() {
             "snapshot-window-open" => {
                 if let Some(window) = self.window.as_mut().filter(|window| is(window.opening())) {
@@ -506,7 +524,7 @@ mod tests {
 
     #[test]
     fn a_table_that_the_server_refuses_twice_is_given_up() {
-        let mut incremental = Incremental::<Mapped>::restore(None);
+        let mut incremental = Incremental::<Mapped>::restore(None, &WarningLog::default());
         let wanted = r#"{"data-collections": ["shop.*"], "additional-conditions":
             [{"data-collection": "shop.orders", "filter": "colour = 'red'"}]}"#;
         incremental.signal(&signal("1", "execute-snapshot", wanted), &captured());
@@ -530,11 +548,12 @@ mod tests {
 
     #[test]
     fn a_blocking_snapshot_survives_a_restart_and_a_paused_one_waits() {
-        let mut incremental = Incremental::<Mapped>::restore(None);
+        let mut incremental = Incremental::<Mapped>::restore(None, &WarningLog::default());
         let wanted = r#"{"data-collections": ["shop.people"], "type": "BLOCKING"}"#;
         incremental.signal(&signal("1", "execute-snapshot", wanted), &captured());
         assert!(incremental.due().is_none() && incremental.is_blocked());
-        let mut restored = Incremental::<Mapped>::restore(incremental.state().as_deref());
+        let mut restored =
+            Incremental::<Mapped>::restore(incremental.state().as_deref(), &WarningLog::default());
         let paths: Vec<_> = restored.take_blocking().iter().map(|job| job.path.join(".")).collect();
         assert_eq!(paths, ["shop.people"]);
         assert!(restored.state().is_none());
@@ -552,7 +571,7 @@ mod tests {
     #[test]
     fn rows_that_change_while_their_chunk_is_read_are_left_out() {
         let env = Env::sim(1);
-        let mut incremental = Incremental::<Mapped>::restore(None);
+        let mut incremental = Incremental::<Mapped>::restore(None, &WarningLog::default());
         let wanted = r#"{"data-collections": ["`shop`.`orders`"]}"#;
         assert!(
             incremental.signal(&signal("1", "execute-snapshot", wanted), &captured()).is_none()
@@ -576,7 +595,7 @@ mod tests {
 
         // A new start goes on behind the chunk.
         let state = incremental.state();
-        let restored = Incremental::<Mapped>::restore(state.as_deref());
+        let restored = Incremental::<Mapped>::restore(state.as_deref(), &WarningLog::default());
         assert_eq!(restored.due().map(|job| job.after.clone()), Some(vec!["3".to_owned()]));
         assert!(incremental.signal(&signal("2", "stop-snapshot", ""), &captured()).is_none());
         assert!(incremental.state().is_none());

@@ -11,6 +11,7 @@ use tokio::sync::Mutex;
 
 use crate::converge::{self, FILTERED, NO_KEY, Sweep};
 use crate::feed::{Outbox, SourcePosition};
+use crate::incremental::QUERY_REJECTED;
 use crate::notifications::{INITIAL, Notice};
 use crate::progress::{self, Progress};
 use crate::records::Recorder;
@@ -44,7 +45,10 @@ pub(crate) struct SnapshotOutput<'a, P> {
 
 impl<P: SourcePosition> SnapshotOutput<'_, P> {
     /// Gives up the missing rows.
-    pub(crate) async fn abort(&mut self) {
+    pub(crate) async fn abort(&mut self, tables: impl Iterator<Item = String>) {
+        for table in tables {
+            self.recorder.options.log.snapshot_missing(&table, QUERY_REJECTED);
+        }
         self.running = self.complete.clone();
         self.out.meter.snapshot_ended(SnapshotState::Aborted);
         self.notify("ABORTED", Vec::new()).await;
@@ -202,6 +206,7 @@ impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
         } else {
             state.progress.complete(table);
         }
+        state.output.recorder.options.log.snapshot_ended(&state.progress.tables[table]);
         state.output.out.meter.table_ended(&state.progress.tables[table], rows);
         tracing::info!("snapshot read {rows} rows of {}", state.progress.tables[table]);
         let mut data = state.naming(table, "scanned_collection");

@@ -8,6 +8,9 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::columns::ColumnRules;
 
+/// The most warnings that the status shows under one key.
+const JOINED_MAX: usize = 5;
+
 /// Logs warnings without repeating them. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WarningLog(Arc<Mutex<State>>);
@@ -50,6 +53,33 @@ impl WarningLog {
         self.once(warning);
     }
 
+    /// As [`Self::report_event`], for a value or a change that is lost. The status counts them.
+    pub(crate) fn report_loss(&self, key: &str, warning: String) {
+        self.report_event(key, warning);
+        self.status().count(key);
+    }
+
+    /// Shows the warnings about a condition as one, or ends it if there are none.
+    pub(crate) fn report_condition(&self, key: &str, warnings: &[String]) {
+        let shown = warnings[..warnings.len().min(JOINED_MAX)].join(". ");
+        match warnings.len().saturating_sub(JOINED_MAX) {
+            _ if warnings.is_empty() => self.status().clear(key),
+            0 => self.report(key, shown),
+            more => self.report(key, format!("{shown}. And {more} more")),
+        }
+    }
+
+    /// Warns that a table's existing rows were not read, until [`Self::snapshot_ended`].
+    pub(crate) fn snapshot_missing(&self, table: &str, reason: &str) {
+        let warning =
+            format!("the topic of {table} may lack rows until its next snapshot: {reason}");
+        self.report_event(&format!("snapshot {table}"), warning);
+    }
+
+    pub(crate) fn snapshot_ended(&self, table: &str) {
+        self.status().clear(&format!("snapshot {table}"));
+    }
+
     pub(crate) fn skipped_truncate(&self, table: &str) {
         let warning = format!(
             "skipping TRUNCATE of {table}, so consumers keep its rows; to publish it, remove t \
@@ -65,9 +95,7 @@ impl WarningLog {
             all.extend(columns.iter().map(|column| format!("{table}.{column}")));
             self.definition(rules, table, columns.iter());
         }
-        for warning in rules.unused(&all, "captured column") {
-            self.once(warning);
-        }
+        self.report_condition("masks", &rules.unused(&all, "captured column"));
     }
 
     /// Warns of masks and exclusions that matched the previous definition of a table, but not this.
@@ -85,10 +113,11 @@ impl WarningLog {
         let before = self.state().unmatched.insert(table.to_owned(), now.clone());
         let Some(before) = before else { return };
         for unmatched in now.iter().filter(|unmatched| !before.contains(unmatched)) {
-            self.once(format!(
+            let warning = format!(
                 "{unmatched} after a change of its definition; if the column was renamed, it is \
                  now published in clear text"
-            ));
+            );
+            self.report_event(&format!("mask {table}"), warning);
         }
     }
 
@@ -107,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mask_that_matches_nothing_is_logged_at_the_start_and_after_a_rename() {
+    fn a_mask_that_matches_nothing_is_reported_at_the_start_and_after_a_rename() {
         let settings = Settings::from_iter([
             ("column.mask.with.3.chars", "s.t.email"),
             ("column.mask.hash.MD5.with.salt.secret", "s.t.typo"),
@@ -123,5 +152,7 @@ mod tests {
         let logged = log.logged();
         assert_eq!(logged.len(), 2);
         assert!(logged[1].contains("s.t.email matches no column of s.t after a change"));
+        let shown = log.status().entries();
+        assert_eq!([&shown["masks"], &shown["mask s.t"]], [&logged[0], &logged[1]]);
     }
 }

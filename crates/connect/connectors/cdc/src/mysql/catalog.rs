@@ -209,9 +209,9 @@ impl<'a> Catalog<'a> {
                 Ok(Some(table)) => table,
                 Ok(None) => return Ok(None),
                 Err(reason) if self.config.skips_inconsistent => {
-                    tracing::warn!(
-                        "skipping rows of {name}, whose definition is unknown: {reason}"
-                    );
+                    let warning =
+                        format!("skipping rows of {name}, whose definition is unknown: {reason}");
+                    self.config.options.log.report_event(&format!("converge {name}"), warning);
                     return Ok(None);
                 }
                 Err(reason) => return Err(unknown_definition(&name, &reason, at)),

@@ -62,7 +62,7 @@ async fn fill(
     (job, key): (&PendingTable, &[&Column]),
 ) -> Result<Window<Mapped>, MySqlError> {
     mark(connection, signals, window.opening()).await?;
-    wait_for_earlier_commits(env, connection).await?;
+    wait_for_earlier_commits(env, connection, &config.options.log).await?;
     let chunk = config.options.chunk;
     let query = format!("{} LIMIT {chunk}", select(job, window.mapped(), key));
     let rows = match rows(connection, &query, job).await {

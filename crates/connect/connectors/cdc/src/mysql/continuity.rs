@@ -150,7 +150,11 @@ pub(super) async fn check_complete(config: &Config, queries: &mut Conn) -> Resul
              event.deserialization.failure.handling.mode=warn"
         )));
     }
-    tracing::warn!("{reason}");
+    if is_fatal {
+        config.options.log.report("binlog", reason);
+    } else {
+        tracing::warn!("{reason}");
+    }
     Ok(())
 }
 

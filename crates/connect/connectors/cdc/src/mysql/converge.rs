@@ -125,7 +125,10 @@ pub(super) async fn tables_to_read(
                 let reason = format!("it cannot be read again: {error}");
                 converge::report_difference(&config.options, &job.path.join("."), &reason);
             }
-            _ => tracing::warn!("cannot read {}.{} for the blocking snapshot", id.0, id.1),
+            _ => config
+                .options
+                .log
+                .snapshot_missing(&job.path.join("."), "the blocking snapshot cannot describe it"),
         }
     }
     Ok(tables)
@@ -192,7 +195,13 @@ impl Output<'_> {
                 None
             }
             (Some((id, definition)), Some(keys)) => {
-                wait_for_commits(self.env, queries, catalog.server.flavor).await?;
+                wait_for_commits(
+                    self.env,
+                    queries,
+                    catalog.server.flavor,
+                    &self.config.options.log,
+                )
+                .await?;
                 match self.read_keys(queries, id, definition, &keys).await {
                     Err(error) if error.is_refusal() || matches!(error, MySqlError::Wrong(_)) => {
                         tracing::warn!("cannot read rows of {name} again: {error}");

@@ -65,13 +65,13 @@ impl RowDecoder {
             };
             if is_read && logged.labels.is_none() && column.words.iter().any(|it| it.contains('?'))
             {
-                tracing::warn!(
+                let warning = format!(
                     "{}.{}: the server prints emoji in the labels of column {} as question marks; \
                      if it has any, set binlog_row_metadata=FULL",
-                    id.0,
-                    id.1,
-                    column.name
+                    id.0, id.1, column.name
                 );
+                let key = format!("labels {} {}.{}", column.name, id.0, id.1);
+                config.options.log.report_event(&key, warning);
             }
             columns.push(ColumnDecoder { name: column.name.clone(), is_read, charset });
         }

@@ -120,9 +120,10 @@ impl Mapped {
             return Ok(self.table.missing(at));
         }
         let column = || format!("{}.{}", self.table.name(), self.names[at]);
+        let key = |kind: &str| format!("{kind} {} {}", self.names[at], self.table.name());
         match forms.value(form, raw, from) {
             Ok(Some(Value::Int64(number))) if number < 0 && self.unsigned[at] => {
-                self.log.once(format!(
+                self.log.report_loss(&key("unsigned"), format!(
                     "{} has a BIGINT UNSIGNED value above 2^63-1, which is published as a negative \
                      number; set bigint.unsigned.handling.mode=precise",
                     column()
@@ -132,12 +133,15 @@ impl Mapped {
             Ok(Some(value)) if !value.is_null() => Ok(value),
             Ok(Some(_)) => Ok(self.table.missing(at)),
             Ok(None) => {
-                self.log.once(format!(
-                    "{} has a zero or partial date, which is published as null, the column's \
+                self.log.report_loss(
+                    &key("date"),
+                    format!(
+                        "{} has a zero or partial date, which is published as null, the column's \
                      default or 1970-01-01; correct the rows, and add NO_ZERO_DATE and \
                      NO_ZERO_IN_DATE to the server's sql_mode",
-                    column()
-                ));
+                        column()
+                    ),
+                );
                 Ok(self.table.missing(at))
             }
             Err(())
@@ -216,6 +220,10 @@ mod tests {
         let logged = options.log.logged();
         assert!(logged[0].starts_with("d.t.at has a zero or partial date"));
         assert!(logged[1].starts_with("d.t.big has a BIGINT UNSIGNED") && logged.len() == 2);
+        read(u64::MAX, "1960-01-01 00:00:00").unwrap();
+        let shown = options.log.status().entries_with_advice("c");
+        assert!(shown["date at d.t"].contains("started: 1)"), "{shown:?}");
+        assert!(shown["unsigned big d.t"].contains("started: 2)"), "{shown:?}");
         let error = read(1, "9999-12-31 00:00:00").unwrap_err().to_string();
         assert!(error.contains("d.t.at: time.precision.mode=nanoseconds"), "{error}");
     }

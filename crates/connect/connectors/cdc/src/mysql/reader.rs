@@ -97,12 +97,12 @@ async fn run(
         catalog.recover_tables(At { position: &position, end: position.position }, true).await?;
     }
     super::declare::all(config, &catalog.schemas.tables, out).await?;
-    let incremental = Incremental::restore(position.incremental.as_deref());
+    let incremental = Incremental::restore(position.incremental.as_deref(), &config.options.log);
     let output = Output { env, config, recorder, out, position, committed_at: 0, incremental };
     let mut stream = Stream::new(catalog, output);
     loop {
         if stream.output.incremental.is_blocked() {
-            wait_for_commits(env, &mut queries, flavor).await?;
+            wait_for_commits(env, &mut queries, flavor, &config.options.log).await?;
             blocking_snapshot(&mut stream, &mut queries).await?;
         }
         stream.follow(&mut queries).await?;
@@ -112,9 +112,6 @@ async fn run(
 async fn check_binlog(config: &Config, queries: &mut Conn) -> Result<(), MySqlError> {
     check_log(queries).await?;
     if let Some(warning) = retention::warning(queries).await? {
-        config.options.log.once(warning);
-    }
-    if let Some(warning) = Box::pin(super::cascades::warning(queries, config)).await? {
         config.options.log.once(warning);
     }
     check_complete(config, queries).await
@@ -178,7 +175,7 @@ async fn blocking_snapshot(stream: &mut Stream<'_>, queries: &mut Conn) -> Resul
         }
         Err(error) if error.is_refusal() => {
             tracing::warn!("cannot run the blocking snapshot: {error}");
-            output.abort().await;
+            output.abort(tables.iter().map(|it| it.table.name())).await;
         }
         read => read?,
     }

@@ -8,6 +8,7 @@ use mysql_async::binlog::events::Event;
 
 use super::Flavor;
 use super::binlog::{Control, Dump, Logged, Query, RowsEvent, Span};
+use super::cascades::Cascades;
 use super::catalog::{At, Catalog};
 use super::compared::Barrier;
 use super::connection::MySqlError;
@@ -24,6 +25,7 @@ pub(crate) struct Stream<'a> {
     pub(crate) output: Output<'a>,
     transaction: Option<Transaction>,
     prepared: PreparedTransactions,
+    cascades: Cascades,
     /// MySQL's GTID event of the next transaction: the GTID, and where the event starts.
     announced: Option<(Option<String>, u64)>,
     /// Of the current event.
@@ -40,6 +42,7 @@ impl<'a> Stream<'a> {
             output,
             transaction: None,
             prepared,
+            cascades: Cascades::default(),
             announced: None,
             span,
             has_rotated: false,
@@ -67,6 +70,9 @@ impl<'a> Stream<'a> {
             {
                 Box::pin(self.output.reread(&self.catalog, queries, request)).await?;
                 continue;
+            }
+            if self.cascades.is_outdated() {
+                Box::pin(self.cascades.refresh(queries, config)).await?;
             }
             self.output.read_chunk(&self.catalog, queries).await?;
             if self.transaction.is_none()
@@ -315,6 +321,7 @@ impl<'a> Stream<'a> {
         let Some(map) = transaction.maps.get(&event.table) else {
             return self.unreadable("a row event has no table map event");
         };
+        self.cascades.check(self.output.config, map, &event);
         let at = At { position: &self.output.position, end: self.span.end };
         let Some(decoder) = self.catalog.decoder(map, at).await? else {
             self.output.out.meter.filtered();
@@ -374,7 +381,7 @@ impl<'a> Stream<'a> {
             if !is_temporary && config.takes(&id.0, &id.1)? {
                 self.logged_as_statement(&format!("{}.{}", id.0, id.1))?;
             } else if !is_temporary && config.takes_database(&id.0)? {
-                config.options.log.once(format!(
+                config.options.log.report_loss("statement", format!(
                     "a write in database {} was logged as a statement; if it changed a captured \
                      table through a trigger or a view, that change is missing. Use \
                      binlog_format=ROW in every session",
@@ -414,6 +421,7 @@ impl<'a> Stream<'a> {
         (database, ddl): (&str, &str),
     ) -> Result<(), MySqlError> {
         let config = self.output.config;
+        self.cascades.note_ddl(ddl, coordinates(&self.output.position.file, self.span.end));
         self.output
             .tables_changed(super::converge::changed_tables(statement, &self.catalog.schemas))?;
         let at = At { position: &self.output.position, end: self.span.end };
@@ -470,6 +478,9 @@ impl<'a> Stream<'a> {
         let text = format!("{}:{}: {reason}", self.output.position.file, self.span.start);
         if self.output.config.skips_unreadable {
             tracing::warn!("skipping {text}");
+            let status = self.output.config.options.log.status();
+            status.set_lasting("unreadable", &format!("changes were skipped, last at {text}"));
+            status.count("unreadable");
             return Ok(());
         }
         Err(MySqlError::Wrong(format!(

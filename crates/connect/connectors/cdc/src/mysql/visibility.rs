@@ -14,10 +14,14 @@ use super::Flavor;
 use super::connection::{MySqlError, one, text};
 use super::position::{Coordinates, coordinates};
 use super::server::end_of_log;
+use crate::warning_log::WarningLog;
 
 /// A busy server without GTIDs always has commits in progress, and only tells their number. They
 /// are synced and acknowledged in order, so the first ones count as done once it has fallen this often.
 const FALLS: u32 = 50;
+const UNORDERED: &str = "a snapshot may lack the rows of a slow commit, because the server is busy, \
+    has no GTIDs and commits out of order; set gtid_mode=ON or binlog_order_commits=ON, and read the \
+    tables again";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The commits that were in progress when the wait began.
@@ -47,6 +51,11 @@ impl Anonymous {
 }
 
 impl Commits {
+    /// Whether the wait has ended while commits without a GTID were still in progress.
+    fn relies_on_order(&self) -> bool {
+        matches!(self, Self::MySql { anonymous, .. } if anonymous.count != Some(0))
+    }
+
     async fn are_done(&mut self, queries: &mut Conn) -> Result<bool, MySqlError> {
         match self {
             Self::MariaDb { end, groups } => {
@@ -76,6 +85,7 @@ pub(super) async fn wait_for_commits(
     env: &Env,
     queries: &mut Conn,
     flavor: Flavor,
+    log: &WarningLog,
 ) -> Result<(), MySqlError> {
     let mut commits = match flavor {
         Flavor::MariaDb => Commits::MariaDb {
@@ -97,6 +107,9 @@ pub(super) async fn wait_for_commits(
         }
         env.sleep(POLL_INTERVAL).await;
     }
+    if commits.relies_on_order() && commits_out_of_order(queries).await? {
+        log.report_event("commit order", UNORDERED.to_owned());
+    }
     Ok(())
 }
 
@@ -105,11 +118,16 @@ pub(super) async fn wait_for_commits(
 pub(super) async fn wait_for_earlier_commits(
     env: &Env,
     queries: &mut Conn,
+    log: &WarningLog,
 ) -> Result<(), MySqlError> {
-    if show(queries, "VARIABLES", "binlog_order_commits").await?.as_deref() == Some("OFF") {
-        wait_for_commits(env, queries, Flavor::MySql).await?;
+    if commits_out_of_order(queries).await? {
+        wait_for_commits(env, queries, Flavor::MySql, log).await?;
     }
     Ok(())
+}
+
+async fn commits_out_of_order(queries: &mut Conn) -> Result<bool, MySqlError> {
+    Ok(show(queries, "VARIABLES", "binlog_order_commits").await?.as_deref() == Some("OFF"))
 }
 
 async fn committed_groups(queries: &mut Conn) -> Result<Option<String>, MySqlError> {
@@ -153,7 +171,11 @@ async fn status<T: FromStr>(queries: &mut Conn, name: &str) -> Result<Option<T>,
     Ok(value)
 }
 
-async fn show(queries: &mut Conn, kind: &str, name: &str) -> Result<Option<String>, MySqlError> {
+pub(super) async fn show(
+    queries: &mut Conn,
+    kind: &str,
+    name: &str,
+) -> Result<Option<String>, MySqlError> {
     let row: Option<Row> = queries.query_first(format!("SHOW GLOBAL {kind} LIKE '{name}'")).await?;
     Ok(row.and_then(|row| text(&row, 1)))
 }
@@ -168,6 +190,14 @@ mod tests {
             anonymous.observe(count);
             anonymous.are_done()
         })
+    }
+
+    #[test]
+    fn only_a_wait_that_never_saw_an_idle_server_relies_on_the_order() {
+        for (count, expected) in [(0, false), (5, true)] {
+            let anonymous = Anonymous { count: Some(count), falls: FALLS };
+            assert_eq!(Commits::MySql { owned: Vec::new(), anonymous }.relies_on_order(), expected);
+        }
     }
 
     #[test]

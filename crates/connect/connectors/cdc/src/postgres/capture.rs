@@ -25,6 +25,15 @@ pub(crate) struct Selection<'a> {
 pub(crate) struct CapturedTable {
     pub(crate) table: CatalogTable,
     pub(crate) columns: PublishedColumns,
+    /// The publication's condition for its rows. No change would follow for any other row.
+    pub(crate) row_filter: Option<String>,
+}
+
+impl CapturedTable {
+    /// The condition for the rows that a snapshot reads.
+    pub(crate) fn condition(&self) -> String {
+        format!("({})", self.row_filter.as_deref().unwrap_or("true"))
+    }
 }
 
 /// What a connector gets from a publication.
@@ -202,7 +211,8 @@ impl<'a> Selection<'a> {
             let columns =
                 if is_snapshot_only { PublishedColumns::All } else { publication.columns(table) };
             if is_snapshot_only || !table.is_unlogged {
-                capture.tables.push(CapturedTable { table: table.clone(), columns });
+                let row_filter = publication.row_filter(table).filter(|_| !is_snapshot_only);
+                capture.tables.push(CapturedTable { table: table.clone(), columns, row_filter });
             }
             capture.gaps.extend(gap.filter(|_| !is_snapshot_only));
         }

@@ -249,8 +249,7 @@ async fn samples(
             .await?;
         let wanted = check::SAMPLES - samples.len();
         let query =
-            snapshot::query(connection, &config.options.statements, &captured.table, &mapped)
-                .await?;
+            snapshot::query(connection, &config.options.statements, captured, &mapped).await?;
         for row in connection.query(&format!("{query} LIMIT {wanted}"), &[]).await? {
             let row = mapped.selected(&config.forms, &row)?;
             let row = (&mapped, row);

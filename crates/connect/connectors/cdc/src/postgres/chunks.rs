@@ -3,7 +3,7 @@
 use env::Env;
 
 use super::capture::CapturedTable;
-use super::catalog::{self, CatalogKey, CatalogTable};
+use super::catalog::{self, CatalogKey};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
@@ -25,7 +25,7 @@ pub(crate) async fn read(
         return Ok(());
     };
     if job.after.is_empty() {
-        row_security::report(describer.connection, config, &[&captured.table]).await?;
+        row_security::report_snapshot(describer.connection, config, &captured.table).await?;
     }
     let CatalogKey { columns, is_declared } =
         catalog::key(describer.connection, captured.table.oid).await?;
@@ -42,7 +42,7 @@ pub(crate) async fn read(
         if key.is_empty() || is_unchecked && !connection.query(&ambiguous, &[]).await?.is_empty() {
             return Ok(None);
         }
-        fill(window, (config, signals), connection, (job, &captured.table, &key)).await.map(Some)
+        fill(window, (config, signals), connection, (job, captured, &key)).await.map(Some)
     };
     match filled.await {
         Ok(Some(window)) => incremental.expect(window),
@@ -60,7 +60,7 @@ async fn fill(
     mut window: Window<Mapped>,
     (config, signals): (&Config, &str),
     connection: &mut Connection,
-    (job, table, key): (&PendingTable, &CatalogTable, &[String]),
+    (job, table, key): (&PendingTable, &CapturedTable, &[String]),
 ) -> Result<Window<Mapped>, PgError> {
     mark(connection, signals, &window.opening()).await?;
     let chunk = config.options.chunk;
@@ -89,7 +89,7 @@ async fn fill(
 /// Makes the query for a chunk; after the row's columns come those of the key as text.
 fn select(
     job: &PendingTable,
-    table: &CatalogTable,
+    captured: &CapturedTable,
     mapped: &Mapped,
     key: &[String],
     chunk: usize,
@@ -101,20 +101,16 @@ fn select(
         .chain(key.iter().enumerate().map(|(at, name)| format!("{name}::text AS \"key {at}\"")))
         .collect();
     let order = key.join(", ");
-    let mut conditions = Vec::new();
+    let mut conditions = vec![captured.condition()];
     if !job.after.is_empty() {
         let parameters: Vec<String> = (1..=key.len()).map(|at| format!("${at}")).collect();
         conditions.push(format!("({order}) > ({})", parameters.join(", ")));
     }
     conditions.extend(job.condition.as_ref().map(|condition| format!("({condition})")));
-    let conditions = if conditions.is_empty() {
-        String::new()
-    } else {
-        format!(" WHERE {}", conditions.join(" AND "))
-    };
-    let table = table.rows();
+    let (table, conditions) = (captured.table.rows(), conditions.join(" AND "));
     let names = names.join(", ");
-    let query = format!("SELECT {names} FROM {table}{conditions} ORDER BY {order} LIMIT {chunk}");
+    let query =
+        format!("SELECT {names} FROM {table} WHERE {conditions} ORDER BY {order} LIMIT {chunk}");
     (query, mapped.names.len())
 }
 

@@ -8,7 +8,6 @@ use super::catalog::{self, Types};
 use super::config::Config;
 use super::connection::Connection;
 use super::converge::sees_all_rows;
-use super::publication::Publication;
 use super::relation::Describer;
 use super::{PostgresSource, setup, snapshot};
 use crate::compared::{ComparedRows, shape};
@@ -50,13 +49,11 @@ impl SourceTables for PostgresSource {
                 shape.skipped.push(column.name);
             }
         }
-        let publication = Publication::read(connection, &config.publication).await?;
-        let member = publication.as_ref().and_then(|it| it.members.get(&captured.table.oid));
-        if !has_all_rows || member.is_some_and(|it| it.has_row_filter) {
-            shape.unsupported = Some("row-level security or the publication filters its rows");
+        if !has_all_rows {
+            shape.unsupported = Some("row-level security filters its rows");
         }
         if let Some(mut rows) = ComparedRows::new(&mapped.table, scanner) {
-            let query = snapshot::query(connection, &[], &captured.table, &mapped).await?;
+            let query = snapshot::query(connection, &[], captured, &mapped).await?;
             connection.begin_query(&query, &[]).await?;
             while let Some(row) = connection.next_row().await? {
                 mapped.lossy(&config.forms, &row).for_each(|column| rows.mark_lossy(column));

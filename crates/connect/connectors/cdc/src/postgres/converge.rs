@@ -233,6 +233,17 @@ impl Stream<'_> {
         self.position.shapes = Some(known.text());
     }
 
+    /// Handles a new row filter, which the server applies only to later changes.
+    pub(super) fn row_filter_changed(&mut self, path: [String; 2]) {
+        if self.config.options.converge.is_enabled {
+            self.invalidate(path);
+        } else {
+            let reason = "the publication has another row filter for it; set converge.enabled=true \
+                          and read the table again";
+            converge::report_difference(&self.config.options, &path.join("."), reason);
+        }
+    }
+
     /// Notices events with outdated names or columns, which may follow a snapshot that had the new ones.
     pub(super) async fn check_relation(&mut self, relation: &Relation) -> Result<(), PgError> {
         if !self.config.options.converge.is_enabled {
@@ -368,7 +379,7 @@ impl Stream<'_> {
                 return Ok(Some(WRONG_KEY));
             };
             let (mut absent, mut conditions, mut texts) =
-                (vec![None; names.len()], Vec::new(), Vec::new());
+                (vec![None; names.len()], vec![captured.condition()], Vec::new());
             for (place, text) in key {
                 absent[place] = Some(Bytes::copy_from_slice(text.as_bytes()));
                 texts.push(text);

@@ -12,8 +12,8 @@ use super::error::PgError;
 pub(crate) const OPERATIONS: [(&str, char); 4] =
     [("insert", 'c'), ("update", 'u'), ("delete", 'd'), ("truncate", 't')];
 
-const MEMBERS: &str = "SELECT prrelid, prqual IS NOT NULL, (SELECT json_agg(attname) FROM \
-    pg_attribute WHERE attrelid = prrelid AND attnum = ANY (prattrs)) FROM pg_publication_rel \
+const MEMBERS: &str = "SELECT prrelid, pg_get_expr(prqual, prrelid), (SELECT json_agg(attname) \
+    FROM pg_attribute WHERE attrelid = prrelid AND attnum = ANY (prattrs)) FROM pg_publication_rel \
     WHERE prpubid = $1::oid";
 /// Row filters, column lists and schemas came with PostgreSQL 15.
 const MEMBERS_BEFORE_15: &str = "SELECT prrelid FROM pg_publication_rel WHERE prpubid = $1::oid";
@@ -35,7 +35,7 @@ pub(crate) struct Publication {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Member {
-    pub(crate) has_row_filter: bool,
+    pub(crate) row_filter: Option<String>,
     pub(crate) columns: Option<Vec<String>>,
 }
 
@@ -85,7 +85,7 @@ impl Publication {
         {
             let columns = catalog::text(&row, 2).map(|names| serde_json::from_str(&names));
             let columns = columns.transpose().map_err(|_| PgError::malformed("catalog row"))?;
-            let member = Member { has_row_filter: catalog::is_true(&row, 1), columns };
+            let member = Member { row_filter: catalog::text(&row, 1), columns };
             publication.members.insert(catalog::number(&row, 0)?, member);
         }
         if is_15 {
@@ -109,6 +109,12 @@ impl Publication {
         };
         let topmost = catalog.lineage(table).filter(is_member).last();
         topmost.filter(|_| !table.is_unlogged).map(|root| if self.via_root { root } else { table })
+    }
+
+    /// The condition for the rows that are sent. The server ignores it if it sends the whole schema.
+    pub(crate) fn row_filter(&self, table: &CatalogTable) -> Option<String> {
+        let member = self.members.get(&table.oid);
+        member.filter(|_| !self.schemas.contains(&table.schema_oid))?.row_filter.clone()
     }
 
     pub(crate) fn columns(&self, table: &CatalogTable) -> PublishedColumns {

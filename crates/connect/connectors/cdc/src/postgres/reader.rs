@@ -153,7 +153,7 @@ impl Reader<'_> {
         slot::enable_failover(changes, self.config, slot).await
     }
 
-    /// Warns of row-level security, deferrable keys, and masks and exclusions that match no column.
+    /// Warns of row-level security, the publication, the keys, and masks that match no column.
     async fn check_tables(
         &self,
         queries: &mut Connection,
@@ -165,9 +165,7 @@ impl Reader<'_> {
             row_security::report(queries, self.config, &tables).await?;
         }
         if options.snapshot != SnapshotMode::InitialOnly {
-            for warning in super::warnings::deferrable_keys(queries, capture).await? {
-                options.log.once(warning);
-            }
+            super::warnings::report(queries, self.config, capture).await?;
         }
         if !options.columns.hides_columns() {
             return Ok(());
@@ -195,21 +193,23 @@ impl Reader<'_> {
         let may_remove = slot.is_some_and(|slot| slot.is_alone && !slot.is_active);
         let alteration = Alteration { may_remove, waits_for_writers: has_same_filter };
         let published = setup::publish(queries, self.config, alteration).await?;
+        let log = &self.config.options.log;
         for gap in &published.capture.gaps {
-            tracing::warn!("{}", gap.message);
+            log.once(gap.message.clone());
         }
         if let StartPosition::Changes(position) = &mut start {
-            let mut incremental = Incremental::restore(position.incremental.as_deref());
+            let mut incremental = Incremental::restore(position.incremental.as_deref(), log);
             if has_same_filter {
                 stream::queue_snapshots(&mut incremental, &published.added);
                 position.incremental = incremental.state();
             } else if !self.config.options.converge.is_enabled || position.shapes.is_none() {
                 // Otherwise the stream reads them, since they have no stored shapes.
                 for table in &published.added {
-                    tracing::warn!(
-                        "{} is captured from now on, without its existing rows",
-                        table.name()
-                    );
+                    let reason = "it is captured from now on, without its existing rows";
+                    match self.config.options.snapshot {
+                        SnapshotMode::Never => tracing::info!("{}: {reason}", table.name()),
+                        _ => log.snapshot_missing(&table.name(), reason),
+                    }
                 }
             }
         }
@@ -227,7 +227,8 @@ impl Reader<'_> {
         out: &mut Outbox<PgPosition>,
     ) -> Result<(), PgError> {
         let mut types = Types::default();
-        let mut incremental = Incremental::restore(position.incremental.as_deref());
+        let mut incremental =
+            Incremental::restore(position.incremental.as_deref(), &self.config.options.log);
         loop {
             if incremental.is_blocked() && incremental.awaited.is_empty() {
                 // The server would end a connection on which nobody listens for long.
@@ -317,7 +318,7 @@ impl Reader<'_> {
             // Nobody would miss a snapshot that the connector started itself.
             Err(error) if error.is_refusal() && is_signaled => {
                 tracing::warn!("cannot run the signaled blocking snapshot: {error}");
-                output.abort().await;
+                output.abort(tables.iter().map(|it| it.table.name())).await;
             }
             read => read?,
         }

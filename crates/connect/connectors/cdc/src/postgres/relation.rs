@@ -158,6 +158,7 @@ impl Describer<'_> {
         }
         let table = Table::new(options, &source.schema, path, described, key)?;
         let table = crate::declared::declare(options, table);
+        report_unmapped(&options.log, &table.name(), &unmapped);
         let null_log = options.nulls_special_numbers.then(|| options.log.clone());
         Ok(Mapped {
             null_log,
@@ -170,6 +171,17 @@ impl Describer<'_> {
             labels,
         })
     }
+}
+
+fn report_unmapped(log: &WarningLog, table: &str, columns: &[String]) {
+    let warning = (!columns.is_empty()).then(|| {
+        format!(
+            "the records of {table} lack columns whose type has no mapping: {}; set \
+             include.unknown.datatypes=true, or name them in column.exclude.list",
+            crate::check::some(columns)
+        )
+    });
+    log.report_condition(&format!("unmapped {table}"), warning.as_slice());
 }
 
 /// Returns whether the replica identity is an index without this column.
@@ -312,7 +324,7 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
             "{table} has NaN or infinity in column {column}, which is published as null; set \
              decimal.handling.mode to string or double, or correct the rows"
         );
-        log.report_event(&format!("null {column} {table}"), warning);
+        log.report_loss(&format!("null {column} {table}"), warning);
         Some(Value::Null)
     }
 

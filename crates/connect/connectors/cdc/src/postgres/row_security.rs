@@ -34,7 +34,7 @@ pub(super) async fn warnings(
     Ok(warnings.collect())
 }
 
-/// Updates the warnings in the task's status.
+/// Shows the warnings in the task's status. Only [`report_snapshot`] ends one.
 pub(super) async fn report(
     connection: &mut Connection,
     config: &Config,
@@ -42,11 +42,29 @@ pub(super) async fn report(
 ) -> Result<(), PgError> {
     let found = warnings(connection, tables).await?;
     for (table, warning) in tables.iter().zip(found) {
-        let key = format!("policy {}", table.name());
-        match warning {
-            Some(warning) => config.options.log.report(&key, warning),
-            None => config.options.log.status().clear(&key),
+        if let Some(warning) = warning {
+            config.options.log.report(&key(table), warning);
         }
     }
     Ok(())
+}
+
+/// Warns that the snapshot which begins lacks rows. They stay missing if the user gets `BYPASSRLS`,
+/// so the warning lasts until a snapshot sees them.
+pub(super) async fn report_snapshot(
+    connection: &mut Connection,
+    config: &Config,
+    table: &CatalogTable,
+) -> Result<(), PgError> {
+    let (log, warning) =
+        (&config.options.log, warnings(connection, &[table]).await?.pop().flatten());
+    log.status().clear(&key(table));
+    if let Some(warning) = warning {
+        log.report_event(&key(table), warning);
+    }
+    Ok(())
+}
+
+fn key(table: &CatalogTable) -> String {
+    format!("policy {}", table.name())
 }

@@ -65,11 +65,7 @@ pub(crate) async fn publish(
         let identities =
             Box::pin(Identities::plan(connection, config, &catalog, &selection, &plan.publication))
                 .await?;
-        if identities.warnings.is_empty() {
-            config.options.log.status().clear("identity");
-        } else {
-            config.options.log.report("identity", identities.warnings.join(". "));
-        }
+        config.options.log.report_condition("identity", &identities.warnings);
         // First, because a published table without a replica identity rejects updates.
         for (table, identity) in identities.changes {
             let (table, identity) = (quote::table(&table.schema, &table.table), identity.sql());
@@ -127,16 +123,15 @@ pub(crate) async fn watch(
             Some(oid) if is_filtered => {
                 let name = now.table(oid).map(|it| it.table.name()).unwrap_or_default();
                 if known.tables.iter().any(|it| it.table.oid != oid && it.table.name() == name) {
-                    tracing::warn!(
-                        "{name} is now another table, which gets a snapshot; rows that only the \
-                         former one had, or that were deleted meanwhile, get no delete event"
-                    );
+                    let reason = "it is now another table, which gets a snapshot; rows that only the \
+                                  former one had, or that were deleted meanwhile, get no delete event";
+                    crate::converge::report_difference(&config.options, &name, reason);
                 }
             }
             // A migration may be about to add its new table.
             Some(oid) if gap.is_fatal && catalog::is_empty(connection, oid).await? => {}
             _ if gap.is_fatal => return Err(PgError::Value(gap.message.clone())),
-            _ => tracing::warn!("{}", gap.message),
+            _ => config.options.log.once(gap.message.clone()),
         }
     }
     *known = now;

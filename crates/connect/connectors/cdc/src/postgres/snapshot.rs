@@ -155,7 +155,7 @@ impl Snapshot<'_> {
             let mapped = Arc::new(Describer { connection, types, config }.current(captured).await?);
             let (query, xmin) =
                 self.remaining_rows(connection, writer, scan.table, &mapped).await?;
-            row_security::report(connection, config, &[&captured.table]).await?;
+            row_security::report_snapshot(connection, config, &captured.table).await?;
             if converge::writes_deletes(&config.options) {
                 let has_all_rows = statement_for(self.statements, &captured.table).is_none()
                     && sees_all_rows(connection, &captured.table).await?;
@@ -195,25 +195,27 @@ impl Snapshot<'_> {
         index: usize,
         mapped: &Mapped,
     ) -> Result<(String, Option<String>), PgError> {
-        let table = &self.tables[index].table;
+        let captured = self.tables[index];
+        let table = &captured.table;
         let heap = connection.query(HEAP, &[&table.oid.to_string()]).await?;
         let heap = heap.first().filter(|_| statement_for(self.statements, table).is_none());
         let key = writer.resume_key(index, heap.and_then(|row| catalog::text(row, 0))).await;
         let Some(heap) = heap else {
-            return Ok((query(connection, self.statements, table, mapped).await?, None));
+            return Ok((query(connection, self.statements, captured, mapped).await?, None));
         };
         let in_order =
             "SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0";
         connection.simple(in_order).await?;
         let names: String = mapped.names.iter().map(|name| quote::name(name) + ", ").collect();
-        let all = format!("SELECT {names}ctid FROM {}", table.rows());
+        let all =
+            format!("SELECT {names}ctid FROM {} WHERE {}", table.rows(), captured.condition());
         let [ctid, xmin] = &key[..] else {
             return Ok((all, catalog::text(heap, 1)));
         };
         // An update can move an unread row backwards, and its event lacks unchanged TOAST values.
         let (after, since) = (quote::text(ctid), quote::text(xmin));
         Ok((
-            format!("{all} WHERE ctid > {after} OR age(xmin) <= age({since}::xid)"),
+            format!("{all} AND (ctid > {after} OR age(xmin) <= age({since}::xid))"),
             Some(xmin.clone()),
         ))
     }
@@ -228,19 +230,20 @@ impl Snapshot<'_> {
     }
 }
 
-/// Returns the query for all rows of a table, or for those that the user's own statement selects.
+/// Returns the query for the published rows of a table, or for those that the user's own statement selects.
 pub(super) async fn query(
     connection: &mut Connection,
     statements: &[(String, String)],
-    table: &CatalogTable,
+    captured: &CapturedTable,
     mapped: &Mapped,
 ) -> Result<String, PgError> {
     let names = mapped.names.iter().map(|name| quote::name(name));
-    let Some(statement) = statement_for(statements, table) else {
+    let Some(statement) = statement_for(statements, &captured.table) else {
         return Ok(format!(
-            "SELECT {} FROM {}",
+            "SELECT {} FROM {} WHERE {}",
             names.collect::<Vec<_>>().join(", "),
-            table.rows()
+            captured.table.rows(),
+            captured.condition()
         ));
     };
     let rows = format!("({}\n) AS rows", statement.trim().trim_end_matches(';'));

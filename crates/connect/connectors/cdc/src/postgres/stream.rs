@@ -245,8 +245,18 @@ impl Stream<'_> {
 
     /// Checks the publication, and queues a snapshot of the tables that were just added to it.
     async fn watch(&mut self) -> Result<(), PgError> {
+        let filters = self.capture.tables.iter().map(|it| (it.table.oid, it.row_filter.clone()));
+        let filters: HashMap<u32, Option<String>> = filters.collect();
         let added = setup::watch(self.queries, self.config, &mut self.capture).await?;
-        if !added.is_empty() {
+        Box::pin(super::warnings::report(self.queries, self.config, &self.capture)).await?;
+        let mut refiltered = Vec::new();
+        for captured in &self.capture.tables {
+            if filters.get(&captured.table.oid).is_some_and(|it| *it != captured.row_filter) {
+                refiltered.push(captured.table.path());
+            }
+        }
+        if !added.is_empty() || !refiltered.is_empty() {
+            refiltered.into_iter().for_each(|path| self.row_filter_changed(path));
             queue_snapshots(&mut self.incremental, &added);
             self.position.incremental = self.incremental.state();
             self.store_position().await;

@@ -1,5 +1,4 @@
-//! The warnings of the connection test: setups that run, but lose or distort data or harm the
-//! application.
+//! Warnings about setups that run, but lose or distort data or harm the application.
 
 use connector::Settings;
 
@@ -46,8 +45,24 @@ pub(super) async fn tables(
     Ok(warnings)
 }
 
+/// Updates what the status of a running task says about the publication and the keys.
+pub(super) async fn report(
+    connection: &mut Connection,
+    config: &Config,
+    capture: &Capture,
+) -> Result<(), PgError> {
+    let options = &config.options;
+    // Without an include list, the publication is what chooses the tables.
+    let is_listed = options.tables.include.is_some();
+    let gaps = capture.gaps.iter().filter(|gap| is_listed || gap.unpublished.is_none());
+    let gaps = Vec::from_iter(gaps.map(|gap| gap.message.clone()));
+    options.log.report_condition("publication", &gaps);
+    options.log.report_condition("deferrable", &deferrable_keys(connection, capture).await?);
+    Ok(())
+}
+
 /// Returns a warning for each captured table with a deferrable primary key.
-pub(super) async fn deferrable_keys(
+async fn deferrable_keys(
     connection: &mut Connection,
     capture: &Capture,
 ) -> Result<Vec<String>, PgError> {
@@ -86,15 +101,6 @@ pub(super) fn publication(
             "publish.via.partition.root has no effect on the existing publication {name}; run \
              ALTER PUBLICATION … SET (publish_via_partition_root = true)"
         ));
-    }
-    for CapturedTable { table, .. } in &capture.tables {
-        if publication.members.get(&table.oid).is_some_and(|member| member.has_row_filter) {
-            warnings.push(format!(
-                "{name} has a row filter for {}, which snapshots do not apply; repeat it in \
-                 snapshot.select.statement.overrides",
-                table.name()
-            ));
-        }
     }
     warnings
 }

@@ -90,9 +90,7 @@ impl Table {
         });
         let row = Schema::new(Kind::Struct(fields)).named(schema_name("Value")).optional();
         let envelope = envelope(&row.into(), source, schema_name("Envelope"));
-        for warning in &warnings {
-            tracing::warn!("{warning}");
-        }
+        options.log.report_condition(&format!("key {name}"), &warnings);
         Ok(Table {
             path: path.map(Arc::from),
             topic: topic.into(),
