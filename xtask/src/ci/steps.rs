@@ -324,6 +324,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("cdc-postgres-18", "cdc/test_postgres.py --postgres-version=18 -k published_columns", "connector-cdc"),
     suite("binlog", "cdc/test_binlog.py", "connector-cdc connect").takes(11),
     suite("cdc-converge", "cdc/test_converge.py", "connector-cdc connect").takes(3),
+    suite("cdc-warnings", "cdc/test_job_warnings.py", "connector-cdc connector-jdbc connect").takes(3),
     suite("cdc-servers", "cdc/test_servers.py", "connector-cdc").takes(6),
     suite("cdc-histories", "cdc/test_histories.py -k not secure", "connector-cdc connector-jdbc connector-clickhouse connect lakehouse sql-server").takes(35).seeded(1, "HISTORY_ROUND={round}"),
     suite("cdc-histories-secure", "cdc/test_histories.py -k secure", "connector-cdc connect").takes(10).seeded(1, "HISTORY_ROUND={round}"),

@@ -40,6 +40,8 @@ pub(crate) struct Config {
     pub(crate) parses_json: bool,
     pub(crate) null_as_default: bool,
     pub(crate) saturates_dates: bool,
+    /// The user accepts that fields without a column are left out.
+    pub(crate) skips_unknown_fields: bool,
     pub(crate) changes: bool,
     /// Whether tables are created and altered to follow the change events.
     pub(crate) migrates: bool,
@@ -278,6 +280,7 @@ impl Config {
             keeper_cluster: settings.required(&KEEPER_CLUSTER)?.to_owned(),
             null_as_default: has("input_format_null_as_default", &["1", "true"]),
             saturates_dates: has("date_time_overflow_behavior", &["saturate"]),
+            skips_unknown_fields: has("input_format_skip_unknown_fields", &["1", "true"]),
             settings: server_settings,
             tables: pairs(settings, &TABLES)?,
             split,

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use connector::Errors;
 use connector_io::Error as RemoteError;
 use env::{Env, Instant};
 
@@ -151,12 +152,13 @@ impl Cached {
 pub(crate) struct Tables {
     env: Env,
     config: Arc<Config>,
+    errors: Arc<dyn Errors>,
     cached: HashMap<TableName, Cached>,
 }
 
 impl Tables {
-    pub(crate) fn new(env: &Env, config: Arc<Config>) -> Self {
-        Tables { env: env.clone(), config, cached: HashMap::new() }
+    pub(crate) fn new(env: &Env, config: Arc<Config>, errors: Arc<dyn Errors>) -> Self {
+        Tables { env: env.clone(), config, errors, cached: HashMap::new() }
     }
 
     /// Reads all tables again on their next use.
@@ -200,7 +202,13 @@ impl Tables {
         let mut ignored = old.map(|old| old.ignored).unwrap_or_default();
         for field in row.unmatched(&table) {
             if ignored.len() < IGNORED_MAX && ignored.insert(field.clone()) {
-                tracing::warn!(table = %name, field, "ignoring a field that has no column");
+                let text = format!(
+                    "table {name} has no column for the field {field}, which is left out; add one, or \
+                     to accept this, add input_format_skip_unknown_fields=1 to clickhouseSettings"
+                );
+                if table.exists() && !self.config.skips_unknown_fields {
+                    self.errors.warning(&format!("field:{name}:{field}"), &text);
+                }
             }
         }
         let (table, expires) = (Arc::new(table), self.env.now() + self.config.refresh);

@@ -63,7 +63,7 @@ impl Writer {
         Ok(Writer {
             env: env.clone(),
             server: Server::new(env, &config).map_err(Error::Failed)?,
-            tables: Tables::new(env, Arc::clone(&config)),
+            tables: Tables::new(env, Arc::clone(&config), Arc::clone(&errors)),
             config,
             errors,
             versions: Versions::default(),

@@ -200,3 +200,16 @@ fn a_missed_row_is_one_warning_if_the_table_replaces_rows() {
         });
     }
 }
+
+#[test]
+fn a_field_without_a_column_is_a_warning_unless_that_is_accepted() {
+    for (accepted, count) in [("", 1), ("input_format_skip_unknown_fields=1", 0)] {
+        server(|_| None).run(async |env| {
+            let errors = Arc::<Reported>::default();
+            let mut writer = writer_with(&env, &errors, ("clickhouseSettings", accepted));
+            let rows = [0, 1].map(|offset| record("t", offset, r#"{"id": 1, "city": "Oslo"}"#));
+            writer.insert(&rows, None).await.expect("written");
+            assert_eq!(errors.take_warnings().len(), count, "{accepted}");
+        });
+    }
+}

@@ -64,7 +64,7 @@ pub(crate) struct Reader {
     /// Makes a row of a string value.
     string_row: Option<Arc<Schema>>,
     /// The tables for which an ignored delete was logged.
-    ignored_deletes: HashSet<TableName>,
+    pub(crate) ignored_deletes: HashSet<TableName>,
     schemaless: Schemaless,
     /// By topic, a `source` block that names the table for the topic's tombstones.
     sources: HashMap<Arc<str>, Data>,

@@ -19,6 +19,7 @@ mod json;
 mod migration;
 mod mysql;
 mod postgres;
+mod precision;
 mod prepare;
 mod properties;
 mod schemaless;

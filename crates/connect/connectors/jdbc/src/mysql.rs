@@ -13,6 +13,7 @@ use crate::cell::Cell;
 use crate::column_class::ColumnClass;
 use crate::database::{Database, Operation, Rows};
 use crate::dialect::Dialect;
+use crate::precision::Precision;
 use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
 use crate::table::{ExistingColumn, TableName};
 use crate::written::{clock, date, days_and_rest};
@@ -287,6 +288,7 @@ impl Database for Mysql {
         let columns = rows.into_iter().map(|(name, type_name, key, extra)| ExistingColumn {
             name,
             class: ColumnClass::of(SQL, &type_name),
+            precision: Precision::of(SQL, &type_name),
             type_name,
             // MUL also marks the first column of a composite unique key.
             may_conflict: key == "UNI" || key == "MUL",

@@ -23,6 +23,7 @@ use crate::cell::Cell;
 use crate::column_class::ColumnClass;
 use crate::database::{CONNECT_TIMEOUT, Database, Operation, Rows};
 use crate::dialect::Dialect;
+use crate::precision::Precision;
 use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
 use crate::table::{ExistingColumn, TableName};
 use crate::written::{date, time, timestamp};
@@ -328,7 +329,8 @@ impl Database for Postgres {
                  coalesce(to_jsonb(a) ->> 'attidentity' = 'a', false), a.attnotnull,
                  EXISTS (SELECT 1 FROM pg_constraint k WHERE k.conrelid = a.attrelid
                      AND k.contype = 'p' AND a.attnum = ANY (k.conkey)),
-                 col_description(a.attrelid, a.attnum)
+                 col_description(a.attrelid, a.attnum),
+                 format_type(b.oid, greatest(a.atttypmod, t.typtypmod))
              FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
              JOIN pg_type b ON b.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
              LEFT JOIN pg_type e ON e.oid = b.typelem AND b.typcategory = 'A'
@@ -343,6 +345,7 @@ impl Database for Postgres {
                 name: row.try_get(0)?,
                 type_name: row.try_get(1)?,
                 class: ColumnClass::of(SQL, row.try_get(2)?),
+                precision: Precision::of(SQL, row.try_get(8)?),
                 may_conflict: false,
                 is_generated: row.try_get(3)?,
                 is_identity: row.try_get(4)?,

@@ -6,6 +6,7 @@ use connector::{Data, Refused, Schema};
 
 use crate::address::Address;
 use crate::column_class::ColumnClass;
+use crate::precision::Precision;
 use crate::settings::{Config, Flavor};
 
 /// A table's name, unquoted.
@@ -30,6 +31,7 @@ pub(crate) struct ExistingColumn {
     /// The type, quoted where it needs it, so that it can stand in a statement.
     pub(crate) type_name: String,
     pub(crate) class: ColumnClass,
+    pub(crate) precision: Precision,
     /// Whether it may be part of a secondary unique key that an upsert would also match.
     pub(crate) may_conflict: bool,
     /// The database computes it from other columns, so it is never written.

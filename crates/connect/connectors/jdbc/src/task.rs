@@ -16,7 +16,7 @@ use crate::database::{Operation, Rows, Session, connect, key};
 use crate::dialect::Dialect;
 use crate::migration::{is_retyped_delete, stable_prefix};
 use crate::schemaless::is_untyped;
-use crate::settings::{Config, InsertMode};
+use crate::settings::{Config, InsertMode, KeyMode};
 use crate::steps::{Step, steps};
 use crate::table::{ExistingColumn, TableName};
 
@@ -100,6 +100,19 @@ impl Task {
         if keys.is_empty() {
             self.incomplete.remove(&shape.table);
             self.errors.clear_warning(&format!("placeholder:{}", shape.table));
+        }
+    }
+
+    fn report_ignored_deletes(&self) {
+        if !self.config.warns_of_deletes || self.config.insert == InsertMode::Insert {
+            return;
+        }
+        for table in &self.reader.ignored_deletes {
+            let text = format!(
+                "table {table} keeps deleted rows, because the sink ignores deletes and tombstones; \
+                 set delete.enabled=true, or to accept this, delete.enabled=false"
+            );
+            self.errors.warning(&format!("deletes:{table}"), &text);
         }
     }
 
@@ -258,6 +271,7 @@ impl Task {
                 let (table, keys) = (&shape.table, shape.keys);
                 session.write(&Rows { verb, table, columns: &columns, keys, kept, cells }).await?;
             }
+            report_rounding(&*self.errors, &shape.table, &columns, &rows);
         }
         Ok(())
     }
@@ -318,6 +332,24 @@ fn cells(
     cells.collect()
 }
 
+/// Warns of the columns that have not kept every digit of these rows.
+fn report_rounding(
+    errors: &dyn Errors,
+    table: &TableName,
+    columns: &[&ExistingColumn],
+    rows: &[Vec<Cell>],
+) {
+    for (at, ExistingColumn { name, precision, .. }) in columns.iter().copied().enumerate() {
+        if rows.iter().filter_map(|row| row.get(at)).any(|cell| precision.rounds(cell)) {
+            let text = format!(
+                "column {name} of table {table} rounds values that have more digits than it keeps; \
+                 widen the column, or round them with a transform"
+            );
+            errors.warning(&format!("rounding:{table}:{name}"), &text);
+        }
+    }
+}
+
 /// How many rows fit into the next statement.
 fn statement_rows(config: &Config, rows: &[Vec<Cell>]) -> usize {
     let mut bytes = 0;
@@ -349,6 +381,10 @@ impl From<Error> for Failed {
 
 #[async_trait]
 impl SinkTask for Task {
+    fn identifies_by_offset(&self, _: &str) -> bool {
+        self.config.key == KeyMode::Kafka
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
         let mut changes = Vec::with_capacity(records.len());
         for (at, record) in records.iter().enumerate() {
@@ -357,6 +393,7 @@ impl SinkTask for Task {
                 Err(reason) => self.report(record, reason).await?,
             }
         }
+        self.report_ignored_deletes();
         for change in &changes {
             if change.unchanged.is_empty() {
                 self.forget_placeholder(change);

@@ -215,3 +215,19 @@ fn a_limit_does_not_end_a_page_between_rows_with_one_time() {
         assert_eq!(rows.len(), 4, "{rows:?}");
     });
 }
+
+#[test]
+fn a_table_that_may_have_been_reloaded_is_a_warning() {
+    let table = "CREATE TABLE a (id INTEGER PRIMARY KEY); INSERT INTO a VALUES";
+    let shop = Shop::new(&format!("{table} (1), (2)"));
+    shop.env.block_on(async {
+        let mut task = shop.start(&[("mode", "incrementing")], SourceOffsets::default()).await;
+        let warnings = task.warnings().expect("warnings");
+        task.poll().await.expect("rows");
+        assert!(warnings.entries().is_empty());
+        let reload = format!("BEGIN; DROP TABLE a; {table} (2), (3); COMMIT");
+        shop.database.execute_batch(&reload).expect("a new table");
+        task.poll().await.expect("a checkpoint");
+        assert!(warnings.entries()["origin:a"].contains("rows up to 2 are missed"));
+    });
+}

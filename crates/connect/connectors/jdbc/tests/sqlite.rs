@@ -312,3 +312,23 @@ fn a_toast_placeholder_in_a_new_row_is_a_warning() {
     });
     assert_eq!(reported.1.lock().expect("no panic").len(), 1);
 }
+
+#[test]
+fn an_ignored_delete_is_a_warning_unless_that_was_chosen() {
+    let (file, env) = (File::new("kept"), Env::os(&OsOptions::default()).expect("threads"));
+    let sink = sink(&env, "io.confluent.connect.jdbc.JdbcSinkConnector");
+    for (more, expected) in [
+        (("insert.mode", "upsert"), &["deletes:orders"][..]),
+        (("insert.mode", "insert"), &[]),
+        (("delete.enabled", "false"), &[]),
+    ] {
+        let settings =
+            settings(&file.0, &[("pk.mode", "record_key"), ("insert.mode", "upsert"), more]);
+        let reported = Arc::new(Reported::default());
+        env.block_on(async {
+            let mut task = sink.start(settings, Arc::clone(&reported) as _).await.expect("a task");
+            task.put(&[record(0, key(1), Data::NULL)]).await.expect("ignored");
+        });
+        assert_eq!(*reported.1.lock().expect("no panic"), expected, "{more:?}");
+    }
+}

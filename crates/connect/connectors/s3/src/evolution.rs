@@ -87,6 +87,25 @@ pub(crate) fn project(value: &Value, from: &Schema, to: &Schema) -> Value {
     }
 }
 
+/// Returns the name of a field with a value that [`project`] leaves out.
+pub(crate) fn lost_field<'a>(value: &Value, from: &'a Schema, to: &Schema) -> Option<&'a str> {
+    match (value, &from.kind, &to.kind) {
+        (Value::Struct(values), Kind::Struct(fields), _) => {
+            fields.iter().zip(values).find_map(|(field, value)| match to.field(&field.name) {
+                Some((_, target)) => lost_field(value, &field.schema, &target.schema),
+                None => (!value.is_null()).then_some(&*field.name),
+            })
+        }
+        (Value::Array(values), Kind::Array(from), Kind::Array(to)) => {
+            values.iter().find_map(|value| lost_field(value, from, to))
+        }
+        (Value::Map(pairs), Kind::Map(_, from), Kind::Map(_, to)) => {
+            pairs.iter().find_map(|(_, value)| lost_field(value, from, to))
+        }
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use connector::{Data, Error, Refused, Schema, SinkRecord};
 use object_storage::cloud::Bucket;
 
-use crate::evolution::{Compatibility, project};
+use crate::evolution::{Compatibility, lost_field, project};
 use crate::names::Group;
 use crate::object::Object;
 use crate::settings::{Config, Output};
@@ -105,6 +105,12 @@ impl Partition {
             }
             _ => Cow::Borrowed(value),
         }
+    }
+
+    /// Returns a field of the value that the schema of the open objects lacks.
+    pub(crate) fn lost_field<'a>(&self, config: &Config, value: &'a Data) -> Option<&'a str> {
+        let (from, to) = (value.schema.as_ref()?, self.value_schema.as_ref()?.as_ref()?);
+        config.compatibility.projects(from, to).then(|| lost_field(&value.value, from, to))?
     }
 
     /// Offers a record to each object of its group. If one refuses it, none has it.

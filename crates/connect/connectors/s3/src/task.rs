@@ -44,6 +44,14 @@ impl Task {
                     partition.end();
                     partition.settle(store, config).await?;
                 }
+                if let Some(field) = partition.lost_field(config, &record.record.value) {
+                    let topic = &record.record.topic;
+                    let text = format!(
+                        "records of topic {topic} lose their field {field}, because \
+                         schema.compatibility projects them to another version; set it to NONE"
+                    );
+                    errors.warning(&format!("projection:{topic}:{field}"), &text);
+                }
                 match partition.stage(config, record, &group) {
                     Ok(new) => partition.commit(config, (record, now), group, new)?,
                     Err(reason) => errors.report(record, reason).await?,

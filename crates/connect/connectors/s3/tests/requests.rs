@@ -310,6 +310,29 @@ fn a_newer_schema_starts_an_object_and_an_older_one_is_projected() {
 }
 
 #[test]
+fn a_projection_that_drops_a_value_is_a_warning() {
+    let id = || ("id", Schema::new(Kind::Int64));
+    let old = Arc::new(Schema::of_fields([id()]).version(1));
+    let new = Schema::of_fields([id(), ("city", Schema::new(Kind::String).optional())]).version(2);
+    let new = Arc::new(new);
+    Server::new(accept).run(async |env| {
+        let more = [("flush.size", "9"), ("schema.compatibility", "FORWARD")];
+        let (mut task, errors) = start(&env, &more).await;
+        for (offset, schema, city, count) in [
+            (0, &old, None, 0),
+            (1, &new, Some(Value::Null), 0),
+            (2, &new, Some(Value::text("Oslo")), 1),
+        ] {
+            let mut record = text(offset, "");
+            let values = [Value::Int64(offset)].into_iter().chain(city).collect();
+            record.record.value = Data::new(Arc::clone(schema), Value::Struct(values));
+            task.put(&[record]).await.unwrap();
+            assert_eq!(errors.take_warnings().len(), count, "{offset}");
+        }
+    });
+}
+
+#[test]
 fn a_time_field_has_the_unit_of_its_logical_type() {
     let server = Server::new(accept);
     server.run(async |env| {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use connector::Error;
+use connector::{Error, Warnings};
 use env::{Datagrams, Env, ListenOptions, Socket, Task};
 use rcgen::generate_simple_self_signed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -45,6 +45,7 @@ pub(crate) struct Received {
 /// Listens until it is stopped.
 pub(crate) struct Listener {
     pub(crate) queue: mpsc::Receiver<Received>,
+    pub(crate) warnings: Warnings,
     task: Task<()>,
 }
 
@@ -59,10 +60,14 @@ impl Listener {
         let inbox = Inbox { env: env.clone(), messages, room };
         // The port may become free: an earlier task may still hold it.
         let busy = |error: env::ListenError| Error::Retry(error.to_string());
+        let warnings = Warnings::default();
         let task = match config.transport {
             Transport::Udp => {
                 let port = env.network().bind_datagrams(config.address, Some(RECEIVE_BUFFER));
-                env.spawn("syslog datagrams", datagrams(port.map_err(busy)?, inbox))
+                env.spawn(
+                    "syslog datagrams",
+                    datagrams(port.map_err(busy)?, inbox, warnings.clone()),
+                )
             }
             Transport::Tcp | Transport::Tls => {
                 let tls = match config.transport {
@@ -74,7 +79,7 @@ impl Listener {
                 env.spawn("syslog connections", connections(port, tls, inbox))
             }
         };
-        Ok(Listener { queue, task })
+        Ok(Listener { queue, warnings, task })
     }
 
     /// Closes the port. What was received and not taken is lost.
@@ -117,7 +122,7 @@ impl Inbox {
     }
 }
 
-async fn datagrams(port: Datagrams, inbox: Inbox) {
+async fn datagrams(port: Datagrams, inbox: Inbox, warnings: Warnings) {
     let mut buffer = BytesMut::with_capacity(DATAGRAM_BYTES);
     let (mut told, mut count_at) = (0, None);
     loop {
@@ -143,6 +148,11 @@ async fn datagrams(port: Datagrams, inbox: Inbox) {
                          total); raise syslog.queue.max.size, or use TCP",
                         lost - told
                     );
+                    let text = format!(
+                        "{lost} UDP messages were dropped because the queue was full; raise \
+                         syslog.queue.max.size, or use TCP"
+                    );
+                    warnings.set_lasting("dropped", &text);
                     told = lost;
                 }
             }

@@ -84,7 +84,7 @@ const BATCH: Setting =
 const QUEUE: Setting = Setting::int(
     "syslog.queue.max.size",
     "Maximum number of queued messages; the queue is also limited to 64 MiB. When it is full, TCP \
-     senders are blocked, and UDP messages are dropped with a warning in the log.",
+     senders are blocked, and UDP messages are dropped with a warning in the job list.",
 )
 .default("100000")
 .between(1, 10_000_000)

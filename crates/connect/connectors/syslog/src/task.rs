@@ -53,6 +53,10 @@ impl Task {
 
 #[async_trait]
 impl SourceTask for Task {
+    fn warnings(&self) -> Option<connector::Warnings> {
+        self.listener.as_ref().map(|listener| listener.warnings.clone())
+    }
+
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         let ended = || Error::Failed("the listener stopped".to_owned());
         let listener = self.listener.as_mut().ok_or_else(ended)?;

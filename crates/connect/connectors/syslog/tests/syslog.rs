@@ -117,6 +117,21 @@ fn senders_over_tcp_wait_while_nobody_reads() {
 }
 
 #[test]
+fn dropped_datagrams_are_counted_in_a_warning() {
+    let env = Env::sim(3);
+    env.block_on(async {
+        let mut task = start(&env, &[("syslog.listener", "udp")]).await.expect("the port is free");
+        let sent = vec![SU.as_bytes(); 1_000];
+        datagrams(&env, &sent).await;
+        env.sleep(Duration::from_secs(60)).await;
+        let warning = task.warnings().expect("warnings").entries().remove("dropped").expect("one");
+        let lost: usize =
+            warning.split(' ').next().and_then(|it| it.parse().ok()).expect("a count");
+        assert_eq!(receive(&mut task, sent.len() - lost).await.len(), sent.len() - lost);
+    });
+}
+
+#[test]
 fn a_port_is_free_again_after_its_task() {
     let env = Env::sim(4);
     env.block_on(async {

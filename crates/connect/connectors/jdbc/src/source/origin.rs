@@ -3,7 +3,7 @@
 //! No database has an ID that changes only then. So a table counts as another one if the catalog shows
 //! that it was written anew, and its first row is another one too.
 
-use connector::Error;
+use connector::{Error, Warnings};
 use connector_io::Error as RemoteError;
 
 use super::reading::{Reader, Row};
@@ -26,6 +26,7 @@ pub(super) struct Probe<'a> {
     pub(super) dialect: Dialect,
     pub(super) table: &'a TableName,
     pub(super) counter: &'a str,
+    pub(super) warnings: &'a Warnings,
 }
 
 fn checksum(bytes: &[u8]) -> u32 {
@@ -106,11 +107,14 @@ impl Probe<'_> {
             )));
         }
         if is_rewritten && has_other_start || last < position {
-            tracing::warn!(
+            let text = format!(
                 "table {table} now has {counter} {} to {last}; if it was restored \
                  or re-created, change its offset, or rows up to {position} are missed",
                 origin.first
             );
+            if self.warnings.set(&format!("origin:{table}"), &text) {
+                tracing::warn!("{text}");
+            }
         }
         Ok(())
     }

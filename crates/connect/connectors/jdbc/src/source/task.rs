@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use connector::{
     Data, Error, JsonObject, Record, Schema, SourceOffsets, SourceRecord, SourceTask, Value,
+    Warnings,
 };
 use connector_io::Error as RemoteError;
 use env::{Env, Instant};
@@ -31,6 +32,7 @@ pub(super) struct Task {
     /// When tables are looked for again.
     list_at: Instant,
     current: Option<Current>,
+    warnings: Warnings,
 }
 
 /// A table, or the query of the settings.
@@ -43,8 +45,6 @@ struct PolledTable {
     origin: Option<String>,
     /// Checks of the origin in a row that were interrupted.
     probes: u32,
-    /// Whether the log says that the origin cannot be checked.
-    is_unchecked: bool,
     /// Known once the table was looked at.
     followed: Option<Followed>,
     /// The last result's columns and their schema, which most often is the next one's, too.
@@ -80,6 +80,7 @@ impl Task {
             tables_to_poll: Vec::new(),
             list_at: now,
             current: None,
+            warnings: Warnings::default(),
             config,
         };
         if task.config.query.is_some() {
@@ -107,7 +108,6 @@ impl Task {
             position: known.map_or_else(begin, Position::read),
             origin: known.and_then(|it| it.get(SourceOffsets::ORIGIN)?.as_str()).map(str::to_owned),
             probes: 0,
-            is_unchecked: false,
             partition: Arc::new(partition),
             topic: topic.into(),
             table,
@@ -181,7 +181,8 @@ impl Task {
         };
         let now = self.env.clock().wall_ms().saturating_mul(1_000);
         let text = query(&self.config, table.as_ref(), *position, followed, now);
-        let checkpoint = polled.check_origin(&mut self.reader, &self.config).await?;
+        let checkpoint =
+            polled.check_origin(&mut self.reader, &self.config, &self.warnings).await?;
         self.reader.ask(Query { text, table: polled.table.clone(), rows: self.config.rows });
         self.current = Some(Current { polled: at, held: None });
         Ok(checkpoint)
@@ -318,15 +319,18 @@ impl PolledTable {
         &mut self,
         reader: &mut Reader,
         config: &SourceConfig,
+        warnings: &Warnings,
     ) -> Result<Option<SourceRecord>, Error> {
         let (Mode::Incrementing, Some(table), Some(followed)) =
             (config.mode, &self.table, &self.followed)
         else {
             return Ok(None);
         };
-        let mut warn = |reason: &str| {
-            if !std::mem::replace(&mut self.is_unchecked, true) {
-                tracing::warn!("cannot check whether table {table} is re-created: {reason}");
+        let key = format!("unchecked:{table}");
+        let warn = |reason: &str| {
+            let text = format!("cannot check whether table {table} is re-created: {reason}");
+            if warnings.set(&key, &text) {
+                tracing::warn!("{text}");
             }
         };
         if self.probes >= PROBES_MAX {
@@ -334,10 +338,19 @@ impl PolledTable {
             return Ok(None);
         }
         let former = self.origin.as_deref().and_then(Origin::parse);
-        let mut probe =
-            Probe { reader, dialect: config.address.dialect(), table, counter: &followed.counter };
+        let mut probe = Probe {
+            reader,
+            dialect: config.address.dialect(),
+            table,
+            counter: &followed.counter,
+            warnings,
+        };
         self.probes += 1;
-        let checked = match (probe.origin().await, &former, self.position.counter) {
+        let now = probe.origin().await;
+        if now.is_ok() {
+            warnings.clear(&key);
+        }
+        let checked = match (now, &former, self.position.counter) {
             (Ok(Some(now)), Some(former), Some(position)) => {
                 probe.check(&now, former, position).await.map(|()| Some(now))
             }
@@ -383,6 +396,10 @@ impl PolledTable {
 
 #[async_trait]
 impl SourceTask for Task {
+    fn warnings(&self) -> Option<Warnings> {
+        Some(self.warnings.clone())
+    }
+
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         loop {
             if self.current.is_none()

@@ -91,6 +91,9 @@ pub(crate) trait Format: Send {
 
     fn change(&mut self, event: &RawDocument, out: &mut Vec<SourceRecord>) -> Result<(), Error>;
 
+    /// What the task's status says about changes that have no record.
+    fn warnings(&self) -> connector::Warnings;
+
     /// The offset of a position without an event.
     fn offset(&self, position: &ResumeToken) -> Result<JsonObject, Error>;
 

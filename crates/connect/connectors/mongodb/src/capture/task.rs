@@ -111,6 +111,10 @@ impl Task {
 
 #[async_trait]
 impl SourceTask for Task {
+    fn warnings(&self) -> Option<connector::Warnings> {
+        Some(self.format.warnings())
+    }
+
     fn meter(&self) -> Option<Arc<connector::CaptureMeter>> {
         Some(Arc::clone(&self.meter))
     }

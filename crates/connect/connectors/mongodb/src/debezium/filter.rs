@@ -1,7 +1,7 @@
 //! Which databases, collections and operations are captured.
 
 use bson::{Document, RawDocument, doc};
-use connector::{Setting, SettingError, Settings};
+use connector::{Setting, SettingError, Settings, Warnings};
 use java_compat::Regex;
 
 use super::settings::{
@@ -63,7 +63,11 @@ impl Filter {
     }
 
     /// Warns of a drop or rename, which changes a captured collection without events for its documents.
-    pub(super) fn warn_if_replaced(&self, event: &RawDocument) -> Result<(), Error> {
+    pub(super) fn warn_if_replaced(
+        &self,
+        event: &RawDocument,
+        warnings: &Warnings,
+    ) -> Result<(), Error> {
         for (field, what) in [("ns", "dropped or renamed"), ("to", "replaced by a rename or $out")]
         {
             let Ok(name) = event.get_document(field) else { continue };
@@ -71,10 +75,12 @@ impl Filter {
             if self
                 .includes(&Namespace { database: database.into(), collection: collection.into() })?
             {
-                tracing::warn!(
+                let text = format!(
                     "{database}.{collection} was {what}, which its topic does not show; to take a \
                      new snapshot, delete the connector's offsets"
                 );
+                tracing::warn!("{text}");
+                warnings.set_lasting(&format!("converge {database}.{collection}"), &text);
             }
         }
         Ok(())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bson::{Document, RawBsonRef, RawDocument, RawDocumentBuf, Timestamp};
 use connector::debezium::Adjustment;
 use connector::{
-    Data, Header, JsonObject, Kind, Schema, SettingError, Settings, SourceRecord, Value,
+    Data, Header, JsonObject, Kind, Schema, SettingError, Settings, SourceRecord, Value, Warnings,
 };
 use env::Env;
 
@@ -38,6 +38,7 @@ pub(super) struct Records {
     headers: Vec<Header>,
     partition: Arc<JsonObject>,
     filter: Arc<Filter>,
+    warnings: Warnings,
     rules: Vec<FieldRule>,
     /// `None` for a collection that is not captured.
     collections: HashMap<Namespace, Option<Arc<Collection>>>,
@@ -108,6 +109,7 @@ impl Records {
             headers: if settings.boolean(&HEADERS)? { headers.into() } else { Vec::new() },
             partition: Arc::new(offsets::partition(prefix)),
             filter,
+            warnings: Warnings::default(),
             rules: fields::read(settings)?,
             collections: HashMap::new(),
         })
@@ -239,6 +241,10 @@ impl Collection {
 }
 
 impl Format for Records {
+    fn warnings(&self) -> Warnings {
+        self.warnings.clone()
+    }
+
     fn recovery_hint(&self) -> &'static str {
         "set snapshot.mode=when_needed, or reset the connector's offsets, to take a new snapshot"
     }
@@ -269,7 +275,7 @@ impl Format for Records {
 
     fn change(&mut self, event: &RawDocument, out: &mut Vec<SourceRecord>) -> Result<(), Error> {
         let op = match event.get_str("operationType")? {
-            "drop" | "rename" => return self.filter.warn_if_replaced(event),
+            "drop" | "rename" => return self.filter.warn_if_replaced(event, &self.warnings),
             operation if !self.filter.includes_operation(operation) => return Ok(()),
             "insert" => "c",
             "delete" => "d",
@@ -352,6 +358,7 @@ mod tests {
         let mut out = Vec::new();
         let mut records = Records::new(&Env::sim(1), &settings, filter).expect("valid");
         records.change(&event, &mut out).expect("an event");
+        assert_eq!(records.warnings().entries().len(), usize::from(operation == "drop"));
         out
     }
 

@@ -106,6 +106,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_skipped_event_is_counted() {
+        use crate::capture::Format as _;
+        let schema = r#"{"type": "record", "name": "r", "fields": [{"name": "n", "type": "int"}]}"#;
+        let settings = crate::settings(&[
+            ("errors.tolerance", "all"),
+            ("output.format.value", "schema"),
+            ("output.schema.value", schema),
+        ]);
+        let event = bson::rawdoc! {
+            "_id": { "_data": "82" }, "ns": { "db": "shop", "coll": "c" }, "n": "text",
+        };
+        let mut records = read(&settings, &SourceOffsets::default()).expect("valid").1;
+        let mut out = Vec::new();
+        records.change(&event, &mut out).expect("tolerated");
+        assert!(out.is_empty());
+        assert!(records.warnings().entries_with_advice("c")["skipped"].contains("started: 1)"));
+    }
+
+    #[test]
     fn invalid_settings_are_named() {
         for (name, value) in [
             ("pipeline", "{}"),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bson::{RawBsonRef, RawDocument, RawDocumentBuf, cstr};
 use connector::{
-    Data, JsonObject, Kind, Schema, Setting, SettingError, Settings, SourceRecord, Value,
+    Data, JsonObject, Kind, Schema, Setting, SettingError, Settings, SourceRecord, Value, Warnings,
 };
 
 use super::offsets::{self, Offsets};
@@ -17,6 +17,8 @@ use super::{avro, infer, structured};
 use crate::capture::{self, Existing, Format, ResumeToken};
 use crate::error::Error;
 use crate::json::{Mode, Writer};
+
+const SKIPPED: &str = "change events that cannot be converted were skipped; see the worker's log";
 
 /// The format of keys or of values.
 enum Output {
@@ -36,6 +38,7 @@ pub(super) struct Records {
     has_tombstones: bool,
     key_from_document: bool,
     tolerates_errors: bool,
+    warnings: Warnings,
     dead_letter_topic: Option<Arc<str>>,
     heartbeat_topic: Arc<str>,
     string: Arc<Schema>,
@@ -77,6 +80,7 @@ impl Records {
             has_tombstones: only_document && settings.boolean(&TOMBSTONES)?,
             key_from_document: settings.boolean(&DOCUMENT_KEY)?,
             tolerates_errors: or_general(&TOLERANCE)?.eq_ignore_ascii_case("all"),
+            warnings: Warnings::default(),
             dead_letter_topic: Some(or_general(&DEAD_LETTERS)?)
                 .filter(|t| !t.is_empty())
                 .map(Arc::from),
@@ -146,6 +150,8 @@ impl Records {
             }
             (Err(error), None) => {
                 tracing::warn!(topic, %error, "skipped a change event that cannot be converted");
+                self.warnings.set_lasting("skipped", SKIPPED);
+                self.warnings.count("skipped");
                 return Ok(None);
             }
             (Err(_), Some(topic)) => {
@@ -188,6 +194,10 @@ fn id(event: &RawDocument) -> Result<RawBsonRef<'_>, Error> {
 }
 
 impl Format for Records {
+    fn warnings(&self) -> Warnings {
+        self.warnings.clone()
+    }
+
     fn recovery_hint(&self) -> &'static str {
         "set a new offset.partition.name to restart without the offset"
     }

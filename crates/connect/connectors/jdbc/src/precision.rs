@@ -1,0 +1,113 @@
+//! Which values a column rounds. Databases do that without an error.
+
+use crate::cell::Cell;
+use crate::dialect::Dialect;
+
+const MICROS_PER_DAY: i64 = 86_400_000_000;
+
+/// The finest values that a column keeps.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Precision {
+    /// So many decimal places of a number.
+    Places(usize),
+    /// A floating-point number of 32 bits.
+    Single,
+    /// So many decimal places of a second.
+    Seconds(usize),
+    Days,
+    #[default]
+    Unlimited,
+}
+
+impl Precision {
+    /// Reads a type as PostgreSQL's `format_type` or MySQL's `COLUMN_TYPE` has it.
+    pub(crate) fn of(dialect: Dialect, type_name: &str) -> Self {
+        let name = type_name.trim_end_matches("[]").to_ascii_lowercase();
+        let arguments = name.split(['(', ')']).nth(1);
+        let argument = |at| arguments?.split(',').nth(at)?.trim().parse::<usize>().ok();
+        match name.split(['(', ' ']).next().unwrap_or_default() {
+            "tinyint" | "smallint" | "mediumint" | "int" | "integer" | "bigint" => Self::Places(0),
+            "numeric" | "decimal" if arguments.is_some() => Self::Places(argument(1).unwrap_or(0)),
+            "float" | "real" => argument(1).map_or(Self::Single, Self::Places),
+            "double" => argument(1).map_or(Self::Unlimited, Self::Places),
+            "time" | "timestamp" | "datetime" => {
+                Self::Seconds(argument(0).unwrap_or(if dialect == Dialect::Mysql { 0 } else { 6 }))
+            }
+            "date" => Self::Days,
+            _ => Self::Unlimited,
+        }
+    }
+
+    pub(crate) fn rounds(self, cell: &Cell) -> bool {
+        match (self, cell) {
+            (Self::Unlimited, _) => false,
+            (_, Cell::Array(cells)) => cells.iter().any(|cell| self.rounds(cell)),
+            (Self::Places(most), Cell::Decimal(text)) => places(text) > most,
+            (Self::Places(most) | Self::Seconds(most), Cell::Text(text)) => places(text) > most,
+            (Self::Places(most), Cell::Float32(number)) => places(&number.to_string()) > most,
+            // Digits beyond the fifteenth are the noise of binary arithmetic.
+            (Self::Places(most), Cell::Float64(number)) => {
+                let number = format!("{number:.14e}").parse().unwrap_or(*number);
+                places(&number.to_string()) > most
+            }
+            (Self::Single, Cell::Float64(number)) => exceeds_single(*number),
+            (Self::Single, Cell::Decimal(text)) => text.parse().is_ok_and(exceeds_single),
+            (Self::Single, Cell::Integer(number)) => (*number as f32) as i64 != *number,
+            (
+                Self::Seconds(most @ ..6),
+                Cell::Time(micros) | Cell::Timestamp(micros) | Cell::Instant(micros),
+            ) => micros % 10_i64.pow(6 - most as u32) != 0,
+            (Self::Days, Cell::Timestamp(micros)) => micros % MICROS_PER_DAY != 0,
+            _ => false,
+        }
+    }
+}
+
+/// The decimal places of a number or a time, without trailing zeros; 0 if it has an exponent.
+fn places(text: &str) -> usize {
+    let Some((_, rest)) = text.split_once('.') else { return 0 };
+    let (digits, tail) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    if tail.starts_with(['e', 'E']) { 0 } else { digits.trim_end_matches('0').len() }
+}
+
+/// Whether 32 bits keep neither the number nor its decimal digits.
+fn exceeds_single(number: f64) -> bool {
+    let single = number as f32;
+    number.is_finite()
+        && f64::from(single) != number
+        && single.to_string().parse::<f64>() != Ok(number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_value_that_loses_digits_is_rounded() {
+        use Dialect::{Mysql, Postgres};
+        let decimal = |text: &str| Cell::Decimal(text.to_owned());
+        let text = |text: &str| Cell::Text(text.into());
+        for (dialect, name, kept, rounded) in [
+            (Postgres, "numeric(9,2)", decimal("1.2300"), decimal("1.2345")),
+            (Postgres, "numeric(9,2)", Cell::Float64(0.1 + 0.2), Cell::Float64(0.125)),
+            (Postgres, "numeric(9,2)[]", Cell::Null, Cell::Array(vec![text("1.234")])),
+            (Postgres, "integer", Cell::Float32(2.0), Cell::Float32(2.5)),
+            (Postgres, "real", Cell::Float64(0.1), Cell::Float64(0.123_456_789)),
+            (Postgres, "real", Cell::Integer(1 << 24), Cell::Integer((1 << 24) + 1)),
+            (Postgres, "timestamp(3) with time zone", Cell::Instant(-1_000), Cell::Instant(1)),
+            (Postgres, "date", Cell::Timestamp(MICROS_PER_DAY), Cell::Timestamp(1)),
+            (Mysql, "datetime", Cell::Timestamp(1_000_000), Cell::Timestamp(1_000)),
+            (Mysql, "time(1)", text("10:00:00.500"), text("10:00:00.25")),
+            (Mysql, "double(7,1) unsigned", decimal("1.5"), decimal("1.25")),
+        ] {
+            let precision = Precision::of(dialect, name);
+            assert!(!precision.rounds(&kept) && precision.rounds(&rounded), "{name}");
+        }
+        for name in ["numeric", "double precision", "text"] {
+            assert_eq!(Precision::of(Postgres, name), Precision::Unlimited);
+        }
+        assert!(
+            !Precision::of(Postgres, "timestamp without time zone").rounds(&Cell::Timestamp(1))
+        );
+    }
+}
