@@ -108,12 +108,13 @@ impl Layout {
         }
     }
 
-    /// The keys of the [marker](crate::owner::Marker) and of the challenge. They are named after the
-    /// ID of the metadata topic, so that clusters that share a prefix do not meet. `LocalTieredStorage`
-    /// reads all of its directory, so they are beside it.
-    pub fn owner_keys(&self, metadata_topic: Uuid) -> [String; 2] {
+    /// The keys of the [marker](crate::owner::Marker), the challenge and the dispute. They are named
+    /// after the ID of the metadata topic, so that clusters that share a prefix do not meet.
+    /// `LocalTieredStorage` reads all of its directory, so they are beside it.
+    pub fn owner_keys(&self, metadata_topic: Uuid) -> [String; 3] {
         let prefix = if *self == Self::Apache { "" } else { self.prefix() };
-        ["json", "challenge"].map(|it| format!("{prefix}ottla-owners/{metadata_topic}.{it}"))
+        ["json", "challenge", "dispute"]
+            .map(|it| format!("{prefix}ottla-owners/{metadata_topic}.{it}"))
     }
 
     /// The partition and segment of an object; `None` for a key that is not of this layout.

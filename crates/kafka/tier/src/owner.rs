@@ -9,6 +9,9 @@
 //! has the latest claim. It therefore writes a random *challenge* and waits: a running owner answers
 //! with a new claim, which only its own cluster has. If nobody answers, the broker takes over,
 //! unless its directories are known to be copies: their original may only be stopped.
+//!
+//! A block-level copy is not known as one, and takes over. So a broker that finds a foreign claim,
+//! and is not a known copy itself, writes a *dispute*: the owner then deletes nothing.
 
 use std::time::Duration;
 
@@ -23,6 +26,8 @@ const MARKER_VERSION: u64 = 1;
 pub const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How many checks an owner has to answer a challenge.
 const CHECKS_TO_ANSWER: u32 = 3;
+/// A dispute outlasts its broker by this time, so that a restart does not end it.
+const DISPUTE_MS: u64 = 3_600_000;
 
 /// A record of the metadata topic that only one history of the cluster has.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -92,7 +97,8 @@ pub enum Refusal {
     NoSegments(String),
     #[error(
         "its owner has metadata that this cluster lacks: this one runs on a copy of its data \
-         directories, or has lost records of __remote_log_metadata"
+         directories, or a copy has taken over the store, or it has lost records of \
+         __remote_log_metadata"
     )]
     Outdated,
     #[error(
@@ -198,6 +204,17 @@ impl Standing {
     pub fn is_refused(self) -> bool {
         matches!(self, Self::Refused | Self::Unanswered(_))
     }
+}
+
+/// Returns the content of a dispute that is renewed at this time.
+pub fn dispute(now_ms: i64) -> Bytes {
+    now_ms.to_string().into()
+}
+
+/// Whether a stored dispute is in force. One that cannot be read is.
+pub fn is_disputed(dispute: &[u8], now_ms: i64) -> bool {
+    let renewed_ms = str::from_utf8(dispute).ok().and_then(|text| text.parse::<i64>().ok());
+    renewed_ms.is_none_or(|it| it.abs_diff(now_ms) < DISPUTE_MS)
 }
 
 /// What an operator sets to adopt a store in spite of a refusal. It is valid for one state of the

@@ -218,6 +218,36 @@ fn a_copy_of_a_stopped_cluster_cannot_touch_its_objects() {
     }
 }
 
+/// Without the file that has its own birth time, a copy is what a block-level snapshot is.
+#[test]
+fn an_unrecognized_copy_stops_deleting_when_its_original_returns() {
+    on_cluster(1, SWEEPING, async |world| {
+        world.with_history(&[1]).await;
+        world.env.sleep(A_WHILE).await;
+        world.stop(1).await;
+        let (mut copy, objects) = (world.copy(), world.objects());
+        for dir in ["/data", "/more"] {
+            copy.hosts[0].disk().files().remove_file(format!("{dir}/remote-store-owner")).unwrap();
+        }
+        copy.start_all().await;
+        copy.env.sleep(A_WHILE).await;
+        assert_eq!(copy.refusal(1).await, None);
+        world.restart(1).await;
+        world.refuses(1, "its owner has metadata").await;
+        copy.admin.erase_topics(&[TOPIC]).await.unwrap();
+        copy.env.sleep(A_WHILE).await;
+        assert_eq!((world.objects(), world.read().await), (objects, numbers(0..12)));
+        assert!(copy.refusal(1).await.unwrap().contains("another copy of this cluster"));
+
+        copy.stop(1).await;
+        let code = world.refuses(1, "a copy has taken over").await;
+        world.restart_on(1, "", Some(code)).await;
+        world.admin.erase_topics(&[TOPIC]).await.unwrap();
+        world.until(async || world.objects().is_empty()).await;
+        assert_eq!(world.refusal(1).await, None);
+    });
+}
+
 #[test]
 fn a_cluster_that_moved_to_other_disks_adopts_its_store_once() {
     on_cluster(2, &[], async |world| {

@@ -16,6 +16,9 @@ impl Tiering {
         mut segments: Vec<Arc<RemoteSegment>>,
         log_start: Option<i64>,
     ) -> Result<bool, Failure> {
+        if self.ownership.is_disputed() {
+            return Ok(false);
+        }
         let events = |segments: &[Arc<RemoteSegment>], state| -> Vec<Event> {
             segments
                 .iter()

@@ -146,7 +146,7 @@ impl Tiering {
             has_worked |= self.copy(partition, term, offset).await?;
         }
         if let Some(plan) = work.cleaning
-            && !replicas.is_compaction_held()
+            && !(replicas.is_compaction_held() || self.ownership.is_disputed())
             && let Ok(_permit) = self.cleanings.try_acquire()
         {
             self.clean(partition, term, &plan).await?;

@@ -31,6 +31,10 @@ pub(super) struct Ownership {
     standing: Mutex<Standing>,
     /// The message for operators while the broker is denied ownership.
     refusal: Mutex<Option<String>>,
+    /// The same while another copy of the cluster disputes this one's ownership.
+    dispute: Mutex<Option<String>>,
+    /// Whether this broker has written a dispute, and not withdrawn it.
+    has_disputed: AtomicBool,
     /// Whether the store was used since this broker's last claim.
     has_changed: AtomicBool,
     /// Whether the log directories were copied and have not owned the store; `None` until checked.
@@ -46,7 +50,7 @@ struct Observed {
     verdict: Verdict,
     is_bound: bool,
     adoption_code: String,
-    keys: [String; 2],
+    keys: [String; 3],
 }
 
 impl Ownership {
@@ -59,12 +63,18 @@ impl Ownership {
     pub(super) fn is_owner(&self) -> bool {
         *self.standing.lock() == Standing::Owner
     }
+
+    /// Whether another copy of the cluster may need the objects that this one would delete.
+    pub(super) fn is_disputed(&self) -> bool {
+        self.dispute.lock().is_some()
+    }
 }
 
 impl Tiering {
-    /// Why this broker neither changes the store nor deletes local segments, and what to do.
+    /// Why this broker leaves the store alone, or deletes nothing there, and what to do.
     pub fn refusal(&self) -> Option<String> {
-        self.ownership.refusal.lock().clone()
+        let refusal = self.ownership.refusal.lock().clone();
+        refusal.or_else(|| self.ownership.dispute.lock().clone())
     }
 
     /// Must precede all that changes the store or relies on it. The marker is read after this call
@@ -141,7 +151,7 @@ impl Tiering {
     async fn check_ownership(&self, origin: Instant) -> Result<(), Failure> {
         let is_copy = self.is_copy().await?;
         let Observed { verdict, is_bound, adoption_code, keys } = self.observe().await?;
-        let [marker_key, challenge_key] = &keys;
+        let [marker_key, challenge_key, dispute_key] = &keys;
         let challenge = self.read_small(challenge_key, true).await?;
         let challenge = challenge.and_then(|bytes| str::from_utf8(&bytes).ok()?.parse().ok());
         let (standing, now) = (*self.ownership.standing.lock(), self.env.now() - origin);
@@ -154,6 +164,14 @@ impl Tiering {
         };
         let is_adoption = matches!(step, Err(_) | Ok(Step::Yield(_)));
         let may_adopt = self.bucket.adoption_code.as_ref() == Some(&adoption_code);
+        match &step {
+            // One damaged read of the marker must not stop the deletions of this cluster.
+            Err(Refusal::Outdated) if !may_adopt && !is_copy && standing.is_refused() => {
+                self.write_dispute(dispute_key).await;
+            }
+            Ok(_) => self.read_dispute(dispute_key).await?,
+            Err(_) => *self.ownership.dispute.lock() = None,
+        }
         match step {
             Err(refusal) if !may_adopt => {
                 return Err(self.refuse(Standing::Refused, refusal, &adoption_code));
@@ -184,7 +202,43 @@ impl Tiering {
             self.record_dirs().await;
             *self.ownership.is_copy.lock() = Some(false);
         }
+        if is_adoption || self.ownership.has_disputed.load(Ordering::Relaxed) {
+            self.withdraw_dispute(dispute_key).await;
+        }
         *self.ownership.standing.lock() = Standing::Owner;
+        Ok(())
+    }
+
+    /// A failure only warns, so that the refusal is still reported.
+    async fn write_dispute(&self, key: &str) {
+        self.ownership.has_disputed.store(true, Ordering::Relaxed);
+        if let Err(error) = self.bucket.quick().put(key, owner::dispute(self.now_ms())).await {
+            tracing::warn!("cannot stop the owner of {} from deleting: {error}", self.bucket.store);
+        }
+    }
+
+    /// A broker that still disputes the store writes the object again.
+    async fn withdraw_dispute(&self, key: &str) {
+        match self.bucket.quick().delete(key).await {
+            Ok(()) => self.ownership.has_disputed.store(false, Ordering::Relaxed),
+            Err(error) => tracing::warn!("cannot delete {}/{key}: {error}", self.bucket.store),
+        }
+    }
+
+    async fn read_dispute(&self, key: &str) -> Result<(), Failure> {
+        let stored = self.read_small(key, true).await?;
+        let text = stored.filter(|it| owner::is_disputed(it, self.now_ms())).map(|_| {
+            format!(
+                "another copy of this cluster uses {}, so no remote segment is deleted. Stop the \
+                 copy, or give it a store of its own. Deletion resumes an hour later, or when you \
+                 delete the object {key}",
+                self.bucket.location()
+            )
+        });
+        let before = std::mem::replace(&mut *self.ownership.dispute.lock(), text.clone());
+        if let (None, Some(text)) = (before, text) {
+            tracing::error!("{text}");
+        }
         Ok(())
     }
 

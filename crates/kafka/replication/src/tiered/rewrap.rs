@@ -52,6 +52,7 @@ impl Tiering {
         if self.metadata.segments(id).oldest_key_version().is_none_or(|oldest| oldest >= version)
             || progress.paused_until.is_some_and(|until| self.env.now() < until)
             || !partition.is_leader()
+            || self.ownership.is_disputed()
         {
             return Ok(false);
         }

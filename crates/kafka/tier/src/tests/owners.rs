@@ -5,7 +5,7 @@ use std::time::Duration;
 use wire::{Uuid, Writer};
 
 use super::{PARTITION, segment};
-use crate::owner::{Candidate, Claim, Marker, Refusal, Standing, Step, Verdict};
+use crate::owner::{self, Candidate, Claim, Marker, Refusal, Standing, Step, Verdict};
 use crate::{Catalog, Event, Position};
 
 /// What version 1 wrote. It must stay readable.
@@ -75,6 +75,15 @@ fn a_copy_owns_a_store_only_after_an_answer_to_its_challenge_or_a_later_one() {
     ] {
         assert_eq!(standing.next(&marker(), challenge, copy, at(now)), expected);
     }
+}
+
+#[test]
+fn a_dispute_ends_an_hour_after_its_last_renewal() {
+    let stored = owner::dispute(1_000);
+    assert_eq!(&stored[..], b"1000");
+    assert!(owner::is_disputed(&stored, 0) && owner::is_disputed(&stored, 3_600_999));
+    assert!(!owner::is_disputed(&stored, 3_601_000));
+    assert!(owner::is_disputed(b"damaged", 3_601_000));
 }
 
 #[test]
