@@ -100,7 +100,7 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
     assert 14 in admin.list_topics(timeout=60).brokers
 
     first.start().wait_ready()
-    assert list(first.data.rglob("old-*-delete")) and not list(first.data.rglob("*-stray"))
+    retry("the replaced replicas are deleted", lambda: not list(first.data.glob("**/old-*-stray")))
     assert not [log for log in directory.glob("node*/*.*") if "stopped replicating" in log.read_text()]
 
     stop.set()

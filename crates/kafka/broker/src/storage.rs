@@ -7,7 +7,11 @@
 //! - `recovery.hold`, while all jobs are held.
 //! - `coordinator.NAME`, for each internal topic with partitions that are led here but whose state
 //!   is not loaded or loading: `BROKER PARTITIONS`.
+//! - `stray.NAME`, for each topic with a stray log whose records the leader may lack: `BROKER PATH`.
+//! - `unenforced.NUMBER`, for each Java class that this broker runs without: `BROKER REASON`.
 
+use config::{Origin, UnenforcedClass};
+use metadata::ResourceType;
 use system_topics::settings::RECOVERY_HOLD;
 use wire::Str;
 use wire::extension::report::STORAGE;
@@ -44,5 +48,26 @@ pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> Vec<(String, 
     for (topic, count) in broker.failed_shards().into_iter().filter(|it| it.1 > 0) {
         entries.push((format!("coordinator.{topic}"), format!("{} {count}", broker.node_id)));
     }
+    let mut strays = std::collections::BTreeMap::new();
+    strays.extend(broker.replicas.unconfirmed_strays());
+    for (topic, path) in strays {
+        let Some(topic) = visible(&topic) else { continue };
+        entries.push((format!("stray.{topic}"), format!("{} {}", broker.node_id, path.display())));
+    }
+    for (index, class) in unenforced_classes(broker).iter().enumerate() {
+        entries.push((format!("unenforced.{index}"), format!("{} {class}", broker.node_id)));
+    }
     entries
+}
+
+/// Includes the dynamic settings that Apache Kafka or an earlier release has stored.
+fn unenforced_classes(broker: &Broker) -> Vec<UnenforcedClass> {
+    let (mut settings, image) = (broker.config().static_config().clone(), broker.image());
+    for resource in ["", &broker.node_id.to_string()] {
+        let Some(dynamic) = image.configs.of(ResourceType::Broker, resource) else { continue };
+        for (name, value) in dynamic.iter() {
+            settings.set(name.as_str(), value.as_str(), Origin::CommandLine);
+        }
+    }
+    settings.unenforced_classes()
 }

@@ -9,13 +9,14 @@ use replication::{Cleaner, Replicas, Scrubber, ToLeaders};
 
 use crate::settings;
 
-/// Compaction, the search for bit rot, and the refill of missing ranges.
+/// Compaction, the search for bit rot, the refill of missing ranges, and the check of replaced logs.
 #[derive(Debug, Clone)]
 pub(crate) struct LogTasks {
     env: Env,
     pub(crate) cleaner: Arc<Cleaner>,
     pub(crate) scrubber: Arc<Scrubber>,
     refill: Arc<Task<()>>,
+    replaced: Arc<Task<()>>,
 }
 
 impl LogTasks {
@@ -31,9 +32,11 @@ impl LogTasks {
         let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(env, config));
         let refill = Arc::clone(replicas).refill(Arc::clone(&others), Arc::clone(&cleaner));
         let refill = Arc::new(env.spawn("refill", refill));
+        let replaced = Arc::clone(replicas).check_replaced(Arc::clone(&others));
+        let replaced = Arc::new(env.spawn("replaced replicas", replaced));
         let pace = settings::scrubber(config);
         let scrubber = Scrubber::start(env, Arc::clone(replicas), others, pace);
-        Self { env: env.clone(), cleaner, scrubber, refill }
+        Self { env: env.clone(), cleaner, scrubber, refill, replaced }
     }
 
     /// Puts settings in force that were changed.
@@ -46,6 +49,7 @@ impl LogTasks {
         self.cleaner.stop();
         self.scrubber.stop();
         self.refill.abort();
+        self.replaced.abort();
     }
 }
 

@@ -3,6 +3,13 @@
 use super::*;
 
 impl World {
+    /// The stray log of `u` that broker 2 reports.
+    async fn stray(&self) -> Option<String> {
+        let entries = self.admin.report(2, wire::extension::report::STORAGE).await.ok()?;
+        let entry = entries.iter().find(|it| it.0.as_str() == "stray.u")?;
+        Some(entry.1.strip_prefix("2 ")?.to_owned())
+    }
+
     async fn reassign(&self, replicas: &[i32]) {
         let moves = [((TOPIC, 0), Some(replicas.to_vec()))].into();
         self.admin.alter_partition_reassignments(moves, true).await.unwrap();
@@ -222,4 +229,70 @@ fn a_new_leader_serves_only_the_committed_transactions_of_fenced_producers() {
         assert_eq!(world.read_from(0, Isolation::ReadCommitted).await, committed);
         assert_eq!(world.read().await, numbers(0..63));
     });
+}
+
+/// The topics are not tiered. Broker 2 is lost with the only copy of the last records of `u`.
+#[test]
+fn a_lost_broker_deletes_a_replaced_replica_only_if_its_leader_has_all_records() {
+    for is_restarted in [true, false] {
+        on_cluster(3, &[("balancer.enable", "true")], async |world| {
+            let other = Str::from_static("u");
+            let write = async |world: &World, topic: &Str| {
+                let mut batch = BatchBuilder::new(0);
+                batch.push_key_value(-1, None, Some(b"value"));
+                let request = produce_request(topic.clone(), 0, batch);
+                let leader = world.cluster.broker(2).await.unwrap();
+                let response = leader.call_version(&request, PRODUCE, LIMIT).await.unwrap();
+                assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+            };
+            for (name, replicas) in [(TOPIC, vec![2, 1]), (other.clone(), vec![2, 3])] {
+                let configs = vec![("min.insync.replicas".into(), "1".into())];
+                let topic =
+                    NewTopic { name, assignment: vec![replicas], configs, ..Default::default() };
+                world.admin.create_topics(vec![topic]).await.unwrap().remove(0).1.unwrap();
+            }
+            world.env.sleep(Duration::from_secs(2)).await;
+            write(world, &TOPIC).await;
+            write(world, &other).await;
+            world.stop(3).await;
+            write(world, &other).await;
+            if is_restarted {
+                world.hosts[1].kill()
+            } else {
+                world.hosts[1].pause()
+            }
+            world.env.sleep(Duration::from_secs(10)).await;
+            world.restart(3).await;
+            let unclean =
+                [("unclean.leader.election.enable".into(), ConfigChange::Set("true".into()))];
+            world.admin.alter_configs(TOPIC_RESOURCE, &other, unclean.into()).await.unwrap();
+            world
+                .until(async || {
+                    let metadata = world.cluster.metadata(Some(&[Str::from_static("u")])).await;
+                    metadata.is_ok_and(|it| it.topics[0].partitions[0].leader_id == 3)
+                })
+                .await;
+            let moves = [((TOPIC, 0), Some(vec![1])), ((other, 0), Some(vec![3]))];
+            world.admin.alter_partition_reassignments(moves.into(), true).await.unwrap();
+            world.env.sleep(Duration::from_secs(5)).await;
+            if is_restarted {
+                world.restart(2).await
+            } else {
+                world.hosts[1].resume()
+            }
+
+            world.until(async || world.stray().await.is_some()).await;
+            world.env.sleep(Duration::from_secs(20)).await;
+            let (files, path) = (world.hosts[1].disk().files(), world.stray().await.unwrap());
+            let segment = files.read(format!("{path}/{:020}.log", 0)).unwrap();
+            assert_eq!(records::batches(&segment).count(), 2);
+            let entries = ["/data", "/more"].into_iter().flat_map(|it| files.read_dir(it).unwrap());
+            assert_eq!(entries.filter(|it| it.name.starts_with("t-0")).count(), 0);
+            world.stop(2).await;
+            world.restart(2).await;
+            world.until(async || world.stray().await.as_ref() == Some(&path)).await;
+            world.hosts[1].disk().files().remove_dir_all(&path).unwrap();
+            world.until(async || world.stray().await.is_none()).await;
+        });
+    }
 }

@@ -48,7 +48,8 @@ pub struct DirectorySettings {
     pub metadata_only: Option<Box<Path>>,
     /// `lost.log.dirs`: ids of directories that will not come back.
     pub lost: Vec<Uuid>,
-    /// `balancer.enable`: replicas that were replaced while the broker was down are deleted.
+    /// `balancer.enable`: replicas that were replaced while the broker was down are deleted, if
+    /// their leaders have all their records.
     pub deletes_replaced: bool,
     /// `trash.retention.ms`; 0 if deleted data is not kept.
     pub trash_retention_ms: i64,

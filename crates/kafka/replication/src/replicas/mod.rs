@@ -6,6 +6,7 @@ mod keys;
 mod leaderless;
 mod pinned;
 mod placement;
+mod replaced;
 mod start;
 mod strays;
 mod trash;
@@ -90,6 +91,7 @@ pub struct Replicas {
     branches: Branches,
     keys: Keys,
     copies: trash::Copies,
+    replaced: replaced::Replaced,
     /// Held while creating, removing or moving replicas.
     change: Mutex<()>,
     pub(crate) written: Mutex<Written>,
@@ -182,6 +184,7 @@ impl Replicas {
             branches: Branches::default(),
             keys: Keys::default(),
             copies: trash::Copies::default(),
+            replaced: replaced::Replaced::default(),
             change: Mutex::default(),
             written: Mutex::default(),
             losses: Arc::default(),
@@ -439,8 +442,12 @@ impl Replicas {
         match self.slot(&gone.topic.name, gone.index) {
             Slot::Online(replica) if replica.topic_id() == gone.topic.id => {
                 let dir = replica.dir().path().to_owned();
+                let was_lost = update.after.topics.by_id(id).is_some()
+                    && update.after.cluster.unfenced().all(|it| it.id != self.node_id);
                 if is_kept {
                     self.move_to_trash(&replica, &update.before);
+                } else if was_lost && self.directory_settings().deletes_replaced {
+                    self.remove_with(&replica, &|state| self.retire_replaced(&state.log));
                 } else {
                     self.remove(&replica);
                 }

@@ -36,6 +36,9 @@ impl Replicas {
         let (current, mut future) = (placed(loaded.logs), placed(loaded.future));
         let undecided = self.admit_one_of_each(image, current);
         self.take_back_strays(image, &loaded.strays);
+        if self.directory_settings().deletes_replaced {
+            self.remember_strays(image, &loaded.strays);
+        }
         future.retain(|loaded| !undecided.contains(loaded.log.topic_partition()));
         future.sort_by_cached_key(|loaded| self.rank(image, loaded));
         for loaded in future {
@@ -59,8 +62,8 @@ impl Replicas {
             if topic.is_some_and(|topic| is_replaced(topic, &loaded.log))
                 && self.directory_settings().deletes_replaced
             {
-                tracing::info!("{name} was moved to other brokers; deleting its log");
-                self.retire(|| self.dirs().delete(&loaded.log));
+                tracing::info!("{name} was moved to other brokers");
+                self.retire(|| self.retire_replaced(&loaded.log));
                 return None;
             }
             tracing::warn!(
