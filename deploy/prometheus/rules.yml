@@ -87,6 +87,10 @@ groups:
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="BrokerDegraded"}), "broker", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="BrokerDegraded"}) > 0
         labels: {severity: warning}
         annotations: {summary: "Broker {{ $labels.broker }} is degraded", description: "Check its log. If most brokers are degraded, look for a common cause."}
+      - alert: ClassNotEnforced
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="ClassNotEnforced"}), "broker", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="ClassNotEnforced"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.broker }} does not enforce a configured Java class", description: "It allows what the class would forbid."}
       - alert: OfflinePartitions
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsOffline"}) or on (type) max by (type) (ottla_problems{type="PartitionsOffline"}) > 0
         labels: {severity: critical}
@@ -123,6 +127,10 @@ groups:
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="RemoteRecordsDamaged"}) or on (type) max by (type) (ottla_problems{type="RemoteRecordsDamaged"}) > 0
         labels: {severity: critical}
         annotations: {summary: "Tiered storage has damaged ranges", description: "Run ottla tier verify to list them."}
+      - alert: StrayRecords
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="StrayRecords"}), "broker", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="StrayRecords"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.broker }} keeps records that their partitions may have lost", description: "Read the -stray directories with kafka-dump-log, and delete them when you have what you need."}
       - alert: BackupsBehind
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="BackupsBehind"}) or on (type) max by (type) (ottla_problems{type="BackupsBehind"}) > 0
         labels: {severity: critical}
@@ -151,6 +159,10 @@ groups:
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="LagUnknown"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="LagUnknown"}) > 0
         labels: {severity: warning}
         annotations: {summary: "The lag of group {{ $labels.subject }} cannot be measured", description: "It may be behind. Check its offsets and its records' timestamps, or add the group to those to ignore on the Alerts page."}
+      - alert: UnreadRecordsDeleted
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="UnreadRecordsDeleted"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="UnreadRecordsDeleted"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Records were deleted before group {{ $labels.subject }} read them", description: "Lengthen the retention, and see ottla trash records. To accept the loss, reset the group's offsets or delete the group."}
       - alert: DeadLetters
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DeadLetters"}), "group", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="DeadLetters"}) > 0
         labels: {severity: warning}

@@ -202,6 +202,23 @@ def test_three_nodes(directory: Path) -> None:
         check_offline_partition(cluster.nodes[:2])
 
 
+def test_records_that_are_deleted_unread_are_a_problem(directory: Path) -> None:
+    with ExitStack() as stack:
+        url = f"http://127.0.0.1:{free_port()}"
+        node = start(stack, Ottla(directory, {**SETTINGS, "metrics.listeners": url}))
+        client, server = {"bootstrap.servers": node.bootstrap}, ("--server", node.bootstrap)
+        ottla("topic", "create", "t", "--partitions", 1, *server)
+        ottla("record", "write", "t", *"abcdef", *server)
+        for group, offset in (("behind", 1), ("ahead", 4)):
+            with closing(Consumer({**client, "group.id": group})) as consumer:
+                consumer.commit(offsets=[TopicPartition("t", 0, offset)], asynchronous=False)
+        admin = AdminClient(client)
+        for deletion in admin.delete_records([TopicPartition("t", 0, 4)]).values():
+            deletion.result()
+        series = re.compile(r'^ottla_problem\{type="UnreadRecordsDeleted".*subject="(\w+)"', re.MULTILINE)
+        assert until("the problem fires", lambda: series.findall(get(f"{url}/metrics")), 90) == ["behind"]
+
+
 @pytest.mark.requires("Apache Kafka")
 def test_apache_kafka(directory: Path) -> None:
     with ExitStack() as stack:

@@ -17,6 +17,8 @@ def test_python_module(module, mode):
     assert container.is_healthy()
     round_trip(address)
     assert ("KAFKA_ZOOKEEPER_CONNECT is ignored" in container.log()) == (mode == "default")
+    problems = container.execute("ottla", "doctor", "--server", "localhost:9092").stdout
+    assert ("ignores ZooKeeper" in problems) == (mode == "default")
     assert "Permission denied" not in container.log()
 
 

@@ -341,6 +341,7 @@ async fn start_node(
     // Until the services listen. They reach the cluster only later, so this waits for no other node.
     progress.hold(true);
     let mut node = Node::start_with_progress(env, options, None, None, progress.clone()).await?;
+    super::container::zookeeper::report_if_replaced(&node, &settings);
     // A full disk must not keep a node from serving reads.
     if is_secure && let Err(error) = guard::remember(env.files(), &settings) {
         tracing::error!("the next start cannot notice missing security settings: {error}");

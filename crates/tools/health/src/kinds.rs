@@ -99,6 +99,13 @@ kinds! {
     BrokerDemoted: Warning in "broker" after 0, rules [] by "",
         "Broker {} is demoted",
         "It gives up its leaderships until you run ottla cluster promote.";
+    ClassNotEnforced: Warning in "broker" after 0, rules ["ClassNotEnforced"] by "broker",
+        "Broker {} does not enforce a configured Java class",
+        "It allows what the class would forbid.";
+    ZooKeeperIgnored: Warning in "broker" after 0, rules [] by "",
+        "Broker {} ignores ZooKeeper, and is a cluster of its own",
+        "It shares no topics with other brokers of that ZooKeeper. Several brokers need a KRaft \
+         configuration, beginning with KAFKA_PROCESS_ROLES.";
     PartitionsOffline: Error in "leader" after 45,
         rules ["OfflinePartitions", "PartitionsWithoutLeader"] by "",
         "Partitions are offline (no leader)",
@@ -132,6 +139,9 @@ kinds! {
     RemoteRecordsDamaged: Error in "storage" after 0, rules ["RemoteRecordsDamaged"] by "",
         "Tiered storage has damaged ranges",
         "Run ottla tier verify to list them.";
+    StrayRecords: Warning in "storage" after 0, rules ["StrayRecords"] by "broker",
+        "Broker {} keeps records that their partitions may have lost",
+        "Read the -stray directories with kafka-dump-log, and delete them when you have what you need.";
     BackupsBehind: Error in "storage" after 0, rules ["BackupsBehind"] by "",
         "Scheduled backups are behind",
         "Test the store with ottla doctor, and check the brokers' logs.";
@@ -156,6 +166,12 @@ kinds! {
         "The lag of group {} cannot be measured",
         "It may be behind. Check its offsets and its records' timestamps, or add the group to \
          those to ignore on the Alerts page.";
+    // The delay covers a log that is trimmed between the requests for the commit and the log start.
+    UnreadRecordsDeleted: Warning in "retention" after 30,
+        rules ["UnreadRecordsDeleted"] by "consumergroup",
+        "Records were deleted before group {} read them",
+        "Lengthen the retention, and see ottla trash records. To accept the loss, reset the \
+         group's offsets or delete the group.";
     DeadLetters: Warning in "queue" after 0, rules ["DeadLetters"] by "group",
         "Queue {} has dead letters",
         "Fix the cause, then redrive or purge them.";

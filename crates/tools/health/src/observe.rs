@@ -97,6 +97,10 @@ pub(crate) struct Group {
     /// Set if its lag is unknown only because its consumers may have begun at the end.
     pub(crate) backlog: Option<Backlog>,
     pub(crate) lag: TimeLag,
+    /// The offsets that were deleted before it committed them.
+    pub(crate) deleted: i64,
+    /// There may be more of them.
+    pub(crate) is_deleted_unknown: bool,
     pub(crate) topics: BTreeSet<String>,
 }
 
@@ -117,7 +121,21 @@ impl Group {
         let has_never_committed = may_begin_at_end && !commits;
         let backlog = has_never_committed.then(|| Backlog::of(measured)).flatten();
         let has_members = measured.has_members;
-        Self { is_queue, has_members, has_never_committed, backlog, lag, topics }
+        // A queue is purged on purpose. A single offset is usually the marker of a transaction,
+        // which many consumers never commit.
+        let gaps = || partitions.values().filter(|_| !is_queue).map(|it| it.deleted);
+        let deleted = gaps().flatten().filter(|it| *it > 1).fold(0, i64::saturating_add);
+        let is_deleted_unknown = measured.error.is_some() || gaps().any(|it| it.is_none());
+        Self {
+            is_queue,
+            has_members,
+            has_never_committed,
+            backlog,
+            lag,
+            deleted,
+            is_deleted_unknown,
+            topics,
+        }
     }
 }
 

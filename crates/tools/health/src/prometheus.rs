@@ -59,7 +59,11 @@ fn rule(row: &Row, alert: &str) -> String {
     let mut named_by = "subject";
     if !label.is_empty() {
         let prefix = match row.kind {
-            Kind::BrokerDegraded | Kind::BalancerStuck | Kind::BackupLacksTopic => "[a-z]+/",
+            Kind::BrokerDegraded
+            | Kind::ClassNotEnforced
+            | Kind::BalancerStuck
+            | Kind::StrayRecords
+            | Kind::BackupLacksTopic => "[a-z]+/",
             Kind::DiskOffline | Kind::DiskAlmostFull => "[0-9]+:",
             _ => "",
         };

@@ -28,6 +28,12 @@ pub struct Storage {
     /// Whether the cluster waits for `ottla recover --activate`.
     pub(crate) is_held: bool,
     pub(crate) failed_shards: Vec<FailedShards>,
+    /// The directories of stray logs, by broker and topic.
+    pub(crate) strays: BTreeMap<(u64, String), String>,
+    /// What each broker says about the Java classes that it runs without.
+    pub(crate) unenforced: BTreeMap<u64, Vec<String>>,
+    /// The broker that has replaced its ZooKeeper with a controller of its own.
+    pub(crate) ignores_zookeeper: Option<u64>,
 }
 
 /// The partitions of a coordinator's topic that a broker leads, but does not serve.
@@ -195,6 +201,14 @@ impl Storage {
                     topic: topic.to_owned(),
                     partitions,
                 });
+            } else if let Some(topic) = name.strip_prefix("stray.") {
+                let path = value.split_once(' ')?.1.to_owned();
+                self.strays.insert((number()?, topic.to_owned()), path);
+            } else if name.starts_with("unenforced.") {
+                let reason = value.split_once(' ')?.1.to_owned();
+                self.unenforced.entry(number()?).or_default().push(reason);
+            } else if name == "zookeeper.ignored" {
+                self.ignores_zookeeper = number();
             } else if name == "recovery.hold" {
                 self.is_held = true;
             } else if name == "tiering.error" {

@@ -367,7 +367,8 @@ fn the_rule_files_and_the_guide_are_current() {
 fn measured(site: &mut Site, positions: &[(Option<i64>, TimeLag)]) {
     let mut group = GroupLag { has_members: true, ..GroupLag::default() };
     for (index, it) in (0..).zip(positions) {
-        let position = Position { offset: it.0, lag: None, end: Some(2_000), time: it.1 };
+        let position =
+            Position { offset: it.0, end: Some(2_000), time: it.1, ..Position::default() };
         group.partitions.insert(("t".into(), index), position);
     }
     site.seen.consumers.groups.insert("g".into(), Group::new(&group));
@@ -431,4 +432,44 @@ fn a_long_reassignment_is_not_under_replication() {
     site.at(0);
     site.at(150);
     assert_eq!(site.at(300), ["replica/partitions Firing [u]"]);
+}
+
+#[test]
+fn records_that_were_deleted_unread_alert_until_the_group_is_past_them() {
+    let mut site = Site::default();
+    let mut at = |seconds, deleted| {
+        let mut group = GroupLag::default();
+        let position = Position { offset: Some(5), deleted, ..Position::default() };
+        group.partitions.insert(("t".into(), 0), position);
+        site.seen.consumers.groups.insert("g".into(), Group::new(&group));
+        site.at(seconds)
+    };
+    for (seconds, deleted) in [(0, 1), (60, 1), (70, 9)] {
+        assert_eq!(at(seconds, Some(deleted)), NONE);
+    }
+    assert_eq!(at(100, Some(9)), ["retention/g Firing []"]);
+    assert_eq!(at(110, None), ["retention/g Unknown []"]);
+    assert_eq!(at(120, Some(0)), NONE);
+}
+
+#[test]
+fn stray_records_and_ignored_settings_are_problems_of_their_broker() {
+    let mut site = Site::default();
+    let entries = [
+        ("stray.t", "2 /my data/t-0.1-stray"),
+        ("stray.u", "2 /my data/u-0.2-stray"),
+        ("unenforced.0", "2 principal.builder.class is not enforced."),
+        ("zookeeper.ignored", "2"),
+    ];
+    site.seen.reports.storage.add(entries.into_iter());
+    assert_eq!(
+        site.at(0),
+        [
+            "broker/classes/2 Firing []",
+            "broker/zookeeper/2 Firing []",
+            "storage/stray/2 Firing [t u]"
+        ]
+    );
+    assert!(site.list.problems[0].description().contains("principal.builder.class"));
+    assert!(site.list.problems[2].description().contains("/my data/t-0.1-stray"));
 }

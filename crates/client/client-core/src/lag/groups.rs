@@ -35,6 +35,8 @@ pub struct Position {
     pub end: Option<i64>,
     /// Set by [`LagMeter::measure`](super::LagMeter::measure).
     pub time: TimeLag,
+    /// The offsets from `offset` on that the log no longer has. Set with `time`; `None` if unknown.
+    pub deleted: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -209,7 +209,12 @@ impl LagMeter {
         for ((at, position), start) in positions.zip(starts) {
             let lookup = lookups.get(at);
             position.end = position.end.or_else(|| lookup?.high_watermark);
-            position.time = match (*start, lookup.and_then(|it| it.readable.as_ref())) {
+            let readable = lookup.and_then(|it| it.readable.as_ref());
+            position.deleted = match (*start, position.offset) {
+                (Start::At(from), Some(_)) => readable.map(|log| (log.start - from).max(0)),
+                _ => Some(0),
+            };
+            position.time = match (*start, readable) {
                 (Start::Nowhere, _) => TimeLag::NONE,
                 (_, None) => TimeLag::UNKNOWN,
                 (Start::At(from), Some(log)) => log_of(&mut logs, at).lag(from, log, now_ms),

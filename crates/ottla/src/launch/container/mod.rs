@@ -12,7 +12,7 @@ mod setup;
 mod single_node;
 #[cfg(test)]
 mod tests;
-mod zookeeper;
+pub(super) mod zookeeper;
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};

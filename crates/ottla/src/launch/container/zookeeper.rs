@@ -4,7 +4,8 @@ use std::io::Write as _;
 
 use config::endpoint::{is_loopback, parse_host_port};
 use config::{Origin, StaticConfig};
-use node::StartError;
+use node::{Node, StartError};
+use wire::extension::report::STORAGE;
 
 use super::setup::Setup;
 use super::single_node::{self, VOTERS};
@@ -93,6 +94,14 @@ fn fill_listeners(setup: &mut Setup<'_>, is_of_bitnami: bool) {
 
 pub(super) fn is_replaced(settings: &StaticConfig) -> bool {
     matches!(settings.origin(VOTERS), Some(Origin::Environment(name)) if name == VARIABLE)
+}
+
+/// Adds the entry for the list of problems: a broker cannot tell whether it is one of several.
+pub(crate) fn report_if_replaced(node: &Node, settings: &StaticConfig) {
+    if let Some(view) = node.broker_view().filter(|_| is_replaced(settings)) {
+        let id = settings.get("node.id").unwrap_or_default().to_owned();
+        view.add_report(STORAGE, move |_| vec![("zookeeper.ignored".to_owned(), id.clone())]);
+    }
 }
 
 /// Prints the line that test kits wait for in ZooKeeper mode.

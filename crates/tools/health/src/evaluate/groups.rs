@@ -17,8 +17,7 @@ fn tenant_of<'a>(group: &'a str, seen: &Observations) -> Option<&'a str> {
 
 pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thresholds) {
     if seen.consumers.is_partial || findings.offline.contains_key(system_topics::CONSUMER_OFFSETS) {
-        findings.unknown_prefix("lag/");
-        findings.unknown_prefix("queue/");
+        ["lag/", "retention/", "queue/"].into_iter().for_each(|it| findings.unknown_prefix(it));
     }
     let (mut of_jobs, now_ms) = (BTreeMap::new(), findings.now_ms);
     of_jobs.extend(seen.jobs.all.iter().filter_map(|it| Some((it.group()?, it.state))));
@@ -34,6 +33,7 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         if waits_on_purpose || is_excepted {
             continue;
         }
+        unread_deleted(findings, seen, name, group);
         let resource = if group.is_queue {
             Resource::Queue { name: name.clone() }
         } else {
@@ -82,6 +82,22 @@ pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thr
         }
         let waited = duration(now_ms.abs_diff(oldest_ms));
         findings.fold(root, problem.because(format!("{state}; a record has waited {waited}")));
+    }
+}
+
+/// It has an identity of its own, so that a group that is already late alerts again.
+fn unread_deleted(findings: &mut Findings<'_>, seen: &Observations, name: &str, group: &Group) {
+    let resource = Resource::Group { name: name.to_owned() };
+    let mut problem = Problem::new(Kind::UnreadRecordsDeleted, name, resource, findings.now_ms);
+    problem.tenant = tenant_of(name, seen).map(str::to_owned);
+    if group.deleted > 0 {
+        let records = count(group.deleted, "record", "records");
+        findings
+            .add(problem.because(format!("up to {records} after its committed offsets are gone")));
+    } else if group.is_deleted_unknown {
+        findings.list.unknown.insert(problem.id());
+    } else {
+        findings.list.checked.insert(problem.id());
     }
 }
 

@@ -50,6 +50,7 @@ pub(crate) fn evaluate(
     let limits = thresholds.unwrap_or(&off);
     cluster::brokers(&mut findings, seen);
     reports::health(&mut findings, seen);
+    reports::settings(&mut findings, seen);
     cluster::disks(&mut findings, seen, limits);
     cluster::partitions(&mut findings, seen);
     reports::balancer(&mut findings, seen);
@@ -73,7 +74,7 @@ pub(crate) fn evaluate(
     }
     if thresholds.is_none() {
         findings.list.checked.clear();
-        for prefix in ["lag/", "disk/"] {
+        for prefix in ["lag/", "retention/", "disk/"] {
             findings.unknown_prefix(prefix);
         }
         jobs::all_unknown(&mut findings);

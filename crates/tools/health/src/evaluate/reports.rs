@@ -11,7 +11,13 @@ fn new(kind: Kind, subject: &str, topic: Option<&String>, now_ms: i64) -> Proble
 
 pub(super) fn health(findings: &mut Findings<'_>, seen: &Observations) {
     if seen.reports.is_partial {
-        for prefix in ["broker/health/", "leader/coordinators", "replica/balancer/", "storage/"] {
+        for prefix in [
+            "broker/health/",
+            "broker/classes/",
+            "leader/coordinators",
+            "replica/balancer/",
+            "storage/",
+        ] {
             findings.unknown_prefix(prefix);
         }
     }
@@ -27,6 +33,18 @@ pub(super) fn health(findings: &mut Findings<'_>, seen: &Observations) {
                 findings.brokers.entry(*id).or_insert(root);
             }
         }
+    }
+}
+
+pub(super) fn settings(findings: &mut Findings<'_>, seen: &Observations) {
+    let (storage, now_ms) = (&seen.reports.storage, findings.now_ms);
+    for (broker, reasons) in &storage.unenforced {
+        let problem = new(Kind::ClassNotEnforced, &broker.to_string(), None, now_ms);
+        findings.add(problem.below("classes").because(reasons.join(" ")));
+    }
+    if let Some(broker) = storage.ignores_zookeeper {
+        findings
+            .add(new(Kind::ZooKeeperIgnored, &broker.to_string(), None, now_ms).below("zookeeper"));
     }
 }
 
@@ -74,6 +92,12 @@ pub(super) fn storage(findings: &mut Findings<'_>, seen: &Observations) {
         let problem = new(Kind::RemoteRecordsDamaged, "damage", Some(&damage.topic), now_ms);
         let root = findings.add(problem.because(damage.to_string()));
         findings.affect(&root, Resource::topic(&damage.topic));
+    }
+    for ((broker, topic), path) in &storage.strays {
+        let problem = new(Kind::StrayRecords, &broker.to_string(), Some(topic), now_ms);
+        let cause = format!("a replica was replaced, and its leader has not confirmed {path}");
+        let root = findings.add(problem.below("stray").because(cause));
+        findings.affect(&root, Resource::topic(topic));
     }
     if storage.is_held {
         findings.add(Problem::new(Kind::JobsHeld, "hold", Resource::Cluster, now_ms));
