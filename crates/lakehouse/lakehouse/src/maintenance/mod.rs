@@ -30,6 +30,8 @@ use crate::error::Error;
 use crate::table::Table;
 
 const DAY_MS: i64 = 86_400_000;
+const UNMAINTAINED: &str = "the table has iceberg.maintenance.enable=false, so maintain it, or set \
+    iceberg.erasure.delay.ms=-1";
 
 /// Small files are read and deleted this many at a time, since each request is mostly latency.
 const CONCURRENT_REQUESTS: usize = 16;
@@ -104,7 +106,10 @@ impl Maintenance {
         if let Some(error) = &self.retention.failure {
             return Some(format!("expired rows are not deleted: {error}"));
         }
-        let erasure = turn.erasure.filter(|_| turn.is_enabled && deletes_rows(table, turn))?;
+        let erasure = turn.erasure.filter(|_| deletes_rows(table, turn))?;
+        if !turn.is_enabled {
+            return self.audit.check(table, turn).map(|reason| format!("{reason}; {UNMAINTAINED}"));
+        }
         self.audit.check(table, turn).or_else(|| {
             let (since_ms, error) = self.cleanup.failure.as_ref()?;
             let is_late = now_ms(table) - since_ms > erasure.slack_ms();

@@ -410,6 +410,19 @@ fn a_reference_that_keeps_a_deleted_row_makes_its_erasure_overdue() {
 }
 
 #[test]
+fn a_deleted_row_that_nobody_erases_is_overdue_without_maintenance() {
+    simulate(async |world| {
+        world.is_enabled = false;
+        let file = world.append(0..100).await;
+        world.pass_deadline().await;
+        assert_eq!(world.overdue, None);
+        world.delete(&file, 0..1).await;
+        world.pass_deadline().await;
+        assert!(world.overdue.as_ref().unwrap().contains("iceberg.maintenance.enable=false"));
+    });
+}
+
+#[test]
 fn retention_deletes_rows_by_their_timestamps_and_keeps_those_without_one() {
     simulate(async |world| {
         world.append(0..1).await;

@@ -246,7 +246,7 @@ impl<'a> Batch<'a> {
         let mapped = self.mapper.map(&view(partition, record));
         // A tombstone is skipped until the table has key columns.
         let is_tombstone = record.value.is_none() && self.mapper.is_upsert();
-        if is_tombstone || matches!(mapped, Ok(Change::Delete { .. })) {
+        if (is_tombstone || matches!(mapped, Ok(Change::Delete { .. }))) && self.job.erases() {
             self.changes.account.add(self.deleted_keys.add(partition, record));
         }
         let (change, target) = match (mapped, &mut self.target) {
@@ -506,10 +506,6 @@ impl<'a> Batch<'a> {
         let Some(errors) = &mut self.errors else { return Ok(()) };
         let rows = errors.commit(&self.progress).await?;
         self.job.status.lock().bad_records += rows;
-        let config = &self.job.settings.config;
-        if !config.maintenance_enable || config.erasure_delay_ms < 0 {
-            return Ok(());
-        }
         match self.deleted_keys.apply(&mut errors.table).await {
             // A damaged errors table must not keep the deletes from the main table.
             Err(Error::Stop(reason)) => {

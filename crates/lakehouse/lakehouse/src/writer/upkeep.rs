@@ -22,6 +22,11 @@ impl Job {
         Erasure::new(self.settings.config.erasure_delay_ms, self.settings.config.commit_interval_ms)
     }
 
+    /// Whether this writer removes deleted rows from the files.
+    pub(super) fn erases(&self) -> bool {
+        self.settings.config.maintenance_enable && self.settings.config.erasure_delay_ms >= 0
+    }
+
     /// Shortens an interval to what the erasure needs.
     pub(super) fn between_turns(&self, longest: Duration) -> Duration {
         let turn_ms = self.erasure().map_or(i64::MAX, Erasure::turn_ms);
