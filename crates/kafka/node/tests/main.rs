@@ -37,6 +37,7 @@ mod share_members;
 mod silent_broker;
 mod silent_host;
 mod start;
+mod stored_settings;
 mod support;
 mod tenants;
 mod terraform;
