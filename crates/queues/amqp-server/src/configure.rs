@@ -14,7 +14,7 @@ use crate::error::{OrException, Result, is_code};
 use crate::local::Local;
 use crate::node::Node;
 use crate::topics::{
-    self, BOUNDED_BY_TENANT, GROUP_RESOURCE, LOCKS, alter_group, group_settings, repeating,
+    BOUNDED_BY_TENANT, GROUP_RESOURCE, LOCKS, alter_group, group_settings, repeating,
 };
 
 const TTL: &str = "queue.ttl.ms";
@@ -116,38 +116,8 @@ impl Node {
         Ok(changes)
     }
 
-    /// Rejects a new queue whose topic exists with a retention or compaction of its own. Either
-    /// those would delete waiting messages, or the queue would delete what they are to keep.
-    pub(crate) async fn check_adoption(&self, queue: &Queue, topic: &Str) -> Result<()> {
-        let present = match self.own_settings(TOPIC_RESOURCE, topic).await {
-            Err(Error::Refused {
-                code: ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException,
-                ..
-            }) => return Ok(()),
-            present => present.or_exception()?,
-        };
-        // A tenant's topics have its limit as their own setting.
-        let is_limit = |name: &str| {
-            names::tenant_of(&queue.vhost).is_some() && BOUNDED_BY_TENANT.contains(&name)
-        };
-        let wanted = self.config.queue_topic(topic).configs;
-        let conflict = wanted.iter().find_map(|(name, value)| {
-            let is_checked = CLEANUP.contains(&name.as_str()) && !is_limit(name);
-            Some((name, present.get(name).filter(|old| is_checked && *old != value)?))
-        });
-        let Some((name, old)) = conflict else { return Ok(()) };
-        // The broker may still know the topic of a queue that was just deleted.
-        if topics::is_absent(&self.system.admin, topic).await.or_exception()? {
-            return Ok(());
-        }
-        Err(Code::PreconditionFailed.because(format!(
-            "the topic of {} exists with {name}={old}; delete that setting, or choose another name",
-            queue.label("queue")
-        )))
-    }
-
-    /// Gives a topic the settings of a queue's topic that it lacks. With `replaces` it also
-    /// overwrites those that do not decide when records are deleted.
+    /// Gives a topic the settings of a queue's topic that it lacks, or with `replaces` all of them.
+    /// Otherwise retention or compaction would delete waiting messages.
     pub(crate) async fn configure_topic(
         &self,
         topic: &Str,
@@ -156,17 +126,23 @@ impl Node {
         let (admin, present) =
             (&self.system.admin, self.own_settings(TOPIC_RESOURCE, topic).await?);
         for (name, value) in self.config.queue_topic(topic).configs {
-            let replaces = replaces && !CLEANUP.contains(&&*name);
             if present.get(&name).is_some_and(|old| *old == value || !replaces) {
                 continue;
             }
-            let change = vec![(name.clone(), ConfigChange::Set(value))];
+            let change = vec![(name.clone(), ConfigChange::Set(value.clone()))];
             match repeating(admin, || admin.alter_configs(TOPIC_RESOURCE, topic, change.clone()))
                 .await
             {
                 Err(error)
                     if is_code(&error, ErrorCode::PolicyViolation)
                         && BOUNDED_BY_TENANT.contains(&&*name) => {}
+                Ok(()) if replaces && CLEANUP.contains(&&*name) => {
+                    let old = present.get(&name).map_or("the default", Str::as_str);
+                    tracing::warn!(
+                        "an AMQP queue has adopted topic {topic}, and changed its {name} from \
+                         {old} to {value}"
+                    );
+                }
                 result => result?,
             }
         }

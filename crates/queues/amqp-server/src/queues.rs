@@ -146,7 +146,6 @@ impl Client {
         let policy = node.catalog.read().policy(&declaration, subject);
         let mut queue = Queue::new(declaration, id, home, policy)?;
         if let Some(topic) = queue.topic().cloned() {
-            Box::pin(node.check_adoption(&queue, &topic)).await?;
             let (topic, id) = match self.create_topic(&queue, &topic).await {
                 Err(error) if is_code(&error, ErrorCode::InvalidTopicException) => {
                     let topic = names::resource_with_hash(&queue.vhost, &queue.name);

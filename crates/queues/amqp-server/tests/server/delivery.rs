@@ -252,10 +252,12 @@ fn an_adopted_topic_keeps_its_records_and_their_keys_do_not_route() {
 }
 
 #[test]
-fn a_topic_with_its_own_retention_or_compaction_is_not_adopted() {
-    for (name, value) in
-        [("cleanup.policy", "compact"), ("retention.ms", "86400000"), ("retention.bytes", "1000")]
-    {
+fn an_adopted_topic_no_longer_deletes_waiting_messages() {
+    for (name, value, adopted) in [
+        ("cleanup.policy", "compact", "delete"),
+        ("retention.ms", "86400000", "-1"),
+        ("retention.bytes", "1000", "-1"),
+    ] {
         on_one_node(async |world| {
             let (mut peer, admin) = (world.connect(1).await, Admin::new(&world.kafka));
             let configs = vec![(name.into(), value.into())];
@@ -263,13 +265,8 @@ fn a_topic_with_its_own_retention_or_compaction_is_not_adopted() {
                 client_core::NewTopic { name: "amqp.q".into(), configs, ..Default::default() };
             admin.create_topics(vec![topic]).await.unwrap().remove(0).1.unwrap();
             world.env.sleep(seconds(1)).await;
-            assert_eq!(peer.declare("q", false, Table::default()).await.err(), Some(406));
-            assert_eq!(setting(world, TOPIC_RESOURCE, name).await, value);
-            assert_eq!(setting(world, 32, "share.auto.offset.reset").await, "latest");
-            let removal = vec![(name.into(), ConfigChange::Delete)];
-            admin.alter_configs(TOPIC_RESOURCE, &"amqp.q".into(), removal).await.unwrap();
-            world.env.sleep(seconds(1)).await;
-            world.connect(1).await.queue("q").await;
+            peer.queue("q").await;
+            assert_eq!(setting(world, TOPIC_RESOURCE, name).await, adopted);
         });
     }
 }
