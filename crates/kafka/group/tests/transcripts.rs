@@ -4,5 +4,5 @@ use crate::transcript;
 
 #[test]
 fn transcripts_say_what_the_machine_does() {
-    transcript::files::check(transcript::run);
+    transcript::files::check("transcripts", transcript::run);
 }

@@ -6,9 +6,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a transcript that cannot be run fails its test")]
 
+#[path = "../../group/tests/transcript/files.rs"]
+mod files;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::Path;
 
 use replica::{
     AlterPartitionAnswer, Assignment, BrokerStatus, CommitStatus, Context, EpochEntry,
@@ -358,21 +360,7 @@ fn rerun(transcript: &str) -> String {
 
 #[test]
 fn transcripts() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
-    let update = std::env::var_os("UPDATE_TRANSCRIPTS").is_some();
-    let mut paths: Vec<_> =
-        std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
-    paths.sort();
-    assert!(!paths.is_empty());
-    for path in paths {
-        let transcript = std::fs::read_to_string(&path).unwrap();
-        let outcome = rerun(&transcript);
-        if update {
-            std::fs::write(&path, outcome).unwrap();
-        } else {
-            assert_eq!(outcome, transcript, "{}", path.display());
-        }
-    }
+    files::check("transcripts", rerun);
 }
 
 /// The epochs a transcript's `last-epoch` refers to are those the replica itself led.

@@ -1,14 +1,16 @@
-//! Checks a crate's transcript files. The tests of `metadata` and `txn` include this file, too.
+//! Checks a crate's transcript files. The tests of the other state machines include this file, too.
 
 use std::fs;
 use std::path::Path;
 
-/// Compares every file in `transcripts/` with the result of `run`. `UPDATE_TRANSCRIPTS=1` writes
-/// the results into the files.
-pub(crate) fn check(run: fn(&str) -> String) {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
+/// Compares every file in a directory of the crate with the result of `run`. `UPDATE_TRANSCRIPTS=1`
+/// writes the results into the files.
+pub(crate) fn check(directory: &str, run: impl Fn(&str) -> String) {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
+    let entries = Vec::from_iter(fs::read_dir(directory).expect("transcripts"));
+    assert!(!entries.is_empty());
     let mut differing = Vec::new();
-    for entry in fs::read_dir(folder).expect("transcripts") {
+    for entry in entries {
         let path = entry.expect("entry").path();
         let expected = fs::read_to_string(&path).expect("transcript");
         let actual = run(&expected);

@@ -10,11 +10,10 @@
     reason = "clippy does not see that all of this is a test"
 )]
 
+#[path = "../../../group/tests/transcript/files.rs"]
+mod files;
 mod read;
 mod show;
-
-use std::fs;
-use std::path::Path;
 
 use quorum::{Command, Event, Machine, Now, Random};
 
@@ -59,19 +58,5 @@ fn handle(machine: &mut Machine, event: Event, now: Now) -> Vec<Command> {
 
 #[test]
 fn transcripts() {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
-    let update = std::env::var_os("UPDATE_TRANSCRIPTS").is_some();
-    let mut names: Vec<_> =
-        fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
-    names.sort();
-    assert!(!names.is_empty());
-    for path in names {
-        let expected = fs::read_to_string(&path).unwrap();
-        let played = play(&expected);
-        if update {
-            fs::write(&path, &played).unwrap();
-        } else {
-            assert_eq!(played, expected, "{} differs", path.display());
-        }
-    }
+    files::check("transcripts", play);
 }

@@ -6,6 +6,10 @@
 //! (acquired), `ak` (acknowledged), `ag` (archiving) and `ar` (archived).
 
 pub(crate) mod coordinator;
+#[path = "../../../group/tests/transcript/files.rs"]
+mod files;
+#[path = "../../../group/tests/transcript/paragraphs.rs"]
+mod paragraphs;
 pub(crate) mod partition;
 pub(crate) mod queue;
 mod queue_histories;
@@ -19,27 +23,12 @@ pub(crate) trait Subject {
     fn command(&mut self, line: &str) -> Vec<String>;
 }
 
-/// The transcript with the effects as they are.
-pub(crate) fn run(subject: &mut impl Subject, text: &str) -> String {
-    let paragraphs: Vec<String> =
-        text.trim_end().split("\n\n").map(|paragraph| run_paragraph(subject, paragraph)).collect();
-    paragraphs.join("\n\n") + "\n"
-}
-
-fn run_paragraph(subject: &mut impl Subject, paragraph: &str) -> String {
-    let commands: Vec<&str> = paragraph.lines().take_while(|line| *line != "----").collect();
-    let mut lines: Vec<String> = commands.iter().map(|line| (*line).to_owned()).collect();
-    let mut effects = Vec::new();
-    let mut any = false;
-    for line in commands.iter().filter(|line| !line.starts_with('#')) {
-        any = true;
-        effects.append(&mut subject.command(line));
-    }
-    if any {
-        lines.push("----".to_owned());
-        lines.append(&mut effects);
-    }
-    lines.join("\n")
+/// Checks every file in a directory, each with a new machine.
+pub(crate) fn check<S: Subject>(directory: &str, make: impl Fn() -> S) {
+    files::check(directory, |text| {
+        let mut subject = make();
+        paragraphs::run(text, |line| subject.command(line))
+    });
 }
 
 /// `key=value` among words.

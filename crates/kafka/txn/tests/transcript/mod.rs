@@ -16,6 +16,8 @@
 mod command;
 #[path = "../../../group/tests/transcript/files.rs"]
 pub(crate) mod files;
+#[path = "../../../group/tests/transcript/paragraphs.rs"]
+mod paragraphs;
 mod show;
 mod world;
 
@@ -24,27 +26,8 @@ use world::World;
 /// The transcript with the effects as they are.
 pub(crate) fn run(text: &str) -> String {
     let mut world = World::new();
-    let paragraphs: Vec<String> = text
-        .trim_end()
-        .split("\n\n")
-        .map(|paragraph| run_paragraph(&mut world, paragraph))
-        .collect();
-    paragraphs.join("\n\n") + "\n"
-}
-
-fn run_paragraph(world: &mut World, paragraph: &str) -> String {
-    let commands: Vec<&str> = paragraph.lines().take_while(|line| *line != "----").collect();
-    let mut lines: Vec<String> = commands.iter().map(|line| (*line).to_owned()).collect();
-    let mut effects = Vec::new();
-    let mut any = false;
-    for line in commands.iter().filter(|line| !line.starts_with('#')) {
-        any = true;
+    paragraphs::run(text, |line| {
         world.run(line);
-        effects.append(&mut world.shown);
-    }
-    if any {
-        lines.push("----".to_owned());
-        lines.append(&mut effects);
-    }
-    lines.join("\n")
+        std::mem::take(&mut world.shown)
+    })
 }
