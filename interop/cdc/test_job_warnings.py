@@ -213,6 +213,13 @@ def test_sink_rounds(it, api):
     write(it, api, 1.2345)
     sunk(it, "1.25 1.23")
     warns(api, it.name, "column n of table sunk rounds")
+    command = ("connector", "--connect", api.url)
+    assert "warning: column n of table sunk rounds" in ottla(*command, "status", it.name)
+    ottla(*command, "dismiss-warnings", it.name)
+    assert "warning" not in ottla(*command, "status", it.name).replace(it.name, "")
+    ends(api, it.name)
+    write(it, api, 2.3456)
+    warns(api, it.name, "column n of table sunk rounds")
 
 
 def test_sink_misses_deleted_records(it, api):

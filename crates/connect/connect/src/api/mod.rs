@@ -12,6 +12,7 @@ mod reread;
 mod routes;
 mod schemas;
 mod verification;
+mod warnings;
 
 use std::sync::Arc;
 use std::time::Duration;

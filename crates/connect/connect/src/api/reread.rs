@@ -1,4 +1,4 @@
-//! Asks a running CDC source to write rows again, or to dismiss its warnings.
+//! Asks a running CDC source to write rows again.
 
 use std::collections::BTreeMap;
 
@@ -40,18 +40,4 @@ pub(super) async fn queue(call: Call) -> Result<Response, ApiError> {
         Err(error @ RereadError::Disabled) => Err(ApiError::bad(error.to_string())),
         Err(error @ RereadError::Full(_)) => Err(ApiError::new(409, error.to_string())),
     }
-}
-
-pub(super) async fn dismiss_warnings(call: Call) -> Result<Response, ApiError> {
-    let id = task_of(&call)?;
-    call.herder.existing(&id.connector)?;
-    if let Some(response) = forward_to_task(&call, &id, Method::POST, "dismiss-warnings").await? {
-        return Ok(response);
-    }
-    let tasks = call.herder.running_tasks().await;
-    let Some(task) = tasks.iter().find(|it| it.0 == id) else {
-        return Err(ApiError::new(409, format!("Task {id} is not running")));
-    };
-    task.1.source_warnings.lock().dismiss();
-    Ok(empty(202))
 }

@@ -3,7 +3,7 @@
 use web::api::{About, Parameter, Route};
 
 use super::call::Action;
-use super::{connectors, copies, loggers, plugins, reread, verification};
+use super::{connectors, copies, loggers, plugins, reread, verification, warnings};
 
 const FAILS: &[u16] = &[400, 404, 409, 500];
 
@@ -210,9 +210,15 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         (Some("RereadRequest"), ""),
     ),
     route(
+        ("GET", "/connectors/{connector}/tasks/{task}/warnings"),
+        action!(warnings::show),
+        "List a task's warnings about lost or distorted data (Ottla extension)",
+        (None, "TaskWarnings"),
+    ),
+    route(
         ("POST", "/connectors/{connector}/tasks/{task}/dismiss-warnings"),
-        action!(reread::dismiss_warnings),
-        "Dismiss a CDC source's warnings about past events (Ottla extension)",
+        action!(warnings::dismiss),
+        "Dismiss a task's warnings about past events (Ottla extension)",
         (None, ""),
     ),
     route(

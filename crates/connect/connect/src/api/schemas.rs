@@ -39,6 +39,7 @@ fn with_copies(mut all: Value) -> Value {
         "state": text, "snapshot": {"type": ["object", "null"]}, "problems": texts,
         "tables": tables, "notes": texts,
     }));
+    all["TaskWarnings"] = object(json!({"warnings": texts}));
     all["CopyStatusList"] = list(named("CopyStatus"));
     let part = json!({"type": ["string", "null"]});
     all["CopyExample"] = object(json!({"key": part, "value": part}));

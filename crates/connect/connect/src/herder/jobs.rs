@@ -107,10 +107,8 @@ impl Herder {
         if let Ok(running) = self.0.running.try_lock() {
             let mut sum = RecordCounts::default();
             for (_, task) in running.tasks.iter().filter(|(id, _)| id.connector == name) {
-                job.warnings.extend(task.counts.warnings.entries());
-                job.warnings.extend(task.counts.source_warnings.lock().entries_with_advice(name));
+                job.warnings.extend(task.counts.all_warnings(name));
                 let errors = &task.counts.errors;
-                job.warnings.extend(errors.sink_warnings.entries());
                 sum.processed += task.counts.records_in.load(Ordering::Relaxed);
                 sum.rejected += errors.records_skipped.load(Ordering::Relaxed);
                 if job.last_rejection.is_none() {

@@ -52,6 +52,21 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
+    /// By key: the warnings of the runtime, and of the source or sink.
+    pub(crate) fn all_warnings(&self, connector: &str) -> BTreeMap<String, String> {
+        let mut all = self.warnings.entries();
+        all.extend(self.source_warnings.lock().entries_with_advice(connector));
+        all.extend(self.errors.sink_warnings.entries());
+        all
+    }
+
+    /// Ends a source's warnings about past events, and all of a sink's, which records have caused.
+    pub(crate) fn dismiss_warnings(&self) {
+        self.source_warnings.lock().dismiss();
+        let of_sink = &self.errors.sink_warnings;
+        of_sink.entries().keys().for_each(|key| of_sink.clear(key));
+    }
+
     pub(crate) fn waiting_seconds(&self, now_ms: i64) -> f64 {
         match self.waiting_since.load(Ordering::Relaxed) {
             0 => 0.0,

@@ -90,7 +90,7 @@ enum ConnectorCommand {
         /// The connector config, as Kafka Connect JSON or properties.
         file: PathBuf,
     },
-    /// Shows the state of a connector and its tasks, and the error of any that failed.
+    /// Shows the state of a connector and its tasks, with their errors and warnings.
     Status { name: String },
     /// Tests a connector config step by step, without creating the connector.
     Test {
@@ -103,7 +103,7 @@ enum ConnectorCommand {
     Resume { name: String },
     /// Restarts a connector and its failed tasks.
     Restart { name: String },
-    /// Dismisses a CDC source's warnings about past events, such as a skipped TRUNCATE.
+    /// Dismisses warnings about past events, such as a skipped TRUNCATE or a rounded value.
     DismissWarnings { name: String },
     /// Deletes a connector. Its topics and the data it wrote are kept.
     Delete { name: String },
@@ -187,7 +187,6 @@ impl Worker {
         command: ConnectorCommand,
         flags: ClusterFlags<'_>,
     ) -> Result<(String, bool), String> {
-        let of = |name: &str, more: &str| format!("/connectors/{}{more}", encode(name));
         let text = match command {
             ConnectorCommand::List { available: true } => {
                 let found = self.available().await?;
@@ -214,10 +213,7 @@ impl Worker {
                     "{warnings}saved connector {name}; check it with `ottla connector status {name}`\n"
                 )
             }
-            ConnectorCommand::Status { name } => {
-                let path = of(&name, "/status?expand=skipped");
-                return Ok(shown(&self.ask(Method::GET, path, None).await?));
-            }
+            ConnectorCommand::Status { name } => return Ok(shown(&self.status(&name).await?)),
             ConnectorCommand::Test { file } => {
                 return Ok(tested(&self.test(&connector(&file)?).await?));
             }
@@ -231,10 +227,7 @@ impl Worker {
                 let path = of(&name, "/restart?includeTasks=true&onlyFailed=true");
                 self.change(Method::POST, path).await?
             }
-            ConnectorCommand::DismissWarnings { name } => {
-                // A CDC source has one task.
-                self.change(Method::POST, of(&name, "/tasks/0/dismiss-warnings")).await?
-            }
+            ConnectorCommand::DismissWarnings { name } => self.dismiss_warnings(&name).await?,
             ConnectorCommand::Delete { name } => self.change(Method::DELETE, of(&name, "")).await?,
             ConnectorCommand::Move { name, from, to, server, java } => {
                 let goes_away = to.is_some();
@@ -250,6 +243,31 @@ impl Worker {
             }
         };
         Ok((text, true))
+    }
+
+    /// Returns the status, with the `warnings` of each running task that can have some.
+    async fn status(&self, name: &str) -> Result<Value, String> {
+        let mut status = self.ask(Method::GET, of(name, "/status?expand=skipped"), None).await?;
+        for task in status.get_mut("tasks").and_then(Value::as_array_mut).into_iter().flatten() {
+            // Workers without the count of skipped records do not have the route either.
+            if task["state"] == "RUNNING" && task["skipped"].is_number() {
+                let path = of(name, &format!("/tasks/{}/warnings", task["id"]));
+                task["warnings"] = match self.ask(Method::GET, path, None).await {
+                    Ok(found) => found["warnings"].clone(),
+                    Err(error) => vec![format!("cannot read the task's warnings: {error}")].into(),
+                };
+            }
+        }
+        Ok(status)
+    }
+
+    async fn dismiss_warnings(&self, name: &str) -> Result<String, String> {
+        let status = self.ask(Method::GET, of(name, "/status"), None).await?;
+        // Without a task, the worker says why there is nothing to dismiss.
+        for task in 0..array(&status["tasks"]).len().max(1) {
+            self.change(Method::POST, of(name, &format!("/tasks/{task}/dismiss-warnings"))).await?;
+        }
+        Ok(String::new())
     }
 
     /// What can be created. Workers of Apache Kafka tell only classes and versions.
@@ -323,6 +341,11 @@ impl Worker {
         }
         Ok(value)
     }
+}
+
+/// The path of a connector's resource.
+fn of(name: &str, more: &str) -> String {
+    format!("/connectors/{}{more}", encode(name))
 }
 
 /// One line for the quoted text of each `Warning` header.
@@ -466,6 +489,9 @@ fn shown(status: &Value) -> (String, bool) {
         let _ = writeln!(out, "task {id}: {state} on {worker}");
         if let Some(count @ 1..) = task["skipped"].as_u64() {
             let _ = writeln!(out, "  skipped records: {count}");
+        }
+        for warning in array(&task["warnings"]).iter().filter_map(Value::as_str) {
+            let _ = writeln!(out, "  warning: {}", printable(warning));
         }
         is_good &= state != "FAILED";
         if task["trace"].is_string() {

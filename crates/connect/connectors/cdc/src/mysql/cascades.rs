@@ -188,8 +188,8 @@ impl Cascades {
         }
         for table in self.affected(triggered, config.options.skipped.deletes) {
             let reason = "a foreign key has CASCADE or SET NULL, whose changes the binlog lacks, and \
-                          a parent row was deleted or got another key; make such changes in the \
-                          application or a trigger, and read the table again";
+                          a parent row was deleted or got another key; remove that action, make \
+                          such changes in the application or a trigger, and read the table again";
             report_difference(&config.options, &table, reason);
         }
     }
