@@ -188,14 +188,7 @@ impl Worker {
         flags: ClusterFlags<'_>,
     ) -> Result<(String, bool), String> {
         let text = match command {
-            ConnectorCommand::List { available: true } => {
-                let found = self.available().await?;
-                let rows = array(&found).iter().map(|plugin| {
-                    let [kind, class] = ["type", "class"].map(|name| text(plugin, name));
-                    [kind, class, text(plugin, "tested_with"), text(plugin, "summary")]
-                });
-                table(["TYPE", "CLASS", "TESTED WITH", "ABOUT"], rows)
-            }
+            ConnectorCommand::List { available: true } => plugin_table(&self.available().await?),
             ConnectorCommand::List { available: false } => {
                 let path = "/connectors?expand=status&expand=skipped&expand=runtime".to_owned();
                 status_table(&self.ask(Method::GET, path, None).await?)
@@ -213,7 +206,11 @@ impl Worker {
                     "{warnings}saved connector {name}; check it with `ottla connector status {name}`\n"
                 )
             }
-            ConnectorCommand::Status { name } => return Ok(shown(&self.status(&name).await?)),
+            ConnectorCommand::Status { name } => {
+                let path = of(&name, "/status?expand=skipped");
+                let status = self.ask(Method::GET, path, None).await?;
+                return Ok(shown(&self.with_warnings(&name, status).await));
+            }
             ConnectorCommand::Test { file } => {
                 return Ok(tested(&self.test(&connector(&file)?).await?));
             }
@@ -227,7 +224,15 @@ impl Worker {
                 let path = of(&name, "/restart?includeTasks=true&onlyFailed=true");
                 self.change(Method::POST, path).await?
             }
-            ConnectorCommand::DismissWarnings { name } => self.dismiss_warnings(&name).await?,
+            ConnectorCommand::DismissWarnings { name } => {
+                let status = self.ask(Method::GET, of(&name, "/status"), None).await?;
+                // Without a task, the worker says why there is nothing to dismiss.
+                for task in 0..array(&status["tasks"]).len().max(1) {
+                    let path = of(&name, &format!("/tasks/{task}/dismiss-warnings"));
+                    self.change(Method::POST, path).await?;
+                }
+                String::new()
+            }
             ConnectorCommand::Delete { name } => self.change(Method::DELETE, of(&name, "")).await?,
             ConnectorCommand::Move { name, from, to, server, java } => {
                 let goes_away = to.is_some();
@@ -245,9 +250,8 @@ impl Worker {
         Ok((text, true))
     }
 
-    /// Returns the status, with the `warnings` of each running task that can have some.
-    async fn status(&self, name: &str) -> Result<Value, String> {
-        let mut status = self.ask(Method::GET, of(name, "/status?expand=skipped"), None).await?;
+    /// Adds the `warnings` of each running task that can have some.
+    async fn with_warnings(&self, name: &str, mut status: Value) -> Value {
         for task in status.get_mut("tasks").and_then(Value::as_array_mut).into_iter().flatten() {
             // Workers without the count of skipped records do not have the route either.
             if task["state"] == "RUNNING" && task["skipped"].is_number() {
@@ -258,16 +262,7 @@ impl Worker {
                 };
             }
         }
-        Ok(status)
-    }
-
-    async fn dismiss_warnings(&self, name: &str) -> Result<String, String> {
-        let status = self.ask(Method::GET, of(name, "/status"), None).await?;
-        // Without a task, the worker says why there is nothing to dismiss.
-        for task in 0..array(&status["tasks"]).len().max(1) {
-            self.change(Method::POST, of(name, &format!("/tasks/{task}/dismiss-warnings"))).await?;
-        }
-        Ok(String::new())
+        status
     }
 
     /// What can be created. Workers of Apache Kafka tell only classes and versions.
@@ -451,6 +446,14 @@ pub(super) fn table<const N: usize>(
         out.push('\n');
     }
     out
+}
+
+fn plugin_table(found: &Value) -> String {
+    let rows = array(found).iter().map(|plugin| {
+        let [kind, class] = ["type", "class"].map(|name| text(plugin, name));
+        [kind, class, text(plugin, "tested_with"), text(plugin, "summary")]
+    });
+    table(["TYPE", "CLASS", "TESTED WITH", "ABOUT"], rows)
 }
 
 /// One row for each connector in the response to `/connectors?expand=status`.
