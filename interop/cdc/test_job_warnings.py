@@ -222,6 +222,14 @@ def test_sink_rounds(it, api):
     warns(api, it.name, "column n of table sunk rounds")
 
 
+def test_sink_writes_whole_floats_to_integers(it, api):
+    sink(it, api)
+    it.sql("ALTER TABLE sunk ALTER n TYPE integer")
+    write(it, api, 2.0, -3e3)
+    sunk(it, "2 -3000")
+    assert not warnings(api, it.name)
+
+
 def test_sink_misses_deleted_records(it, api):
     sink(it, api)
     write(it, api, 1)

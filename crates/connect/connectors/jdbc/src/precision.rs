@@ -4,6 +4,8 @@ use crate::cell::Cell;
 use crate::dialect::Dialect;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
+/// A float of 64 bits has every integer below this.
+const EXACT_MAX: f64 = (1_u64 << 53) as f64;
 
 /// The finest values that a column keeps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,6 +37,24 @@ impl Precision {
             }
             "date" => Self::Days,
             _ => Self::Unlimited,
+        }
+    }
+
+    /// Drops a fraction of zero for a column of whole numbers. PostgreSQL rejects `2.0` as an integer.
+    pub(crate) fn fit(self, cell: Cell) -> Cell {
+        if self != Self::Places(0) {
+            return cell;
+        }
+        let is_whole = |number: f64| number.fract() == 0.0 && number.abs() < EXACT_MAX;
+        match cell {
+            Cell::Float32(number) if is_whole(number.into()) => Cell::Integer(number as i64),
+            Cell::Float64(number) if is_whole(number) => Cell::Integer(number as i64),
+            Cell::Decimal(text) => match text.trim_end_matches('0').strip_suffix('.') {
+                Some(whole) => Cell::Decimal(whole.to_owned()),
+                None => Cell::Decimal(text),
+            },
+            Cell::Array(cells) => Cell::Array(cells.into_iter().map(|it| self.fit(it)).collect()),
+            other => other,
         }
     }
 
@@ -81,6 +101,27 @@ fn exceeds_single(number: f64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_whole_number_loses_its_point_only_for_a_column_of_whole_numbers() {
+        let decimal = |text: &str| Cell::Decimal(text.to_owned());
+        for (name, given, sent) in [
+            ("integer", Cell::Float64(-2.0), Cell::Integer(-2)),
+            ("integer", Cell::Float64(2.5), Cell::Float64(2.5)),
+            ("bigint", Cell::Float64(1e300), Cell::Float64(1e300)),
+            ("bigint", decimal("200.00"), decimal("200")),
+            ("bigint", decimal("200"), decimal("200")),
+            ("bigint", decimal("200.01"), decimal("200.01")),
+            (
+                "smallint[]",
+                Cell::Array(vec![Cell::Float32(2.0)]),
+                Cell::Array(vec![Cell::Integer(2)]),
+            ),
+            ("numeric", decimal("2.00"), decimal("2.00")),
+        ] {
+            assert_eq!(Precision::of(Dialect::Postgres, name).fit(given), sent, "{name}");
+        }
+    }
 
     #[test]
     fn only_a_value_that_loses_digits_is_rounded() {

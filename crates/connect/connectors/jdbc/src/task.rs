@@ -327,6 +327,7 @@ fn cells(
     let cells = order.iter().zip(columns).map(|(at, column)| {
         let (value, field) = (&row[*at], &shape.columns[*at]);
         Cell::of(value, &field.schema, &column.class, config)
+            .map(|cell| column.precision.fit(cell))
             .map_err(|reason| RemoteError::Rejected(format!("field {} has {reason}", field.name)))
     });
     cells.collect()
