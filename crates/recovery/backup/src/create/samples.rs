@@ -165,8 +165,12 @@ pub(super) async fn unselected_keys(
         samples.take(cluster, layout, ranges).await
     };
     let timeout = Box::pin(cluster.env().sleep(UNSELECTED_TIMEOUT));
-    if let Either::Left((Err(error), _)) = select(Box::pin(sampling), timeout).await {
-        tracing::warn!("cannot look for keys of encrypted fields outside the selection: {error}");
+    let failure = match select(Box::pin(sampling), timeout).await {
+        Either::Left((sampled, _)) => sampled.err().map(|error| error.to_string()),
+        Either::Right(_) => Some(format!("no result within {} s", UNSELECTED_TIMEOUT.as_secs())),
+    };
+    if let Some(cause) = failure {
+        tracing::warn!("cannot look for keys of encrypted fields outside the selection: {cause}");
     }
     let has_keys = |name: &Str| samples.kind(layout.topics[name].id) == Some(Kind::EncryptionKeys);
     names.iter().filter(|name| has_keys(name)).cloned().collect()
