@@ -200,6 +200,10 @@ fn a_declared_table_reports_a_column_that_the_database_has_lost() {
         world.change(Some(3), "a", "c", [None, Some("x")]).await;
         assert_eq!(api.rows(READ).await, json!([[2, 0]]));
         assert!(!api.warnings(READ).await.contains("incomplete"));
+        // The next server knows the required columns only from the stored commands.
+        api.node.kill();
+        let api = world.start("b", &[]);
+        world.sleep(90).await;
         world.change(Some(4), "renamed", "c", [None, Some("x")]).await;
         assert!(api.warnings(READ).await.contains("left out 1 failed row"));
     });
