@@ -1,6 +1,8 @@
 """A `--secure` cluster fills a fourth node and replaces a killed one by itself, and a producer sees no error."""
 
+import fnmatch
 import json
+import os
 import re
 import threading
 from contextlib import ExitStack
@@ -100,7 +102,9 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
     assert 14 in admin.list_topics(timeout=60).brokers
 
     first.start().wait_ready()
-    retry("the replaced replicas are deleted", lambda: not list(first.data.glob("**/old-*-stray")))
+    # Unlike a recursive glob, this walk tolerates a directory that is deleted meanwhile.
+    retry("the replaced replicas are deleted",
+          lambda: not any(fnmatch.filter(names, "old-*-stray") for _, names, _ in os.walk(first.data)))
     assert not [log for log in directory.glob("node*/*.*") if "stopped replicating" in log.read_text()]
 
     stop.set()

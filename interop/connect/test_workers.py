@@ -27,6 +27,8 @@ def test_responses_and_internal_topics_match(bootstrap: str, directory: Path, st
     theirs, ours = (comparison.answers(kind, bootstrap, kind, directory / kind, stack) for kind in ("apache", "ottla"))
     # Ottla leaves the values out of this message, since they may be secrets.
     theirs = [line.replace("Connector config {x=y, name=a}", "Connector config {x, name}") for line in theirs]
+    # Its stored status of a task also counts the skipped records.
+    theirs = [line.replace('"V"}', '"V","skipped":0}') if line.startswith("status-task-") else line for line in theirs]
     differences = "\n".join(difflib.unified_diff(theirs, ours, "Apache Kafka", "Ottla", n=8, lineterm=""))
     assert not differences, differences
 
