@@ -52,8 +52,8 @@ pub use error::{Error, Failover, check};
 pub use foreign::{Speaks, probe};
 pub use impersonation::impersonating;
 pub use membership::{
-    Assignment, GroupChange, GroupConfig, GroupProtocol, JoinedMember, JoinedMembers, Membership,
-    remove_member,
+    Assignment, AssignmentLease, GroupChange, GroupConfig, GroupProtocol, JoinedMember,
+    JoinedMembers, Lapse, Membership, remove_member,
 };
 pub use permissions::{OwnerError, Permissions};
 pub use placement::Placement;

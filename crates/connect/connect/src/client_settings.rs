@@ -16,6 +16,8 @@ const BATCH_SIZE: usize = 128 << 10;
 /// `buffer.memory` unless somebody sets it or allows large records: room for more batches than are on
 /// their way at a time. What waits there only makes the worker larger.
 const BUFFER_MEMORY: usize = 8 << 20;
+/// A sink's lease must lapse before its broker can be fenced, and each heartbeat renews it.
+const SINK_HEARTBEAT_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
 /// What a client is for; its settings have a prefix for each.
 #[derive(Clone, Copy, Debug)]
@@ -173,7 +175,9 @@ impl<'a> ClientSettings<'a> {
             isolation: self.word("isolation.level", &levels, Isolation::ReadCommitted)?,
             auto_commit_interval: None,
             session_timeout: self.ms("session.timeout.ms", defaults.session_timeout)?,
-            heartbeat_interval: self.ms("heartbeat.interval.ms", defaults.heartbeat_interval)?,
+            heartbeat_interval: self
+                .ms("heartbeat.interval.ms", defaults.heartbeat_interval)?
+                .min(SINK_HEARTBEAT_INTERVAL_MAX),
             poll_interval_max: self.ms("max.poll.interval.ms", defaults.poll_interval_max)?,
             poll_records_max: self.parsed("max.poll.records", defaults.poll_records_max)?.max(1),
             fetch_wait_max: self.ms("fetch.max.wait.ms", defaults.fetch_wait_max)?,

@@ -13,7 +13,7 @@ use super::topics::PartitionCounts;
 use super::{Consumer, Rebalance};
 use crate::error::Error;
 use crate::group_session::GroupSession;
-use crate::membership::{GroupChange, Membership};
+use crate::membership::{AssignmentLease, GroupChange, Membership};
 
 /// The relation between a consumer and its group.
 #[derive(Default)]
@@ -93,6 +93,14 @@ impl GroupState {
 }
 
 impl Consumer {
+    /// Returns the lease on the current assignment. Only the classic protocol has one.
+    pub fn lease(&self) -> Option<AssignmentLease> {
+        match &self.group_state {
+            GroupState::Member { membership, .. } => membership.lease(),
+            _ => None,
+        }
+    }
+
     /// Returns the names of the subscribed topics, as far as they are known.
     pub(super) fn subscribed_topics(&self) -> Vec<Str> {
         self.subscription.topics().unwrap_or_else(|| self.topics.counts().into_keys().collect())

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use wire::ErrorCode;
 use wire::messages::HeartbeatRequest;
 
-use super::{Membership, remove_member};
+use super::{AssignmentLease, Membership, remove_member};
 use crate::cluster::Cluster;
 use crate::connection::within;
 use crate::error::Error;
@@ -37,6 +37,7 @@ pub(super) struct Heartbeats {
     /// The time of the member's last poll, in ms since the heartbeats began.
     polled: Arc<AtomicI64>,
     began: Instant,
+    pub(super) lease: AssignmentLease,
     task: Task<()>,
 }
 
@@ -69,8 +70,9 @@ impl Heartbeats {
             polled: Arc::clone(&polled),
             began,
         };
-        let task = env.spawn("heartbeats", Box::pin(beat.run(sender)));
-        Self { change, polled, began, task }
+        let (renewals, lease) = AssignmentLease::new(env, &member.config);
+        let task = env.spawn("heartbeats", Box::pin(beat.run(sender, renewals)));
+        Self { change, polled, began, lease, task }
     }
 
     pub(super) fn state(&self) -> GroupChange {
@@ -103,20 +105,22 @@ struct HeartbeatTask {
 }
 
 impl HeartbeatTask {
-    async fn run(self, sender: watch::Sender<GroupChange>) {
+    async fn run(self, sender: watch::Sender<GroupChange>, renewals: watch::Sender<Instant>) {
         let env = self.cluster.env().clone();
         let mut confirmed = env.now();
         let mut pause = self.interval;
         loop {
             env.sleep(std::mem::replace(&mut pause, self.interval)).await;
             if self.is_idle(env.now()) {
+                drop(renewals);
                 let HeartbeatRequest { group_id, member_id, .. } = self.request.clone();
                 let reason = "the member did not poll for max.poll.interval.ms";
                 let _ = remove_member(&self.cluster, &group_id, member_id, reason).await;
                 let _ = sender.send(GroupChange::Lost);
                 return;
             }
-            let silence = env.now().saturating_duration_since(confirmed);
+            let sent = env.now();
+            let silence = sent.saturating_duration_since(confirmed);
             let limit = self.session_timeout.saturating_sub(silence).max(self.interval);
             let change = match within(&env, limit, Box::pin(self.beat())).await {
                 Some(Ok(ErrorCode::None)) => GroupChange::Steady,
@@ -143,6 +147,9 @@ impl HeartbeatTask {
             };
             if change != GroupChange::Unconfirmed {
                 confirmed = env.now();
+            }
+            if matches!(change, GroupChange::Steady | GroupChange::Rejoin) {
+                renewals.send_replace(sent);
             }
             sender.send_if_modified(|now| {
                 // Only a new join ends a rebalance.

@@ -6,6 +6,7 @@
 
 mod heartbeats;
 mod join;
+mod lease;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use wire::{ApiKey, Str};
 
 pub use heartbeats::GroupChange;
 use heartbeats::Heartbeats;
+pub use lease::{AssignmentLease, Lapse};
 
 use crate::CallFuture;
 use crate::cluster::Cluster;
@@ -98,8 +100,8 @@ pub struct Assignment {
 /// A member of a group, or a client that may join it. Dropping it stops the heartbeats, but does
 /// not leave the group.
 ///
-/// A join waits for the other members, and a connection delivers responses in order: requests that
-/// must not wait need another [`Cluster`].
+/// It has its own connections, which deliver responses in order: a join waits for the other
+/// members, and a heartbeat must not wait for a fetch.
 #[derive(Debug)]
 pub struct Membership {
     cluster: Cluster,
@@ -114,7 +116,7 @@ pub struct Membership {
 impl Membership {
     /// Creates a member that has not joined yet.
     pub fn new(cluster: &Cluster, config: GroupConfig) -> Self {
-        let cluster = cluster.naming_node().unwrap_or_else(|| cluster.clone());
+        let cluster = cluster.naming_node().unwrap_or_else(|| cluster.separate());
         Self { cluster, config, member_id: Str::new(), generation_id: -1, heartbeats: None }
     }
 
@@ -138,6 +140,11 @@ impl Membership {
     /// The state according to the last heartbeat.
     pub fn state(&self) -> GroupChange {
         self.heartbeats.as_ref().map_or(GroupChange::Steady, Heartbeats::state)
+    }
+
+    /// Returns the lease of the current generation, if the member is in one.
+    pub fn lease(&self) -> Option<AssignmentLease> {
+        self.heartbeats.as_ref().map(|heartbeats| heartbeats.lease.clone())
     }
 
     /// Waits for the next change. Waits forever if there can be none before the next join.

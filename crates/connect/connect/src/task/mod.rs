@@ -4,6 +4,7 @@ mod commands;
 mod counts;
 mod errors;
 mod handover;
+mod leased;
 mod pipeline;
 mod recovered;
 mod reporter;

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client_core::{Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance, StateTopic};
+use client_core::{
+    AssignmentLease, Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance, StateTopic,
+};
 use connector::{
     Assigned, Error, Original, Settings, Sink, SinkRecord, SinkTask, TopicId, TopicPartition,
 };
@@ -13,6 +15,7 @@ use wire::{Str, Uuid};
 
 use super::commands::{Command, Commands, stopped};
 use super::errors::{Cause, ErrorPolicy, FailedRecord, Failure, Outage, Subject};
+use super::leased::Halt;
 use super::pipeline::Pipeline;
 use super::{BACKOFF, Context, RETRY_PAUSE_MAX};
 
@@ -52,6 +55,8 @@ pub(super) struct SinkRun<'a> {
     cluster: Cluster,
     /// The partitions that the sink has opened, by the consumer's names for them.
     opened: BTreeMap<client_core::TopicPartition, TopicPartition>,
+    /// The lease on the partitions in `opened`.
+    lease: Option<AssignmentLease>,
     outage: Option<Outage>,
     /// The last flush has failed, so a `put` that only buffers does not prove a recovery.
     is_unflushed: bool,
@@ -81,6 +86,7 @@ impl<'a> SinkRun<'a> {
             put,
             cluster,
             opened,
+            lease: None,
             outage: None,
             is_unflushed: false,
             is_new: None,
@@ -91,36 +97,65 @@ impl<'a> SinkRun<'a> {
 
     /// Runs until it is told to stop.
     pub(super) async fn run(mut self, sink: &dyn Sink, settings: Settings) -> Result<(), Error> {
+        let is_copy = settings.given(crate::copy::COPY).is_some();
+        let result = loop {
+            let Some(mut task) = self.start(sink, &settings).await? else { break Ok(()) };
+            let mut result = self.work(&mut *task, is_copy).await;
+            if result.is_ok() {
+                result = self.commit(&mut *task).await;
+            }
+            let all: Vec<TopicPartition> = self.opened.values().cloned().collect();
+            task.close(&all).await;
+            task.stop().await;
+            match result {
+                Ok(()) => break Ok(()),
+                Err(Halt::Failed(error)) => break Err(error),
+                Err(Halt::Cancelled) => self.start_over(),
+            }
+        };
+        if let Err(error) = self.consumer.close().await {
+            tracing::debug!("task {}: leaving the group: {error}", self.context.id);
+        }
+        result
+    }
+
+    /// Returns `None` if the task has to stop first.
+    async fn start(
+        &mut self,
+        sink: &dyn Sink,
+        settings: &Settings,
+    ) -> Result<Option<Box<dyn SinkTask>>, Error> {
         let mut commands = self.commands.clone();
         let mut backoff = BACKOFF;
-        let mut task = loop {
+        loop {
             let errors: Arc<dyn connector::Errors> = Arc::<ErrorPolicy>::clone(&self.errors);
             let starting = sink.start(settings.clone(), errors);
             let started = tokio::select! {
                 biased;
-                () = stopped(&mut commands) => return Ok(()),
+                () = stopped(&mut commands) => return Ok(None),
                 started = self.context.watch("starting", starting) => started,
             };
             match started {
-                Ok(task) => break task,
+                Ok(task) => return Ok(Some(task)),
                 Err(Error::Retry(reason)) => {
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
                 }
                 Err(error) => return Err(error),
             }
-        };
-        let result = self.work(&mut *task, settings.given(crate::copy::COPY).is_some()).await;
-        let last = if result.is_ok() { self.commit(&mut *task).await } else { Ok(()) };
-        let all: Vec<TopicPartition> = self.opened.values().cloned().collect();
-        task.close(&all).await;
-        task.stop().await;
-        if let Err(error) = self.consumer.close().await {
-            tracing::debug!("task {}: leaving the group: {error}", self.context.id);
         }
-        result.and(last)
     }
 
-    async fn work(&mut self, task: &mut dyn SinkTask, is_copy: bool) -> Result<(), Error> {
+    /// Has the next instance of the sink continue at the committed offsets, as after a crash.
+    fn start_over(&mut self) {
+        for at in std::mem::take(&mut self.opened).keys() {
+            self.consumer.seek_to_committed(at);
+        }
+        self.put.clear();
+        self.lease = None;
+        self.consumer.set_paused(false);
+    }
+
+    async fn work(&mut self, task: &mut dyn SinkTask, is_copy: bool) -> Result<(), Halt> {
         let env = self.context.env.clone();
         let interval = self.context.worker.settings().flush_interval;
         let mut commit_due = env.now() + interval;
@@ -183,7 +218,7 @@ impl<'a> SinkRun<'a> {
     }
 
     /// Stays in the group without reading, until there is another command.
-    async fn rest(&mut self, task: &mut dyn SinkTask) -> Result<(), Error> {
+    async fn rest(&mut self, task: &mut dyn SinkTask) -> Result<(), Halt> {
         self.context.paused().await;
         self.consumer.set_paused(true);
         while self.commands.next() == Command::Pause {
@@ -197,7 +232,7 @@ impl<'a> SinkRun<'a> {
     }
 
     /// Reads records. Before partitions go to others, what the sink has of them is made safe.
-    async fn poll(&mut self, task: &mut dyn SinkTask) -> Result<Vec<ConsumedRecord>, Error> {
+    async fn poll(&mut self, task: &mut dyn SinkTask) -> Result<Vec<ConsumedRecord>, Halt> {
         if self.consumer.is_rebalancing() {
             self.commit(task).await?;
         }
@@ -219,6 +254,7 @@ impl<'a> SinkRun<'a> {
         let gone: Vec<_> = gone.iter().filter_map(|at| self.opened.remove(at)).collect();
         if !gone.is_empty() {
             gone.iter().for_each(|partition| _ = self.put.remove(partition));
+            self.lease.take_if(|_| self.opened.is_empty());
             task.close(&gone).await;
         }
         moved.extend(self.open(task).await?);
@@ -322,6 +358,7 @@ impl<'a> SinkRun<'a> {
             }
             self.opened.insert(at, partition);
         }
+        self.lease = self.consumer.lease();
         Ok(moved)
     }
 
@@ -419,32 +456,34 @@ impl<'a> SinkRun<'a> {
         task: &mut dyn SinkTask,
         Batch { records, ends, .. }: Batch,
         commit_due: &mut Instant,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, Halt> {
         let mut backoff = BACKOFF;
         let assigned = self.consumer.assignment().len();
         let tolerated = self.errors.tolerated();
         let began = self.context.env.now();
         loop {
-            match self.context.watch("writing a batch", task.put(&records)).await {
-                Ok(()) => break,
-                Err(Error::Retry(reason)) => {
+            let (lease, call) = (self.lease.clone(), task.put(&records));
+            match self.context.leased(lease, "writing a batch", call).await? {
+                Some(Ok(())) => break,
+                Some(Err(Error::Retry(reason))) => {
                     let mut commands = self.commands.clone();
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
-                    if self.commands.next() == Command::Stop {
-                        return Ok(false);
-                    }
-                    // The member stays in its group; if that gives its partitions to others, they
-                    // read the records again.
-                    self.consumer.set_paused(true);
-                    let polled = self.poll(task).await;
-                    self.consumer.set_paused(false);
-                    polled?;
-                    *commit_due = self.context.env.now();
-                    if assigned > 0 && self.consumer.assignment().is_empty() {
-                        return Ok(true);
-                    }
                 }
-                Err(error) => return Err(error),
+                Some(Err(error)) => return Err(error.into()),
+                None => {}
+            }
+            if self.commands.next() == Command::Stop {
+                return Ok(false);
+            }
+            // The member stays in its group; if that gives its partitions to others, they read the
+            // records again.
+            self.consumer.set_paused(true);
+            let polled = self.poll(task).await;
+            self.consumer.set_paused(false);
+            polled?;
+            *commit_due = self.context.env.now();
+            if assigned > 0 && self.consumer.assignment().is_empty() {
+                return Ok(true);
             }
         }
         self.errors.note_delivery(&records, tolerated);
@@ -482,13 +521,17 @@ impl<'a> SinkRun<'a> {
     }
 
     /// Makes records safe, and commits how far the sink is.
-    async fn commit(&mut self, task: &mut dyn SinkTask) -> Result<(), Error> {
+    async fn commit(&mut self, task: &mut dyn SinkTask) -> Result<(), Halt> {
         self.is_unflushed = false;
         if self.put.is_empty() {
             return Ok(());
         }
         let began = self.context.env.now();
-        let flushed = self.context.watch("flushing", task.flush(&self.put)).await;
+        let (lease, call) = (self.lease.clone(), task.flush(&self.put));
+        let Some(flushed) = self.context.leased(lease, "flushing", call).await? else {
+            self.is_unflushed = true;
+            return Ok(());
+        };
         let safe = match flushed {
             Ok(safe) => safe,
             Err(Error::Retry(reason)) => {
@@ -498,7 +541,7 @@ impl<'a> SinkRun<'a> {
                 self.context.retries(&reason).await;
                 return Ok(());
             }
-            Err(error) => return Err(error),
+            Err(error) => return Err(error.into()),
         };
         // With a corrected config, the sink then reads the skipped records again.
         if self.is_unproven().await {

@@ -48,6 +48,7 @@ impl Sink for ProgramSink {
             errors,
             kept: Vec::new(),
             kept_bytes: 0,
+            is_asking: false,
         }))
     }
 }
@@ -60,6 +61,8 @@ struct Task {
     /// Records that the program has and has not made safe. The next one gets them if it ends.
     kept: Vec<SinkRecord>,
     kept_bytes: usize,
+    /// Stays true if a call is cancelled while the program has its records.
+    is_asking: bool,
 }
 
 #[derive(Deserialize)]
@@ -84,7 +87,10 @@ impl Task {
     async fn ask(&mut self, line: &[u8]) -> Result<Response, Error> {
         let process = self.supervised.running(|| json!({}))?;
         process.tell_line(line);
-        let said = match tokio::time::timeout(self.answer_max, process.lines()).await {
+        self.is_asking = true;
+        let said = tokio::time::timeout(self.answer_max, process.lines()).await;
+        self.is_asking = false;
+        let said = match said {
             Ok(said) => said.map_err(|reason| self.supervised.fault(&reason))?,
             Err(_) => {
                 let text = format!("did not respond within {} ms", self.answer_max.as_millis());
@@ -242,9 +248,9 @@ impl SinkTask for Task {
 
     async fn close(&mut self, partitions: &[TopicPartition]) {
         let is_gone = |record: &SinkRecord| partitions.contains(&record.origin);
-        if self.kept.iter().any(is_gone) {
+        if self.is_asking || self.kept.iter().any(is_gone) {
             // Others write these records now. A new program gets the rest.
-            self.supervised.stop().await;
+            self.supervised.kill();
             self.kept.retain(|record| !is_gone(record));
         }
     }

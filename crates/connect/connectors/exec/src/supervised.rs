@@ -93,6 +93,11 @@ impl Supervised {
         self.secrets.iter().fold(format!("{name} {reason}"), hide)
     }
 
+    /// Ends the program without letting it write what it has.
+    pub(crate) fn kill(&mut self) {
+        self.process = None;
+    }
+
     pub(crate) async fn stop(&mut self) {
         if let Some(process) = self.process.take() {
             process.stop(self.program.listens).await;

@@ -11,6 +11,9 @@ use crate::request::Request;
 /// Handles the heartbeat of a member of a classic group.
 pub(crate) async fn handle(request: Request, message: HeartbeatRequest) -> HeartbeatResponse {
     let group_id = message.group_id.clone();
+    // A built-in member takes a success as its permission to write to external systems. It must not
+    // get one from a broker that cannot know whether the member was evicted.
+    let is_built_in = client_core::node_of_classic_member(&message.member_id).is_some();
     let heartbeat = Heartbeat {
         group_id: message.group_id,
         member_id: message.member_id,
@@ -21,8 +24,10 @@ pub(crate) async fn handle(request: Request, message: HeartbeatRequest) -> Heart
         Ok(Ok(())) => ErrorCode::None,
         Ok(Err(error)) => error_map::group(&error),
         // Session timeouts restart once the group is loaded.
-        Err(Error::CoordinatorLoadInProgress) => ErrorCode::None,
+        Err(Error::CoordinatorLoadInProgress) if !is_built_in => ErrorCode::None,
         Err(error) => error_map::coordination(error),
     };
+    let is_unsure = is_built_in && request.broker.replicas.are_isolated();
+    let error = if is_unsure { ErrorCode::NotCoordinator } else { error };
     HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() }
 }
