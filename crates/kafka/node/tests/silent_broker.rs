@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client_core::{
-    Admin, Cluster, CommittedOffset, CommittedOffsets, ConfigChange, Consumer, ConsumerConfig,
-    GroupMetadata, NewTopic, Partitions, Producer, ProducerConfig, ShareEvent, ShareStream,
-    commit_offsets,
+    Admin, ClientConfig, Cluster, CommittedOffset, CommittedOffsets, ConfigChange, Consumer,
+    ConsumerConfig, GroupMetadata, NewTopic, Partitions, Producer, ProducerConfig, ShareEvent,
+    ShareStream, commit_offsets,
 };
 use env::{Env, Instant, Sim, SimNode};
 use wire::messages::{
-    CreateTopicsRequest, MetadataRequest, create_topics_request::CreatableTopic,
+    CreateTopicsRequest, HeartbeatRequest, MetadataRequest, create_topics_request::CreatableTopic,
     metadata_request::MetadataRequestTopic,
 };
-use wire::{Bytes, Str};
+use wire::{Bytes, ErrorCode, Str};
 
 use crate::coordinators::{client_of, consumer_config, record, start_node, values};
 use crate::support::{TOPIC, start_together};
@@ -366,5 +366,49 @@ fn a_request_follows_a_leader_that_moves_without_a_fencing() {
         let moved = world.env.now();
         assert_eq!(delivery.settled().await.unwrap().offset, Some(1));
         assert!(world.env.now() - moved <= RESUME_MAX);
+    });
+}
+
+#[test]
+fn an_isolated_coordinator_confirms_only_members_that_nobody_evicts() {
+    with_each_victim(async |world| {
+        let (cluster, mut members) = (&world.cluster, Vec::new());
+        let mut groups = (0..).map(|number| Str::from(format!("g{number}")));
+        for node_id in [None, Some(world.victim % 3 + 1)] {
+            let (group, connection) = loop {
+                let group = groups.next().expect("a name");
+                let found = cluster.retrying(|| cluster.coordinator_node(&group)).await;
+                if let (connection, node) = found.expect("a coordinator")
+                    && node == world.victim
+                {
+                    break (group, connection);
+                }
+            };
+            let client = ClientConfig { node_id, ..cluster.config().clone() };
+            let config = ConsumerConfig { group_id: Some(group), ..consumer_config("") };
+            let mut consumer = Consumer::new(&Cluster::new(&world.env, client), config);
+            consumer.subscribe(&[TOPIC]);
+            while consumer.assignment().is_empty() {
+                consumer.poll(SECOND).await.expect("no error");
+            }
+            members.push((consumer, connection));
+        }
+        for (is_cut_off, built_in) in [(false, ErrorCode::None), (true, ErrorCode::NotCoordinator)]
+        {
+            if is_cut_off {
+                world.hosts.iter().for_each(|host| world.cut_from_victim(host));
+                world.env.sleep(10 * SECOND).await;
+            }
+            for ((consumer, connection), expected) in
+                members.iter().zip([ErrorCode::None, built_in])
+            {
+                let GroupMetadata { group_id, member_id, epoch: generation_id, .. } =
+                    consumer.group_metadata().expect("a member");
+                let request =
+                    HeartbeatRequest { group_id, member_id, generation_id, ..Default::default() };
+                let response = connection.call(&request).await.expect("a response");
+                assert_eq!(response.error_code, expected.code());
+            }
+        }
     });
 }
