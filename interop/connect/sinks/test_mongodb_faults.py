@@ -216,6 +216,25 @@ def test_blame(run: Run, replica_set: ReplicaSet) -> None:
     one.stop()
 
 
+def test_standalone_crash(run: Run) -> None:
+    """The server is killed as soon as a write is visible, which can be before it is in the journal."""
+    server = run.start(databases.Mongo)
+    uri = f"mongodb://127.0.0.1:{server.port}"
+    client: pymongo.MongoClient[Any] = pymongo.MongoClient(uri)
+    send(run.broker.bootstrap, "crash", [("0", '{"_id": 0}')])
+    provided = {"document.id.strategy": f"{SINK_CLASSES}.processor.id.strategy.ProvidedInValueStrategy",
+                "writemodel.strategy": f"{SINK_CLASSES}.writemodel.strategy.ReplaceOneDefaultStrategy"}
+    one = run.worker("ottla", "crash", {"sink": sink("crash", uri, **provided)})
+    for number in range(1, 5):
+        one.wait(lambda number=number: client.out.crash.count_documents({}) == number)
+        client.admin.command("setParameter", journalCommitInterval=500)
+        send(run.broker.bootstrap, "crash", [("0", json.dumps({"_id": number}))])
+        until("the write", lambda number=number: client.out.crash.find_one({"_id": number}), 60, pause=0.01)
+        server.kill()
+        server.start()
+    one.wait(lambda: client.out.crash.count_documents({}) == 5)
+
+
 def test_failover(run: Run, replica_set: ReplicaSet) -> None:
     """The only host in the connection string is the primary, which is killed."""
     client, uri = replica_set.client, f"mongodb://{replica_set.hosts[0]}"

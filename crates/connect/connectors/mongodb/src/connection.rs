@@ -20,6 +20,8 @@ const SELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Applies unless the connection string has `socketTimeoutMS`.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
+/// MongoDB 6.1 and later always have a journal. A server without one rejects the option `j`.
+const JOURNAL_WIRE_VERSION: i32 = 18;
 
 pub(crate) struct Connection {
     env: Env,
@@ -34,6 +36,8 @@ pub(crate) struct Deployment {
     timeout: Duration,
     /// Whether the client talks only to the seed, because the members' names are unreachable.
     is_pinned: bool,
+    /// A standalone server acknowledges what is only in memory, even for `w=majority`.
+    needs_journal: bool,
     pub(crate) has_retryable_writes: bool,
 }
 
@@ -103,6 +107,7 @@ impl Connection {
                 client,
                 timeout,
                 is_pinned: false,
+                needs_journal: false,
                 has_retryable_writes: false,
             })
         };
@@ -120,8 +125,10 @@ impl Connection {
         let mut seed = open(options)?;
         let hello = seed.hello().await?;
         let is_replica_set = hello.contains_key("setName");
-        seed.has_retryable_writes =
-            retries && (is_replica_set || hello.get_str("msg").is_ok_and(|msg| msg == "isdbgrid"));
+        let is_cluster = is_replica_set || hello.get_str("msg").is_ok_and(|msg| msg == "isdbgrid");
+        seed.has_retryable_writes = retries && is_cluster;
+        seed.needs_journal = !is_cluster
+            && hello.get_i32("maxWireVersion").is_ok_and(|it| it >= JOURNAL_WIRE_VERSION);
         if !(is_single_seed && is_replica_set) {
             return Ok(seed);
         }
@@ -194,7 +201,11 @@ impl Deployment {
     /// The write concern of the connection string, which the driver does not add to raw commands.
     pub(crate) fn write_concern(&self) -> Result<Option<Document>, Error> {
         let concern = self.client.write_concern().map(bson::serialize_to_document).transpose()?;
-        Ok(concern.filter(|concern| !concern.is_empty()))
+        let mut concern = concern.unwrap_or_default();
+        if self.needs_journal && !concern.contains_key("j") {
+            concern.insert("j", true);
+        }
+        Ok(Some(concern).filter(|concern| !concern.is_empty()))
     }
 
     /// Opens a cursor with the connection string's read preference. A `batch_size` of 0 leaves the
