@@ -212,6 +212,10 @@ def test_kills(directory: pathlib.Path, minio: Minio, new_site: Callable[..., Si
     assert f"{corrupt.name} is damaged: the checksum" in error_of(lambda: ottla("backup", "verify", url))
     assert f"{missing.name} is damaged: it is missing" in error_of(lambda: ottla("backup", "verify", url))
     assert "is damaged" in error_of(lambda: new.ottla("backup", "restore", url, "--topic", "large=copy", "--execute"))
+    # The unfinished topic stays closed to consumers until its gate is removed.
+    settings = ("kafka-configs", "--bootstrap-server", new.bootstrap, "--topic", "copy")
+    assert "max.message.bytes=0" in ottla(*settings, "--describe")
+    ottla(*settings, "--alter", "--delete-config", "max.message.bytes,retention.bytes")
     [partial] = new.read("copy")
     assert partial == records[0][:len(partial)] and len(partial) < len(records[0])
 
