@@ -21,7 +21,7 @@ use crate::support::{
     LIMIT, PRODUCE, TOPIC, on_three_hosts, produce_request, start_in, start_together,
 };
 
-type Settings = &'static [(&'static str, &'static str)];
+pub(crate) type Settings = &'static [(&'static str, &'static str)];
 
 const SETTINGS: Settings = &[
     ("controller.quorum.voters", "1@n1:9093,2@n2:9093,3@n3:9093"),

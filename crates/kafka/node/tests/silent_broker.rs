@@ -16,7 +16,7 @@ use wire::messages::{
 };
 use wire::{Bytes, ErrorCode, Str};
 
-use crate::coordinators::{client_of, consumer_config, record, start_node, values};
+use crate::coordinators::{Settings, client_of, consumer_config, record, start_node, values};
 use crate::support::{TOPIC, start_together};
 
 const ALL: &str = "n1:9092,n2:9092,n3:9092";
@@ -45,11 +45,15 @@ fn with_each_victim(test: impl AsyncFn(&World<'_>)) {
 }
 
 fn with_victim(victim: i32, test: impl AsyncFn(&World<'_>)) {
+    with_settings(victim, &[], test);
+}
+
+fn with_settings(victim: i32, settings: Settings, test: impl AsyncFn(&World<'_>)) {
     let sim = Sim::new(victim.unsigned_abs().into());
     let hosts = ["n1", "n2", "n3"].map(|name| sim.node(name));
     let (user, other) = (sim.node("user"), sim.node("observer"));
     sim.block_on(async {
-        let start = |env, id| async move { start_node(&env, id, &[]).await };
+        let start = |env, id| async move { start_node(&env, id, settings).await };
         let _nodes = start_together(&hosts, start).await;
         let env = user.start();
         let observer = client_of(&other.start(), &format!("n{}:9092", victim % 3 + 1));
@@ -370,8 +374,18 @@ fn a_request_follows_a_leader_that_moves_without_a_fencing() {
 }
 
 #[test]
-fn an_isolated_coordinator_confirms_only_members_that_nobody_evicts() {
-    with_each_victim(async |world| {
+fn an_isolated_coordinator_rejects_the_heartbeats_of_built_in_members() {
+    (1..=3).for_each(|victim| isolate_coordinator(victim, &[], ErrorCode::NotCoordinator));
+}
+
+#[test]
+fn an_isolated_coordinator_without_other_replicas_accepts_all_heartbeats() {
+    isolate_coordinator(1, &[("offsets.topic.replication.factor", "1")], ErrorCode::None);
+}
+
+/// Checks the responses to a client's member and to a built-in one, which then gets `isolated`.
+fn isolate_coordinator(victim: i32, settings: Settings, isolated: ErrorCode) {
+    with_settings(victim, settings, async |world| {
         let (cluster, mut members) = (&world.cluster, Vec::new());
         let mut groups = (0..).map(|number| Str::from(format!("g{number}")));
         for node_id in [None, Some(world.victim % 3 + 1)] {
@@ -393,8 +407,7 @@ fn an_isolated_coordinator_confirms_only_members_that_nobody_evicts() {
             }
             members.push((consumer, connection));
         }
-        for (is_cut_off, built_in) in [(false, ErrorCode::None), (true, ErrorCode::NotCoordinator)]
-        {
+        for (is_cut_off, built_in) in [(false, ErrorCode::None), (true, isolated)] {
             if is_cut_off {
                 world.hosts.iter().for_each(|host| world.cut_from_victim(host));
                 world.env.sleep(10 * SECOND).await;

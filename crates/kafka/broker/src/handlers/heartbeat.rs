@@ -1,12 +1,13 @@
 //! Heartbeat (kafka-semantics 104).
 
 use coordination::Error;
-use group::Heartbeat;
+use group::{GROUP_TOPIC, Heartbeat};
 use wire::ErrorCode;
 use wire::messages::{HeartbeatRequest, HeartbeatResponse};
 
 use crate::error_map;
 use crate::request::Request;
+use crate::state::Broker;
 
 /// Handles the heartbeat of a member of a classic group.
 pub(crate) async fn handle(request: Request, message: HeartbeatRequest) -> HeartbeatResponse {
@@ -27,7 +28,16 @@ pub(crate) async fn handle(request: Request, message: HeartbeatRequest) -> Heart
         Err(Error::CoordinatorLoadInProgress) if !is_built_in => ErrorCode::None,
         Err(error) => error_map::coordination(error),
     };
-    let is_unsure = is_built_in && request.broker.replicas.are_isolated();
+    let is_unsure = is_built_in && may_be_replaced(&request.broker, &group_id);
     let error = if is_unsure { ErrorCode::NotCoordinator } else { error };
     HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() }
+}
+
+/// Whether another broker can have become the group's coordinator without this one knowing.
+fn may_be_replaced(broker: &Broker, group_id: &str) -> bool {
+    broker.replicas.are_isolated() && {
+        let image = broker.image();
+        let shard = image.topics.partition(GROUP_TOPIC, broker.groups.partition_for(group_id));
+        shard.is_none_or(|shard| shard.replicas.len() > 1)
+    }
 }
