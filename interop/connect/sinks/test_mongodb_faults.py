@@ -2,6 +2,7 @@
 
 import json
 import signal
+from pathlib import Path
 from typing import Any
 
 import pymongo
@@ -10,7 +11,7 @@ import secure
 from mongo_servers import DEBEZIUM, SINK, SINK_CLASSES, SOURCE, STRINGS, Proxy, ReplicaSet, read
 from sink_run import Run, send
 
-from harness import databases, servers
+from harness import databases, install, servers
 from harness.waiting import until
 from harness.worker import Worker, strings
 
@@ -216,9 +217,34 @@ def test_blame(run: Run, replica_set: ReplicaSet) -> None:
     one.stop()
 
 
-def test_standalone_crash(run: Run) -> None:
+class Mongo6(databases.Mongo):
+    """The last version that can run without a journal."""
+
+    @staticmethod
+    def programs() -> Path:
+        return install.conda("mongodb=6.0.12") / "bin"
+
+
+class WithoutJournal(Mongo6):
+    def command(self) -> list[object]:
+        return [*super().command(), "--nojournal"]
+
+
+def test_standalone_without_journal(run: Run) -> None:
+    """It rejects `j: true` as the in-memory engine does."""
+    uri = f"mongodb://127.0.0.1:{run.start(WithoutJournal).port}"
+    client: pymongo.MongoClient[Any] = pymongo.MongoClient(uri)
+    with pytest.raises(pymongo.errors.OperationFailure, match="'j' option"):
+        client.out.command("insert", "probe", documents=[{}], writeConcern={"j": True})
+    send(run.broker.bootstrap, "volatile", [("0", '{"n": 0}'), ("0", '{"n": 1}')])
+    one = run.worker("ottla", "volatile", {"sink": sink("volatile", uri, **{"max.batch.size": 1})})
+    one.wait(lambda: [it["n"] for it in client.out.volatile.find()] == [0, 1])
+
+
+@pytest.mark.parametrize("version", [databases.Mongo, Mongo6])
+def test_standalone_crash(run: Run, version: type[databases.Mongo]) -> None:
     """The server is killed as soon as a write is visible, which can be before it is in the journal."""
-    server = run.start(databases.Mongo)
+    server = run.start(version)
     uri = f"mongodb://127.0.0.1:{server.port}"
     client: pymongo.MongoClient[Any] = pymongo.MongoClient(uri)
     send(run.broker.bootstrap, "crash", [("0", '{"_id": 0}')])

@@ -1,8 +1,10 @@
 //! A lazily created client of a deployment, and commands with a time limit.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bson::{Document, RawDocumentBuf, doc};
+use bson::{Document, RawDocumentBuf, cstr, doc};
 use connector::Report;
 use env::Env;
 use futures_util::StreamExt;
@@ -20,8 +22,6 @@ const SELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Applies unless the connection string has `socketTimeoutMS`.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
-/// MongoDB 6.1 and later always have a journal. A server without one rejects the option `j`.
-const JOURNAL_WIRE_VERSION: i32 = 18;
 
 pub(crate) struct Connection {
     env: Env,
@@ -37,7 +37,7 @@ pub(crate) struct Deployment {
     /// Whether the client talks only to the seed, because the members' names are unreachable.
     is_pinned: bool,
     /// A standalone server acknowledges what is only in memory, even for `w=majority`.
-    needs_journal: bool,
+    needs_journal: Arc<AtomicBool>,
     pub(crate) has_retryable_writes: bool,
 }
 
@@ -107,7 +107,7 @@ impl Connection {
                 client,
                 timeout,
                 is_pinned: false,
-                needs_journal: false,
+                needs_journal: Arc::default(),
                 has_retryable_writes: false,
             })
         };
@@ -127,8 +127,7 @@ impl Connection {
         let is_replica_set = hello.contains_key("setName");
         let is_cluster = is_replica_set || hello.get_str("msg").is_ok_and(|msg| msg == "isdbgrid");
         seed.has_retryable_writes = retries && is_cluster;
-        seed.needs_journal = !is_cluster
-            && hello.get_i32("maxWireVersion").is_ok_and(|it| it >= JOURNAL_WIRE_VERSION);
+        seed.needs_journal.store(!is_cluster, Ordering::Relaxed);
         if !(is_single_seed && is_replica_set) {
             return Ok(seed);
         }
@@ -180,7 +179,7 @@ impl Deployment {
         self.raw_command(database, RawDocumentBuf::try_from(&command)?, None).await
     }
 
-    pub(crate) async fn raw_command(
+    async fn raw_command(
         &self,
         database: &str,
         command: RawDocumentBuf,
@@ -198,14 +197,32 @@ impl Deployment {
         Ok(self.client.start_session().await?)
     }
 
-    /// The write concern of the connection string, which the driver does not add to raw commands.
-    pub(crate) fn write_concern(&self) -> Result<Option<Document>, Error> {
+    /// Runs a command with the write concern of the connection string, which the driver does not add
+    /// to raw commands.
+    pub(crate) async fn write(
+        &self,
+        database: &str,
+        mut command: RawDocumentBuf,
+        session: Option<&mut ClientSession>,
+    ) -> Result<Document, Error> {
         let concern = self.client.write_concern().map(bson::serialize_to_document).transpose()?;
-        let mut concern = concern.unwrap_or_default();
-        if self.needs_journal && !concern.contains_key("j") {
+        let concern = concern.unwrap_or_default();
+        if self.needs_journal.load(Ordering::Relaxed) && !concern.contains_key("j") {
+            let (mut command, mut concern) = (command.clone(), concern.clone());
             concern.insert("j", true);
+            command.append(cstr!("writeConcern"), RawDocumentBuf::try_from(concern)?);
+            match self.raw_command(database, command, None).await {
+                // The server has no journal, and has written nothing.
+                Err(error) if error.rejects_option("'j' option") => {
+                    self.needs_journal.store(false, Ordering::Relaxed);
+                }
+                result => return result,
+            }
         }
-        Ok(Some(concern).filter(|concern| !concern.is_empty()))
+        if !concern.is_empty() {
+            command.append(cstr!("writeConcern"), RawDocumentBuf::try_from(concern)?);
+        }
+        self.raw_command(database, command, session).await
     }
 
     /// Opens a cursor with the connection string's read preference. A `batch_size` of 0 leaves the

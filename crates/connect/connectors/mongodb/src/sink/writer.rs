@@ -168,9 +168,6 @@ impl Writer {
         database: &str,
         mut command: RawDocumentBuf,
     ) -> Result<Document, Error> {
-        if let Some(concern) = deployment.write_concern()? {
-            command.append(cstr!("writeConcern"), RawDocumentBuf::try_from(concern)?);
-        }
         // The database `local` is not replicated, and has no retryable writes.
         if deployment.has_retryable_writes && database != "local" {
             command.append(cstr!("txnNumber"), self.transaction_number);
@@ -178,7 +175,7 @@ impl Writer {
                 self.session = Some(deployment.session().await?);
             }
         }
-        deployment.raw_command(database, command, self.session.as_mut()).await
+        deployment.write(database, command, self.session.as_mut()).await
     }
 }
 
