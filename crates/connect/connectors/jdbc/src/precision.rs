@@ -4,8 +4,6 @@ use crate::cell::Cell;
 use crate::dialect::Dialect;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
-/// A float of 64 bits has every integer below this.
-const EXACT_MAX: f64 = (1_u64 << 53) as f64;
 
 /// The finest values that a column keeps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,10 +43,16 @@ impl Precision {
         if self != Self::Places(0) {
             return cell;
         }
-        let is_whole = |number: f64| number.fract() == 0.0 && number.abs() < EXACT_MAX;
+        // Beyond its mantissa, a float's exact value differs from the digits that it is written with.
+        let is_whole =
+            |number: f64, bits: u32| number.fract() == 0.0 && number.abs() < (1_u64 << bits) as f64;
         match cell {
-            Cell::Float32(number) if is_whole(number.into()) => Cell::Integer(number as i64),
-            Cell::Float64(number) if is_whole(number) => Cell::Integer(number as i64),
+            Cell::Float32(number) if is_whole(number.into(), f32::MANTISSA_DIGITS) => {
+                Cell::Integer(number as i64)
+            }
+            Cell::Float64(number) if is_whole(number, f64::MANTISSA_DIGITS) => {
+                Cell::Integer(number as i64)
+            }
             Cell::Decimal(text) => match text.trim_end_matches('0').strip_suffix('.') {
                 Some(whole) => Cell::Decimal(whole.to_owned()),
                 None => Cell::Decimal(text),
@@ -109,6 +113,7 @@ mod tests {
             ("integer", Cell::Float64(-2.0), Cell::Integer(-2)),
             ("integer", Cell::Float64(2.5), Cell::Float64(2.5)),
             ("bigint", Cell::Float64(1e300), Cell::Float64(1e300)),
+            ("numeric(20,0)", Cell::Float32(1e11), Cell::Float32(1e11)),
             ("bigint", decimal("200.00"), decimal("200")),
             ("bigint", decimal("200"), decimal("200")),
             ("bigint", decimal("200.01"), decimal("200.01")),
