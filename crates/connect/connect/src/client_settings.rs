@@ -16,7 +16,7 @@ const BATCH_SIZE: usize = 128 << 10;
 /// `buffer.memory` unless somebody sets it or allows large records: room for more batches than are on
 /// their way at a time. What waits there only makes the worker larger.
 const BUFFER_MEMORY: usize = 8 << 20;
-/// A sink's lease must lapse before its broker can be fenced, and each heartbeat renews it.
+/// Each heartbeat renews a sink's lease, which should be no longer than it takes to fence its broker.
 const SINK_HEARTBEAT_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
 /// What a client is for; its settings have a prefix for each.

@@ -15,8 +15,7 @@ const GRACE: Duration = Duration::from_millis(1500);
 /// How long work that has not begun waits for a renewal. Its caller may have to stop meanwhile.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// Holds while the coordinator has confirmed a generation's member a moment ago. Each successful
-/// heartbeat renews it, and it ends with the generation.
+/// Holds for a short time after each successful heartbeat, and ends with the generation.
 #[derive(Debug, Clone)]
 pub struct AssignmentLease {
     env: Env,

@@ -6,8 +6,8 @@ use connector::Error;
 
 use super::Context;
 
-const UNCONFIRMED: &str = "the group's coordinator does not confirm that the task still has its \
-    partitions; the task writes nothing until it does";
+const NO_HEARTBEAT: &str = "heartbeats to the group coordinator fail, so the task may have lost its \
+    partitions; it writes nothing until one succeeds";
 
 /// Why an instance of a sink cannot go on.
 pub(super) enum Halt {
@@ -36,7 +36,7 @@ impl Context {
         match lease.run(call).await {
             Ok(result) => Ok(Some(result)),
             Err(Lapse::BeforeStart) => {
-                self.waits(UNCONFIRMED.to_owned()).await;
+                self.waits(NO_HEARTBEAT.to_owned()).await;
                 Ok(None)
             }
             Err(Lapse::Midway) => {
