@@ -103,6 +103,8 @@ fn no_seed_that_once_failed_breaks_an_invariant() {
     succeeds(sim(&["--tiered", "--seed", "1331"]));
     // Chunks of replaced segments held up the queue of a full cache.
     succeeds(sim(&["--tiered", "--seed", "1606"]));
+    // Records were deleted again while a replica fetched them, and left a gap inside its segment.
+    succeeds(sim(&["--undo", "--seed", "242"]));
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub struct Refill {
     settings: Arc<LogSettings>,
     epochs: LeaderEpochs,
     range: MissingRange,
-    /// Whether no segment precedes the range, so that the first batch may begin below it.
+    /// Whether the new segment starts the log, so that its first batch may begin below the range.
     is_log_start: bool,
     base_offset: i64,
     next_offset: i64,
@@ -53,12 +53,14 @@ impl Log {
     /// Begins to fill the first missing range.
     pub fn refill(&self) -> Option<Refill> {
         let range = self.missing().next()?.clone();
-        let is_log_start = range.offsets.start < self.first_segment_base_offset();
         let next_offset = range.offsets.start.max(self.log_start_offset());
         let segment = self.shared.segments.load().starting_at(range.offsets.start).first().cloned();
+        let replaced = segment.filter(|it| it.base_offset == range.offsets.start);
+        // The segment must not span removed offsets: a restore would not see that they are missing.
+        let is_log_start = range.offsets.start < self.first_segment_base_offset()
+            || (range.offsets.start < next_offset && replaced.is_none());
         Some(Refill {
-            damaged: segment
-                .filter(|it| it.base_offset == range.offsets.start && range.source.is_none()),
+            damaged: replaced.filter(|_| range.source.is_none()),
             home: self.home().clone(),
             settings: self.settings.clone(),
             epochs: self.epochs.clone(),

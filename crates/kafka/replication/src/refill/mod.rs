@@ -234,7 +234,20 @@ impl Replicas {
         }
         let (is_overdue, mut bytes) = (self.env().now() >= wait.since + PEER_TIMEOUT, 0);
         while let Some(wanted) = refill.wanted() {
-            match peers.best_offer(&refill, wanted.start, is_overdue).await {
+            let offer = peers.best_offer(&refill, wanted.start, is_overdue).await;
+            // Records that were removed meanwhile can be restored again, so they must not become a
+            // gap inside a segment. The next attempt begins at the new log start.
+            if offer.skips(wanted.start) && peers.fence.is_some() && !is_overdue {
+                let start = if peers.leader == self.node_id {
+                    Some(partition.lock().log.log_start_offset())
+                } else {
+                    peers.log_start(peers.leader).await
+                };
+                if start.is_none_or(|start| start > wanted.start) {
+                    return Ok(false);
+                }
+            }
+            match offer {
                 Offer::Unknown | Offer::Behind
                     if is_overdue && (bytes == 0 || refill.range().source.is_some()) =>
                 {

@@ -40,6 +40,11 @@ pub(super) enum Offer {
 }
 
 impl Offer {
+    /// Whether taking the offer gives up the record at `offset`.
+    pub(super) fn skips(&self, offset: i64) -> bool {
+        matches!(self, Self::Batches { .. } | Self::Nothing) && self.first_offset() > offset
+    }
+
     fn first_offset(&self) -> i64 {
         if let Self::Batches { first_offset, .. } = self { *first_offset } else { i64::MAX }
     }
