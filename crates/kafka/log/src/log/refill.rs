@@ -57,8 +57,9 @@ impl Log {
         let segment = self.shared.segments.load().starting_at(range.offsets.start).first().cloned();
         let replaced = segment.filter(|it| it.base_offset == range.offsets.start);
         // The segment must not span removed offsets: a restore would not see that they are missing.
+        // A tiered log keeps its start, since remote storage may have what no replica has.
         let is_log_start = range.offsets.start < self.first_segment_base_offset()
-            || (range.offsets.start < next_offset && replaced.is_none());
+            || (range.offsets.start < next_offset && replaced.is_none() && !self.settings.tiered);
         Some(Refill {
             damaged: replaced.filter(|_| range.source.is_none()),
             home: self.home().clone(),
