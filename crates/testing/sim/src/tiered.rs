@@ -63,6 +63,8 @@ pub(crate) fn with_store(mut plan: Plan) -> Plan {
         ("rlmm.config.remote.log.metadata.topic.replication.factor", replicas),
     ];
     plan.server.extend(settings.map(|(name, value)| (name, value.to_owned())));
+    // The trash keeps deleted remote segments, and must release them before the store is checked.
+    plan.server.push(("trash.retention.ms", "10000".to_owned()));
     let is_cluster = plan.is_cluster();
     for (nth, topic) in plan.topics.iter_mut().enumerate() {
         if is_cluster && random.chance(1, 3) {
