@@ -240,15 +240,15 @@ impl ControllerTask {
             active.append(decision.records, decision.is_atomic).await?;
         }
         if self.timers.is_balance_due(now) {
-            let decision = active.machine.balance_leaders();
+            let decision = active.machine.balance_leaders(self.stopwatch.at(now));
             let is_more = elect(active, decision).await?;
-            active.machine.forget_returning();
+            active.machine.forget_returning(self.stopwatch.at(now));
             self.timers.balanced(now, is_more);
         }
         if active.machine.is_anyone_returning()
             && self.timers.next_return().is_some_and(|at| now >= at)
         {
-            let decision = active.machine.return_leaders();
+            let decision = active.machine.return_leaders(self.stopwatch.at(now));
             let is_more = elect(active, decision).await?;
             self.timers.returned(now, is_more);
         }

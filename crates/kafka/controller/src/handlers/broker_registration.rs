@@ -23,7 +23,17 @@ impl Handle {
         let registered = match from_wire(context, &request, own_id) {
             Ok(request) => {
                 let register = move |ctx: &mut Context<'_>| {
-                    ctx.machine.register_broker(&request, ctx.quorum, ctx.arrived)
+                    let decision =
+                        ctx.machine.register_broker(&request, ctx.quorum, ctx.arrived)?;
+                    let id = request.broker_id;
+                    if let seconds @ 1.. = ctx.machine.leadership_delay_ms(id, ctx.arrived) / 1_000
+                    {
+                        tracing::warn!(
+                            "broker {id} crashes in a loop; its leaderships return in {seconds} s \
+                             at the earliest"
+                        );
+                    }
+                    Ok(decision)
                 };
                 self.ask(None, register).await
             }

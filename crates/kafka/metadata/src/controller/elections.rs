@@ -6,7 +6,7 @@ use wire::Str;
 
 use super::error::{Error, Reason, Result};
 use super::partition_change::{Election, PartitionChange};
-use super::{ByTopic, Controller, Decision, check_record_count};
+use super::{ByTopic, Controller, Decision, Millis, check_record_count};
 use crate::image::{Partition, Topic};
 use wire::stored::metadata::{MetadataRecord, PartitionChangeRecord};
 
@@ -123,8 +123,21 @@ impl Controller {
 
     /// Moves leadership to preferred replicas. The response is true if another round may be needed
     /// (kafka-semantics 61).
-    pub fn balance_leaders(&self) -> Decision<bool> {
-        self.elections(|partition| !partition.has_preferred_leader(), |_| Some(Election::Preferred))
+    pub fn balance_leaders(&self, now: Millis) -> Decision<bool> {
+        let selects = |partition: &Partition| {
+            !partition.has_preferred_leader()
+                && partition.replicas.first().is_none_or(|id| !self.is_delayed(*id, now))
+        };
+        self.elections(selects, |_| Some(Election::Preferred))
+    }
+
+    /// How long a broker that crashes in a loop still waits for its leaderships.
+    pub fn leadership_delay_ms(&self, id: i32, now: Millis) -> Millis {
+        self.crash_loops.delay_left_ms(id, now)
+    }
+
+    fn is_delayed(&self, id: i32, now: Millis) -> bool {
+        self.leadership_delay_ms(id, now) > 0
     }
 
     /// Tells whether an active broker has restarted in order and waits for its leaderships.
@@ -132,10 +145,11 @@ impl Controller {
         self.heartbeats.returning().iter().any(|id| self.image.cluster.is_active(*id))
     }
 
-    /// Forgets who has restarted: a round of balancing has just dealt with all brokers.
-    pub fn forget_returning(&mut self) {
+    /// Forgets who has restarted: a round of balancing has just dealt with all brokers that are not
+    /// delayed.
+    pub fn forget_returning(&mut self, now: Millis) {
         for id in self.heartbeats.returning().clone() {
-            self.heartbeats.set_returning(id, false);
+            self.heartbeats.set_returning(id, self.is_delayed(id, now));
         }
     }
 
@@ -145,11 +159,13 @@ impl Controller {
     /// Apache Kafka leaves this to the next round of balancing, minutes later. Until then the other
     /// brokers carry the load, and a restart of all nodes one after the other leaves the last one
     /// without leaderships.
-    pub fn return_leaders(&mut self) -> Decision<bool> {
-        let lagging = self.lagging_brokers();
-        let is_back = |id: &i32| self.image.cluster.is_active(*id) && !lagging.contains(id);
-        let back: BTreeSet<i32> =
-            self.heartbeats.returning().iter().copied().filter(is_back).collect();
+    pub fn return_leaders(&mut self, now: Millis) -> Decision<bool> {
+        let mut back = self.heartbeats.returning().clone();
+        back.retain(|id| self.image.cluster.is_active(*id) && !self.is_delayed(*id, now));
+        if !back.is_empty() {
+            let lagging = self.lagging_brokers();
+            back.retain(|id| !lagging.contains(id));
+        }
         if back.is_empty() {
             return Decision::of(Vec::new(), false);
         }

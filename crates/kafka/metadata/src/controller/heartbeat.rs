@@ -87,6 +87,9 @@ impl Controller {
         let broker = Arc::clone(self.check_broker_epoch(id, request.broker_epoch)?);
         let now = self.heartbeats.last_contact(id, broker.epoch).unwrap_or(0);
         let is_first = self.log_reports.note(id, request.log_reports.as_deref(), now);
+        if request.want_shut_down {
+            self.crash_loops.note_shutdown(id);
+        }
         let state = self.heartbeats.broker(id);
         let current = state.map_or(BrokerControlState::Fenced, BrokerControlState::of);
         let next = self.next_control_state(request, &broker, current);

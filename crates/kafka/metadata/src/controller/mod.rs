@@ -10,6 +10,7 @@ mod alter_partition;
 mod alter_reassignments;
 mod client_quotas;
 mod configs;
+mod crash_loops;
 mod create_partitions;
 mod create_topics;
 mod decision;
@@ -82,6 +83,7 @@ pub use update_features::{
 use crate::MetadataVersion;
 use crate::error::ReplayError;
 use crate::image::{Image, Replayed};
+use crash_loops::CrashLoops;
 use heartbeats::Heartbeats;
 use unclean_recovery::LogReports;
 use wire::stored::metadata::MetadataRecord;
@@ -120,6 +122,7 @@ pub struct Controller {
     heartbeats: Heartbeats,
     log_reports: LogReports,
     recoveries: BTreeMap<i32, degradation::Recovery>,
+    crash_loops: CrashLoops,
 }
 
 impl Controller {
@@ -143,6 +146,7 @@ impl Controller {
             heartbeats,
             log_reports: LogReports::default(),
             recoveries: BTreeMap::new(),
+            crash_loops: CrashLoops::default(),
         }
     }
 

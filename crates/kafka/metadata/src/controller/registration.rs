@@ -98,6 +98,10 @@ impl Controller {
             self.heartbeats.remove(id);
             // One that has crashed may do so again: it waits for the next round of balancing.
             self.heartbeats.set_returning(id, is_clean);
+            // `is_clean` only says that no record was lost, which may be true after a crash too.
+            if let Some(old) = &existing {
+                self.crash_loops.note_restart(id, old.in_controlled_shutdown, now);
+            }
         }
         self.heartbeats.register(id, record.fenced);
         let epoch = record.broker_epoch;

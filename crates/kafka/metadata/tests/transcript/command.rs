@@ -159,11 +159,11 @@ pub(crate) fn run(world: &mut World, line: &str) -> Vec<String> {
         "grow" => grow(world, &words),
         "elect" => elect(world, &words),
         "balance" => {
-            let decision = world.controller.balance_leaders();
+            let decision = world.controller.balance_leaders(world.now);
             world.decide(Ok(decision), |more| vec![format!("more={more}")])
         }
         "return-leaders" => {
-            let decision = world.controller.return_leaders();
+            let decision = world.controller.return_leaders(world.now);
             world.decide(Ok(decision), |more| vec![format!("more={more}")])
         }
         "elect-unclean" => {
