@@ -50,15 +50,17 @@ def degraded(cluster: LocalCluster[Ottla]) -> dict[int, str]:
 class Ledger:
     """Creates a topic, and writes records with unique keys to it with `acks=all`."""
 
-    def __init__(self, bootstrap: str, topic: str) -> None:
+    def __init__(self, bootstrap: str, topic: str, replicas: list[list[int]] = REPLICAS) -> None:
+        """`replicas` assigns six partitions, and includes the last broker of the cluster."""
         self.topic, self.numbers = topic, itertools.count()
         self.client = {"bootstrap.servers": bootstrap, "logger": QUIET, "reconnect.backoff.max.ms": 500}
         self.acknowledged: list[list[bytes]] = [[] for _ in PARTITIONS]
         self.errors: list[KafkaError] = []
         self.admin = AdminClient(self.client)
-        until("three brokers", lambda: len(self.admin.list_topics(timeout=TIMEOUT_SECONDS).brokers) == 3)
+        brokers = max(map(max, replicas))
+        until("all brokers", lambda: len(self.admin.list_topics(timeout=TIMEOUT_SECONDS).brokers) == brokers)
         config = {"min.insync.replicas": "2", "segment.bytes": str(MIB)}
-        new = NewTopic(topic, len(REPLICAS), replica_assignment=REPLICAS, config=config)
+        new = NewTopic(topic, len(replicas), replica_assignment=replicas, config=config)
         self.admin.create_topics([new])[topic].result(TIMEOUT_SECONDS)
         self.wait_until_in_sync()
         self.producer = Producer({**self.client, "enable.idempotence": True, "allow.auto.create.topics": False})

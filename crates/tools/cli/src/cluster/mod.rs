@@ -36,6 +36,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub enum NodesCommand {
     /// Lists the nodes with their state, quorum role, leader count and lagging replicas. This is
     /// the default command.
+    ///
+    /// The exit code is 1 if the cluster has no quorum.
     #[command(aliases = ["info", "metadata"])]
     List,
     /// Checks which nodes can be stopped now without affecting clients, for a rolling restart.

@@ -1,10 +1,14 @@
 //! `ottla cluster`: the nodes, who leads, who lags and why.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use client_core::{Admin, LogDirs, Quorum};
+use client_core::{Admin, Cluster, LogDirs, Quorum};
+use futures_util::future::join_all;
 use kafka_tools::error::Error;
+use tokio::time::timeout_at;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
+use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::{ErrorCode, Str};
 
 use super::super::show::{Cell, Tint, bytes, number, titled_table};
@@ -25,6 +29,13 @@ const COLUMNS: [(&str, &str); 9] = [
 /// Where the column `health` is, while a broker is demoted or degraded.
 const HEALTH_COLUMN: usize = 4;
 
+/// Longer than the election of a controller.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(8);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+const NO_QUORUM: &str = "the cluster has no quorum: no broker reaches an active controller, so no \
+    leader fails over and no topic can change. Start a majority of the voters; if they are lost, see \
+    `ottla recover-quorum --help`";
+
 /// The partitions of a broker.
 #[derive(Debug, Default)]
 struct Replicas {
@@ -36,8 +47,15 @@ struct Replicas {
 
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let cluster = context.admin.describe_cluster(true).await?;
-    // Servers before Kafka 3.3 do not know the request.
-    let quorum = context.admin.describe_quorum().await.ok();
+    let deadline = context.env.now() + QUORUM_TIMEOUT;
+    let quorum = timeout_at(deadline, context.admin.describe_quorum()).await.ok();
+    // Other errors come from a server before Kafka 3.3, or from a missing permission.
+    let is_unanswered =
+        quorum.as_ref().is_none_or(|it| it.as_ref().is_err_and(client_core::Error::may_pass));
+    if is_unanswered && !health::has_controller(context.admin.cluster()).await {
+        return Box::pin(without_quorum(context, &cluster)).await;
+    }
+    let quorum = quorum.and_then(Result::ok);
     let mut replicas = replicas_by_broker(&context.admin).await?;
     let running = cluster.brokers.iter().filter(|it| !it.is_fenced).map(|it| it.broker_id);
     let running: Vec<i32> = running.collect();
@@ -54,16 +72,11 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             None => why_it_lags(&context.admin, broker, &own.lagging).await,
         };
         let lagging = Cell::Number(own.lagging.len() as i64);
-        let state = if broker.is_fenced {
-            Cell::from("down").tinted(Some(Tint::Bad))
-        } else {
-            Cell::from("up").tinted(Some(Tint::Good))
-        };
         let mut row = vec![
             Cell::Number(broker.broker_id.into()),
             Cell::Text(format!("{}:{}", broker.host, broker.port)),
             broker.rack.as_ref().map_or(Cell::Unknown, |rack| Cell::from(&**rack)),
-            state,
+            state(!broker.is_fenced),
             quorum
                 .as_ref()
                 .map_or(Cell::Unknown, |quorum| part_in_quorum(quorum, broker.broker_id)),
@@ -88,6 +101,53 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     }
     titled_table(context, &columns, rows)?;
     super::balancer::summarize(context).await
+}
+
+/// Without an active controller, nothing fences a broker or elects a leader. So the metadata is
+/// stale, and only a response shows that a broker is up.
+async fn without_quorum(
+    context: &mut Context<'_>,
+    cluster: &DescribeClusterResponse,
+) -> Result<(), Error> {
+    // The request about the quorum still holds up its connection.
+    let admin = Admin::new(&Cluster::new(&context.env, context.admin.cluster().config().clone()));
+    let replicas = replicas_by_broker(&admin).await.unwrap_or_default();
+    let probes = cluster.brokers.iter().map(|it| responds(&admin, it.broker_id));
+    let responses = join_all(probes).await;
+    let rows = cluster.brokers.iter().zip(responses).map(|(broker, is_up)| {
+        let own = replicas.get(&broker.broker_id);
+        let why = if is_up { "has no active controller" } else { "does not respond" };
+        vec![
+            Cell::Number(broker.broker_id.into()),
+            Cell::Text(format!("{}:{}", broker.host, broker.port)),
+            broker.rack.as_ref().map_or(Cell::Unknown, |rack| Cell::from(&**rack)),
+            state(is_up),
+            Cell::Unknown,
+            Cell::Number(own.map_or(0, |it| it.leads)),
+            Cell::Number(own.map_or(0, |it| it.lagging.len() as i64)),
+            Cell::from(why),
+            Cell::from(&*cluster.cluster_id),
+        ]
+    });
+    titled_table(context, &COLUMNS, rows.collect())?;
+    Err(Error::Refused(NO_QUORUM.to_owned()))
+}
+
+async fn responds(admin: &Admin, broker: i32) -> bool {
+    let probe = async {
+        let connection = admin.cluster().broker(broker).await?;
+        connection.call(&DescribeClusterRequest::default()).await
+    };
+    let deadline = admin.cluster().env().now() + PROBE_TIMEOUT;
+    matches!(timeout_at(deadline, probe).await, Ok(Ok(_)))
+}
+
+fn state(is_up: bool) -> Cell {
+    if is_up {
+        Cell::from("up").tinted(Some(Tint::Good))
+    } else {
+        Cell::from("down").tinted(Some(Tint::Bad))
+    }
 }
 
 async fn replicas_by_broker(admin: &Admin) -> Result<BTreeMap<i32, Replicas>, Error> {
