@@ -287,6 +287,8 @@ pub(super) const STEPS: &[Step] = &[
     suite("balancing", "cluster/test_balancing.py", "balancer reassignment node").takes(3),
     suite("runbooks", "cluster/test_runbooks.py", "node crates/ottla/src/ docs/guide/runbooks.md").takes(10),
     suite("disks", "cluster/test_disks.py", "node cli docs/guide/runbooks.md").takes(7),
+    suite("trash-space", "cluster/test_trash_space.py", "log node cli docs/guide/runbooks.md").takes(4),
+    suite("crashes", "cluster/test_crashes.py", "node cli").takes(2),
     suite("overloaded-brokers", "cluster/test_overload.py", "node").takes(11),
     suite("transactions", "cluster/test_transactions.py", "node").takes(4).seeded(1, "--seed={to}"),
     suite("history", "cluster/test_history.py", "node cli").takes(7).seeded(1, "HISTORY_SEED={to}"),

@@ -172,6 +172,9 @@ pub mod tag {
     /// DeleteTopics, empty: the trash holds the topic until it is restored, or it is not deleted. The
     /// request has both its name and its ID, which a controller without a trash rejects.
     pub const HOLD_IN_TRASH: u32 = 10_183;
+    /// DescribeLogDirs: empty in a request. Each directory of the response has the bytes of its trash,
+    /// as a big-endian `u64`.
+    pub const TRASH_BYTES: u32 = 10_188;
     /// DescribeCluster and DeleteTopics: the removed records in the trash.
     pub const TRASHED_RECORDS: u32 = 10_190;
 }

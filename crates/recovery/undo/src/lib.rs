@@ -10,6 +10,7 @@ mod shown;
 mod spans;
 mod step;
 mod topics;
+mod unrestorable;
 
 use client_core::BoxFuture;
 use web::client::{ClientRequest, ClientResponse};
@@ -17,6 +18,7 @@ use web::client::{ClientRequest, ClientResponse};
 pub use self::list::{Listing, list};
 pub use self::plan::{Options, Plan, plan};
 pub use self::shown::{ShownChange, ShownEntry};
+pub use self::unrestorable::Unrestorable;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

@@ -23,6 +23,9 @@ pub struct ShownChange {
     pub what: String,
     pub old: Option<String>,
     pub new: Option<String>,
+    /// Why the trash cannot bring back a deleted topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unrestorable: Option<&'static str>,
 }
 
 impl ShownEntry {
@@ -37,7 +40,12 @@ impl ShownEntry {
             {
                 let scope = it.scope.map(|scope| format!(" on {scope}")).unwrap_or_default();
                 let what = format!("role {} of {}{scope}", it.role, it.principal);
-                changes.push(ShownChange { what, old: first.old.clone(), new: first.new.clone() });
+                changes.push(ShownChange {
+                    what,
+                    old: first.old.clone(),
+                    new: first.new.clone(),
+                    unrestorable: None,
+                });
             }
         }
         changes.extend(others.into_iter().map(ShownChange::of));
@@ -77,7 +85,7 @@ impl ShownChange {
         let name = if matches!(change.target, Target::Topic(_)) { "partitions=" } else { "" };
         let [old, new] =
             [&change.old, &change.new].map(|it| it.as_ref().map(|it| format!("{name}{it}")));
-        Self { what: change.target.to_string(), old, new }
+        Self { what: change.target.to_string(), old, new, unrestorable: None }
     }
 
     fn summary(&self) -> String {

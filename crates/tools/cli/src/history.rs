@@ -63,11 +63,12 @@ pub(super) async fn list(
     for warning in &listing.warnings {
         warn(context, warning);
     }
+    let unrestorable = undo::Unrestorable::read(&context.admin, &listing.entries).await;
     let search = arguments.search.unwrap_or_default();
     let entries = listing.entries.iter().rev();
     let entries = entries.filter(|it| arguments.all || !it.is_automatic || it.id == search);
     let entries: Vec<_> = entries
-        .map(ShownEntry::of)
+        .map(|it| unrestorable.show(it))
         .filter(|it| it.mentions(&search))
         .take(arguments.limit)
         .collect();
@@ -78,7 +79,11 @@ pub(super) async fn list(
         print_heading(entry, context)?;
         let cell = |value: Option<&str>| value.map_or(Cell::Unknown, Cell::from);
         let rows = entry.changes.iter().map(|it| {
-            vec![Cell::from(&*it.what), cell(it.old.as_deref()), cell(it.new.as_deref())]
+            vec![
+                Cell::from(&*it.what),
+                cell(it.old.as_deref()),
+                cell(it.new.as_deref().or(it.unrestorable)),
+            ]
         });
         return table(context, &["what", "old", "new"], rows.collect());
     }

@@ -99,14 +99,7 @@ pub(super) fn counted(count: impl Into<i128>, thing: &str) -> String {
 
 /// Formats a size for people.
 pub(super) fn bytes(count: i64) -> String {
-    let units = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let mut size = count as f64;
-    let mut unit = 0;
-    while size >= 1024.0 && unit + 1 < units.len() {
-        size /= 1024.0;
-        unit += 1;
-    }
-    if unit == 0 { format!("{count} B") } else { format!("{size:.1} {}", units[unit]) }
+    u64::try_from(count).map_or_else(|_| format!("{count} B"), health::words::bytes)
 }
 
 pub(super) fn age(ms: Option<i64>) -> Cell {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use client_core::{Admin, Error as ClientError, NewTopic, Partitions};
+use client_core::{Admin, DeletionForecast, Error as ClientError, NewTopic, Partitions};
 use kafka_tools::error::Error;
 use sorting::SharedSort as _;
 use wire::messages::metadata_response::MetadataResponseTopic;
@@ -82,6 +82,8 @@ pub enum TopicCommand {
         at: Option<backup::Time>,
     },
     /// Deletes topics. `ottla trash restore` brings them back, by default for a day.
+    ///
+    /// A warning names the topics that the trash will not keep, and the older ones that it evicts.
     Delete {
         /// The names of the topics.
         #[arg(required = true)]
@@ -315,32 +317,16 @@ async fn delete(
 ) -> Result<(), Error> {
     let names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
     let admin = context.admin.clone();
-    let too_large =
-        if erase { Ok(Some(Vec::new())) } else { admin.too_large_for_trash(&names).await };
-    let too_large = match too_large {
-        Ok(Some(names)) => names,
-        Ok(None) => {
-            context.terminal.print_error("warning: the trash is off, so a deletion is final");
-            Vec::new()
-        }
-        Err(error) => {
-            context.terminal.print_error(format!(
-                "warning: cannot check the trash, so the deletion may be final: {error}"
-            ));
-            Vec::new()
-        }
-    };
-    for name in &too_large {
-        context.terminal.print_error(format!(
-            "warning: {name} does not fit into the trash (trash.max.disk.percent), so its deletion \
-             may be final"
-        ));
-    }
+    let forecast =
+        if erase { DeletionForecast::default() } else { warn_of_losses(context, &names).await };
     super::dependents::confirm(context, topics).await?;
     let deletion = if erase { admin.erase_topics(&names) } else { admin.delete_topics(&names) };
     let mut outcomes = Outcomes::default();
     for (name, result) in deletion.await? {
         let line = match result {
+            Ok(()) if forecast.too_many.contains(&name) => {
+                Ok(format!("deleted {name}, which the trash does not keep"))
+            }
             Ok(()) => Ok(format!("deleted {name}")),
             Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) => {
                 if if_exists {
@@ -354,6 +340,21 @@ async fn delete(
         outcomes.report(context, &name, line);
     }
     outcomes.finish()
+}
+
+/// Says what deleting these topics would make final.
+async fn warn_of_losses(context: &mut Context<'_>, names: &[Str]) -> DeletionForecast {
+    let forecast = context.admin.forecast_deletion(names).await;
+    let warnings = match &forecast {
+        Ok(forecast) => forecast.warnings(),
+        Err(error) => {
+            vec![format!("cannot check the trash, so the deletion may be final: {error}")]
+        }
+    };
+    for warning in warnings {
+        context.terminal.print_error(format!("warning: {warning}"));
+    }
+    forecast.unwrap_or_default()
 }
 
 fn partitions_of(topic: &MetadataResponseTopic) -> impl Iterator<Item = (Str, i32)> {

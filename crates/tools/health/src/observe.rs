@@ -70,6 +70,7 @@ pub(crate) struct Disk {
     pub(crate) path: String,
     pub(crate) is_offline: bool,
     pub(crate) free_percent: Option<i64>,
+    pub(crate) trash_bytes: u64,
 }
 
 #[derive(Default)]
@@ -239,6 +240,7 @@ impl Observer<'_> {
                     is_offline: dir.error_code != 0,
                     free_percent: (dir.total_bytes > 0)
                         .then(|| dir.usable_bytes.saturating_mul(100) / dir.total_bytes),
+                    trash_bytes: client_core::trash_bytes(&dir),
                 }
             }));
         }

@@ -5,7 +5,7 @@ use job_status::{Endpoint, JobState, JobStatus};
 
 use crate::evaluate::evaluate;
 use crate::kinds::KINDS;
-use crate::observe::{Group, Observations, Partition};
+use crate::observe::{Disk, Group, Observations, Partition};
 use crate::{Absence, ProblemList, Resource, Thresholds, Viewer, add_external_jobs, prometheus};
 
 const NONE: [&str; 0] = [];
@@ -344,6 +344,19 @@ fn a_hidden_cause_is_not_named_but_its_consequence_is() {
         let text = serde_json::to_string(&site.list.visible_to(&Only(own))).unwrap();
         assert!(text.contains(own) && !text.contains(other) && !text.contains("secret"), "{text}");
     }
+}
+
+#[test]
+fn an_almost_full_disk_shows_the_bytes_of_its_trash() {
+    let mut site = Site::default();
+    for (broker, trash_bytes) in [(1, 0), (2, 3 << 29)] {
+        let path = "/data".to_owned();
+        let disk = Disk { broker, path, is_offline: false, free_percent: Some(7), trash_bytes };
+        site.seen.nodes.disks.push(disk);
+    }
+    site.at(0);
+    let causes: Vec<_> = site.list.raised().filter_map(|it| it.cause.as_deref()).collect();
+    assert_eq!(causes, ["7 % is free", "7 % is free, and the trash holds 1.5 GiB"]);
 }
 
 #[test]

@@ -19,6 +19,18 @@ pub fn count(count: impl ToString, one: &str, many: &str) -> String {
     format!("{} {word}", grouped(count))
 }
 
+/// `512 B` or `1.5 GiB`.
+pub fn bytes(count: u64) -> String {
+    let units = ["B", "KiB", "MiB", "GiB", "TiB"];
+    let mut size = count as f64;
+    let mut unit = 0;
+    while size >= 1024.0 && unit + 1 < units.len() {
+        size /= 1024.0;
+        unit += 1;
+    }
+    if unit == 0 { format!("{count} B") } else { format!("{size:.1} {}", units[unit]) }
+}
+
 /// `40 s`, `5 min`, `2 h 10 min` or `3 days`.
 pub fn duration(ms: u64) -> String {
     let seconds = ms / 1_000;

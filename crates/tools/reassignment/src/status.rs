@@ -39,8 +39,9 @@ pub struct BrokerLoad {
     pub bytes_in: u64,
     pub bytes_out: u64,
     pub leaders: u64,
-    /// The used share of its disk space.
+    /// The used share of its disk space, without the trash.
     pub disk: Option<f64>,
+    pub trash_bytes: u64,
     /// `None` unless it is within a year.
     pub disk_full_seconds: Option<u64>,
 }

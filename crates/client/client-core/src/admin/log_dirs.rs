@@ -2,17 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use wire::Str;
+use wire::extension::tag::TRASH_BYTES;
 use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest};
+use wire::{ApiKey, Bytes, Str};
 
 use super::{Admin, Partitions, by_topic};
 use crate::CallFuture;
 use crate::error::{Error, check};
 
 pub type LogDirs = Vec<DescribeLogDirsResult>;
+
+/// The first version of DescribeLogDirs with tagged fields.
+const FLEXIBLE: i16 = 2;
+
+/// The bytes in a log directory's trash, which count neither as usable nor as those of a replica.
+/// Zero from Apache Kafka, and from a release that does not report them.
+pub fn trash_bytes(dir: &DescribeLogDirsResult) -> u64 {
+    let field = dir.unknown_tagged_fields.as_slice().iter().find(|it| it.0 == TRASH_BYTES);
+    field.and_then(|it| it.1.first_chunk()).map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
 
 impl Admin {
     /// Returns a broker's log directories with its replicas of these partitions; with all replicas
@@ -35,8 +46,13 @@ impl Admin {
                 let topics = by_topic(all.into_iter().map(|partition| (partition, ())));
                 topics.into_iter().map(topic).collect()
             });
-            let request = DescribeLogDirsRequest { topics, ..DescribeLogDirsRequest::default() };
-            let response = self.cluster.broker(broker).await?.call(&request).await?;
+            let mut request =
+                DescribeLogDirsRequest { topics, ..DescribeLogDirsRequest::default() };
+            let connection = self.cluster.broker(broker).await?;
+            if connection.version(ApiKey::DescribeLogDirs, i16::MAX)? >= FLEXIBLE {
+                request.unknown_tagged_fields.push(TRASH_BYTES, Bytes::new());
+            }
+            let response = connection.call(&request).await?;
             check(response.error_code, None)?;
             Ok(response.results)
         })

@@ -94,7 +94,10 @@ impl Admin {
         })
     }
 
-    async fn trash_of_brokers(&self, topics: Vec<Str>) -> Result<Vec<ListTrashResponse>, Error> {
+    pub(super) async fn trash_of_brokers(
+        &self,
+        topics: Vec<Str>,
+    ) -> Result<Vec<ListTrashResponse>, Error> {
         let list = ListTrashRequest { topics, ..ListTrashRequest::default() };
         let unknown_tagged_fields = list.to_tags().unwrap_or_default();
         let request = DescribeClusterRequest { unknown_tagged_fields, ..Default::default() };

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use log::LogDir;
 use sorting::SharedSort as _;
+use wire::extension::tag::TRASH_BYTES;
 use wire::messages::{
     DescribeLogDirsRequest, DescribeLogDirsResponse,
     describe_log_dirs_response::{
         DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
     },
 };
-use wire::{ErrorCode, Str};
+use wire::{Bytes, ErrorCode, Str, TaggedFields};
 
 use crate::request::Request;
 
@@ -22,6 +23,7 @@ pub(crate) async fn handle(
     request: Request,
     message: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
+    let wants_trash = message.unknown_tagged_fields.as_slice().iter().any(|it| it.0 == TRASH_BYTES);
     let mut by_dir = replicas_by_dir(&request, asked(message));
     let dirs = request.broker.replicas.dirs().dirs().to_vec();
     let files = request.broker.env.files().clone();
@@ -48,10 +50,16 @@ pub(crate) async fn handle(
             total_bytes: bytes(space.as_ref().map(|space| space.total)),
             usable_bytes: bytes(space.as_ref().map(|space| space.free)),
             is_cordoned,
-            ..DescribeLogDirsResult::default()
+            unknown_tagged_fields: if wants_trash { trash_tag(&dir) } else { TaggedFields::new() },
         }
     });
     DescribeLogDirsResponse { results: results.collect(), ..DescribeLogDirsResponse::default() }
+}
+
+fn trash_tag(dir: &LogDir) -> TaggedFields {
+    let mut tags = TaggedFields::new();
+    tags.push(TRASH_BYTES, Bytes::copy_from_slice(&dir.trash_bytes().to_be_bytes()));
+    tags
 }
 
 fn absolute(path: &Path) -> PathBuf {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metadata::controller::TRASH_PARTITIONS_MAX;
-use metadata::{TrashState, TrashedTopic};
+use metadata::{Topic, TrashState, TrashedTopic};
 use requests::{Operation, Resource};
 use wire::extension::Extension as _;
 use wire::extensions::list_trash_response::TrashEntry;
@@ -31,7 +31,9 @@ pub(super) async fn add(
     if message.topics.is_empty() {
         list.entries = entries(request);
     } else {
-        list.too_large = too_large(request, message.topics).await;
+        let topics = described(request, message.topics);
+        add_forecast(request, &topics, &mut list);
+        list.too_large = too_large(request, topics).await;
     }
     for (tag, value) in list.to_tags().unwrap_or_default().as_slice() {
         response.unknown_tagged_fields.push(*tag, value.clone());
@@ -79,7 +81,8 @@ fn entry(request: &Request, topic: &TrashedTopic) -> Option<TrashEntry> {
     })
 }
 
-async fn too_large(request: &Request, names: Vec<Str>) -> Vec<Str> {
+/// The topics that exist and that the client may describe, each with the client's name for it.
+fn described(request: &Request, names: Vec<Str>) -> Vec<(Str, Arc<Topic>)> {
     let mut topics = Vec::new();
     for name in names.into_iter().take(CHECKED_MAX) {
         let stored = request.access.tenant().map_or_else(|| name.clone(), |it| it.stored(&name));
@@ -89,6 +92,25 @@ async fn too_large(request: &Request, names: Vec<Str>) -> Vec<Str> {
             topics.push((name, Arc::clone(topic)));
         }
     }
+    topics
+}
+
+/// Adds what the controller's bounds would make final.
+fn add_forecast(request: &Request, topics: &[(Str, Arc<Topic>)], list: &mut ListTrashResponse) {
+    let ids: Vec<Uuid> = topics.iter().map(|it| it.1.id).collect();
+    let by = Str::from(request.principal.to_string());
+    let forecast = request.image.forecast_trash(&ids, &by, request.broker.env.clock().wall_ms());
+    let unkept = topics.iter().filter(|it| forecast.unkept.binary_search(&it.1.id).is_ok());
+    list.too_many = unkept.map(|it| it.0.clone()).collect();
+    let displaced = forecast.displaced.iter().filter_map(|id| request.image.trash.get(*id));
+    list.displaced = displaced.filter_map(|it| Some(entry(request, it)?.name)).collect();
+    // A tenant learns nothing of the others, not even a number.
+    let is_tenant = request.access.tenant().is_some();
+    let count = if is_tenant { list.displaced.len() } else { forecast.displaced.len() };
+    list.displaced_count = count as i32;
+}
+
+async fn too_large(request: &Request, mut topics: Vec<(Str, Arc<Topic>)>) -> Vec<Str> {
     let replicas = Arc::clone(&request.broker.replicas);
     let check = move || -> Vec<Str> {
         topics.retain(|(_, topic)| {

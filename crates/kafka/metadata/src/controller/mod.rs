@@ -36,6 +36,7 @@ mod settings;
 mod tenants;
 mod topic_policy;
 mod trash;
+mod trash_bounds;
 mod trashed_records;
 mod unclean_recovery;
 mod update_features;
@@ -75,7 +76,7 @@ pub use registration::{QuorumState, RegisterBroker, RegisterController};
 pub use restore_topic::{RestoreStep, RestoreTopic, not_in_trash};
 pub use scram::{AlterScram, AlterScramResult};
 pub use settings::Settings;
-pub use trash::TRASH_PARTITIONS_MAX;
+pub use trash_bounds::{TRASH_PARTITIONS_MAX, TrashForecast};
 pub use update_features::{
     FeatureUpdate, FeaturesUpdated, QuorumFeatures, UpdateFeatures, UpgradeType,
 };

@@ -55,7 +55,7 @@ impl Controller {
         let RestoreTopic { id, name, now_ms, .. } = request;
         let is_done = self.image.topics.id(name) == Some(*id);
         let entry = if is_done { self.image.trash.entry(*id) } else { self.image.trash.get(*id) };
-        let entry = entry.filter(|it| !self.has_lost_tenant(it)).ok_or_else(not_in_trash)?;
+        let entry = entry.filter(|it| !self.image.has_lost_tenant(it)).ok_or_else(not_in_trash)?;
         authorize(&entry.name)?;
         if is_done {
             return Ok(RestoreStep::read_only(Ok(())));
@@ -117,7 +117,7 @@ impl Controller {
                 ));
             }
         }
-        if self.tenant_with_topic(name) != entry.tenant {
+        if self.image.tenant_with_topic(name) != entry.tenant {
             return refuse("A restore cannot move a topic into or out of a tenant.".to_owned());
         }
         self.check_restored_key(name, &entry.configs)?;
@@ -153,16 +153,29 @@ impl Controller {
         let options = self.image.features.record_options();
         for (index, old) in (0..).zip(&entry.partitions) {
             let Some(partition) = self.restored_partition(entry, index, old) else {
-                let text = format!(
-                    "No complete copy of partition {index} is available. Its brokers {:?} are \
-                     down, lack its encryption key, or have evicted it for disk space.",
-                    old.candidates()
-                );
+                let causes = self.why_no_copy(entry, index, old);
+                let text = format!("No complete copy of partition {index} is available: {causes}.");
                 return Err(Error::new(Reason::PolicyViolation, text));
             };
             records.push(MetadataRecord::Partition(partition.to_record(entry.id, index, options)));
         }
         Ok(records)
+    }
+
+    /// What has become of each broker's copy.
+    fn why_no_copy(&self, entry: &TrashedTopic, index: i32, old: &TrashedPartition) -> String {
+        let causes = old.candidates().iter().map(|&id| {
+            let cause = match self.log_reports.of_copy(id, entry, index) {
+                _ if !self.image.cluster.is_active(id) => "is down",
+                Some(CopyReport::Missing) => {
+                    "has evicted its copy for disk space, or cannot read it"
+                }
+                Some(CopyReport::Found { .. }) => "has a copy that may lack records",
+                None => "has not reported its copy, and may lack its encryption key",
+            };
+            format!("broker {id} {cause}")
+        });
+        causes.collect::<Vec<_>>().join("; ")
     }
 
     /// The longest copy leads. It has all committed records if any in-sync copy is intact. Without

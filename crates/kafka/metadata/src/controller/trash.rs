@@ -1,27 +1,19 @@
 //! Adds deleted topics to the trash, and removes them: on request, by age, and above its bounds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use sorting::SharedSort as _;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
 use super::error::{Error, Reason, Result};
+use super::trash_bounds::{TOPICS_MAX, TrashUsage, by_priority};
 use super::{Controller, Decision, DeletedTopic, RECORDS_PER_REQUEST_MAX, TopicRights};
 use crate::image::{
-    ConfigMap, ResourceType, STATE_FIELD, TenantState, Topic, TransactionOutcome, TrashImage,
-    TrashState, TrashedPartition, TrashedTopic,
+    ResourceType, STATE_FIELD, Topic, TransactionOutcome, TrashImage, TrashState, TrashedTopic,
 };
 
-const TOPICS_MAX: usize = 1_000;
 /// The most held topics of one tenant. No other bound applies to them.
 const HELD_MAX: usize = 4;
-/// The most partitions of all topics in the trash.
-pub const TRASH_PARTITIONS_MAX: usize = 20_000;
-/// The most bytes that entries add to the batch of a deletion.
-const BATCH_BYTES_MAX: usize = 4 << 20;
-/// More than the record of a transaction outcome has.
-const OUTCOME_BYTES: usize = 160;
 /// Copies stay pinned for at most this long if the client of a restore goes away.
 const RESTORING_MAX_MS: i64 = 90_000;
 
@@ -34,7 +26,7 @@ impl Controller {
         by: &Str,
         now_ms: i64,
     ) -> usize {
-        self.add_entries(decision, &|topic| self.trash_entry(topic, by, now_ms)).1
+        self.add_entries(decision, &|topic| self.image.trash_entry(topic, by, now_ms)).1
     }
 
     /// As [`Self::keep_in_trash`], but the topic stays until it is restored or erased.
@@ -48,7 +40,7 @@ impl Controller {
         now_ms: i64,
     ) -> Result<()> {
         let (added, _) = self.add_entries(decision, &|topic| {
-            let entry = self.trash_entry(topic, by, now_ms)?;
+            let entry = self.image.trash_entry(topic, by, now_ms)?;
             let held = self.image.trash.iter().filter(|it| it.is_held && it.tenant == entry.tenant);
             (held.count() < HELD_MAX).then_some(TrashedTopic { is_held: true, ..entry })
         });
@@ -73,34 +65,13 @@ impl Controller {
             return (0, 0);
         }
         let deleted = decision.response.iter().filter(|it| it.result.is_ok());
-        let entries = deleted.filter_map(|it| {
+        let mut entries = deleted.filter_map(|it| {
             let topic = self.image.topics.by_id(it.topic.id)?;
             entry_of(topic)
         });
-        let (mut bytes, mut count, mut all) = (0, 0, 0);
-        for entry in entries {
-            all += 1;
-            if count == TOPICS_MAX || bytes > BATCH_BYTES_MAX {
-                continue;
-            }
-            let description = entry.encode_description();
-            bytes += description.iter().map(String::len).sum::<usize>();
-            let carried = self.image.trash.entry(entry.id).map(|it| it.carried_outcomes());
-            let (carried, removal) =
-                (carried.unwrap_or_default(), self.image.trash.removal(entry.id));
-            bytes += (carried.len() + removal.len()) * OUTCOME_BYTES;
-            if bytes > BATCH_BYTES_MAX {
-                continue;
-            }
-            decision.records.extend(removal.into_iter().chain(carried));
-            for (nth, value) in description.into_iter().enumerate() {
-                let record = TrashImage::record(entry.id, &nth.to_string(), Some(value.into()));
-                decision.records.push(record);
-            }
-            decision.records.push(state_record(&entry, TrashState::Deleted, entry.deleted_ms));
-            count += 1;
-        }
-        (count, all - count)
+        let batch = self.image.trash_batch(&mut entries);
+        decision.records.extend(batch.records);
+        (batch.entries.len(), batch.excess)
     }
 
     fn note_namesakes(&self, decision: &mut Decision<Vec<DeletedTopic>>) {
@@ -108,43 +79,6 @@ impl Controller {
         for topic in deleted.filter_map(|it| self.image.topics.by_id(it.topic.id)) {
             decision.records.extend(self.image.trash.namesake_records(&topic.name));
         }
-    }
-
-    fn trash_entry(&self, topic: &Topic, by: &Str, now_ms: i64) -> Option<TrashedTopic> {
-        let partitions = || topic.partitions().map(|(_, partition)| partition);
-        let configs = self.image.configs.of(ResourceType::Topic, &topic.name);
-        let entry = TrashedTopic {
-            id: topic.id,
-            name: topic.name.clone(),
-            tenant: self.tenant_with_topic(&topic.name),
-            deleted_ms: now_ms,
-            deleted_by: by.clone(),
-            leader_epoch: partitions().map(|it| it.leader_epoch).max()?,
-            partition_epoch: partitions().map(|it| it.partition_epoch).max()?,
-            configs: configs.map(|it| ConfigMap::clone(it)).unwrap_or_default(),
-            partitions: partitions().map(TrashedPartition::of).collect(),
-            ..TrashedTopic::default()
-        };
-        // Coordinators create their topics again at once, and must not go back to an earlier state.
-        let is_kept = !system_topics::is_of_coordinator(&topic.name)
-            && entry.partitions.len() <= TRASH_PARTITIONS_MAX
-            && !self.has_lost_tenant(&entry);
-        is_kept.then_some(entry)
-    }
-
-    /// The tenant whose data a topic of this name has; empty if there is none.
-    pub(super) fn tenant_with_topic(&self, name: &str) -> Str {
-        let owner = || self.image.tenants.owner(name).map(|it| it.name.clone());
-        system_topics::tenant_of(name).map(Str::copy_from).or_else(owner).unwrap_or_default()
-    }
-
-    pub(super) fn has_lost_tenant(&self, entry: &TrashedTopic) -> bool {
-        !entry.tenant.is_empty()
-            && self
-                .image
-                .tenants
-                .get(&entry.tenant)
-                .is_none_or(|it| it.state == TenantState::Deleted)
     }
 
     /// Erases the topics that `decision` did not find by their IDs, because they are in the trash.
@@ -243,16 +177,13 @@ impl Controller {
     fn topics_due_ms(&self) -> Option<i64> {
         self.image.trash.entries().next()?;
         let retention_ms = self.trash_retention_ms();
-        let (mut topics, mut partitions, mut due_ms) = (0, 0, i64::MAX);
+        let mut usage = TrashUsage::default();
+        let mut due_ms = i64::MAX;
         for entry in self.image.trash.entries() {
-            if !entry.is_held {
-                topics += 1;
-                partitions += entry.partitions.len();
+            if !entry.is_held && !usage.admit(entry) {
+                return Some(i64::MIN);
             }
             due_ms = due_ms.min(self.entry_due_ms(entry, retention_ms));
-        }
-        if is_too_much(topics, partitions) {
-            return Some(i64::MIN);
         }
         (due_ms < i64::MAX).then_some(due_ms)
     }
@@ -260,22 +191,20 @@ impl Controller {
     /// Removes the entries that have expired or exceed the bounds, and ends abandoned restores.
     pub fn expire_trash(&self, now_ms: i64) -> Decision<()> {
         let retention_ms = self.trash_retention_ms();
-        let (mut topics, mut partitions, mut records) = (0, 0, Vec::new());
+        let mut usage = TrashUsage::default();
+        let mut records = Vec::new();
         for id in self.obsolete_tombstones() {
             records.extend(self.image.trash.removal(id));
         }
-        for entry in self.entries_by_priority() {
+        for entry in by_priority(&mut self.image.trash.entries().map(|it| &**it)) {
             let is_due = self.entry_due_ms(entry, retention_ms) <= now_ms;
             if entry.is_held && !is_due {
                 continue;
             }
             if is_due && entry.state == TrashState::Restoring {
                 records.push(state_record(entry, TrashState::Deleted, now_ms));
-            } else if is_due || is_too_much(topics + 1, partitions + entry.partitions.len()) {
+            } else if is_due || !usage.admit(entry) {
                 records.extend(self.erasure(entry));
-            } else {
-                topics += 1;
-                partitions += entry.partitions.len();
             }
             if records.len() >= RECORDS_PER_REQUEST_MAX {
                 break;
@@ -285,25 +214,11 @@ impl Controller {
         Decision::atomic(records, ())
     }
 
-    /// The last entries are evicted first: routine ones, then the oldest of the tenant that has most.
-    fn entries_by_priority(&self) -> Vec<&TrashedTopic> {
-        let mut entries: Vec<_> =
-            self.image.trash.entries().map(|it| (it.is_routine(), 0, &**it)).collect();
-        entries.shared_sort_by_key(|it| (!it.0, it.2.changed_ms));
-        entries.reverse();
-        let mut used = BTreeMap::<Str, usize>::new();
-        for (_, rank, entry) in &mut entries {
-            let sum = used.entry(entry.tenant.clone()).or_default();
-            *sum += entry.partitions.len().max(TRASH_PARTITIONS_MAX / TOPICS_MAX);
-            *rank = *sum;
-        }
-        entries.shared_sort_by_key(|it| (it.0, it.1));
-        entries.into_iter().map(|it| it.2).collect()
-    }
-
     fn entry_due_ms(&self, entry: &TrashedTopic, retention_ms: i64) -> i64 {
         match entry.state {
-            _ if (retention_ms == 0 && !entry.is_held) || self.has_lost_tenant(entry) => i64::MIN,
+            _ if (retention_ms == 0 && !entry.is_held) || self.image.has_lost_tenant(entry) => {
+                i64::MIN
+            }
             TrashState::Deleted if entry.is_held => i64::MAX,
             TrashState::Deleted => entry.deleted_ms.saturating_add(retention_ms),
             TrashState::Restoring => entry.changed_ms.saturating_add(RESTORING_MAX_MS),
@@ -318,10 +233,6 @@ impl Controller {
         let configured = self.settings.server.log_manager.trash_retention_ms;
         dynamic.unwrap_or(configured)
     }
-}
-
-fn is_too_much(topics: usize, partitions: usize) -> bool {
-    topics > TOPICS_MAX || partitions > TRASH_PARTITIONS_MAX
 }
 
 /// Each restore takes a new leader epoch, so that the reports of an earlier attempt do not count.

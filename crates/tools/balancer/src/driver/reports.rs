@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::{Admin, LogDirs};
+use client_core::{Admin, LogDirs, trash_bytes};
 use reassignment::goals::Disk;
 use wire::extension::report::LOAD;
 
@@ -60,30 +60,45 @@ fn replica(row: &str) -> Option<(Key, Counters)> {
     Some((key, Counters { size: number()?, bytes_in: number()?, bytes_out: number()? }))
 }
 
-/// Counts only replicas and free space. A file system's size also has reserved blocks and other
-/// files, which no move can free.
+/// The bytes of a file system, by the log directories on it.
+struct FileSystem {
+    size: i64,
+    free: u64,
+    replicas: u64,
+    trash: u64,
+}
+
+/// Counts only replicas and the space that they can have. That includes the trash, which gives way to
+/// them. A file system's size also has reserved blocks and other files, which no move can free.
 fn space(dirs: &LogDirs) -> Report {
     const SAME_BYTES: u64 = 1 << 20;
-    // The size, the free bytes and the replicas' bytes of each file system.
-    let mut systems: Vec<(i64, u64, u64)> = Vec::new();
+    let mut systems: Vec<FileSystem> = Vec::new();
     for dir in dirs.iter().filter(|it| !it.is_cordoned) {
         let Ok(free) = u64::try_from(dir.usable_bytes) else { continue };
-        let replicas = dir.topics.iter().flat_map(|topic| &topic.partitions);
-        let used: u64 = replicas.map(|it| it.partition_size.max(0) as u64).sum();
+        let partitions = dir.topics.iter().flat_map(|topic| &topic.partitions);
+        let replicas: u64 = partitions.map(|it| it.partition_size.max(0) as u64).sum();
+        let trash = trash_bytes(dir);
         // Directories with the same figures are taken to share a file system.
         match systems
             .iter_mut()
-            .find(|it| it.0 == dir.total_bytes && it.1.abs_diff(free) < SAME_BYTES)
+            .find(|it| it.size == dir.total_bytes && it.free.abs_diff(free) < SAME_BYTES)
         {
-            Some(shared) => shared.2 += used,
-            None => systems.push((dir.total_bytes, free, used)),
+            Some(shared) => {
+                shared.replicas += replicas;
+                shared.trash = shared.trash.saturating_add(trash);
+            }
+            None => systems.push(FileSystem { size: dir.total_bytes, free, replicas, trash }),
         }
     }
-    let disks = systems.iter().map(|&(_, free, used)| Disk { total: (used + free).max(1), used });
+    let disks = systems.iter().map(|it| Disk {
+        total: (it.replicas + it.free).saturating_add(it.trash).max(1),
+        used: it.replicas,
+    });
     Report {
         fullest: disks.clone().map(|it| it.used as f64 / it.total as f64).fold(0.0, f64::max),
         disk: disks
             .reduce(|a, b| Disk { total: a.total.saturating_add(b.total), used: a.used + b.used }),
+        trash_bytes: dirs.iter().map(trash_bytes).fold(0, u64::saturating_add),
         ..Report::default()
     }
 }
@@ -106,19 +121,29 @@ mod tests {
 
     use super::*;
 
+    fn dir(
+        total_bytes: i64,
+        usable_bytes: i64,
+        partition_size: i64,
+    ) -> response::DescribeLogDirsResult {
+        let partitions =
+            vec![response::DescribeLogDirsPartition { partition_size, ..Default::default() }];
+        let topics = vec![response::DescribeLogDirsTopic { partitions, ..Default::default() }];
+        response::DescribeLogDirsResult { total_bytes, usable_bytes, topics, ..Default::default() }
+    }
+
+    #[test]
+    fn the_trash_is_space_that_replicas_can_have() {
+        let mut dir = dir(100, 10, 70);
+        let trash = wire::Bytes::copy_from_slice(&20_u64.to_be_bytes());
+        dir.unknown_tagged_fields.push(wire::extension::tag::TRASH_BYTES, trash);
+        let report = space(&vec![dir]);
+        assert_eq!((report.disk, report.trash_bytes), (Some(Disk { total: 100, used: 70 }), 20));
+        assert!(report.fullest < 0.71, "{}", report.fullest);
+    }
+
     #[test]
     fn reserved_blocks_do_not_count_and_a_shared_file_system_counts_once() {
-        let dir = |total_bytes, usable_bytes, partition_size| {
-            let partitions =
-                vec![response::DescribeLogDirsPartition { partition_size, ..Default::default() }];
-            let topics = vec![response::DescribeLogDirsTopic { partitions, ..Default::default() }];
-            response::DescribeLogDirsResult {
-                total_bytes,
-                usable_bytes,
-                topics,
-                ..Default::default()
-            }
-        };
         let report =
             space(&vec![dir(900, 30, 10), dir(900, 30, 20), dir(50, 39, 1), dir(-1, -1, 0)]);
         assert_eq!((report.disk, report.fullest), (Some(Disk { total: 100, used: 31 }), 0.5));

@@ -49,6 +49,7 @@ pub(super) fn brokers(machine: &Machine, round: &Round<'_>) -> Vec<BrokerLoad> {
         let free = disk.filter(|_| growth > 0.0).map(|it| it.total.saturating_sub(it.used) as f64);
         Some(BrokerLoad {
             id: *id,
+            trash_bytes: seen.report(*id)?.trash_bytes,
             disk: disk.map(|it| it.used as f64 / it.total as f64),
             disk_full_seconds: free
                 .map(|it| (it / growth) as u64)

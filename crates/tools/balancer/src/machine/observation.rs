@@ -47,6 +47,8 @@ pub struct Report {
     pub disk: Option<Disk>,
     /// The used share of the fullest log directory that takes replicas.
     pub fullest: f64,
+    /// They count as free in `disk` and `fullest`.
+    pub trash_bytes: u64,
     /// The 99th percentile of produce requests since the previous report.
     pub latency: Duration,
     pub replicas: BTreeMap<Key, Counters>,

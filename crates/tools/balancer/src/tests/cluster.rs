@@ -196,6 +196,7 @@ impl Cluster {
             let report = (node.broker.is_up && !node.is_silent).then(|| Report {
                 disk: Some(Disk { total, used }),
                 fullest: used as f64 / total as f64,
+                trash_bytes: 0,
                 latency: self.latency,
                 replicas: logs.into_iter().collect(),
             });

@@ -44,7 +44,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     summary(context, &status)?;
     if !status.brokers.is_empty() {
         print(context, "")?;
-        let header = ["broker", "log size", "in", "out", "leaders", "disk", "full in"];
+        let header = ["broker", "log size", "in", "out", "leaders", "disk", "full in", "trash"];
         table(context, &header, status.brokers.iter().map(broker_row).collect())?;
     }
     if !status.moves.is_empty() {
@@ -65,6 +65,7 @@ fn broker_row(load: &BrokerLoad) -> Vec<Cell> {
         Cell::Number(load.leaders as i64),
         load.disk.map_or(Cell::Unknown, |used| Cell::Measure(format!("{:.0}%", used * 100.0))),
         load.disk_full_seconds.map_or(Cell::Unknown, |seconds| Cell::Measure(span(seconds))),
+        Cell::Measure(size(load.trash_bytes)),
     ]
 }
 

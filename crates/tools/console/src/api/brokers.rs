@@ -33,6 +33,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
                 "total_bytes": dir.total_bytes,
                 "usable_bytes": dir.usable_bytes,
                 "log_bytes": dir.log_bytes,
+                "trash_bytes": dir.trash_bytes,
                 "is_offline": dir.is_offline,
             })
         });

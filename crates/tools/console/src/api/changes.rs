@@ -5,7 +5,7 @@ use std::time::Duration;
 use client_core::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use undo::{Options, Service, Services, ShownEntry};
+use undo::{Options, Service, Services, Unrestorable};
 use web::client::{ClientRequest, ClientResponse};
 use web::{HeaderMap, Response};
 use wire::Str;
@@ -35,10 +35,14 @@ impl From<undo::Error> for Error {
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     let admin = call.admin();
     let listing = undo::list(&admin).await?;
+    let unrestorable = Unrestorable::read(&admin, &listing.entries).await;
     let (all, search) = (call.flag("all"), call.query.get("search").unwrap_or_default());
     let entries = listing.entries.iter().rev().filter(|it| all || !it.is_automatic);
-    let changes: Vec<_> =
-        entries.map(ShownEntry::of).filter(|it| it.mentions(search)).take(LISTED_MAX).collect();
+    let changes: Vec<_> = entries
+        .map(|it| unrestorable.show(it))
+        .filter(|it| it.mentions(search))
+        .take(LISTED_MAX)
+        .collect();
     answer(&json!({"changes": changes, "warnings": listing.warnings}))
 }
 

@@ -204,6 +204,10 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
 pub(crate) async fn dependents(call: Call) -> Result<Response, Error> {
     let topics: Vec<Str> =
         call.query.get("topics").unwrap_or_default().split(',').map(Str::copy_from).collect();
-    let found = job_status::dependents(&call.admin(), &topics).await;
+    let admin = call.admin();
+    let mut found = json!(job_status::dependents(&admin, &topics).await);
+    // It stays null if no broker responds.
+    let forecast = admin.forecast_deletion(&topics).await.ok();
+    found["deletion_warnings"] = json!(forecast.map(|it| it.warnings()));
     answer(&found)
 }

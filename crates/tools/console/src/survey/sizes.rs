@@ -29,6 +29,7 @@ pub(super) async fn survey(cluster: &Cluster, snapshot: &mut ClusterSnapshot) ->
         };
         broker.dirs.clear();
         for dir in dirs {
+            let trash_bytes = client_core::trash_bytes(&dir);
             let mut log_bytes = 0;
             for topic in dir.topics {
                 let at = places.get(&topic.name).copied();
@@ -51,6 +52,7 @@ pub(super) async fn survey(cluster: &Cluster, snapshot: &mut ClusterSnapshot) ->
                 total_bytes: dir.total_bytes,
                 usable_bytes: dir.usable_bytes,
                 log_bytes,
+                trash_bytes,
                 is_offline: dir.error_code != NO_ERROR,
             });
         }

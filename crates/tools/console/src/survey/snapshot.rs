@@ -49,6 +49,7 @@ pub(crate) struct Dir {
     pub(crate) usable_bytes: i64,
     /// The size of all logs in it.
     pub(crate) log_bytes: i64,
+    pub(crate) trash_bytes: u64,
     pub(crate) is_offline: bool,
 }
 

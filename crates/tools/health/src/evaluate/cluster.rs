@@ -3,7 +3,7 @@
 use super::Findings;
 use crate::kinds::{CRASH_DELAY_MS, SHUTDOWN_DELAY_MS};
 use crate::observe::Observations;
-use crate::{Kind, Problem, Resource, Thresholds};
+use crate::{Kind, Problem, Resource, Thresholds, words};
 
 pub(super) fn brokers(findings: &mut Findings<'_>, seen: &Observations) {
     let now_ms = findings.now_ms;
@@ -79,7 +79,11 @@ pub(super) fn disks(findings: &mut Findings<'_>, seen: &Observations, limits: &T
         } else if let Some(free) =
             disk.free_percent.filter(|it| (0..i64::from(limits.disk_percent)).contains(it))
         {
-            findings.add(new(Kind::DiskAlmostFull).because(format!("{free} % is free")));
+            let cause = match disk.trash_bytes {
+                0 => format!("{free} % is free"),
+                trash => format!("{free} % is free, and the trash holds {}", words::bytes(trash)),
+            };
+            findings.add(new(Kind::DiskAlmostFull).because(cause));
         }
     }
 }

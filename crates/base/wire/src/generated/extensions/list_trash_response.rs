@@ -11,6 +11,9 @@ pub struct ListTrashResponse {
     pub retention_ms: i64,
     pub too_large: Vec<Str>,
     pub entries: Vec<TrashEntry>,
+    pub too_many: Vec<Str>,
+    pub displaced: Vec<Str>,
+    pub displaced_count: i32,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -28,8 +31,29 @@ impl ListTrashResponse {
         let retention_ms = r.i64()?;
         let too_large = r.array(true)?;
         let entries = r.structs(true, 42, v, TrashEntry::decode)?;
-        let unknown_tagged_fields = r.tagged_fields()?;
-        Ok(Self { retention_ms, too_large, entries, unknown_tagged_fields })
+        let mut too_many = Vec::new();
+        let mut displaced = Vec::new();
+        let mut displaced_count = 0;
+        let mut unknown_tagged_fields = TaggedFields::new();
+        for _ in 0..r.tag_count()? {
+            let (tag, end) = r.tag()?;
+            match tag {
+                10 => too_many = r.array(true)?,
+                11 => displaced = r.array(true)?,
+                12 => displaced_count = r.i32()?,
+                _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
+            }
+            r.end_tag(tag, end)?;
+        }
+        Ok(Self {
+            retention_ms,
+            too_large,
+            entries,
+            too_many,
+            displaced,
+            displaced_count,
+            unknown_tagged_fields,
+        })
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
@@ -42,7 +66,23 @@ impl ListTrashResponse {
         for element in &self.entries {
             element.encode(w, v)?;
         }
-        w.tagged_fields(&self.unknown_tagged_fields);
+        let mut tags = w.begin_tags();
+        if !self.too_many.is_empty() {
+            w.tag(&mut tags, 10, &self.unknown_tagged_fields)?;
+            w.array(&self.too_many, true)?;
+            w.end_tag(&tags);
+        }
+        if !self.displaced.is_empty() {
+            w.tag(&mut tags, 11, &self.unknown_tagged_fields)?;
+            w.array(&self.displaced, true)?;
+            w.end_tag(&tags);
+        }
+        if self.displaced_count != 0 {
+            w.tag(&mut tags, 12, &self.unknown_tagged_fields)?;
+            w.i32(self.displaced_count);
+            w.end_tag(&tags);
+        }
+        w.end_tags(tags, &self.unknown_tagged_fields);
         Ok(())
     }
 }

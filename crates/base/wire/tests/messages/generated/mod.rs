@@ -7369,8 +7369,20 @@ impl Filled for extensions::list_trash_response::ListTrashResponse {
         let retention_ms = f.i64("retention_ms");
         let too_large = f.array("too_large");
         let entries = f.structs::<extensions::list_trash_response::TrashEntry>("entries", v);
+        let too_many = if f.present("too_many") { f.array("too_many") } else { Vec::new() };
+        let displaced = if f.present("displaced") { f.array("displaced") } else { Vec::new() };
+        let displaced_count =
+            if f.present("displaced_count") { f.i32("displaced_count") } else { 0 };
         let unknown_tagged_fields = f.tags();
-        Self { retention_ms, too_large, entries, unknown_tagged_fields }
+        Self {
+            retention_ms,
+            too_large,
+            entries,
+            too_many,
+            displaced,
+            displaced_count,
+            unknown_tagged_fields,
+        }
     }
 }
 

@@ -6,6 +6,7 @@ interface Load {
   bytes_in: number;
   bytes_out: number;
   leaders: number;
+  trash_bytes: number;
   disk_full_seconds: number | null;
 }
 
@@ -32,6 +33,7 @@ const sentence = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 const LOADS: Column<Load>[] = [
   { id: "id", title: "Broker", by: ({ id }) => id, show: ({ id }) => <a class="name" href={to("brokers", id)}>Broker {id}</a> },
   { id: "size", title: "Log size", hint: "Local replicas", number: true, by: ({ size }) => size, show: ({ size }) => bytes(size) },
+  { id: "trash", title: "Trash", hint: "Counts as free space", number: true, wide: true, by: (load) => load.trash_bytes, show: (load) => bytes(load.trash_bytes) },
   { id: "in", title: "Bytes in", hint: "Includes replication", number: true, wide: true, by: (load) => load.bytes_in, show: (load) => `${bytes(load.bytes_in)}/s` },
   { id: "out", title: "Bytes out", hint: "Includes replication", number: true, wide: true, by: (load) => load.bytes_out, show: (load) => `${bytes(load.bytes_out)}/s` },
   { id: "leaders", title: "Leaders", number: true, wide: true, by: ({ leaders }) => leaders, show: ({ leaders }) => count(leaders) },

@@ -10,6 +10,7 @@ interface Dir {
   total_bytes: number;
   usable_bytes: number;
   log_bytes: number;
+  trash_bytes: number;
   is_offline: boolean;
 }
 
@@ -50,7 +51,7 @@ function Disk({ dir }: { dir: Dir | undefined }) {
   if (dir?.is_offline) return <State tone="bad">Offline log directory</State>;
   if (!dir || dir.total_bytes <= 0) return <>–</>;
   const tone = free(dir) < 0.1 ? "bad" : free(dir) < 0.2 ? "warn" : undefined;
-  return <span title={dir.path}><Share value={dir.total_bytes - dir.usable_bytes} most={dir.total_bytes} tone={tone}>{bytes(dir.usable_bytes)} free</Share></span>;
+  return <span title={dir.trash_bytes > 0 ? `${dir.path}: the trash holds ${bytes(dir.trash_bytes)}` : dir.path}><Share value={dir.total_bytes - dir.usable_bytes} most={dir.total_bytes} tone={tone}>{bytes(dir.usable_bytes)} free</Share></span>;
 }
 
 function Status({ broker: { is_down, health } }: { broker: Broker }) {
@@ -131,6 +132,7 @@ export function BrokersPage() {
 const DIRS: Column<Dir>[] = [
   { id: "path", title: "Path", show: ({ path }) => <span class="mono" title={path}>{path}</span> },
   { id: "logs", title: "Log size", number: true, show: (dir) => bytes(dir.log_bytes) },
+  { id: "trash", title: "Trash", hint: "Deleted data, which is evicted when the disk is almost full", number: true, wide: true, show: (dir) => bytes(dir.trash_bytes) },
   { id: "total", title: "Capacity", number: true, wide: true, show: (dir) => bytes(dir.total_bytes) },
   { id: "disk", title: "Disk", number: true, show: (dir) => <Disk dir={dir} /> },
 ];

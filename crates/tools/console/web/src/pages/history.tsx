@@ -8,6 +8,7 @@ interface Value {
   what: string;
   old: string | null;
   new: string | null;
+  unrestorable?: string;
 }
 
 interface Change {
@@ -47,7 +48,7 @@ const when = (ms: number): JSX.Element => <span title={utc(ms)}>{time(ms)}</span
 const VALUES: Column<Value>[] = [
   { id: "what", title: "What", main: true, show: ({ what }) => what },
   { id: "old", title: "Old value", show: (value) => value.old ?? "–" },
-  { id: "new", title: "New value", show: (value) => value.new ?? "–" },
+  { id: "new", title: "New value", show: (value) => value.new ?? value.unrestorable ?? "–" },
 ];
 
 function UndoDialog({ change, onClose, onDone }: DialogProps & { change: Change }): JSX.Element {

@@ -102,9 +102,14 @@ export function ConfigureTopics({ topics, ...handlers }: { topics: TopicRow[] } 
 
 const DEPENDENTS_MAX = 20;
 
+interface Dependents {
+  names: string[];
+  is_complete: boolean;
+  deletion_warnings: string[] | null;
+}
+
 /** Sentences that name the jobs and groups that use the topics. */
-function useDependents(topics: string[]): string {
-  const { data, error } = useData<{ names: string[]; is_complete: boolean }>(`topic-dependents?topics=${encodeURIComponent(topics.join(","))}`);
+function describeDependents(data: Dependents | undefined, error: unknown): string {
   const unknown = " Some jobs or groups could not be checked.";
   if (!data) return error ? unknown : " Checking jobs and groups…";
   const more = data.names.length > DEPENDENTS_MAX ? ` and ${data.names.length - DEPENDENTS_MAX} more` : "";
@@ -116,9 +121,14 @@ export function DestroyTopics({ topics, purge, ...handlers }: { topics: TopicRow
   const { names, subject, listed } = describe(topics);
   const records = plural(topics.reduce((sum, topic) => sum + (topic.records ?? 0), 0), "record");
   const internal = topics.some((topic) => topic.internal) ? " Internal topics hold the state of the cluster and its services." : "";
-  const consumers = useDependents(names);
+  const { data, error } = useData<Dependents>(`topic-dependents?topics=${encodeURIComponent(names.join(","))}`);
+  const consumers = describeDependents(data, error);
+  const warnings = purge ? [] : (data?.deletion_warnings ?? []);
   const what = purge ? `Deletes about ${records} from ${listed}. Partitions and configs are kept.` : `Deletes ${listed}, with about ${records}.`;
-  const undo = " You can undo this on the History page while the trash keeps the data. It is final if the trash is off or has no room.";
+  const undo =
+    warnings.length > 0
+      ? warnings.map((text) => ` ${text.charAt(0).toUpperCase()}${text.slice(1)}.`).join("")
+      : " You can undo this on the History page while the trash keeps the data. It is final if the trash is off or has no room.";
   const verb = purge ? "Purge records" : names.length === 1 ? "Delete topic" : "Delete topics";
   const action = (): Promise<void> => forEach(names, (name) => send("DELETE", topicPath(name) + (purge ? "/records" : "")));
   return <Destroy title={verb} name={subject} what={what + undo + consumers + internal} verb={verb} action={action} success={`${purge ? "Purged" : "Deleted"} ${subject}`} {...handlers} />;
