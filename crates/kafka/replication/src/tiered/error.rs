@@ -44,7 +44,7 @@ pub(super) enum Failure {
     Leader(&'static str),
     #[error("no remote segment has offset {0}; run `ottla tier verify`")]
     NoSegment(i64),
-    #[error("offset {0} was restored, and a follower is yet to upload it")]
+    #[error("offset {0} was restored, and is yet to be uploaded")]
     AwaitsUpload(i64),
     #[error("the cache is full of chunks that are yet to be read (remote.log.cache.bytes)")]
     CacheFull,

@@ -23,8 +23,6 @@ use crate::partition::Partition;
 
 /// The searches that one partition remembers.
 const SEARCHES_MAX: usize = 4_096;
-/// The default of `transaction.max.timeout.ms`.
-const TRANSACTION_MAX_MS: u64 = 15 * 60_000;
 /// The bytes of one read from the local log.
 const READ_BYTES: u32 = 1 << 20;
 
@@ -103,12 +101,12 @@ impl Transactions {
         }
     }
 
-    fn into_outcomes(self, offsets: Range<i64>, partition: &Partition) -> Outcomes {
+    fn into_outcomes(self, offsets: Range<i64>, is_overdue: bool) -> Outcomes {
         let first = self.open.into_iter().min_by_key(|(_, first_offset)| *first_offset);
         let first_open = first.map(|(producer_id, first_offset)| OpenTransaction {
             producer_id,
             first_offset,
-            is_overdue: !is_restored_within(partition, TRANSACTION_MAX_MS),
+            is_overdue,
         });
         let end = first_open.map_or(offsets.end, |open| open.first_offset);
         Outcomes { offsets: offsets.start..end, aborted: self.aborted, first_open }
@@ -150,7 +148,9 @@ impl Tiering {
                 transactions.end(producer_id, marker);
             }
         }
-        Ok(transactions.into_outcomes(offsets.start.max(log_start)..offsets.end, partition))
+        let timeout_ms = self.config.load().transaction.max_timeout_ms.unsigned_abs();
+        let is_overdue = !is_restored_within(partition, timeout_ms.into());
+        Ok(transactions.into_outcomes(offsets.start.max(log_start)..offsets.end, is_overdue))
     }
 
     /// Continues each producer's search until it has found a marker, or there is no more to read.
