@@ -1,4 +1,4 @@
-"""The time to undo the deletion of a large topic, and what many deleted topics leave behind, on one node."""
+"""The cost of the trash on one node: a large topic, many deleted topics, and many removed segments."""
 
 import argparse
 import contextlib
@@ -21,6 +21,8 @@ TOPIC = "large"
 RECORD_BYTES = 100_000
 TOPICS_PER_REQUEST = 100
 STARTS = 5
+SETTLE_SECONDS = 3
+SEGMENT_BYTES = 1000
 TIMEOUT_SECONDS = 300
 
 
@@ -61,8 +63,7 @@ def undo(gigabytes: float, partitions: int) -> None:
     from confluent_kafka import KafkaException
 
     records = round(gigabytes * 1e9 / RECORD_BYTES)
-    # The topic must fit in the trash of a small disk too.
-    with started({"trash.max.disk.percent": 90}) as node:
+    with started({}) as node:
         fill(node, records, partitions)
         ottla("topic", "delete", TOPIC, "--server", node.bootstrap)
         began = time.perf_counter()
@@ -110,11 +111,49 @@ def churn(count: int, settle_seconds: float) -> None:
         report(node, f"After {count:,} created and deleted topics", settle_seconds)
 
 
+def retention_typo(segments: int, partitions: int) -> tuple[float, float]:
+    """Returns the node's CPU seconds for a retention that removes all segments, and for its undo."""
+    from confluent_kafka import KafkaException, Producer
+
+    with started({"log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 1000}) as node:
+        server = ("--server", node.bootstrap)
+        ottla("topic", "create", TOPIC, "--partitions", str(partitions), *server)
+        ottla("config", "set", "topic", TOPIC, f"internal.segment.bytes={SEGMENT_BYTES}", *server)
+        # Each record is a batch, and fills a segment.
+        producer = Producer({"bootstrap.servers": node.bootstrap, "batch.num.messages": 1, "enable.idempotence": True})
+        for number in range(segments):
+            producer.produce(TOPIC, bytes(SEGMENT_BYTES // 2), partition=number % partitions)
+        expect(not producer.flush(TIMEOUT_SECONDS), "some records were not written")
+        time.sleep(SETTLE_SECONDS)
+        costs = []
+        steps = [(("config", "set", "topic", TOPIC, "retention.ms=1"), 0), (("undo", "--execute"), segments)]
+        for command, expected in steps:
+            began = node.cpu_seconds()
+            ottla(*command, *server)
+            until(
+                f"{expected} records are served",
+                lambda expected=expected: served_records(node, partitions) == expected,
+                TIMEOUT_SECONDS,
+                tolerate=(KafkaException,),
+            )
+            time.sleep(SETTLE_SECONDS)
+            costs.append(node.cpu_seconds() - began)
+    return costs[0], costs[1]
+
+
+def scaling(segments: int) -> None:
+    print("| Segments | Partitions | CPU of the typo | CPU of its undo |\n|---|---|---|---|")
+    for count, partitions in [(segments // 10, 4), (segments, 4), (segments // 10, 40), (segments, 400)]:
+        typo, undone = retention_typo(count, partitions)
+        print(f"| {count:,} | {partitions} | {typo:.2f} s | {undone:.2f} s |", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--gigabytes", type=float, default=10, help="the size of the topic; 0 skips this part")
     parser.add_argument("--partitions", type=int, default=6)
     parser.add_argument("--topics", type=int, default=10_000, help="how many are deleted; 0 skips this part")
+    parser.add_argument("--segments", type=int, default=16_000, help="how many a typo removes; 0 skips this part")
     parser.add_argument("--settle-seconds", type=float, default=15, help="the pause before memory is measured")
     options = parser.parse_args()
     python = install.python(*requirements(BENCH))
@@ -124,6 +163,8 @@ def main() -> None:
         undo(options.gigabytes, options.partitions)
     if options.topics:
         churn(options.topics, options.settle_seconds)
+    if options.segments:
+        scaling(options.segments)
 
 
 if __name__ == "__main__":

@@ -54,6 +54,7 @@ impl Replicas {
                 let mut partitions = replicas.online();
                 partitions.retain(|partition| !partition.is_compacted());
                 replicas.delete_old_segments(&partitions);
+                replicas.apply_retention_to_trash();
             };
             self.env().blocking(pass).await;
             // An interval of zero would be a busy loop.
@@ -177,6 +178,9 @@ fn delete_segments(partition: &Partition, below: i64, now_ms: i64) -> Result<Exp
             now_ms,
         )?);
         let start = state.log.first_unexpired(&keeping.ordinary, start, bound, now_ms)?;
+        if start > state.log.first_segment_base_offset() {
+            state.note_expired(start);
+        }
         if bound == state.log.log_end_offset() {
             state.log.roll(now_ms)?;
         }

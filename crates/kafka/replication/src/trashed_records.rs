@@ -12,6 +12,7 @@ use metadata::{Image, OldRetention, TrashImage, TrashedRecordsImage};
 use parking_lot::Mutex;
 use replica::EpochEntry;
 use tokio::sync::Notify;
+use wire::Uuid;
 
 use crate::partition::Partition;
 use crate::replicas::Replicas;
@@ -54,6 +55,34 @@ impl RecordTrash {
     /// At least `trash.retention.ms`.
     pub(crate) fn retention_ms(&self, now_ms: i64) -> i64 {
         now_ms.saturating_sub(self.expired_ms.load(Ordering::Relaxed))
+    }
+
+    /// The limits that a topic had before each of its recent changes, with the time of the change.
+    fn old_limits(&self, topic_id: Uuid) -> Vec<(i64, [u64; 2])> {
+        let entries = self.entries.load();
+        let expired_ms = self.expired_ms.load(Ordering::Relaxed);
+        let fallback = self.static_retention.get().copied().unwrap_or_default();
+        let recent = entries.changes(topic_id).iter().filter(|it| it.changed_ms > expired_ms);
+        let with_limits = recent.map(|old| {
+            let deletes = old.deletes.or(fallback.deletes) == Some(true);
+            let ms = old.ms.or(fallback.ms).unwrap_or(-1);
+            (old.changed_ms, limits(deletes, ms, old.bytes.or(fallback.bytes).unwrap_or(-1)))
+        });
+        with_limits.collect()
+    }
+
+    /// The longest retention that a topic has had lately. `cleanup` must have been read before the call.
+    pub(crate) fn longest_retention(
+        &self,
+        topic_id: Uuid,
+        cleanup: &CleanupSettings,
+    ) -> CleanupSettings {
+        let mut longest = limits(cleanup.delete, cleanup.retention_ms, cleanup.retention_bytes);
+        for (_, [ms, bytes]) in self.old_limits(topic_id) {
+            longest = [longest[0].max(ms), longest[1].max(bytes)];
+        }
+        let [retention_ms, retention_bytes] = longest.map(|it| i64::try_from(it).unwrap_or(-1));
+        CleanupSettings { retention_ms, retention_bytes, ..*cleanup }
     }
 
     /// Whether the item is a segment that no removal can bring back.
@@ -99,25 +128,15 @@ impl Partition {
             (trash.entries.load(), trash.expired_ms.load(Ordering::Relaxed));
         let entry = entries.get(self.topic_id(), self.index());
         let entry = entry.filter(|it| it.removals.iter().any(|it| it.time_ms > expired_ms));
-        let fallback = trash.static_retention.get().copied().unwrap_or_default();
         let current = limits(cleanup.delete, cleanup.retention_ms, cleanup.retention_bytes);
-        let (mut longest, mut is_unnoted) = (current, false);
-        for old in entries.changes(self.topic_id()).iter().filter(|it| it.changed_ms > expired_ms) {
-            let [ms, bytes] = limits(
-                old.deletes.or(fallback.deletes) == Some(true),
-                old.ms.or(fallback.ms).unwrap_or(-1),
-                old.bytes.or(fallback.bytes).unwrap_or(-1),
-            );
-            longest = [longest[0].max(ms), longest[1].max(bytes)];
-            is_unnoted |= (ms > current[0] || bytes > current[1])
-                && entry.is_none_or(|it| it.noted_ms < old.changed_ms);
-        }
-        let [retention_ms, retention_bytes] = longest.map(|it| i64::try_from(it).unwrap_or(-1));
+        let mut longer = trash.old_limits(self.topic_id());
+        longer.retain(|(_, [ms, bytes])| *ms > current[0] || *bytes > current[1]);
+        let is_unnoted = |changed_ms: i64| entry.is_none_or(|it| it.noted_ms < changed_ms);
         Keeping {
             start_offset: entry.and_then(|it| it.start_offset()),
-            ordinary: CleanupSettings { retention_ms, retention_bytes, ..*cleanup },
-            is_shortened: longest != current,
-            is_unnoted,
+            ordinary: trash.longest_retention(self.topic_id(), cleanup),
+            is_shortened: !longer.is_empty(),
+            is_unnoted: longer.iter().any(|(changed_ms, _)| is_unnoted(*changed_ms)),
         }
     }
 

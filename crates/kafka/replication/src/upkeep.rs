@@ -24,7 +24,7 @@ pub struct UpkeepIntervals {
 const SWEEP: Duration = Duration::from_secs(30);
 /// The interval at which deleted files that are due are removed.
 const REMOVAL: Duration = Duration::from_secs(1);
-/// The interval of retention checks while a disk is low on space.
+/// The interval of retention checks while a disk is low on space, and of the trash's check of it.
 const LOW_SPACE: Duration = Duration::from_secs(5);
 
 impl Replicas {
@@ -39,6 +39,7 @@ impl Replicas {
         .map(|(checkpoint, every)| (checkpoint, every, after(every)));
         let (mut sweep, mut removal) = (after(SWEEP), after(REMOVAL));
         let mut freeing = removal;
+        let mut trimming = removal;
         loop {
             let next = due.iter().map(|(_, _, at)| *at).min().unwrap_or(sweep);
             let next = next.min(sweep).min(removal);
@@ -61,6 +62,10 @@ impl Replicas {
             if freeing <= now && self.dirs().dirs().iter().any(LogDir::is_low) {
                 freeing = after(LOW_SPACE);
                 self.in_background(Self::free_space).await;
+            }
+            if trimming <= now && self.has_trash() {
+                trimming = after(LOW_SPACE);
+                self.in_background(Self::check_trash_space).await;
             }
             if removal <= now {
                 removal = after(REMOVAL);

@@ -262,9 +262,9 @@ pub(super) const ROWS: &[Setting] = &[
     int("num.recovery.threads.per.data.dir", 2).at_least(1).high().cluster_wide().works().doc(
         "Number of threads per log directory that load logs at startup and flush them at shutdown.",
     ),
-    int("trash.max.disk.percent", 20).between(0, 100).cluster_wide().own().works().doc(
-        "Share of a log directory's disk that deleted data may use. The oldest is evicted first, \
-         and all of it before a write is rejected.",
+    int("trash.max.disk.percent", 100).between(0, 100).cluster_wide().own().works().doc(
+        "Largest share of a log directory's disk that deleted data may use. Whatever the share, a \
+         disk that is 80% full keeps deletions for an hour, and one that is almost full evicts them.",
     ),
     long("trash.retention.ms", 86_400_000)
         .at_least(0)

@@ -42,7 +42,7 @@ pub struct RecordRestore {
     pub partition: i32,
     /// The log start offset now; `i64::MAX` if no in-sync replica runs.
     pub start_offset: i64,
-    /// The log start offset before the removal.
+    /// The log start offset that the partition would have without the removal.
     pub wanted_offset: i64,
     /// The log start offset after the restore. Above `wanted_offset` if records have left the trash.
     pub restorable_offset: i64,
@@ -93,6 +93,11 @@ impl RecordRestore {
             if undone == Undone::All { range.removals.last()?.time_ms } else { first.time_ms };
         let restorable_offset =
             range.restorable_offset.clamp(first.start_offset, range.start_offset);
+        // Records that would have expired anyway are not missed.
+        let wanted_offset = range.expired_offset.clamp(first.start_offset, restorable_offset);
+        if wanted_offset == range.start_offset {
+            return None;
+        }
         let undone = range.removals.iter().filter(|it| it.time_ms >= first.time_ms);
         let unfinished =
             undone.map(|it| it.queue_offset).filter(|it| (0..range.start_offset).contains(it));
@@ -102,7 +107,7 @@ impl RecordRestore {
             topic_id: range.topic_id,
             partition: range.partition,
             start_offset: range.start_offset,
-            wanted_offset: first.start_offset,
+            wanted_offset,
             restorable_offset,
             bytes: range.size,
             removed_ms: first.time_ms,
@@ -294,7 +299,9 @@ impl Admin {
                     break i64::MAX;
                 }
             };
-            if start > plan.restorable_offset {
+            // The oldest records may have expired since the plan.
+            let expired_offset = ranges.get(&at).map_or(0, |it| it.0.expired_offset);
+            if start > plan.restorable_offset.max(expired_offset) {
                 let text = format!(
                     "{}-{} does not start at offset {}: its leader is slow, or the records were removed again",
                     at.0, at.1, plan.restorable_offset
@@ -366,7 +373,7 @@ fn new_losses(shown: &[RecordRestore], plans: &[RecordRestore]) -> Vec<String> {
     for plan in plans {
         let promised = match earlier.remove(&(plan.topic_id, plan.partition)) {
             Some(it) if !it.is_possible() => continue,
-            Some(it) => it.restorable_offset,
+            Some(it) => it.restorable_offset.max(plan.wanted_offset),
             None => plan.wanted_offset,
         };
         if !plan.is_possible() || plan.restorable_offset > promised {
@@ -386,6 +393,7 @@ fn merge(ranges: &mut Ranges, new: TrashedRange, broker: i32) {
     if (new.restorable_offset, !new.is_leader) < (best.restorable_offset, true) {
         (best.restorable_offset, best.size, *source) = (new.restorable_offset, new.size, broker);
     }
+    best.expired_offset = best.expired_offset.max(new.expired_offset);
     if new.is_leader {
         (best.is_leader, best.start_offset, best.removals) = (true, new.start_offset, new.removals);
     } else if !best.is_leader {

@@ -16,7 +16,10 @@ use crate::dir::home::Home;
 use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
 use crate::log::recovery::Known;
 use crate::log::{cleaned_up_to, load};
-use crate::{Error, FlushJob, Log, LogDir, LogSettings, OffsetCheckpoint, Stray, TopicPartition};
+use crate::{
+    CleanupSettings, Error, FlushJob, Log, LogDir, LogSettings, OffsetCheckpoint, SegmentFileStage,
+    Stray, TopicPartition, TrashItem, TrashKind,
+};
 
 const MARK: &str = "trash_";
 const SUFFIX: &str = "-delete";
@@ -30,6 +33,8 @@ pub struct TrashedLog {
     pub partition: i32,
     name: String,
     offsets: Offsets,
+    /// The time from which retention counts the age of the first segment. Unknown after a start.
+    first_segment_ms: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +61,7 @@ impl TrashedLog {
         let topic: String = of.topic.chars().take(TOPIC_CHARS_MAX).collect();
         let (partition, id) = (of.partition, u128::from_be_bytes(topic_id.0));
         let name = format!("{topic}-{partition}.{MARK}{id:032x}_{}{SUFFIX}", numbers.join("_"));
-        Self { dir: dir.clone(), topic_id, partition, name, offsets }
+        Self { dir: dir.clone(), topic_id, partition, name, offsets, first_segment_ms: None }
     }
 
     /// `None` unless `path` has the name of a trashed log.
@@ -76,7 +81,8 @@ impl TrashedLog {
             is_clean: number() == Some(1),
         };
         let partition = replica.rsplit_once('-')?.1.parse().ok()?;
-        Some(Self { dir: dir.clone(), topic_id, partition, name: name.to_owned(), offsets })
+        let name = name.to_owned();
+        Some(Self { dir: dir.clone(), topic_id, partition, name, offsets, first_segment_ms: None })
     }
 
     pub fn path(&self) -> PathBuf {
@@ -85,6 +91,17 @@ impl TrashedLog {
 
     pub fn bytes(&self) -> u64 {
         self.offsets.bytes.unsigned_abs()
+    }
+
+    /// The item with which its log directory may evict it.
+    pub fn item(&self, deleted_ms: i64, is_routine: bool) -> TrashItem {
+        TrashItem {
+            path: self.path(),
+            topic_id: self.topic_id,
+            deleted_ms,
+            bytes: self.bytes(),
+            kind: TrashKind::Log { is_routine, first_segment_ms: self.first_segment_ms },
+        }
     }
 
     pub fn high_watermark(&self) -> i64 {
@@ -103,13 +120,79 @@ impl TrashedLog {
     ///
     /// # Errors
     /// Files cannot be written. A restore then scans the log.
-    pub fn flush(&self, of: &TopicPartition, job: &FlushJob) -> Result<Self, Error> {
+    pub fn flush(&mut self, of: &TopicPartition, job: &FlushJob) -> Result<(), Error> {
         job.run_closed()?;
-        let offsets = Offsets { recovery_point: job.up_to(), is_clean: true, ..self.offsets };
-        let (flushed, path) = (Self::new(&self.dir, of, self.topic_id, offsets), self.path());
-        let renamed = self.dir.files().rename(&path, flushed.path());
-        renamed.map_err(|source| Error::Io { path, source })?;
-        Ok(flushed)
+        self.rename(of, Offsets { recovery_point: job.up_to(), is_clean: true, ..self.offsets })
+    }
+
+    fn rename(&mut self, of: &TopicPartition, offsets: Offsets) -> Result<(), Error> {
+        let renamed = Self::new(&self.dir, of, self.topic_id, offsets);
+        let path = self.path();
+        self.dir
+            .files()
+            .rename(&path, renamed.path())
+            .map_err(|source| Error::Io { path, source })?;
+        *self = Self { first_segment_ms: self.first_segment_ms, ..renamed };
+        Ok(())
+    }
+
+    /// Removes the segments of the loaded `log` that are older than `retention.ms`.
+    /// It must not be evictable meanwhile. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// Files cannot be read or written. The copy stays restorable.
+    pub fn expire(
+        &mut self,
+        log: Log,
+        of: &TopicPartition,
+        cleanup: &CleanupSettings,
+        now_ms: i64,
+    ) -> Result<(), Error> {
+        // The age of a segment says nothing about missing records after it.
+        if log.is_incomplete() {
+            return Ok(());
+        }
+        let rest = log.unexpired(cleanup, now_ms)?;
+        if rest.bytes < log.size() {
+            // The new log start comes first, or a crash would make the removal look like a loss.
+            let offsets = Offsets {
+                log_start: rest.start_offset,
+                bytes: rest.bytes as i64,
+                recovery_point: log.recovery_point(),
+                is_clean: false,
+                ..self.offsets
+            };
+            let renamed = Self::new(&self.dir, of, self.topic_id, offsets);
+            log.home().rename(&renamed.name)?;
+            *self = renamed;
+            self.dir.sync()?;
+            self.remove_below(log, of, rest.start_offset, now_ms)?;
+        }
+        self.first_segment_ms = Some(rest.first_segment_ms);
+        Ok(())
+    }
+
+    fn remove_below(
+        &mut self,
+        mut log: Log,
+        of: &TopicPartition,
+        offset: i64,
+        now_ms: i64,
+    ) -> Result<(), Error> {
+        if offset == log.log_end_offset() {
+            log.roll(now_ms)?;
+        }
+        log.advance_log_start_offset(offset)?;
+        let only_below_start = CleanupSettings { delete: false, ..CleanupSettings::default() };
+        log.delete_old_segments(&only_below_start, offset, now_ms)?;
+        // No reader has them open, and their names will not outlast the next rename.
+        let (files, path) = (self.dir.files(), self.path());
+        for entry in self.dir.checked(&path, files.read_dir(&path))? {
+            if entry.name.ends_with(SegmentFileStage::Deleted.suffix()) {
+                self.dir.checked(&path, crate::dir::remove(files, &path.join(&entry.name)))?;
+            }
+        }
+        log.close_later(now_ms).map_or(Ok(()), |job| self.flush(of, &job))
     }
 
     /// The data key of an encrypted log. Blocks on disk I/O.
@@ -212,7 +295,8 @@ impl LogDirs {
             bytes: log.size() as i64,
             is_clean: false,
         };
-        let trashed = TrashedLog::new(log.dir(), log.topic_partition(), topic_id, offsets);
+        let mut trashed = TrashedLog::new(log.dir(), log.topic_partition(), topic_id, offsets);
+        trashed.first_segment_ms = log.known_first_segment_ms();
         match Self::retire_as(log, &trashed.name) {
             // Only a checkpoint is outdated, and the files must be known to be evicted.
             Err(error) if error.is_for_want_of_space() => Ok(trashed),

@@ -16,7 +16,7 @@ use crate::log::inheritance::Inheritance;
 use crate::log::trash_chain::{Link, up_to};
 use crate::log::{Log, listing, missing, producer_snapshot};
 use crate::segment::Segment;
-use crate::{Error, SegmentFile, SegmentFileStage, TrashItem};
+use crate::{Error, SegmentFile, SegmentFileStage, TrashItem, TrashKind};
 
 /// Has the leader epoch of the last restore that the replica has completed.
 const RESTORED_FILE: &str = "restored-epoch";
@@ -127,9 +127,11 @@ impl Log {
         self.aborted_segments_changed |= added.iter().any(|segment| segment.has_aborted());
         self.layout.insert(added, missing::with_cause(restored.holes.into_iter().rev(), cause));
         let first = self.first_segment_base_offset();
-        let is_live =
-            |item: &mut TrashItem| self.trashed(item).is_some_and(|it| it.end_offset > first);
-        self.dir().discard(pinned.items.extract_if(.., is_live).map(|it| it.path).collect());
+        let is_live = |item: &mut TrashItem| match item.kind {
+            TrashKind::Segment { end_offset, .. } => end_offset > first,
+            TrashKind::Log { .. } => false,
+        };
+        self.dir().discard_items(pinned.items.extract_if(.., is_live).collect());
         linked
     }
 

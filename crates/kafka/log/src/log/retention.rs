@@ -75,21 +75,24 @@ fn facts(segments: &Segments, log_end_offset: i64) -> impl Iterator<Item = Facts
     })
 }
 
-/// The age of a segment by its largest timestamp, or by its modification time if no record has one
-/// that can be read: bit rot must not block retention forever. Negative for timestamps in the
-/// future, which keep a segment until they have passed.
+/// The age of a segment. Negative for timestamps in the future, which keep it until they have passed.
 fn age_ms(segment: &Arc<Segment>, now_ms: i64) -> Result<i64, Error> {
+    Ok(now_ms.saturating_sub(latest_ms(segment)?))
+}
+
+/// The time from which the age of a segment counts: its largest timestamp, or its modification time
+/// if no record has one that can be read. Bit rot must not block retention forever.
+pub(super) fn latest_ms(segment: &Arc<Segment>) -> Result<i64, Error> {
     let largest = match segment.largest_timestamp() {
         Err(Error::Corrupt { .. }) => -1,
         largest => largest?,
     };
     // Until the indexes are rebuilt, the segment's batches may be corrupt.
-    let latest = match largest {
-        0.. if segment.is_suspect() => largest.max(modified_ms(segment)?),
-        0.. => largest,
-        _ => modified_ms(segment)?,
-    };
-    Ok(now_ms.saturating_sub(latest))
+    match largest {
+        0.. if segment.is_suspect() => Ok(largest.max(modified_ms(segment)?)),
+        0.. => Ok(largest),
+        _ => modified_ms(segment),
+    }
 }
 
 /// When the log file of a segment was last written.

@@ -53,7 +53,7 @@ impl Log {
     /// Takes the log's segments out of the trash until the result is dropped.
     pub fn pin_trash(&self) -> PinnedSegments {
         PinnedSegments {
-            items: self.dir().trash_take_all(&|item| self.trashed(item).is_some()),
+            items: self.take_trash(),
             live: self.shared.segments.load_full(),
             log_start_offset: self.log_start_offset(),
             is_compacted: self.is_or_was_compacted(),

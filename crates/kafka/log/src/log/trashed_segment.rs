@@ -18,6 +18,8 @@ use wire::Uuid;
 use crate::dir::home::Home;
 use crate::log::Log;
 use crate::log::layout::Gap;
+use crate::log::retention::latest_ms;
+use crate::log::trash_retention::write_latest_ms;
 use crate::segment::Segment;
 use crate::{Error, LogDir, SegmentFile, TrashItem, TrashKind};
 
@@ -53,14 +55,6 @@ impl TrashedSegment {
         (segment.base_offset < segment.end_offset).then_some(segment)
     }
 
-    /// `None` unless the item is a segment of this partition.
-    pub(super) fn of(item: &TrashItem, topic_id: Uuid, partition: i32) -> Option<Self> {
-        if item.topic_id != topic_id || item.kind != TrashKind::Segments {
-            return None;
-        }
-        Self::at(&item.path).filter(|it| it.partition == partition)
-    }
-
     fn name(&self) -> String {
         let Self { partition, base_offset, end_offset, deleted_ms, size, .. } = self;
         let (id, aborted) = (u128::from_be_bytes(self.topic_id.0), u8::from(self.has_aborted));
@@ -75,7 +69,7 @@ impl TrashedSegment {
             topic_id: self.topic_id,
             deleted_ms: self.deleted_ms,
             bytes: self.size.into(),
-            kind: TrashKind::Segments,
+            kind: TrashKind::Segment { partition: self.partition, end_offset: self.end_offset },
         }
     }
 
@@ -115,12 +109,14 @@ impl TrashedSegment {
         segment.flush_closed()?;
         let dir = &segment.home.dir;
         let (files, item) = (dir.files(), self.item(dir));
+        let latest_ms = latest_ms(segment)?;
         let link = || {
             files.create_dir_all(&item.path)?;
             for file in self.files() {
                 files.hard_link(segment.path(file), item.path.join(file.name(self.base_offset)))?;
             }
             removed.keep_snapshots(&item.path)?;
+            write_latest_ms(files, &item.path, latest_ms)?;
             files.sync_dir(&item.path)?;
             files.sync_dir(dir.path())
         };
@@ -192,11 +188,13 @@ impl TrashJob {
     pub fn run(&self) -> Result<(), Error> {
         let Some(Removed { segment, trashed: first, .. }) = self.0.first() else { return Ok(()) };
         let dir = &segment.home.dir;
-        let own = |item: &TrashItem| TrashedSegment::of(item, first.topic_id, first.partition);
+        let TrashedSegment { topic_id, partition, .. } = *first;
         // Left by an attempt that did not get to remove the segments.
-        dir.trash_erase(|item| own(item).is_some_and(|it| it.end_offset > first.base_offset));
+        let repeated = first.base_offset + 1..i64::MAX;
+        dir.discard_items(dir.trash_take_segments(topic_id, partition, repeated));
         // Eviction goes by time, and must take the lowest offsets first.
-        let newest_ms = dir.trash_items().iter().filter_map(own).map(|it| it.deleted_ms).max();
+        let newest = dir.trash_segment_up_to(topic_id, partition, first.base_offset);
+        let newest_ms = newest.map(|item| item.deleted_ms);
         let first_ms = first.deleted_ms.max(newest_ms.map_or(0, |it| it + 1));
         for (deleted_ms, removed) in (first_ms..).zip(&self.0) {
             if !dir.is_low() {
@@ -237,16 +235,21 @@ impl Log {
 
     /// Whether the trash has the segment before the first one.
     pub fn continues_trash(&self) -> bool {
-        let (items, base_offset) = (self.dir().trash_items(), self.first_segment_base_offset());
-        items.iter().filter_map(|it| self.trashed(it)).any(|it| it.end_offset == base_offset)
+        let Some(topic_id) = self.topic_id else { return false };
+        let partition = self.topic_partition.partition;
+        let end_offset = self.first_segment_base_offset();
+        let last = self.dir().trash_segment_up_to(topic_id, partition, end_offset);
+        last.is_some_and(|item| item.kind == TrashKind::Segment { partition, end_offset })
     }
 
     /// Erases the trashed segments, when what the log will have may not continue them.
     pub(super) fn erase_trash(&self) {
-        self.dir().trash_erase(|item| self.trashed(item).is_some());
+        self.dir().discard_items(self.take_trash());
     }
 
-    pub(super) fn trashed(&self, item: &TrashItem) -> Option<TrashedSegment> {
-        TrashedSegment::of(item, self.topic_id?, self.topic_partition.partition)
+    /// Takes the log's segments out of the trash.
+    pub(super) fn take_trash(&self) -> Vec<TrashItem> {
+        let Some(topic_id) = self.topic_id else { return Vec::new() };
+        self.dir().trash_take_segments(topic_id, self.topic_partition.partition, 0..i64::MAX)
     }
 }

@@ -403,6 +403,11 @@ impl Segment {
         Ok(set.err().unwrap_or(largest))
     }
 
+    /// The largest timestamp, if it is in memory and a record has one.
+    pub(crate) fn known_largest_timestamp(&self) -> Option<i64> {
+        Some(self.largest_timestamp.load(Ordering::Relaxed)).filter(|timestamp| *timestamp >= 0)
+    }
+
     pub(crate) fn set_largest_timestamp(&self, timestamp: i64) {
         self.largest_timestamp.store(timestamp, Ordering::Relaxed);
     }

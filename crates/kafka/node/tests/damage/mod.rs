@@ -6,6 +6,7 @@ mod flipped_bits;
 mod segments;
 mod space;
 mod trash;
+mod trash_limits;
 mod trashed_records;
 
 use std::time::Duration;

@@ -269,3 +269,36 @@ fn a_diverged_follower_that_returns_at_the_log_start_drops_its_records() {
         assert_eq!(world.read().await, numbers(0..33));
     });
 }
+
+#[test]
+fn removed_records_leave_the_store_with_the_old_limit_of_size() {
+    on_cluster(1, EXPIRING, async |world| {
+        world.create(&[&[1]], &[("retention.bytes", "2500")]).await;
+        world.produce(0..11).await;
+        world.until_offset(EARLIEST_LOCAL, 10).await;
+        delete(world, 10).await;
+        world.produce(11..21).await;
+        world.until_offset(EARLIEST_LOCAL, 20).await;
+        world.env.sleep(A_WHILE).await;
+        assert_eq!(world.remote_segments().len(), 3);
+        assert_eq!(plan(world).await[0].to_string(), "t-0: restore offsets 5 to 9");
+    });
+}
+
+#[test]
+fn a_deleted_topic_loses_its_expired_remote_segments_and_returns_with_the_rest() {
+    on_cluster(1, EXPIRING, async |world| {
+        world.create(&[&[1]], &[("retention.ms", "60000")]).await;
+        world.produce(0..10).await;
+        world.env.sleep(Duration::from_secs(40)).await;
+        world.produce(10..21).await;
+        world.until_offset(EARLIEST_LOCAL, 20).await;
+        let id = world.cluster.metadata(Some(&[TOPIC])).await.unwrap().topics[0].topic_id;
+        world.admin.delete_topics(&[TOPIC]).await.unwrap().remove(0).1.unwrap();
+        world.env.sleep(Duration::from_secs(25)).await;
+        assert_eq!(world.remote_segments().len(), 2);
+        world.admin.restore_topic(id, &TOPIC, false).await.unwrap();
+        world.until_offset(EARLIEST, 10).await;
+        assert_eq!(world.read().await, numbers(10..21));
+    });
+}

@@ -42,6 +42,13 @@ impl Partition {
         Ok((found, leader_epoch))
     }
 
+    /// The offset below which retention would have removed the records, had nobody deleted them.
+    /// So their absence from the trash is no loss.
+    pub fn expired_offset(&self) -> i64 {
+        let remote = self.tiering().map_or(0, |tiering| tiering.expired_offset(self));
+        remote.max(self.lock().expired_offset)
+    }
+
     /// Starts to read the metadata of the remote segments, which a broker lacks after its start. The
     /// result says whether [`restorable`](Self::restorable) now knows all of them.
     pub fn sync_remote_segments(&self) -> impl Future<Output = bool> + Send + use<> {

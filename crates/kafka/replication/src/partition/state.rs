@@ -23,6 +23,8 @@ pub(crate) struct State {
     /// The log is empty and stands in for one in a missing directory. Its own directory is reported
     /// once a leader responds to a fetch.
     pub(crate) is_placeholder: bool,
+    /// The trash lacks the records below this offset, because they expired. 0 after a start.
+    pub(crate) expired_offset: i64,
 }
 
 /// Which visible offsets have moved ([`LogView::publish`](super::LogView::publish)).
@@ -35,6 +37,10 @@ pub(crate) struct Published {
 }
 
 impl State {
+    pub(crate) fn note_expired(&mut self, offset: i64) {
+        self.expired_offset = self.expired_offset.max(offset);
+    }
+
     pub(crate) fn new(log: Log, replica: ReplicaState) -> Self {
         let (flushing, verifications) = (Flushing::default(), Verifications::default());
         Self {
@@ -46,6 +52,7 @@ impl State {
             reads: Reads::default(),
             digest_findings: None,
             is_placeholder: false,
+            expired_offset: 0,
         }
     }
 

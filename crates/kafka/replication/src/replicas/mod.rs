@@ -11,6 +11,7 @@ mod start;
 mod strays;
 mod trash;
 mod trash_keys;
+mod trash_limits;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use encryption::Wanted;
 use env::Env;
-use log::{FlushJob, Log, LogSettings, TopicPartition, TrashedLog};
+use log::{CleanupSettings, FlushJob, Log, LogSettings, TopicPartition, TrashedLog};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -28,6 +28,14 @@ pub(super) enum Work {
         is_replicated: bool,
         now_ms: i64,
     },
+    /// Removes the segments whose retention has passed.
+    Expire {
+        name: TopicPartition,
+        settings: Arc<LogSettings>,
+        is_replicated: bool,
+        cleanup: CleanupSettings,
+        now_ms: i64,
+    },
 }
 
 /// Locked while it runs.
@@ -47,10 +55,18 @@ pub(super) struct Jobs {
 impl Job {
     fn run(&mut self) {
         match self.work.take() {
-            Some(Work::Flush(name, flush)) => match self.copy.flush(&name, &flush) {
-                Ok(flushed) => self.copy = flushed,
-                Err(error) => tracing::info!("cannot flush {name} in the trash: {error}"),
-            },
+            Some(Work::Flush(name, flush)) => {
+                if let Err(error) = self.copy.flush(&name, &flush) {
+                    tracing::info!("cannot flush {name} in the trash: {error}");
+                }
+            }
+            Some(Work::Expire { name, settings, is_replicated, cleanup, now_ms }) => {
+                let log = self.copy.load(settings, is_replicated, now_ms);
+                if let Err(error) = log.and_then(|it| self.copy.expire(it, &name, &cleanup, now_ms))
+                {
+                    tracing::info!("cannot apply retention to {name} in the trash: {error}");
+                }
+            }
             Some(Work::Recover { settings, is_replicated, now_ms }) => {
                 self.recovered = Some(self.copy.load(settings, is_replicated, now_ms));
             }

@@ -37,6 +37,13 @@ impl Copies {
         self.add(Pinned::new(copy));
     }
 
+    /// Pins a copy until `work` has ended.
+    pub(super) fn start(&self, copy: TrashedLog, work: Work) {
+        let mut pinned = Pinned::new(copy);
+        pinned.start(work, &self.jobs);
+        self.add(pinned);
+    }
+
     /// An interrupted move between directories leaves two copies. The larger one is kept.
     fn add(&self, mut new: Pinned) {
         if let Some(mut other) = self.take(new.copy.topic_id, new.copy.partition) {
@@ -90,7 +97,7 @@ impl Replicas {
         let mut copies =
             Vec::from_iter(self.copies.pinned.lock().values().map(|it| it.copy.clone()));
         for dir in self.dirs().dirs() {
-            copies.extend(dir.trash_items().iter().filter_map(|it| TrashedLog::at(dir, &it.path)));
+            copies.extend(dir.trash_logs().iter().filter_map(|it| TrashedLog::at(dir, &it.path)));
         }
         copies.retain(|it| !it.dir.is_offline());
         copies
@@ -99,17 +106,6 @@ impl Replicas {
     /// The reports for the restores that are in progress.
     pub fn copy_reports(&self) -> Vec<LogReport> {
         self.copies.reports.lock().clone()
-    }
-
-    /// Whether this broker's replicas of a topic would stay in the trash. Blocks on disk I/O.
-    pub fn fits_in_trash(&self, topic: &str) -> bool {
-        let percent = self.directory_settings().trash_max_disk_percent;
-        let slots = self.slots_of(topic).map(|it| it.1).unwrap_or_default();
-        self.dirs().dirs().iter().all(|dir| {
-            let here = slots.iter().filter_map(Slot::online).filter(|it| it.dir().is(dir));
-            let bytes: u64 = here.map(|it| it.lock().log.size()).sum();
-            bytes == 0 || dir.trash_fits(bytes, percent)
-        })
     }
 
     /// Removes the replica of a deleted topic, and pins its log. `before` precedes the deletion.
@@ -144,15 +140,12 @@ impl Replicas {
 
     /// Pins the copies of the topics that are held, are being restored, or exist again.
     pub(super) fn pin_copies(&self, image: &Image) {
-        let is_needed = |item: &TrashItem| {
-            item.kind != TrashKind::Segments
-                && match image.trash.get(item.topic_id) {
-                    Some(entry) => entry.state == TrashState::Restoring || entry.is_held,
-                    None => image.keeps_topic(item.topic_id),
-                }
+        let is_needed = |item: &TrashItem| match image.trash.get(item.topic_id) {
+            Some(entry) => entry.state == TrashState::Restoring || entry.is_held,
+            None => image.keeps_topic(item.topic_id),
         };
         for dir in self.dirs().dirs() {
-            let items = dir.trash_take_all(&is_needed);
+            let items = dir.trash_take_logs(&is_needed);
             let copies = items.iter().filter_map(|item| TrashedLog::at(dir, &item.path));
             copies.for_each(|copy| self.copies.pin(copy));
         }
@@ -210,18 +203,15 @@ impl Replicas {
         self.context.trash.expire(expired_ms);
         // A partition that was offline may have become a leader.
         self.context.trash.on_applied();
-        let tenant_of = |id: Uuid| {
-            let of_live = || Some(image.tenants.owner(&image.topics.by_id(id)?.name)?.name.clone());
-            image.trash.get(id).map(|it| it.tenant.clone()).or_else(of_live).unwrap_or_default()
-        };
         for dir in self.dirs().dirs() {
-            dir.trash_erase(|item| {
+            dir.trash_erase_oldest(&|item| {
+                let is_segment = matches!(item.kind, TrashKind::Segment { .. });
                 !image.keeps_topic(item.topic_id)
-                    || (item.kind == TrashKind::Segments && item.deleted_ms <= expired_ms)
+                    || (is_segment && item.deleted_ms <= expired_ms)
                     || self.context.trash.is_obsolete(item)
             });
-            dir.trash_trim(settings.trash_max_disk_percent, &tenant_of);
         }
+        self.trim_trash(image);
         let mut reports = Vec::new();
         for entry in image.trash.iter().filter(|it| it.state == TrashState::Restoring) {
             self.report_copies(image, entry, &mut reports);
@@ -239,17 +229,8 @@ impl Replicas {
             let is_offline = |topic: &Topic| self.slot(&topic.name, index).online().is_none();
             match image.trash.get(topic_id) {
                 Some(entry) if is_idle && entry.state == TrashState::Deleted && !entry.is_held => {
-                    pinned.copy.dir.trash_put(TrashItem {
-                        path: pinned.copy.path(),
-                        topic_id,
-                        deleted_ms: entry.deleted_ms,
-                        bytes: pinned.copy.bytes(),
-                        kind: if entry.is_routine() {
-                            TrashKind::Routine
-                        } else {
-                            TrashKind::Topic
-                        },
-                    });
+                    let copy = &pinned.copy;
+                    copy.dir.trash_put(copy.item(entry.deleted_ms, entry.is_routine()));
                 }
                 None if !self.assigned(image, topic_id, index).is_some_and(is_offline) => {
                     pinned.discard();

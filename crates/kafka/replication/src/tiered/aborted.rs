@@ -13,6 +13,7 @@ use bytes::Bytes;
 use replica::AbortedTransaction;
 use tier::RemoteLog;
 
+use super::trashed_records::precedes_restore;
 use super::{Failure, Tiering};
 use crate::partition::Partition;
 
@@ -52,16 +53,6 @@ pub(super) fn overlaps(transaction: &AbortedTransaction, offsets: &Range<i64>) -
     transaction.last_offset >= offsets.start && transaction.first_offset < offsets.end
 }
 
-/// Whether `offset` was written before the leader epoch of the partition's last restore. Every later
-/// record was above the log start of every replica and cleaning that has indexed its transaction.
-fn precedes_restore(partition: &Partition, log: &RemoteLog, offset: i64) -> bool {
-    let entries = partition.context.trash.entries.load();
-    let entry = entries.get(partition.topic_id(), partition.index());
-    let Some(restored) = entry.and_then(|entry| entry.restored.as_ref()) else { return false };
-    let first_later = log.history().iter().find(|it| it.epoch >= restored.leader_epoch);
-    first_later.is_none_or(|it| offset < it.start_offset)
-}
-
 impl Tiering {
     /// How the transactions in `offsets` ended, which lie in one piece of the log and below the last
     /// stable offset. `bytes` reads their batches, and is awaited only if the indexes cannot tell.
@@ -72,7 +63,9 @@ impl Tiering {
         offsets: Range<i64>,
         bytes: impl Future<Output = Result<Bytes, Failure>>,
     ) -> Result<Outcomes, Failure> {
-        if precedes_restore(partition, log, offsets.start) {
+        // Every later record was above the log start of every replica and cleaning that has
+        // indexed its transaction.
+        if precedes_restore(partition, log.history(), offsets.start) {
             let bytes = bytes.await?;
             return Box::pin(self.outcomes_from_markers(partition, log, offsets, bytes)).await;
         }

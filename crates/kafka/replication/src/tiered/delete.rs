@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use metadata::{Image, features};
-use tier::{Event, PartitionId, RemoteSegment, SegmentState};
+use tier::{Event, PartitionId, RemoteSegment, SegmentState, Segments};
 
+use super::trashed_records::expired_end;
 use super::{EVENTS_PER_BATCH, Failure, PARALLEL_REQUESTS, Tiering};
 use crate::replicas::Replicas;
 
@@ -79,11 +80,16 @@ impl Tiering {
             (image.provenance.last_contained_offset, image.provenance.last_contained_log_time_ms);
         let margin_ms = self.config.load().remote_log.sweep_grace_ms;
         for (id, segments) in self.metadata.all() {
+            let is_purger =
+                || self.source_of(id).is_ok_and(|it| purger(&image, it.leader) == self.node_id);
             let is_dropped = match image.topics.by_id(id.0) {
-                None if image.trash.contains(id.0) => false,
-                None => self
-                    .source_of(id)
-                    .is_ok_and(|source| purger(&image, source.leader) == self.node_id),
+                None if image.trash.contains(id.0) => {
+                    if is_purger() {
+                        self.expire_deleted(replicas, &image, id, &segments);
+                    }
+                    false
+                }
+                None => is_purger(),
                 Some(topic) => replicas.get(&topic.name, id.1).is_ok_and(|partition| {
                     partition.topic_id() == id.0 && !partition.is_tiered() && partition.is_leader()
                 }),
@@ -91,20 +97,44 @@ impl Tiering {
             let dropped =
                 segments.iter().filter(|it| it.precedes_image(offset, time_ms, margin_ms));
             let dropped: Vec<_> = if is_dropped { dropped.cloned().collect() } else { Vec::new() };
-            let Some(topic) = dropped.first().map(|segment| segment.topic.clone()) else {
-                continue;
-            };
-            let tiering = Arc::clone(self);
-            self.start_task(id, async move {
-                let purge = async {
-                    tiering.confirm_ownership().await?;
-                    tiering.delete(id, dropped, None).await
-                };
-                if let Err(failure) = purge.await {
-                    failure.report(format_args!("delete the remote segments of {topic}-{}", id.1));
-                }
-            });
+            self.start_purge(id, dropped, None);
         }
+    }
+
+    /// Starts to delete the segments of a topic in the trash whose retention has passed. Their events
+    /// have the new log start, which the leader adopts after a restore.
+    fn expire_deleted(
+        self: &Arc<Self>,
+        replicas: &Replicas,
+        image: &Image,
+        id: PartitionId,
+        segments: &Segments,
+    ) {
+        let Some(retention) = replicas.retention_in_trash(image, id.0) else { return };
+        let end = expired_end(&retention.cleanup, segments, replicas.context.expiry_ms());
+        let finished = segments.finished().take_while(|it| it.next_offset <= end);
+        let marked = segments.pending().filter(|it| it.state == SegmentState::DeleteStarted);
+        let expired = finished.chain(marked).cloned().collect();
+        self.start_purge(id, expired, Some(end));
+    }
+
+    fn start_purge(
+        self: &Arc<Self>,
+        id: PartitionId,
+        segments: Vec<Arc<RemoteSegment>>,
+        log_start: Option<i64>,
+    ) {
+        let Some(topic) = segments.first().map(|segment| segment.topic.clone()) else { return };
+        let tiering = Arc::clone(self);
+        self.start_task(id, async move {
+            let purge = async {
+                tiering.confirm_ownership().await?;
+                tiering.delete(id, segments, log_start).await
+            };
+            if let Err(failure) = purge.await {
+                failure.report(format_args!("delete the remote segments of {topic}-{}", id.1));
+            }
+        });
     }
 }
 

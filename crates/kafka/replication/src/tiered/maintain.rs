@@ -153,6 +153,8 @@ impl Tiering {
         let retain = move || retain_locally(&local, term, &remote, work.local, now_ms);
         let mut has_worked = self.env.blocking(retain).await?;
         if !work.obsolete.is_empty() {
+            let expired_offset = self.expired_offset(partition);
+            self.track(partition, |it| it.expired_offset = expired_offset);
             match self.delete(id, work.obsolete, Some(final_start(partition, segments))).await {
                 Ok(has_deleted) => has_worked |= has_deleted,
                 // Each attempt to copy would add a segment that cannot be deleted.

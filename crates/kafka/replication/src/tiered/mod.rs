@@ -132,6 +132,8 @@ struct Tracked {
     resumed_epoch: Option<i32>,
     /// The leader epoch in which the leader and the store had all of this follower's restored records.
     complete_epoch: Option<i32>,
+    /// The offset below which this broker has deleted remote segments because they expired.
+    expired_offset: i64,
     restored_producers: Option<restored_producers::Progress>,
     rewrap: rewrap::Progress,
     marker_searches: markers::Searches,

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Backoff, Task};
-use log::{Log, Restorable};
+use log::{CleanupSettings, Log, Restorable};
+use replica::EpochEntry;
 use tier::{RemoteLog, Segments};
 
 use super::maintain::Term;
@@ -34,11 +35,29 @@ pub(super) fn kept_start(
     now_ms: i64,
 ) -> i64 {
     let Some(start) = keeping.start_offset else { return log_start };
-    let limit_ms = keeping.ordinary.retention_ms;
-    let expired = segments
-        .finished()
-        .take_while(|it| limit_ms >= 0 && now_ms.saturating_sub(it.max_timestamp_ms) > limit_ms);
-    expired.map(|it| it.next_offset).fold(start, i64::max).min(log_start)
+    start.max(expired_end(&keeping.ordinary, segments, now_ms)).min(log_start)
+}
+
+/// The offset up to which `cleanup` removes the remote segments, whatever the local ones add.
+pub(super) fn expired_end(cleanup: &CleanupSettings, segments: &Segments, now_ms: i64) -> i64 {
+    let old = segments.finished().take_while(|it| cleanup.has_expired(it.max_timestamp_ms, now_ms));
+    let old_end = old.map(|it| it.next_offset).max().unwrap_or(0);
+    let limit = u64::try_from(cleanup.retention_bytes).ok().filter(|_| cleanup.delete);
+    let Some(limit) = limit else { return old_end };
+    // Segments may overlap. Of those only the last counts, so that none is removed too early.
+    let mut later_bytes = 0;
+    let mut later_start = i64::MAX;
+    for segment in Vec::from_iter(segments.finished()).into_iter().rev() {
+        if segment.next_offset > later_start {
+            continue;
+        }
+        if later_bytes >= limit {
+            return old_end.max(segment.next_offset);
+        }
+        later_bytes += u64::from(segment.size);
+        later_start = segment.start_offset;
+    }
+    old_end
 }
 
 /// The offset below which no restore can lower the log start.
@@ -74,19 +93,34 @@ pub(super) fn is_restored_within(partition: &Partition, ms: u64) -> bool {
     restored.is_some_and(|it| it.time_ms.abs_diff(partition.context.wall_ms()) < ms)
 }
 
-/// Whether the replica has a record at `offset` that was written before the last restore.
-fn precedes_restore(partition: &Partition, offset: i64) -> bool {
+/// Whether `offset` was written before the leader epoch of the partition's last restore, by the
+/// leader epochs in `history`.
+pub(super) fn precedes_restore(partition: &Partition, history: &[EpochEntry], offset: i64) -> bool {
+    let entries = partition.context.trash.entries.load();
+    let entry = entries.get(partition.topic_id(), partition.index());
+    let Some(restored) = entry.and_then(|entry| entry.restored.as_ref()) else { return false };
+    let first_later = history.iter().find(|it| it.epoch >= restored.leader_epoch);
+    first_later.is_none_or(|it| offset < it.start_offset)
+}
+
+/// Whether the replica has entered the last restore, and has a record at `offset` from before it.
+fn has_older_record(partition: &Partition, offset: i64) -> bool {
     let state = partition.lock();
-    let Some(restored_epoch) = partition.restored_epoch(&state) else { return false };
-    let epoch = state.log.leader_epochs().epoch_for_offset(offset);
-    offset < state.log.log_end_offset() && epoch.is_some_and(|it| it < restored_epoch)
+    partition.restored_epoch(&state).is_some()
+        && offset < state.log.log_end_offset()
+        && state.log.leader_epochs().epoch_for_offset(offset).is_some()
+        && precedes_restore(partition, state.log.leader_epochs().entries(), offset)
 }
 
 /// Whether the active segment may have restored records. A replica that was added after their removal
 /// gets them only from the store, so the leader does not wait for the segment to fill.
 pub(super) fn must_roll_restored(partition: &Partition, term: Term) -> bool {
+    // Most partitions were never restored, and need no lock to tell.
+    if !term.is_leader || !is_restored_within(partition, u64::MAX) {
+        return false;
+    }
     let base_offset = partition.lock().log.active_segment_base_offset();
-    term.is_leader && precedes_restore(partition, base_offset.max(partition.log_start_offset()))
+    has_older_record(partition, base_offset.max(partition.log_start_offset()))
 }
 
 impl Tiering {
@@ -132,7 +166,7 @@ impl Tiering {
         let is_checked = self.track(partition, |it| it.complete_epoch == Some(term.leader_epoch));
         let first_uncopied =
             || self.remote_log(partition).first_uncopied(partition.local_log_start_offset());
-        if !uploads || !is_follower || is_checked || !precedes_restore(partition, first_uncopied())
+        if !uploads || !is_follower || is_checked || !has_older_record(partition, first_uncopied())
         {
             return Ok(false);
         }
@@ -140,7 +174,7 @@ impl Tiering {
         let leader_start = self.await_local_start(partition, leader, term.leader_epoch).await?;
         self.sync(id_of(partition)).await?;
         let offset = first_uncopied();
-        if offset >= leader_start || !precedes_restore(partition, offset) {
+        if offset >= leader_start || !has_older_record(partition, offset) {
             self.track(partition, |it| it.complete_epoch = Some(term.leader_epoch));
             return Ok(false);
         }
@@ -169,6 +203,14 @@ impl Tiering {
             }
             self.env.sleep(backoff.next(self.env.random())).await;
         }
+    }
+
+    /// The offset below which the trash has no remote segments, because they expired.
+    pub(crate) fn expired_offset(&self, partition: &Partition) -> i64 {
+        let segments = self.metadata.segments(id_of(partition));
+        let cleanup = partition.keeping(&partition.settings().cleanup).ordinary;
+        let deleted_end = self.track(partition, |it| it.expired_offset);
+        deleted_end.max(expired_end(&cleanup, &segments, partition.context.expiry_ms()))
     }
 
     /// Adds the remote segments from `offset` on that precede `found` without a gap.

@@ -59,6 +59,7 @@ pub struct TrashedRange {
     pub size: i64,
     pub queue: Str,
     pub removals: Vec<TrashedRemoval>,
+    pub expired_offset: i64,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -73,7 +74,16 @@ impl TrashedRange {
         let size = r.i64()?;
         let queue = r.str(true)?;
         let removals = r.structs(true, 33, v, TrashedRemoval::decode)?;
-        let unknown_tagged_fields = r.tagged_fields()?;
+        let mut expired_offset = 0;
+        let mut unknown_tagged_fields = TaggedFields::new();
+        for _ in 0..r.tag_count()? {
+            let (tag, end) = r.tag()?;
+            match tag {
+                0 => expired_offset = r.i64()?,
+                _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
+            }
+            r.end_tag(tag, end)?;
+        }
         Ok(Self {
             topic,
             topic_id,
@@ -84,6 +94,7 @@ impl TrashedRange {
             size,
             queue,
             removals,
+            expired_offset,
             unknown_tagged_fields,
         })
     }
@@ -101,7 +112,13 @@ impl TrashedRange {
         for element in &self.removals {
             element.encode(w, v)?;
         }
-        w.tagged_fields(&self.unknown_tagged_fields);
+        let mut tags = w.begin_tags();
+        if self.expired_offset != 0 {
+            w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
+            w.i64(self.expired_offset);
+            w.end_tag(&tags);
+        }
+        w.end_tags(tags, &self.unknown_tagged_fields);
         Ok(())
     }
 }

@@ -7504,6 +7504,7 @@ impl Filled for extensions::trashed_records_response::TrashedRange {
         let queue = f.str("queue");
         let removals =
             f.structs::<extensions::trashed_records_response::TrashedRemoval>("removals", v);
+        let expired_offset = if f.present("expired_offset") { f.i64("expired_offset") } else { 0 };
         let unknown_tagged_fields = f.tags();
         Self {
             topic,
@@ -7515,6 +7516,7 @@ impl Filled for extensions::trashed_records_response::TrashedRange {
             size,
             queue,
             removals,
+            expired_offset,
             unknown_tagged_fields,
         }
     }

@@ -87,6 +87,7 @@ async fn list(request: &Request, topic: &str) -> Vec<TrashedRange> {
     for (mut range, replica, offset) in found {
         if let Some((replica, sync)) = replica {
             let is_synced = sync.await;
+            range.expired_offset = replica.expired_offset();
             match restorable(&request.broker, replica, offset, is_synced).await {
                 Ok((found, _)) => {
                     range.restorable_offset = found.start_offset;
