@@ -51,6 +51,9 @@ pub struct Change {
     /// The topic has come back from the trash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_restore: bool,
+    /// A group has committed past removed records. This was the partition's log start offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skipped_to: Option<i64>,
     /// Never displayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inverse: Option<Inverse>,
@@ -76,7 +79,15 @@ impl Inverse {
 
 impl Change {
     pub fn new(target: Target, old: Option<String>, new: Option<String>) -> Self {
-        Self { target, old, new, is_masked: false, is_restore: false, inverse: None }
+        Self {
+            target,
+            old,
+            new,
+            is_masked: false,
+            is_restore: false,
+            skipped_to: None,
+            inverse: None,
+        }
     }
 }
 
@@ -89,5 +100,21 @@ impl Entry {
     pub fn decode_all(lines: &[u8]) -> Vec<Self> {
         let lines = lines.split(|byte| *byte == b'\n');
         lines.filter_map(|line| serde_json::from_slice(line).ok()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_keeps_its_stored_form() {
+        let target = r#"{"offset":{"group":"g","is_share":false,"topic":{"name":"t","id":"x"},"partition":0}}"#;
+        for (field, skipped_to) in [("", None), (r#","skipped_to":30"#, Some(30))] {
+            let text = format!(r#"{{"target":{target},"old":"10","new":"35"{field}}}"#);
+            let change: Change = serde_json::from_str(&text).unwrap();
+            assert_eq!(change.skipped_to, skipped_to);
+            assert_eq!(serde_json::to_string(&change).unwrap(), text);
+        }
     }
 }

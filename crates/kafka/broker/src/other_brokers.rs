@@ -14,7 +14,7 @@ use peers::{Address, Error, Purpose};
 use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
 
-use crate::end_offset::RemoteEndOffset;
+use crate::leader_offsets::RemoteOffset;
 use crate::liveness::Probes;
 use crate::share::{RemoteConsumers, RemoteDeadLetters, StateRequests};
 use crate::state::Broker;
@@ -53,7 +53,7 @@ pub(crate) struct RemoteRequests {
     pub(crate) memberships: Waiting<RemoteMembership>,
     pub(crate) share_states: StateRequests,
     pub(crate) dead_letters: Waiting<RemoteDeadLetters>,
-    pub(crate) end_offsets: Waiting<RemoteEndOffset>,
+    pub(crate) leader_offsets: Waiting<RemoteOffset>,
     pub(crate) consumers: Waiting<RemoteConsumers>,
     pub(crate) probes: Probes,
 }

@@ -111,6 +111,7 @@ pub(crate) fn config_change(
         new,
         is_masked: true,
         is_restore: false,
+        skipped_to: None,
         inverse,
     }
 }

@@ -16,7 +16,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error_map;
-use crate::history::record_offsets;
+use crate::history::CommitTracking;
 use crate::request::Request;
 
 /// The first version whose clients understand GROUP_ID_NOT_FOUND (kafka-apis 44).
@@ -54,13 +54,11 @@ pub(crate) async fn handle(request: Request, message: OffsetCommitRequest) -> Of
         topics,
     };
     let (broker, group_id) = (&request.broker, &message.group_id);
-    let may_be_reset =
-        commit.generation_id < 0 && broker.identity.history.may_be_reset(&request, group_id);
     let answer = if is_of_restore(&request, &commit) {
         Box::pin(broker.groups.call_when_loaded(group_id, RestoreOffsets(commit))).await
-    } else if may_be_reset {
+    } else if let Some(tracking) = CommitTracking::of(&request, &commit) {
         let answer = broker.groups.call_when_loaded(group_id, TrackOffsets::of(commit)).await;
-        Box::pin(record_offsets::<CommitOffsets>(&request, answer)).await
+        Box::pin(tracking.record::<CommitOffsets>(&request, answer)).await
     } else {
         broker.groups.call_when_loaded(group_id, commit).await
     };

@@ -3,7 +3,9 @@
 use std::collections::{BTreeSet, HashMap};
 
 use coordination::InTransaction;
-use group::{CommitOffsets, CommitPartition, CommitTopic, GROUP_TOPIC, TxnCommitOffsets};
+use group::{
+    CommitOffsets, CommitPartition, CommitTopic, GROUP_TOPIC, TrackOffsets, TxnCommitOffsets,
+};
 use replica::Verified;
 use replication::TransactionalBatch;
 use requests::{Operation, Resource};
@@ -16,6 +18,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error_map;
+use crate::history::CommitTracking;
 use crate::request::Request;
 use crate::transactions::membership::{MembershipCheck, Support};
 
@@ -106,7 +109,14 @@ async fn commit_in(
     let verified = verify(request, transactional_id, producer, partition).await?;
     let transaction =
         InTransaction { producer_id: producer.id, producer_epoch: producer.epoch, verified };
-    let committed = broker.groups.call_in(transaction, partition, commit).await;
+    let committed = match CommitTracking::of_skips(request, &commit.0) {
+        Some(tracking) => {
+            let answer =
+                broker.groups.call_in(transaction, partition, TrackOffsets::of(commit)).await;
+            Box::pin(tracking.record::<TxnCommitOffsets>(request, answer)).await
+        }
+        None => broker.groups.call_in(transaction, partition, commit).await,
+    };
     let committed = committed.map_err(error_map::coordination)?;
     let topics = committed.map_err(|error| match error {
         group::Error::GroupIdNotFound(_) | group::Error::StaleMemberEpoch

@@ -1,10 +1,12 @@
 //! Stores the change history on the broker that learns of a change, and on the next two.
 //!
-//! A client merges the entries of all brokers. Nothing is read at the start, or kept in memory.
+//! A client merges the entries of all brokers. No entry is read at the start, or kept in memory.
 
+mod commits;
 mod files;
 mod offsets;
 mod protocol;
+mod skips;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -17,6 +19,7 @@ use metadata::{TenantState, TenantsImage};
 use requests::history::{Stored, by_tenant};
 use tokio::sync::{Mutex, Semaphore, mpsc};
 
+pub(crate) use self::commits::CommitTracking;
 use self::files::HistoryLog;
 pub(crate) use self::offsets::{
     log_starts, record_deletions, record_offsets, record_share_offsets, share_changes,
@@ -24,6 +27,7 @@ pub(crate) use self::offsets::{
 };
 use self::protocol::RemoteEntry;
 pub(crate) use self::protocol::answer;
+use self::skips::RecordedSkips;
 use crate::other_brokers::Waiting;
 use crate::state::Broker;
 
@@ -44,6 +48,7 @@ pub(crate) struct HistoryStore {
     unwritten: Semaphore,
     unsent: Semaphore,
     copies: Waiting<RemoteEntry>,
+    skips: RecordedSkips,
 }
 
 impl Default for HistoryStore {
@@ -54,6 +59,7 @@ impl Default for HistoryStore {
             unwritten: Semaphore::new(PENDING_BYTES_MAX),
             unsent: Semaphore::new(PENDING_BYTES_MAX),
             copies: Waiting::default(),
+            skips: RecordedSkips::default(),
         }
     }
 }

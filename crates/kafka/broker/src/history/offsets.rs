@@ -28,20 +28,23 @@ pub(crate) async fn record_offsets<C: Call<Shard = group::Shard>>(
     answer: Result<TrackedOffsets, Error>,
 ) -> Result<C::Answer, Error> {
     let TrackedOffsets { response, changes } = answer?;
-    let changes = changes.into_iter().filter_map(|it| offset_change(request, it)).collect();
+    let changes = changes.iter().filter_map(|it| offset_change(request, it)).collect();
     request.broker.identity.history.record(request, changes).await;
     C::answer(*response).ok_or(Error::UnknownServerError)
 }
 
-fn offset_change(request: &Request, change: OffsetChange) -> Option<Change> {
-    let OffsetChange { group_id, topic, partition, old, new } = change;
-    let topic = request.image.topics.by_name(&topic)?;
-    let old = old.filter(|it| it.topic_id.is_zero() || it.topic_id == topic.id);
+pub(super) fn offset_change(request: &Request, change: &OffsetChange) -> Option<Change> {
+    let OffsetChange { group_id, topic, partition, old, new, .. } = change;
+    let topic = request.image.topics.by_name(topic)?;
+    let old = old.as_ref().filter(|it| it.topic_id.is_zero() || it.topic_id == topic.id);
     let (group, topic) = (group_id.to_string(), topic_of(topic));
-    let target = Target::Offset { group, is_share: false, topic, partition };
-    let metadata = old.as_ref().map(|it| it.metadata.to_string()).filter(|it| !it.is_empty());
-    let change =
-        Change::new(target, old.map(|it| it.offset.to_string()), new.map(|it| it.to_string()));
+    let target = Target::Offset { group, is_share: false, topic, partition: *partition };
+    let metadata = old.map(|it| it.metadata.to_string()).filter(|it| !it.is_empty());
+    let change = Change::new(
+        target,
+        old.map(|it| it.offset.to_string()),
+        new.as_ref().map(|it| it.offset.to_string()),
+    );
     Some(Change { inverse: metadata.map(Inverse::Metadata), ..change })
 }
 

@@ -4,12 +4,13 @@ use coordinator::{Answer, Outcome};
 use wire::Str;
 
 use super::CommittedOffset;
+use crate::groups::Group;
 use crate::record::Record;
 use crate::request::{Request, Response};
 use crate::shard::Shard;
 use crate::state::State;
 
-/// Wraps CommitOffsets, DeleteOffsets or DeleteGroups.
+/// Wraps CommitOffsets, TxnCommitOffsets, DeleteOffsets or DeleteGroups.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TrackOffsets(pub(crate) Box<Request>);
 
@@ -31,11 +32,18 @@ pub struct OffsetChange {
     pub topic: Str,
     pub partition: i32,
     pub old: Option<CommittedOffset>,
-    pub new: Option<i64>,
+    pub new: Option<CommittedOffset>,
+    /// False if the group's consumers have only ever assigned themselves partitions.
+    pub has_had_members: bool,
 }
 
 pub(crate) fn tracked(response: Response, changes: Vec<OffsetChange>) -> Response {
     Response::TrackOffsets(TrackedOffsets { response: Box::new(response), changes })
+}
+
+/// A classic group gets its protocol type from its first member.
+fn has_had_members(group: &Group) -> bool {
+    group.as_classic().is_none_or(|it| it.protocol_type.as_ref().is_some_and(|it| !it.is_empty()))
 }
 
 impl State {
@@ -48,7 +56,8 @@ impl State {
                 topic: topic.clone(),
                 partition: *partition,
                 old: self.offsets.get(group_id, topic, *partition).map(|it| it.committed.clone()),
-                new: value.as_ref().map(|it| it.offset),
+                new: value.clone(),
+                has_had_members: self.groups.get(group_id).is_some_and(has_had_members),
             })
         });
         let changes = changes.collect();

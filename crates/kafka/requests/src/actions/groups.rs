@@ -1,7 +1,7 @@
 //! Actions on groups and their offsets.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::time::Duration;
 
 use env::Instant;
@@ -19,7 +19,7 @@ use crate::audit_events::AuditLog;
 use crate::context::RequestContext;
 
 /// The commits of a run that are recorded.
-const RUN_RECORDED: u32 = 10;
+pub(crate) const RUN_RECORDED: u32 = 10;
 /// A pause that ends a run.
 const RUN_PAUSE: Duration = Duration::from_mins(10);
 /// With more runs than this, all begin anew.
@@ -42,8 +42,12 @@ pub(super) fn may_be_reset(
 impl CommitRuns {
     /// Counts a commit, and returns whether it is among the first of its run.
     pub(crate) fn admit(&self, context: &RequestContext, group: &str, now: Instant) -> bool {
-        let hasher = BuildHasherDefault::<DefaultHasher>::new();
-        let key = hasher.hash_one((&context.principal.name, &context.client_id, group));
+        self.count((&context.principal.name, &context.client_id, group), now) <= RUN_RECORDED
+    }
+
+    /// Counts an event, and returns its number in its run, from 1.
+    pub(crate) fn count(&self, run: impl Hash, now: Instant) -> u32 {
+        let key = BuildHasherDefault::<DefaultHasher>::new().hash_one(run);
         let mut runs = self.0.lock();
         if runs.len() >= RUNS_MAX {
             runs.clear();
@@ -51,7 +55,7 @@ impl CommitRuns {
         let (last, count) = runs.entry(key).or_insert((now, 0));
         let has_paused = now.saturating_duration_since(*last) >= RUN_PAUSE;
         (*last, *count) = (now, if has_paused { 1 } else { count.saturating_add(1) });
-        *count <= RUN_RECORDED
+        *count
     }
 }
 

@@ -22,7 +22,7 @@ use wire::{ApiKey, ErrorCode, Request, Response, Str, Uuid};
 
 pub(crate) use self::configs::masked;
 pub(crate) use self::event::event;
-pub(crate) use self::groups::CommitRuns;
+pub(crate) use self::groups::{CommitRuns, RUN_RECORDED};
 pub(crate) use self::pending::{Audited, Pending};
 use crate::audit_events::AuditLog;
 use crate::context::RequestContext;

@@ -24,8 +24,9 @@ use wire::TaggedFields;
 use wire::extension::tag::STORE_CHANGES;
 
 pub use self::records::{changes_of, is_recorded, topic_of};
+use self::routine::Intent;
 pub use self::visibility::{by_tenant, visible};
-use crate::actions::CommitRuns;
+use crate::actions::{CommitRuns, RUN_RECORDED};
 use crate::audit_events::cut;
 use crate::context::RequestContext;
 
@@ -50,6 +51,8 @@ struct Shared {
     store: OnceLock<Store>,
     outbox: Mutex<Vec<u8>>,
     commit_runs: CommitRuns,
+    /// By connection, since a tool and a consumer may have the same default client ID.
+    connection_runs: CommitRuns,
     written: Counter,
     dropped: Counter,
 }
@@ -59,6 +62,14 @@ const TIE_MS: i64 = 1_000;
 
 fn id_of(seed: &str) -> String {
     format!("{:010x}", BuildHasherDefault::<DefaultHasher>::new().hash_one(seed) >> 24)
+}
+
+fn author_of(context: &RequestContext) -> Author {
+    Author {
+        user: context.principal.name.to_string(),
+        host: context.client_address.ip().to_canonical().to_string(),
+        client: cut(&context.client_id).to_owned(),
+    }
 }
 
 impl History {
@@ -74,6 +85,7 @@ impl History {
             store: OnceLock::new(),
             outbox: Mutex::default(),
             commit_runs: CommitRuns::default(),
+            connection_runs: CommitRuns::default(),
             written: Counter::default(),
             dropped: Counter::default(),
         };
@@ -116,22 +128,58 @@ impl History {
         })
     }
 
+    /// Counts a commit from outside its group. Returns whether it is among the first on its connection,
+    /// and so may come from a tool that its client ID does not reveal.
+    pub fn may_be_of_tool(&self, context: &RequestContext, group: &str) -> bool {
+        self.0.as_ref().filter(|_| self.follows(context)).is_some_and(|shared| {
+            let run = (context.client_address, group);
+            !routine::is_interactive(&context.client_id)
+                && shared.connection_runs.count(run, shared.env.now()) <= RUN_RECORDED
+        })
+    }
+
+    /// Counts a move of a group's offset, and returns whether it is the first on its connection.
+    pub fn is_first_move(
+        &self,
+        context: &RequestContext,
+        group: &str,
+        partition: (&str, i32),
+    ) -> bool {
+        self.0.as_ref().is_some_and(|shared| {
+            let run = (context.client_address, group, partition);
+            shared.connection_runs.count(run, shared.env.now()) == 1
+        })
+    }
+
+    /// Counts a reset. False if the client keeps making them, as a short-lived consumer may appear to.
+    pub fn admits_reset(&self, context: &RequestContext, group: &str) -> bool {
+        self.0.as_ref().is_some_and(|shared| {
+            shared.commit_runs.admit(context, &format!("resets of {group}"), shared.env.now())
+        })
+    }
+
+    /// Records a commit that its circumstances show to be a reset.
+    pub fn record_reset(&self, context: &RequestContext, changes: Vec<Change>) -> Stored {
+        self.add(author_of(context), changes, Intent::Reset)
+    }
+
+    /// Records that a group has committed past removed records.
+    pub fn record_skips(&self, context: &RequestContext, changes: Vec<Change>) -> Stored {
+        self.add(author_of(context), changes, Intent::Routine)
+    }
+
     /// Records what a request has changed, once that is committed.
     pub fn record(&self, context: &RequestContext, mut changes: Vec<Change>) -> Stored {
         if !self.follows(context) {
             changes.clear();
         }
-        let author = Author {
-            user: context.principal.name.to_string(),
-            host: context.client_address.ip().to_canonical().to_string(),
-            client: cut(&context.client_id).to_owned(),
-        };
+        let author = author_of(context);
         changes.retain(|it| it.is_masked || it.old != it.new);
         let is_periodic = self.0.as_ref().is_some_and(|shared| {
             routine::progress_of(&author.client, &changes)
                 .is_some_and(|what| !shared.commit_runs.admit(context, &what, shared.env.now()))
         });
-        self.add(author, changes, is_periodic)
+        self.add(author, changes, if is_periodic { Intent::Routine } else { Intent::Unknown })
     }
 
     /// Lets a service record its changes through its audit trail.
@@ -144,11 +192,11 @@ impl History {
             let anonymous = Principal::ANONYMOUS;
             let user = user.map_or_else(|| anonymous.name.to_string(), |it| it.name.clone());
             let host = host.to_canonical().to_string();
-            history.add(Author { user, host, client: service.to_owned() }, changes, false)
+            history.add(Author { user, host, client: service.to_owned() }, changes, Intent::Unknown)
         })
     }
 
-    fn add(&self, author: Author, mut changes: Vec<Change>, is_periodic: bool) -> Stored {
+    fn add(&self, author: Author, mut changes: Vec<Change>, intent: Intent) -> Stored {
         changes.retain(|it| (it.is_masked || it.old != it.new) && !routine::is_bookkeeping(it));
         let Some(shared) = self.0.as_ref().filter(|_| !changes.is_empty()) else {
             return Box::pin(std::future::ready(()));
@@ -162,8 +210,9 @@ impl History {
         changes.truncate(CHANGES_MAX);
         let entry = Entry {
             id: id_of(&format!("{} {time_ms} {count}", shared.node_id)),
-            is_automatic: is_periodic
-                || changes.iter().all(|it| routine::is_automatic(&author.client, it)),
+            is_automatic: changes
+                .iter()
+                .all(|it| routine::is_automatic(&author.client, it, intent)),
             time_ms,
             author,
             is_partial,

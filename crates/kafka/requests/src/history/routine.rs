@@ -13,6 +13,15 @@ const BACKGROUND: [&str; 8] =
 const SERVICES: [&str; 6] =
     ["ottla-amqp", "ksql", "_confluent-ksql", "connect", "schema-registry", "iceberg-catalog"];
 
+/// What is known about a request besides its client ID and its changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Intent {
+    Unknown,
+    Routine,
+    /// A commit that a consumer would not have sent.
+    Reset,
+}
+
 pub(super) fn is_background(client: &str) -> bool {
     client.strip_prefix("ottla-").is_some_and(|name| BACKGROUND.contains(&name))
 }
@@ -56,8 +65,9 @@ pub(super) fn progress_of(client: &str, changes: &[Change]) -> Option<String> {
     }
 }
 
-pub(super) fn is_automatic(client: &str, change: &Change) -> bool {
+pub(super) fn is_automatic(client: &str, change: &Change, intent: Intent) -> bool {
     match &change.target {
+        _ if intent == Intent::Routine => true,
         // Serializers register schemas.
         Target::Subject { part, .. } => change.old.is_none() && part.starts_with("version"),
         target if target.is_of_service() => false,
@@ -68,7 +78,7 @@ pub(super) fn is_automatic(client: &str, change: &Change) -> bool {
         Target::TopicSetting { key, .. } | Target::Setting { key, .. } => {
             key.contains(".throttled.") || key == "replica.alter.log.dirs.io.max.bytes.per.second"
         }
-        _ if is_interactive(client) => false,
+        _ if is_interactive(client) || intent == Intent::Reset => false,
         Target::Topic(topic) | Target::Records { topic, .. } => jobs::is_of_streams(&topic.name),
         // A consumer without membership sends the same request as a tool, but only moves forward.
         Target::Offset { is_share: false, .. } => {

@@ -178,6 +178,7 @@ fn change(name: &str, old: Option<&Object<'_>>, new: Option<&Object<'_>>) -> Opt
         new,
         is_masked: true,
         is_restore: false,
+        skipped_to: None,
         inverse,
     })
 }
