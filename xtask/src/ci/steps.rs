@@ -292,6 +292,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("overloaded-brokers", "cluster/test_overload.py", "node").takes(11),
     suite("transactions", "cluster/test_transactions.py", "node").takes(4).seeded(1, "--seed={to}"),
     suite("history", "cluster/test_history.py", "node cli").takes(7).seeded(1, "HISTORY_SEED={to}"),
+    suite("undo-since", "cluster/test_undo_since.py", "undo node cli").takes(2),
     suite("platform", "platform/test_events.py -k not under_load", "ottla").takes(42).seeded(1, "SHOP_SEED={to}"),
     suite("platform-under-load", "platform/test_events.py -k under_load", "ottla").takes(10).seeded(1, "SHOP_SEED={to}"),
     suite("platform-sequence", "platform/test_sequence.py", "ottla").takes(35).seeded(1, "SHOP_SEED={to}"),

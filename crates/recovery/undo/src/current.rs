@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use change_history::{Entry, Target, Topic};
+use change_history::{Change, Target, Topic};
 use client_core::{Admin, ConfigEntry, Error, Partitions, TOPIC_RESOURCE};
 use wire::Str;
 
@@ -10,6 +10,8 @@ use wire::Str;
 pub(crate) struct Current {
     /// The names of the topics, by ID.
     pub(crate) topics: BTreeMap<String, Str>,
+    /// The IDs of those that the plan restores. Their values cannot be read yet.
+    being_restored: BTreeSet<String>,
     settings: BTreeMap<(i8, String), Vec<ConfigEntry>>,
     /// By group.
     offsets: BTreeMap<String, Partitions<i64>>,
@@ -40,24 +42,36 @@ fn own_source(resource_type: i8, name: &str) -> i8 {
 }
 
 impl Current {
-    pub(crate) async fn read(admin: &Admin, entry: &Entry) -> Result<Self, Error> {
+    pub(crate) async fn read(admin: &Admin, changes: &[Change]) -> Result<Self, Error> {
         let mut current = Self::default();
         for topic in admin.cluster().metadata(None).await?.topics {
             current.topics.insert(topic.topic_id.to_string(), topic.name.unwrap_or_default());
         }
-        let (mut resources, mut groups) = (BTreeSet::new(), BTreeSet::new());
-        for change in &entry.changes {
-            if change.target.topic().is_some_and(|it| !current.has(it)) {
-                continue;
-            }
+        let mut changes = Vec::from_iter(changes);
+        changes.retain(|it| it.target.topic().is_none_or(|it| current.has(it)));
+        let mut resources = BTreeSet::new();
+        for change in &changes {
             resources.extend(setting_of(&change.target).map(|it| (it.0, it.1.to_owned())));
-            if let Target::Offset { group, is_share, .. } = &change.target {
-                groups.insert((group.clone(), *is_share));
-            }
         }
         for (kind, name) in resources {
             let entries = admin.describe_config_synonyms(kind, &Str::copy_from(&name)).await?;
             current.settings.insert((kind, name), entries);
+        }
+        current.read_offsets(admin, changes).await?;
+        Ok(current)
+    }
+
+    /// Adds the offsets of the groups that these changes are about.
+    pub(crate) async fn read_offsets(
+        &mut self,
+        admin: &Admin,
+        changes: Vec<&Change>,
+    ) -> Result<(), Error> {
+        let mut groups = BTreeSet::new();
+        for change in changes {
+            if let Target::Offset { group, is_share, .. } = &change.target {
+                groups.insert((group.clone(), *is_share));
+            }
         }
         for (group, is_share) in groups {
             let offsets = match offsets_of(admin, &Str::copy_from(&group), is_share).await {
@@ -66,9 +80,39 @@ impl Current {
                 }
                 offsets => offsets?,
             };
-            current.offsets.insert(group, offsets);
+            self.offsets.insert(group, offsets);
         }
-        Ok(current)
+        Ok(())
+    }
+
+    /// Lets the plan's further steps count on a topic that it restores.
+    pub(crate) fn add_restored(&mut self, id: &str, name: Str) {
+        self.topics.insert(id.to_owned(), name);
+        self.being_restored.insert(id.to_owned());
+    }
+
+    pub(crate) fn is_being_restored(&self, topic: &Topic) -> bool {
+        self.being_restored.contains(&topic.id)
+    }
+
+    pub(crate) fn is_name_being_restored(&self, name: &str) -> bool {
+        self.being_restored
+            .iter()
+            .any(|id| self.topics.get(id).is_some_and(|it| it.as_str() == name))
+    }
+
+    /// The ID of the topic of this name.
+    pub(crate) fn id_of(&self, name: &str) -> Option<&String> {
+        self.topics.iter().find(|it| it.1.as_str() == name).map(|it| it.0)
+    }
+
+    /// The key and the value that apply if a setting is not set on its resource.
+    pub(crate) fn inherited(&self, target: &Target) -> Option<(&str, &str)> {
+        let (kind, name, key) = setting_of(target)?;
+        let entries = self.settings.get(&(kind, name.to_owned()))?;
+        let entry = entries.iter().find(|it| it.name.as_str() == key)?;
+        let synonym = entry.synonyms.iter().find(|it| it.source != own_source(kind, name))?;
+        Some((synonym.name.as_str(), synonym.value.as_deref()?))
     }
 
     pub(crate) fn has(&self, topic: &Topic) -> bool {
@@ -77,6 +121,9 @@ impl Current {
 
     /// The outer `None` means that the value is unknown.
     pub(crate) fn value(&self, target: &Target) -> Option<Option<String>> {
+        if target.topic().is_some_and(|it| self.is_being_restored(it)) {
+            return None;
+        }
         if let Target::Offset { group, topic, partition, .. } = target {
             let offset = self.offsets.get(group)?.get(&(Str::copy_from(&topic.name), *partition));
             return Some(offset.filter(|it| **it >= 0).map(i64::to_string));

@@ -1,16 +1,23 @@
-//! Reads the change history, and takes a change back, for the command line and the console.
+//! Reads the change history, and takes changes back, for the command line and the console.
 //!
 //! An undo makes ordinary requests with the caller's client, so it needs the permissions of those.
 
+mod accident;
+mod created;
 mod current;
 mod list;
+mod older;
 mod plan;
 mod records;
+mod removals;
+mod retention;
 mod shown;
+mod skips;
 mod spans;
 mod step;
 mod topics;
 mod unrestorable;
+mod values;
 
 use client_core::BoxFuture;
 use web::client::{ClientRequest, ClientResponse};
@@ -18,6 +25,7 @@ use web::client::{ClientRequest, ClientResponse};
 pub use self::list::{Listing, list};
 pub use self::plan::{Options, Plan, plan};
 pub use self::shown::{ShownChange, ShownEntry};
+pub use self::skips::SkippedRecords;
 pub use self::unrestorable::Unrestorable;
 
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +38,8 @@ pub enum Error {
     UnknownChange(String),
     #[error("the history has no change of yours; pass the ID of another")]
     NoOwnChange,
+    #[error("the history has no change of yours in that time")]
+    EmptyPeriod,
     #[error("nothing was changed, because of conflicts")]
     Conflicts,
     /// The state of the cluster or of a service does not allow a step.

@@ -1,16 +1,17 @@
-//! Decides which steps take a change back, and what is in their way.
+//! Decides which steps take changes back, and what is in their way.
 
-use std::collections::BTreeMap;
-
-use change_history::{Change, Entry, HIDDEN, Target};
+use change_history::Entry;
 use client_core::{Admin, BoxFuture};
 use serde::{Deserialize, Serialize};
-use system_topics::settings::MIRROR_LINK;
 
-use crate::current::{Current, is_same, setting_of};
+use crate::accident::{Accident, is_of_caller};
+use crate::current::Current;
 use crate::list::configured_group;
 use crate::step::Step;
-use crate::{Error, Listing, Services, ShownEntry, list, records, topics};
+use crate::{
+    Error, Listing, Services, ShownEntry, SkippedRecords, created, list, older, records, retention,
+    skips, topics,
+};
 
 /// An older change needs its ID: the mistake that the caller means is probably not in the history.
 const LAST_CHANGE_AGE_MAX_MS: i64 = 86_400_000;
@@ -20,28 +21,46 @@ const LAST_CHANGE_AGE_MAX_MS: i64 = 86_400_000;
 pub struct Options {
     /// `None` is the caller's last change.
     pub id: Option<String>,
+    /// Undoes all of the caller's changes from that one on.
+    pub with_later: bool,
+    /// Instead of an ID: undoes all of the caller's changes that are at most this old.
+    #[serde(skip)]
+    pub age_max_ms: Option<i64>,
     /// Another name for a deleted topic.
     pub new_name: Option<String>,
     /// A deleted topic replaces the new topic of its name, and gets that one's records after its own.
     pub append: bool,
+    /// Sets the groups that have skipped the restored records back to them.
+    pub reset_groups: bool,
     /// Executes the steps despite conflicts.
     pub force: bool,
 }
 
 #[derive(Debug, Serialize)]
 pub struct Plan {
+    /// The oldest of the changes that are undone.
     pub change: ShownEntry,
+    /// The others, in their order.
+    pub later_changes: Vec<ShownEntry>,
     /// What the undo does. Empty without conflicts if the change is undone already.
     pub steps: Vec<String>,
     /// Later changes that the undo would overwrite, and parts that it cannot take back.
     pub conflicts: Vec<String>,
+    /// What the steps may destroy.
+    pub warnings: Vec<String>,
     pub notes: Vec<String>,
+    /// The groups that `reset_groups` of [`Options`] sets back.
+    pub skipped: Vec<SkippedRecords>,
     /// The name of a deleted topic is in use, so [`Options`] needs `new_name` or `append`.
     pub is_name_in_use: bool,
+    /// The plan is for all of the caller's changes since `change`.
+    pub is_period: bool,
     #[serde(skip)]
     pub(crate) actions: Vec<Step>,
     #[serde(skip)]
-    force: bool,
+    pub(crate) force: bool,
+    #[serde(skip)]
+    pub(crate) resets_groups: bool,
 }
 
 /// Plans an undo without changing anything.
@@ -50,130 +69,152 @@ pub struct Plan {
 /// There is no such change, or the current values cannot be read.
 pub fn plan<'a>(admin: &'a Admin, options: &'a Options) -> BoxFuture<'a, Result<Plan, Error>> {
     Box::pin(async move {
-        let Listing { entries, warnings } = list(admin).await?;
-        let at = match &options.id {
-            Some(id) => entries
-                .iter()
-                .rposition(|it| it.id == *id)
-                .ok_or_else(|| Error::UnknownChange(id.clone()))?,
-            None => entries
-                .iter()
-                .rposition(|it| it.is_own && !it.is_automatic)
-                .ok_or(Error::NoOwnChange)?,
+        let Listing { entries: history, warnings: mut notes } = list(admin).await?;
+        let now_ms = admin.cluster().env().clock().wall_ms();
+        let mut at = first_entry(&history, options, now_ms)?;
+        let is_period = options.with_later || options.age_max_ms.is_some();
+        let is_last = options.id.is_none() && !is_period;
+        let is_old = now_ms - history[at].time_ms > LAST_CHANGE_AGE_MAX_MS;
+        let mut accident = if is_period {
+            Accident::of_period(&history, at)
+        } else {
+            Accident::of_entry(&history, at)
         };
-        let entry = &entries[at];
-        let mut plan = Plan {
-            change: ShownEntry::of(entry),
-            steps: Vec::new(),
-            conflicts: Vec::new(),
-            notes: warnings,
-            is_name_in_use: false,
-            actions: Vec::new(),
-            force: options.force,
-        };
-        let age_ms = admin.cluster().env().clock().wall_ms() - entry.time_ms;
-        if options.id.is_none() && age_ms > LAST_CHANGE_AGE_MAX_MS {
+        let mut current = Current::read(admin, &accident.values).await?;
+        if !is_period
+            && let Some(typo) =
+                Box::pin(retention::corrected_typo(admin, &history, at, &current)).await?
+        {
+            notes.push(describe_correction(&history[typo], &history[at], is_last));
+            if is_last {
+                accident = Accident::of_records(&history[typo]);
+                at = typo;
+            }
+        }
+        let mut plan = Plan::new(&accident, options, notes)?;
+        if is_last && is_old {
             plan.conflicts.push("your last change is over a day old; pass its ID".to_owned());
         }
-        if entry.is_partial {
-            let text =
-                "only a part of the change is known: it was too large, or you may not see the rest";
-            plan.conflicts.push(text.to_owned());
+        Box::pin(plan.add_steps(admin, &history, accident, &mut current, options)).await?;
+        if is_last
+            && let Some(older) = Box::pin(older::next_older(admin, &history, at, &current)).await
+        {
+            let ShownEntry { id, summary, .. } = ShownEntry::of(older);
+            plan.notes.push(format!("to go further back, run `ottla undo {id}` ({summary})"));
         }
-        let current = Current::read(admin, entry).await?;
-        let of_topics = topics::changes(entry, &entries[..at]);
-        Box::pin(topics::plan(admin, &of_topics, &current, options, &mut plan)).await?;
-        if !of_topics.is_empty() && entry.changes.iter().any(|it| configured_group(it).is_some()) {
-            plan.notes
-                .push("the queue's offsets in its deleted topics do not come back".to_owned());
-        }
-        plan.add_values(entry, &entries[at + 1..], &current);
-        // After the settings, or the wrong retention would delete the records again.
-        Box::pin(records::plan(admin, entry, &current, &mut plan)).await?;
         Ok(plan)
     })
+}
+
+/// The position of the oldest entry to undo.
+fn first_entry(history: &[Entry], options: &Options, now_ms: i64) -> Result<usize, Error> {
+    match (&options.id, options.age_max_ms) {
+        (Some(id), _) => history
+            .iter()
+            .rposition(|it| it.id == *id)
+            .ok_or_else(|| Error::UnknownChange(id.clone())),
+        (None, Some(age_ms)) => {
+            history.iter().position(|it| now_ms - it.time_ms <= age_ms).ok_or(Error::EmptyPeriod)
+        }
+        (None, None) => history.iter().rposition(is_of_caller).ok_or(Error::NoOwnChange),
+    }
+}
+
+fn describe_correction(typo: &Entry, correction: &Entry, is_typo_undone: bool) -> String {
+    if is_typo_undone {
+        format!(
+            "change {} has corrected this setting already, so only the records are restored; to undo the correction, pass its ID",
+            correction.id
+        )
+    } else {
+        format!(
+            "this change has corrected change {}; to restore the removed records, undo that one",
+            typo.id
+        )
+    }
 }
 
 fn incomplete(reason: String) -> Error {
     Error::Incomplete(Box::new(Error::Rejected(reason)))
 }
 
-/// An SQL object stays the same when its topics change.
-fn identity(target: &Target) -> Target {
-    match target {
-        Target::Sql { name, .. } => Target::Sql { name: name.clone(), topics: Vec::new() },
-        other => other.clone(),
-    }
-}
-
-/// Why no step takes this change back.
-fn obstacle(change: &Change, current: &Current) -> Option<&'static str> {
-    let Change { target, old, is_masked, .. } = change;
-    let key = setting_of(target).map(|it| it.2).unwrap_or_default();
-    let is_state = config::tenant::split(key).is_some_and(|it| it.1 == config::tenant::STATE);
-    let has_no_tenant = |it: &Option<String>| it.as_deref().is_none_or(|it| it == "deleted");
-    if target.topic().is_some_and(|it| !current.has(it)) {
-        Some("its topic has been deleted")
-    } else if key == MIRROR_LINK {
-        Some("use `ottla mirror`")
-    } else if is_state && (has_no_tenant(old) || has_no_tenant(&change.new)) {
-        Some("only `ottla tenant` creates and deletes tenants")
-    } else if *is_masked && !key.is_empty() && old.as_ref().is_some_and(|it| it.contains(HIDDEN)) {
-        Some("the old value is a secret, which the history does not keep")
-    } else {
-        None
-    }
-}
-
 impl Plan {
+    fn new(accident: &Accident<'_>, options: &Options, notes: Vec<String>) -> Result<Self, Error> {
+        let mut conflicts = accident.conflicts.clone();
+        for entry in accident.entries.iter().filter(|it| it.is_partial) {
+            let change = if accident.is_period {
+                format!("change {}", entry.id)
+            } else {
+                "the change".to_owned()
+            };
+            conflicts.push(format!(
+                "only a part of {change} is known: it was too large, or you may not see the rest"
+            ));
+        }
+        let mut shown = accident.entries.iter().map(|it| ShownEntry::of(it));
+        Ok(Self {
+            change: shown.next().ok_or(Error::EmptyPeriod)?,
+            later_changes: shown.collect(),
+            steps: Vec::new(),
+            conflicts,
+            warnings: Vec::new(),
+            notes,
+            skipped: Vec::new(),
+            is_name_in_use: false,
+            is_period: accident.is_period,
+            actions: Vec::new(),
+            force: options.force,
+            resets_groups: options.reset_groups,
+        })
+    }
+
+    async fn add_steps(
+        &mut self,
+        admin: &Admin,
+        history: &[Entry],
+        mut accident: Accident<'_>,
+        current: &mut Current,
+        options: &Options,
+    ) -> Result<(), Error> {
+        let deletes_queue = |entry: &&Entry| {
+            entry.changes.iter().any(|it| configured_group(it).is_some())
+                && !topics::changes(entry, &[]).is_empty()
+        };
+        if accident.entries.iter().any(deletes_queue) {
+            self.notes
+                .push("the queue's offsets in its deleted topics do not come back".to_owned());
+        }
+        let mut unused = Vec::new();
+        if accident.is_period {
+            unused = Box::pin(created::plan(admin, &mut accident, current, self)).await;
+        }
+        Box::pin(topics::plan(admin, &accident.topics, current, options, self)).await?;
+        accident.drop_values_of_temporary_topics(current);
+        self.add_values(&accident, current);
+        // After the settings, or the wrong retention would delete the records again.
+        let starts = Box::pin(records::plan(admin, &accident, current, self)).await?;
+        Box::pin(skips::plan(admin, history, &accident, starts, current, self)).await?;
+        for name in unused {
+            created::delete(name, self);
+        }
+        Ok(())
+    }
+
     pub(crate) fn add(&mut self, description: String, step: Step) {
         self.steps.push(description);
         step.add_to(&mut self.actions);
     }
 
-    fn add_values(&mut self, entry: &Entry, later: &[Entry], current: &Current) {
-        let mut latest = BTreeMap::new();
-        for entry in later {
-            latest.extend(entry.changes.iter().map(|it| (identity(&it.target), (entry, it))));
-        }
-        for change in &entry.changes {
-            let target = &change.target;
-            if matches!(target, Target::Topic(_) | Target::Records { .. }) {
-                continue;
-            }
-            match obstacle(change, current) {
-                Some(reason) => self.conflicts.push(format!("{target} cannot be undone: {reason}")),
-                None => self.add_value(change, latest.get(&identity(target)).copied(), current),
-            }
-        }
+    /// The command that plans this undo again. It has the change's ID: without one, it would undo the
+    /// undo, and a period would begin later.
+    pub fn command(&self, resets_groups: bool) -> String {
+        let since = if self.is_period { "--since " } else { "" };
+        let reset = if resets_groups { " --reset-groups" } else { "" };
+        format!("`ottla undo {since}{}{reset} --execute`", self.change.id)
     }
 
-    /// `latest` is the last later change of the same value.
-    fn add_value(&mut self, change: &Change, latest: Option<(&Entry, &Change)>, current: &Current) {
-        let Change { target, old, new, is_masked, .. } = change;
-        let known = current.value(target).filter(|_| !is_masked);
-        let now = known.unwrap_or_else(|| latest.map_or(new, |it| &it.1.new).clone());
-        if is_same(now.as_deref(), old.as_deref()) && (!is_masked || old.is_none()) {
-            return;
-        }
-        if old.is_none() && matches!(target, Target::Offset { is_share: true, .. }) {
-            self.notes.push(format!("{target} stays, because there was none before"));
-            return;
-        }
-        let Some((description, step)) = Step::inverse(change) else {
-            self.conflicts
-                .push(format!("{target} cannot be undone: no request restores the old value"));
-            return;
-        };
-        let is_replaced =
-            latest.is_some() && (*is_masked || (target.is_of_service() && new.is_none()));
-        if is_replaced || !is_same(now.as_deref(), new.as_deref()) {
-            let by = latest.map(|it| format!(" (change {} by {})", it.0.id, it.0.author.user));
-            let now = now.as_deref().unwrap_or("none");
-            self.conflicts
-                .push(format!("{target} has since changed to {now}{}", by.unwrap_or_default()));
-        }
-        self.add(description, step);
+    pub(crate) fn repeat_command(&self) -> String {
+        self.command(self.resets_groups)
     }
 
     /// Makes the inverse change.
@@ -186,15 +227,19 @@ impl Plan {
         services: &'a dyn Services,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let may_force = self.force && !self.actions.is_empty() && !self.is_name_in_use;
+            // Among many topics, one whose name is in use can be left in the trash.
+            let needs_name = self.is_name_in_use && !self.is_period;
+            let may_force = self.force && !self.actions.is_empty() && !needs_name;
             if !self.conflicts.is_empty() && !may_force {
                 return Err(Error::Conflicts);
             }
             for (done, step) in self.actions.iter().enumerate() {
+                let is_repeatable =
+                    self.is_period || self.resets_groups || matches!(step, Step::RestoreRecords(_));
                 match Box::pin(step.execute(admin, services)).await {
                     Err(error @ Error::Incomplete(_)) => return Err(error),
-                    Err(error) if done > 0 && matches!(step, Step::RestoreRecords(_)) => {
-                        let command = records::repeat_command(&self.change.id);
+                    Err(error) if done > 0 && is_repeatable => {
+                        let command = self.repeat_command();
                         return Err(incomplete(format!("{error}\nTo try again, run {command}.")));
                     }
                     Err(error) if done > 0 => return Err(Error::Incomplete(Box::new(error))),

@@ -2,40 +2,59 @@
 
 use std::collections::BTreeSet;
 
-use change_history::{Change, Entry, Target};
-use client_core::{Admin, Error, RecordRestore, Undone};
+use change_history::{Change, Target};
+use client_core::{Admin, Error, Partitions, RecordRestore};
+use wire::{ErrorCode, Str};
 
 use crate::Plan;
+use crate::accident::Accident;
 use crate::current::Current;
+use crate::removals::{Found, Removals, RetentionChange, not_in_trash};
+use crate::retention::is_retention;
+use crate::spans::spans;
 use crate::step::Step;
 
 #[derive(Debug)]
 pub(crate) enum Restore {
     Deleted(Vec<RecordRestore>),
-    /// Planned again once the setting is back, since retention goes on until then. Without a topic,
-    /// the setting is a default.
+    /// Planned again once the setting is back, since retention goes on until then.
     Expired {
-        topic: Option<String>,
-        time_ms: i64,
+        change: RetentionChange,
         shown: Vec<RecordRestore>,
     },
+    /// Planned only once the topics are back, since the trash does not list their records until then.
+    OfRestoredTopics(Removals),
 }
 
 impl Restore {
     pub(crate) async fn execute(&self, admin: &Admin) -> Result<(), Error> {
         match self {
             Self::Deleted(all) => admin.restore_records(all).await,
-            Self::Expired { topic, time_ms, shown } => {
-                let undone = Undone::Retention { time_ms: *time_ms };
-                admin.replan_and_restore_records(topic.as_deref(), undone, shown).await
+            Self::Expired { change, shown } => {
+                admin
+                    .replan_and_restore_records(change.topic.as_deref(), change.undone(), shown)
+                    .await
             }
+            Self::OfRestoredTopics(removals) => Box::pin(plan_and_restore(admin, removals)).await,
         }
     }
 }
 
-fn is_retention(key: &str) -> bool {
-    let key = key.strip_prefix("log.").unwrap_or(key);
-    key.starts_with("retention.") || key == "cleanup.policy"
+async fn plan_and_restore(admin: &Admin, removals: &Removals) -> Result<(), Error> {
+    for topic in removals.topics() {
+        // Waits for the leaders.
+        spans(admin, &Str::copy_from(topic)).await?;
+    }
+    let Found { deleted: mut all, expired, missing: mut losses } =
+        removals.find(admin, true).await?;
+    all.extend(expired.into_iter().flat_map(|it| it.1));
+    admin.restore_records(&all).await?;
+    all.retain(|it| !it.is_possible() || it.restorable_offset > it.wanted_offset);
+    losses.extend(all.iter().map(RecordRestore::to_string));
+    if losses.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Refused { code: ErrorCode::PolicyViolation, message: losses.join("\n") })
 }
 
 fn starts_compaction(change: &Change) -> bool {
@@ -43,71 +62,88 @@ fn starts_compaction(change: &Change) -> bool {
     compacts(change.new.as_deref()) && !compacts(change.old.as_deref())
 }
 
+/// Returns the log start offsets to which partitions are restored.
 pub(crate) async fn plan(
     admin: &Admin,
-    entry: &Entry,
+    accident: &Accident<'_>,
     current: &Current,
     plan: &mut Plan,
-) -> Result<(), Error> {
-    let (mut deleted, mut expired) = (Vec::new(), BTreeSet::new());
-    for change in &entry.changes {
-        match &change.target {
-            Target::Records { topic, partition } => {
-                let mut found = Vec::new();
-                let old = change.old.as_deref().and_then(|it| it.parse::<i64>().ok());
-                if let Some(start_offset) = old.filter(|_| current.has(topic)) {
-                    let undone = Undone::Deletion { partition: *partition, start_offset };
-                    found = admin.plan_record_restore(Some(topic.name.as_str()), undone).await?;
-                }
-                if found.is_empty() {
-                    plan.conflicts.push(format!(
-                        "the records of {}-{partition} are not in the trash",
-                        topic.name
-                    ));
-                }
-                deleted.extend(found);
-            }
-            Target::TopicSetting { topic, key } if is_retention(key) && current.has(topic) => {
-                expired.insert(Some(topic.name.clone()));
-            }
-            Target::Setting { key, .. } if is_retention(key) => _ = expired.insert(None),
-            _ => continue,
-        }
-        if starts_compaction(change) {
-            plan.notes.push("records that compaction has removed do not come back".to_owned());
+) -> Result<Partitions<i64>, Error> {
+    let (removals, of_restored_topics) = removals_of(accident, current, plan);
+    let corrects_setting = !plan.steps.is_empty();
+    // These undos are repeated: to finish a period, or to reset the groups afterwards.
+    let ignores_restored = plan.is_period || plan.resets_groups;
+    let Found { deleted, expired, missing } = removals.find(admin, ignores_restored).await?;
+    let mut starts = Partitions::new();
+    for restore in deleted.iter().chain(expired.iter().flat_map(|it| &it.1)) {
+        if restore.is_possible() {
+            starts.insert((restore.topic.clone(), restore.partition), restore.restorable_offset);
         }
     }
-    let corrects_setting = !plan.steps.is_empty();
+    plan.conflicts.extend(missing);
     describe(admin, &deleted, false, plan).await?;
     if deleted.iter().any(RecordRestore::is_possible) {
         plan.actions.push(Step::RestoreRecords(Restore::Deleted(deleted)));
     }
-    for topic in expired {
-        plan_expired(admin, topic, entry.time_ms, corrects_setting, plan).await?;
-    }
-    Ok(())
-}
-
-async fn plan_expired(
-    admin: &Admin,
-    topic: Option<String>,
-    time_ms: i64,
-    corrects_setting: bool,
-    plan: &mut Plan,
-) -> Result<(), Error> {
-    let shown = admin.plan_record_restore(topic.as_deref(), Undone::Retention { time_ms }).await?;
-    if shown.is_empty() && corrects_setting {
+    if corrects_setting
+        && starts.is_empty()
+        && expired.iter().any(|it| it.0.is_shorter)
+        && expired.iter().all(|it| it.1.is_empty())
+    {
         plan.notes.push("the trash has no records that this setting has removed".to_owned());
     }
-    describe(admin, &shown, corrects_setting, plan).await?;
-    if corrects_setting || shown.iter().any(RecordRestore::is_possible) {
-        plan.actions.push(Step::RestoreRecords(Restore::Expired { topic, time_ms, shown }));
+    for (change, shown) in expired {
+        describe(admin, &shown, corrects_setting, plan).await?;
+        if corrects_setting || shown.iter().any(RecordRestore::is_possible) {
+            plan.actions.push(Step::RestoreRecords(Restore::Expired { change, shown }));
+        }
     }
-    Ok(())
+    let topics = Vec::from_iter(of_restored_topics.topics()).join(", ");
+    if !topics.is_empty() {
+        let text =
+            format!("restore the records that were removed from {topics} before the deletion");
+        plan.add(text, Step::RestoreRecords(Restore::OfRestoredTopics(of_restored_topics)));
+    }
+    Ok(starts)
+}
+
+/// The removals in existing topics, and those in topics that the plan restores.
+fn removals_of(
+    accident: &Accident<'_>,
+    current: &Current,
+    plan: &mut Plan,
+) -> (Removals, Removals) {
+    let mut existing = Removals::default();
+    let mut restored = Removals::default();
+    for entry in &accident.entries {
+        for change in &entry.changes {
+            let target = &change.target;
+            let is_removal = is_retention(target) || matches!(target, Target::Records { .. });
+            if !is_removal || accident.is_of_temporary_topic(change, current) {
+                continue;
+            }
+            match target.topic() {
+                Some(topic) if !current.has(topic) => {
+                    if let Target::Records { partition, .. } = target {
+                        plan.conflicts.push(not_in_trash(topic, *partition));
+                    }
+                    continue;
+                }
+                Some(topic) if current.is_being_restored(topic) => {
+                    restored.add(change, entry.time_ms, current)
+                }
+                _ => existing.add(change, entry.time_ms, current),
+            }
+            if starts_compaction(change) {
+                plan.notes.push("records that compaction has removed do not come back".to_owned());
+            }
+        }
+    }
+    (existing, restored)
 }
 
 /// Whether no records return because they have left the trash. Other obstacles are temporary.
-fn is_lost(restore: &RecordRestore) -> bool {
+pub(crate) fn is_lost(restore: &RecordRestore) -> bool {
     let has_no_replica = restore.start_offset == i64::MAX;
     !restore.is_possible() && !has_no_replica && !restore.has_later_deletion
 }
@@ -130,7 +166,7 @@ async fn describe(
         };
         lines.push(restore.to_string());
     }
-    let notes = other_copies(admin, restores, &plan.change.id).await?;
+    let notes = other_copies(admin, restores, &plan.repeat_command()).await?;
     plan.notes.extend(notes);
     Ok(())
 }
@@ -140,7 +176,7 @@ async fn describe(
 pub(crate) async fn losses(admin: &Admin, plan: &Plan) -> Result<Vec<String>, Error> {
     let mut lines = Vec::new();
     for step in &plan.actions {
-        let Step::RestoreRecords(Restore::Expired { topic, time_ms, shown }) = step else {
+        let Step::RestoreRecords(Restore::Expired { change, shown }) = step else {
             continue;
         };
         let lost = shown.iter().filter(|it| is_lost(it));
@@ -148,28 +184,22 @@ pub(crate) async fn losses(admin: &Admin, plan: &Plan) -> Result<Vec<String>, Er
         if lost.is_empty() {
             continue;
         }
-        let undone = Undone::Retention { time_ms: *time_ms };
-        let mut left = admin.plan_record_restore(topic.as_deref(), undone).await?;
+        let mut left = admin.plan_record_restore(change.topic.as_deref(), change.undone()).await?;
         left.retain(|it| lost.contains(&(it.topic_id, it.partition)));
         lines.extend(left.iter().map(RecordRestore::to_string));
-        lines.extend(other_copies(admin, &left, &plan.change.id).await?);
+        lines.extend(other_copies(admin, &left, &plan.repeat_command()).await?);
         if !left.iter().all(is_lost) {
-            lines.push(format!("To try again, run {}.", repeat_command(&plan.change.id)));
+            lines.push(format!("To try again, run {}.", plan.repeat_command()));
         }
     }
     Ok(lines)
-}
-
-/// A repeat needs the change's ID: without one, it would undo the undo.
-pub(crate) fn repeat_command(change_id: &str) -> String {
-    format!("`ottla undo {change_id} --execute`")
 }
 
 /// Only in-sync replicas offer their records. Names the others, where those may have more.
 async fn other_copies(
     admin: &Admin,
     restores: &[RecordRestore],
-    change_id: &str,
+    repeat_command: &str,
 ) -> Result<Vec<String>, Error> {
     let mut partial = Vec::from_iter(restores);
     partial.retain(|it| it.restorable_offset > it.wanted_offset);
@@ -188,8 +218,7 @@ async fn other_copies(
         if !brokers.is_empty() {
             notes.push(format!(
                 "{topic}-{partition}: brokers {brokers:?} are not in sync, and may have more \
-                 records; once they are, run {}",
-                repeat_command(change_id)
+                 records; once they are, run {repeat_command}"
             ));
         }
     }

@@ -51,6 +51,10 @@ impl ShownEntry {
         changes.extend(others.into_iter().map(ShownChange::of));
         let mut summary = match entry.changes.first() {
             Some(first) if first.is_restore => format!("restored {}", first.target),
+            Some(first) if first.skipped_to.is_some() => {
+                let skip = changes.first().map(ShownChange::summary).unwrap_or_default();
+                format!("{skip}, past removed records")
+            }
             _ => changes.first().map(ShownChange::summary).unwrap_or_default(),
         };
         if changes.len() > 1 {

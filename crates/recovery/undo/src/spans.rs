@@ -23,3 +23,21 @@ pub(crate) async fn spans(
     };
     admin.cluster().retrying(read).await
 }
+
+pub(crate) async fn start_offset(
+    admin: &Admin,
+    topic: &str,
+    partition: i32,
+) -> Result<i64, client_core::Error> {
+    let read = || async {
+        let found =
+            admin.offsets(vec![(Str::copy_from(topic), partition)], EARLIEST, false).await?;
+        found.into_values().next().unwrap_or(Ok(i64::MAX))
+    };
+    admin.cluster().retrying(read).await
+}
+
+/// Whether a topic has ever had records. Removed ones may still be in the trash.
+pub(crate) async fn is_written(admin: &Admin, topic: &Str) -> Result<bool, client_core::Error> {
+    Ok(spans(admin, topic).await?.values().any(|it| it.end > 0))
+}

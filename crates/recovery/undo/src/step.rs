@@ -13,6 +13,7 @@ use web::{HeaderMap, Method};
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::current::setting_of;
+use crate::spans::is_written;
 use crate::{Error, Service, Services, records};
 
 /// The fields of a subject's version that make its schema.
@@ -25,6 +26,8 @@ pub(crate) enum Step {
     RestoreTopics(Vec<(Uuid, Str)>),
     AppendTo(Uuid, Str),
     DeleteTopic(Str),
+    /// Fails if the topic has got records since the plan was made.
+    DeleteEmptyTopic(Str),
     RestoreRecords(records::Restore),
     /// A resource's settings are validated together, so they are one request.
     Settings((i8, Str), Vec<(Str, Option<Str>)>),
@@ -156,6 +159,7 @@ impl Step {
             Self::RestoreTopics(topics) => restore_topics(admin, topics).await?,
             Self::AppendTo(id, name) => _ = admin.restore_topic_appending(*id, name, false).await?,
             Self::DeleteTopic(name) => delete_topic(admin, name).await?,
+            Self::DeleteEmptyTopic(name) => delete_empty_topic(admin, name).await?,
             Self::RestoreRecords(restore) => restore.execute(admin).await?,
             Self::Settings((kind, name), values) => {
                 let changes = values
@@ -226,6 +230,13 @@ async fn restore_topics(admin: &Admin, topics: &[(Uuid, Str)]) -> Result<(), Err
 
 async fn delete_topic(admin: &Admin, name: &Str) -> Result<(), client_core::Error> {
     admin.delete_topics(std::slice::from_ref(name)).await?.into_iter().try_for_each(|it| it.1)
+}
+
+async fn delete_empty_topic(admin: &Admin, name: &Str) -> Result<(), Error> {
+    if is_written(admin, name).await? {
+        return Err(Error::Rejected(format!("topic {name} has records now, and was not deleted")));
+    }
+    Ok(delete_topic(admin, name).await?)
 }
 
 fn of_group(group: &str, error: client_core::Error) -> Error {

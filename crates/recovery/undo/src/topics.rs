@@ -27,19 +27,23 @@ pub(crate) fn changes<'a>(entry: &'a Entry, earlier: &'a [Entry]) -> Vec<&'a Cha
     };
     let found = entry.changes.iter().filter_map(|change| match &change.target {
         Target::Topic(_) => Some(change),
-        Target::Sql { name, topics } if change.new.is_none() => {
-            let has_records = name.starts_with("table ") || name.starts_with("stream ");
-            deletion_of(topics.first().filter(|_| has_records)?)
-        }
+        target if change.new.is_none() => deletion_of(of_sql_source(target)?),
         _ => None,
     });
     found.collect()
 }
 
+/// The topic of an SQL table or stream, whose records cannot be computed again.
+pub(crate) fn of_sql_source(target: &Target) -> Option<&str> {
+    let Target::Sql { name, topics } = target else { return None };
+    let is_source = name.starts_with("table ") || name.starts_with("stream ");
+    topics.first().filter(|_| is_source).map(String::as_str)
+}
+
 pub(crate) async fn plan(
     admin: &Admin,
-    changes: &[&Change],
-    current: &Current,
+    changes: &[Change],
+    current: &mut Current,
     options: &Options,
     plan: &mut Plan,
 ) -> Result<(), Error> {
@@ -52,20 +56,27 @@ pub(crate) async fn plan(
     let trash = if deletions > 0 { admin.list_trash().await?.topics } else { Vec::new() };
     for change in changes {
         let Target::Topic(topic) = &change.target else { continue };
-        match (&change.old, &change.new, current.topics.get(&topic.id)) {
+        match (&change.old, &change.new, current.topics.get(&topic.id).cloned()) {
+            (None, None, None) if !is_worth_restoring(topic, &trash, current) => {
+                plan.notes.push(format!(
+                    "topic {} was created and deleted in this time, and is not restored",
+                    topic.name
+                ))
+            }
             (_, None, None) => {
+                let is_name_in_use = current.id_of(&topic.name).is_some();
                 restore(topic, &trash, current, options, plan);
                 if options.append {
                     let conflict = admin.append_conflict(&topic.name).await?;
                     plan.conflicts.extend(conflict);
-                    if current.topics.values().any(|it| it.as_str() == topic.name) {
+                    if is_name_in_use {
                         plan.conflicts.extend(append_rejection(admin, topic).await);
                     }
                 }
             }
             (_, None, Some(name)) => {
                 let old = topic.name.as_str();
-                if appending::is_temporary(name)
+                if appending::is_temporary(&name)
                     && let Some(id) = admin.unfinished_append(old).await?
                 {
                     let conflict = admin.append_conflict(old).await?;
@@ -80,15 +91,23 @@ pub(crate) async fn plan(
                 .conflicts
                 .push(format!("partitions cannot be removed from topic {}", topic.name)),
             (None, Some(_), Some(name)) => {
-                if spans(admin, name).await?.values().any(|it| !it.is_empty()) {
+                if spans(admin, &name).await?.values().any(|it| !it.is_empty()) {
                     plan.conflicts.push(format!("topic {name} has records"));
                 }
-                plan.add(format!("delete topic {name}"), Step::DeleteTopic(name.clone()));
+                plan.add(format!("delete topic {name}"), Step::DeleteTopic(name));
             }
             (None, Some(_), None) => {}
         }
     }
     Ok(())
+}
+
+/// Whether a topic that did not exist before the period may have had records, and its name is not
+/// going to an older topic.
+fn is_worth_restoring(topic: &Topic, trash: &[DeletedTopic], current: &Current) -> bool {
+    let deleted = trash.iter().find(|it| it.id.to_string() == topic.id);
+    !current.is_name_being_restored(&topic.name)
+        && deleted.is_some_and(|it| it.bytes > 0 || it.is_held || !it.missing_partitions.is_empty())
 }
 
 /// Why the controller would not let an append replace the newer topic, such as its protection.
@@ -106,7 +125,7 @@ async fn append_rejection(admin: &Admin, topic: &Topic) -> Option<String> {
 fn restore(
     topic: &Topic,
     trash: &[DeletedTopic],
-    current: &Current,
+    current: &mut Current,
     options: &Options,
     plan: &mut Plan,
 ) {
@@ -120,7 +139,10 @@ fn restore(
             .push(format!("no reachable broker has a complete copy of {old}-{partition}"));
     }
     let name = Str::copy_from(options.new_name.as_deref().unwrap_or(old));
-    if !current.topics.values().any(|it| *it == name) {
+    if current.is_name_being_restored(&name) {
+        plan.notes.push(format!("a later topic {old} stays in the trash"));
+    } else if current.id_of(&name).is_none() {
+        current.add_restored(&topic.id, name.clone());
         let renamed = if name.as_str() == old { String::new() } else { format!(" as {name}") };
         plan.add(
             format!("restore topic {old} from the trash{renamed}"),
@@ -132,6 +154,7 @@ fn restore(
         );
         plan.notes
             .push(format!("stop the consumers of {old} first; its producers wait during the copy"));
+        current.add_restored(&topic.id, name.clone());
         plan.add(text, Step::AppendTo(deleted.id, name));
     } else {
         plan.is_name_in_use = true;

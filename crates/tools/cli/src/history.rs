@@ -12,7 +12,8 @@ use web::client::{ClientRequest, ClientResponse};
 
 use crate::backup::warn;
 use crate::discovery::Service;
-use crate::show::{Cell, age, duration, printable, table};
+use crate::record::begin::ago;
+use crate::show::{Cell, age, counted, duration, printable, table};
 use crate::{Context, Format};
 
 /// Kafka Connect validates a config against its database.
@@ -34,6 +35,9 @@ pub struct HistoryArguments {
 pub struct UndoArguments {
     /// The ID from `ottla history`. The default is your last change.
     id: Option<String>,
+    /// Undoes all your changes in this time, such as 10m, or from the change with this ID on.
+    #[arg(long, value_name = "START", value_parser = since, conflicts_with = "id")]
+    since: Option<Since>,
     /// Executes the plan.
     #[arg(long)]
     execute: bool,
@@ -46,6 +50,24 @@ pub struct UndoArguments {
     /// If a deleted topic's name is in use, appends the new topic's records to the old ones.
     #[arg(long)]
     append: bool,
+    /// Sets the groups that have skipped the restored records back. Stop their members first.
+    #[arg(long)]
+    reset_groups: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Since {
+    AgeMs(i64),
+    Change(String),
+}
+
+/// An ID has ten hexadecimal digits. It is tried first, since one may end in `d`.
+fn since(text: &str) -> Result<Since, &'static str> {
+    if text.len() == 10 && text.bytes().all(|it| it.is_ascii_hexdigit()) {
+        return Ok(Since::Change(text.to_owned()));
+    }
+    let age = ago(text).map(Since::AgeMs);
+    age.ok_or("expected a duration, such as 30s, 10m or 2h, or an ID from `ottla history`")
 }
 
 fn failed(error: undo::Error) -> Error {
@@ -105,20 +127,29 @@ fn print_heading(entry: &ShownEntry, context: &mut Context<'_>) -> Result<(), Er
 }
 
 pub(super) async fn undo(arguments: UndoArguments, context: &mut Context<'_>) -> Result<(), Error> {
-    let UndoArguments { id, execute, force, new_name, append } = arguments;
-    let options = Options { id, new_name, append, force };
+    let UndoArguments { id, since, execute, force, new_name, append, reset_groups } = arguments;
+    let mut options = Options { id, new_name, append, reset_groups, force, ..Options::default() };
+    match since {
+        Some(Since::AgeMs(age_ms)) => options.age_max_ms = Some(age_ms),
+        Some(Since::Change(id)) => {
+            options.id = Some(id);
+            options.with_later = true;
+        }
+        None => {}
+    }
     let plan = undo::plan(&context.admin, &options).await.map_err(failed)?;
     if context.format == Format::Json {
         context.terminal.print(format!("{:#}", json!(plan)))?;
     } else {
-        print_plan(&plan, execute, force, context)?;
+        print_plan(&plan, &options, execute, context)?;
     }
     if execute {
         context.terminal.flush()?;
         let services = Discovered { admin: &context.admin, properties: &context.properties };
         plan.execute(&context.admin, &services).await.map_err(failed)?;
         if context.format == Format::Table && !plan.steps.is_empty() {
-            context.terminal.print("The change is undone.")?;
+            let subject = if plan.later_changes.is_empty() { "change is" } else { "changes are" };
+            context.terminal.print(format!("The {subject} undone."))?;
         }
     }
     Ok(())
@@ -126,25 +157,54 @@ pub(super) async fn undo(arguments: UndoArguments, context: &mut Context<'_>) ->
 
 fn print_plan(
     plan: &Plan,
+    options: &Options,
     execute: bool,
-    force: bool,
     context: &mut Context<'_>,
 ) -> Result<(), Error> {
     print_heading(&plan.change, context)?;
-    for (label, lines) in
-        [("plan", &plan.steps), ("note", &plan.notes), ("conflict", &plan.conflicts)]
-    {
+    if !plan.later_changes.is_empty() {
+        let count = counted(plan.later_changes.len() as u64, "later change");
+        context.terminal.print(format!("With {count} of yours:"))?;
+    }
+    for (label, lines) in [
+        ("plan", &plan.steps),
+        ("note", &plan.notes),
+        ("warning", &plan.warnings),
+        ("conflict", &plan.conflicts),
+    ] {
         for line in lines {
             context.terminal.print(printable(&format!("  {label}: {line}")))?;
         }
     }
+    if !plan.skipped.is_empty() && !options.reset_groups {
+        context.terminal.print(format!(
+            "To set these groups back too, stop their members and run {}.",
+            plan.command(true)
+        ))?;
+    }
     let advice = match (plan.steps.is_empty(), plan.conflicts.is_empty()) {
+        (false, _) if plan.is_name_in_use && plan.is_period && options.force && execute => {
+            return Ok(());
+        }
+        (false, _) if plan.is_name_in_use && plan.is_period => {
+            "Add the new records to the old with --append, or leave those topics in the trash with --force."
+        }
         _ if plan.is_name_in_use => {
             "Choose another name with --as NAME, or add the new records to the old with --append."
         }
+        (true, true) if !plan.skipped.is_empty() => "There is nothing else to undo.",
         (true, true) => "There is nothing to undo.",
         (true, false) => "The change cannot be undone.",
-        (false, false) if !force => "To go on despite the conflicts, add --force --execute.",
+        (false, false) if !options.force => {
+            "To go on despite the conflicts, add --force --execute."
+        }
+        _ if !execute && options.age_max_ms.is_some() => {
+            // By the time of the next command, the oldest change may have left the period.
+            let id = &plan.change.id;
+            &format!(
+                "Nothing was changed. To undo exactly these changes, use --since {id} --execute."
+            )
+        }
         _ if !execute => "Nothing was changed. To undo it, add --execute.",
         _ => return Ok(()),
     };

@@ -20,19 +20,19 @@ use super::tenants::with_tenants;
 use super::{PLAINTEXT, World, allow, start, start_node};
 
 const NODE: &str = "node:of node";
-const SECOND: Duration = Duration::from_secs(1);
-const TRANSACTIONS: [(&str, &str); 3] = [
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+pub(super) const TRANSACTIONS: [(&str, &str); 3] = [
     ("transaction.state.log.num.partitions", "1"),
     ("transaction.state.log.replication.factor", "1"),
     ("transaction.state.log.min.isr", "1"),
 ];
 
-fn client(env: &Env, server: &str, id: &str) -> Admin {
+pub(super) fn client(env: &Env, server: &str, id: &str) -> Admin {
     Admin::new(&Cluster::new(env, ClientConfig::new(server, id).unwrap()))
 }
 
 /// The test gets a node with the topic `t`, and a client like that of Kafka's tools.
-fn on_one_node(more: &[(&str, &str)], test: impl AsyncFnOnce(World, Admin)) {
+pub(super) fn on_one_node(more: &[(&str, &str)], test: impl AsyncFnOnce(World, Admin)) {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
     sim.block_on(Box::pin(async {
@@ -44,22 +44,22 @@ fn on_one_node(more: &[(&str, &str)], test: impl AsyncFnOnce(World, Admin)) {
     }));
 }
 
-async fn create(admin: &Admin, name: &str) {
+pub(super) async fn create(admin: &Admin, name: &str) {
     let topic = NewTopic { name: Str::copy_from(name), partitions: Some(1), ..NewTopic::default() };
     admin.create_topics(vec![topic]).await.unwrap().remove(0).1.unwrap();
 }
 
-async fn set(admin: &Admin, kind: i8, name: &str, key: &str, value: &str) {
+pub(super) async fn set(admin: &Admin, kind: i8, name: &str, key: &str, value: &str) {
     let changes = vec![(Str::copy_from(key), ConfigChange::Set(Str::copy_from(value)))];
     admin.alter_configs(kind, &Str::copy_from(name), changes).await.unwrap();
 }
 
-async fn run(world: &World, words: &str) {
+pub(super) async fn run(world: &World, words: &str) {
     Box::pin(ottla(&world.env, &format!("{words} --server broker:9092"))).await;
 }
 
 /// The start and end offsets of `t`.
-async fn span(admin: &Admin) -> (i64, i64) {
+pub(super) async fn span(admin: &Admin) -> (i64, i64) {
     let at = async |time| {
         let all = admin.offsets(vec![("t".into(), 0)], time, false).await.unwrap();
         all.into_values().next().unwrap().unwrap()
@@ -67,7 +67,7 @@ async fn span(admin: &Admin) -> (i64, i64) {
     (at(EARLIEST).await, at(LATEST).await)
 }
 
-async fn summaries(admin: &Admin) -> Vec<String> {
+pub(super) async fn summaries(admin: &Admin) -> Vec<String> {
     let entries = undo::list(admin).await.unwrap().entries;
     entries
         .iter()
@@ -76,12 +76,18 @@ async fn summaries(admin: &Admin) -> Vec<String> {
         .collect()
 }
 
-async fn plan_of_last(admin: &Admin) -> undo::Plan {
+pub(super) async fn plan_of_last(admin: &Admin) -> undo::Plan {
     undo::plan(admin, &undo::Options::default()).await.unwrap()
 }
 
 /// The request must succeed.
-async fn http(world: &World, service: &str, method: Method, path: &str, body: &str) -> Value {
+pub(super) async fn http(
+    world: &World,
+    service: &str,
+    method: Method,
+    path: &str,
+    body: &str,
+) -> Value {
     let (status, text) = world.ask(world.port(service), None, (method, path), body).await;
     assert!(status < 300, "{path}: {text}");
     serde_json::from_str(&text).unwrap_or_default()
@@ -412,7 +418,7 @@ fn subjects_and_sql_objects_come_back() {
     });
 }
 
-fn login(env: &Env, user: &str) -> Admin {
+pub(super) fn login(env: &Env, user: &str) -> Admin {
     let line = format!(
         "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"{user}\" password=pw;"
     );

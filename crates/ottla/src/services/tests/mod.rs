@@ -1,5 +1,6 @@
 //! What a node serves over HTTP, to users of its broker.
 
+mod accidents;
 mod balancing;
 mod bearer;
 mod conditions;

@@ -24,7 +24,7 @@ impl From<undo::Error> for Error {
         use undo::Error as E;
         match error {
             E::Client(error) => error.into(),
-            E::NoHistory | E::UnknownChange(_) | E::NoOwnChange => {
+            E::NoHistory | E::UnknownChange(_) | E::NoOwnChange | E::EmptyPeriod => {
                 Self::not_found(error.to_string())
             }
             E::Conflicts | E::Rejected(_) | E::Incomplete(_) => Self::new(409, error.to_string()),
@@ -51,7 +51,9 @@ pub(crate) async fn plan(call: Call) -> Result<Response, Error> {
         id: Some(call.argument(0).to_owned()),
         new_name: call.query.get("new_name").map(str::to_owned),
         append: call.flag("append"),
-        force: false,
+        with_later: call.flag("with_later"),
+        reset_groups: call.flag("reset_groups"),
+        ..Options::default()
     };
     let admin = call.admin();
     let plan = undo::plan(&admin, &options).await?;

@@ -88,8 +88,9 @@ pub(crate) fn schemas() -> Value {
     let (text, flag) = (json!({"type": "string"}), json!({"type": "boolean"}));
     all["RestoredTopic"] =
         json!({"type": "object", "required": ["name"], "properties": {"name": text}});
-    all["Undo"] =
-        json!({"type": "object", "properties": {"new_name": text, "append": flag, "force": flag}});
+    all["Undo"] = json!({"type": "object", "properties": {
+        "new_name": text, "append": flag, "with_later": flag, "reset_groups": flag, "force": flag,
+    }});
     for (name, schema) in operations::schemas() {
         all[name] = schema;
     }

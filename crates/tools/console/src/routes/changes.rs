@@ -23,6 +23,8 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         &[
             text("new_name", "another name for a deleted topic"),
             text("append", "true: append the records of the new topic of that name"),
+            text("with_later", "true: undo all of your changes from this one on"),
+            text("reset_groups", "true: set back the groups that skipped the restored records"),
         ],
     ),
     change(

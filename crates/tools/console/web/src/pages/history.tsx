@@ -24,7 +24,10 @@ interface Change {
 interface Plan {
   steps: string[];
   conflicts: string[];
+  warnings: string[];
   notes: string[];
+  later_changes: Change[];
+  skipped: { group: string }[];
   is_name_in_use: boolean;
 }
 
@@ -55,29 +58,35 @@ function UndoDialog({ change, onClose, onDone }: DialogProps & { change: Change 
   const [name, setName] = useState("");
   const [append, setAppend] = useState(false);
   const [force, setForce] = useState(false);
+  const [withLater, setWithLater] = useState(false);
+  const [resetGroups, setResetGroups] = useState(false);
   const path = `changes/${change.id}/undo`;
-  const newName = append || name === "" ? null : name;
-  const first = useData<Plan>(path);
-  const choice = append ? "append=true" : newName && `new_name=${encodeURIComponent(newName)}`;
-  const chosen = useData<Plan>(choice ? `${path}?${choice}` : null);
+  const newName = append || withLater || name === "" ? null : name;
+  const scope = `${path}?with_later=${withLater}`;
+  const first = useData<Plan>(scope);
+  const choice = [append && "append=true", newName && `new_name=${encodeURIComponent(newName)}`, resetGroups && "reset_groups=true"].filter(Boolean).join("&");
+  const chosen = useData<Plan>(choice ? `${scope}&${choice}` : null);
   const { data: plan, error } = choice ? chosen : first;
-  const isPossible = plan !== undefined && plan.steps.length > 0 && !plan.is_name_in_use;
+  const isPossible = plan !== undefined && plan.steps.length > 0 && (withLater || !plan.is_name_in_use);
   const hasConflicts = (plan?.conflicts.length ?? 0) > 0;
   return (
-    <FormDialog title={`Undo change ${change.id}`} verb="Undo" large danger={hasConflicts} disabled={!isPossible || (hasConflicts && !force)} action={() => send("POST", path, { new_name: newName, append, force })} success="The change is undone" onClose={onClose} onDone={onDone}>
+    <FormDialog title={`Undo change ${change.id}`} verb="Undo" large danger={hasConflicts || (plan?.warnings.length ?? 0) > 0} disabled={!isPossible || (hasConflicts && !force)} action={() => send("POST", path, { new_name: newName, append, with_later: withLater, reset_groups: resetGroups, force })} success={withLater ? "The changes are undone" : "The change is undone"} onClose={onClose} onDone={onDone}>
       <Table name="Changed values" columns={VALUES} rows={change.changes} id={({ what }) => what} empty="No values" />
+      <label class="check"><input type="checkbox" checked={withLater} onInput={(event) => setWithLater(event.currentTarget.checked)} />Undo all my changes from this one on</label>
       {first.data?.is_name_in_use && (
         <>
-          <label>Restore under another name<input autocomplete="off" disabled={append} value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
+          <label>Restore under another name<input autocomplete="off" disabled={append || withLater} value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
           <label class="check"><input type="checkbox" checked={append} onInput={(event) => setAppend(event.currentTarget.checked)} />Keep the name, and append the new records to the old</label>
         </>
       )}
+      {(first.data?.skipped.length ?? 0) > 0 && <label class="check"><input type="checkbox" checked={resetGroups} onInput={(event) => setResetGroups(event.currentTarget.checked)} />Reset the groups that skipped the records; stop their members first</label>}
       {plan ? (
         <>
-          <h3>Plan</h3>
+          <h3>{plan.later_changes.length > 0 ? `Plan for ${plan.later_changes.length + 1} changes` : "Plan"}</h3>
           {plan.steps.length === 0 && !hasConflicts && <p>There is nothing to undo.</p>}
           <ol>{plan.steps.map((step) => <li key={step}>{step}</li>)}</ol>
           {plan.notes.map((note) => <p key={note} class="quiet">Note: {note}</p>)}
+          {plan.warnings.map((warning) => <Notice key={warning} tone="warn">Warning: {warning}</Notice>)}
           {plan.conflicts.map((conflict) => <Notice key={conflict} tone="warn">Conflict: {conflict}</Notice>)}
         </>
       ) : <Waiting error={error} />}

@@ -1,0 +1,332 @@
+//! `ottla undo` of an accident that is more than one request: periods, corrected typos, skipped
+//! records, and resets by any client.
+
+use client_core::{
+    Admin, Consumer, ConsumerConfig, GroupOffset, Producer, ProducerConfig, ProducerRecord,
+};
+use serde_json::json;
+use undo::{Options, Plan};
+use web::Method;
+use wire::Str;
+
+use super::history::{
+    SECOND, client, create, http, login, on_one_node, plan_of_last, run, set, span, summaries,
+};
+use super::permissions::super_user;
+use super::tenants::with_tenants;
+use super::{World, allow};
+
+/// Makes all earlier changes older than `--since 1m`.
+async fn begin_period(world: &World) {
+    world.env.sleep(70 * SECOND).await;
+}
+
+async fn plan_of_period(admin: &Admin) -> Plan {
+    undo::plan(admin, &Options { age_max_ms: Some(60_000), ..Options::default() }).await.unwrap()
+}
+
+async fn delete(admin: &Admin, name: &'static str) {
+    admin.delete_topics(&[name.into()]).await.unwrap().remove(0).1.unwrap();
+}
+
+async fn purge(admin: &Admin, offset: i64) {
+    admin.delete_records([(("t".into(), 0), offset)].into()).await.unwrap();
+}
+
+async fn commit(admin: &Admin, group: &'static str, offset: i64, leader_epoch: i32) {
+    let at = GroupOffset { offset, leader_epoch, metadata: Str::new() };
+    admin.alter_group_offsets(&group.into(), &[(("t".into(), 0), at)].into()).await.unwrap();
+}
+
+async fn offset_of(admin: &Admin, group: &'static str) -> i64 {
+    admin.group_offsets(&group.into(), None).await.unwrap().into_values().next().unwrap().offset
+}
+
+async fn retention_ms(admin: &Admin) -> String {
+    let all = admin.describe_config_synonyms(2, &"t".into()).await.unwrap();
+    all.into_iter()
+        .find(|it| it.name.as_str() == "retention.ms")
+        .unwrap()
+        .value
+        .unwrap()
+        .to_string()
+}
+
+/// A new connection with librdkafka's client ID.
+fn rdkafka(world: &World) -> Admin {
+    client(&world.env, "broker:9092", "rdkafka")
+}
+
+fn has(lines: &[String], text: &str) -> bool {
+    lines.iter().any(|it| it.contains(text))
+}
+
+#[test]
+fn a_period_restores_deleted_topics_and_deletes_none_with_records() {
+    on_one_node(&[], async |world, admin| {
+        run(&world, "record write t a b c").await;
+        create(&admin, "older").await;
+        delete(&admin, "older").await;
+        begin_period(&world).await;
+        for name in ["empty", "filled", "lost", "scratch"] {
+            create(&admin, name).await;
+        }
+        set(&admin, 2, "scratch", "max.message.bytes", "5000").await;
+        run(&world, "record write filled a").await;
+        run(&world, "record write lost a").await;
+        for name in ["t", "lost", "scratch"] {
+            delete(&admin, name).await;
+        }
+        create(&admin, "t").await;
+        let plan = plan_of_period(&admin).await;
+        let steps = [
+            "delete the empty topic t",
+            "restore topic lost from the trash",
+            "restore topic t from the trash",
+            "delete the empty topic empty",
+        ];
+        assert_eq!(plan.steps, steps, "{plan:?}");
+        assert!(has(&plan.notes, "topic filled stays") && plan.conflicts.is_empty(), "{plan:?}");
+        run(&world, "undo --since 1m --execute").await;
+        assert_eq!(span(&admin).await, (0, 3));
+        let again = plan_of_period(&admin).await;
+        assert!(again.steps.is_empty() && again.conflicts.is_empty(), "{again:?}");
+    });
+}
+
+#[test]
+fn a_name_in_use_keeps_only_its_own_topic_in_the_trash() {
+    on_one_node(&[], async |world, admin| {
+        create(&admin, "taken").await;
+        run(&world, "record write t a b c").await;
+        begin_period(&world).await;
+        delete(&admin, "taken").await;
+        delete(&admin, "t").await;
+        create(&admin, "taken").await;
+        run(&world, "record write taken a").await;
+        let plan = plan_of_period(&admin).await;
+        assert_eq!(plan.conflicts, ["the name taken is in use by another topic"]);
+        run(&world, &format!("undo --since {} --force --execute", plan.change.id)).await;
+        assert_eq!(span(&admin).await, (0, 3));
+        assert_eq!(admin.list_trash().await.unwrap().topics[0].name.as_str(), "taken");
+    });
+}
+
+#[test]
+fn a_period_restores_the_records_of_all_its_removals() {
+    for (is_typo_first, deletes_topic) in [(false, false), (true, false), (false, true)] {
+        on_one_node(&[], async |world, admin| {
+            run(&world, "record write t a b c d").await;
+            purge(&admin, 1).await;
+            commit(&admin, "g", 2, -1).await;
+            begin_period(&world).await;
+            if !is_typo_first {
+                purge(&admin, 2).await;
+                purge(&admin, 3).await;
+            }
+            set(&admin, 2, "t", "retention.ms", "1").await;
+            world.env.sleep(10 * SECOND).await;
+            assert_eq!(span(&admin).await, (4, 4));
+            set(&admin, 2, "t", "retention.ms", "3600000").await;
+            run(&world, "record write t e f").await;
+            if is_typo_first {
+                purge(&admin, 5).await;
+            }
+            commit(&admin, "g", 6, -1).await;
+            if deletes_topic {
+                delete(&admin, "t").await;
+            }
+            run(&world, "undo --since 1m --execute").await;
+            assert_eq!(span(&admin).await, (1, 6));
+            assert_eq!(retention_ms(&admin).await, "604800000");
+            assert_eq!(offset_of(&admin, "g").await, 2);
+            let again = plan_of_period(&admin).await;
+            assert!(again.steps.is_empty() && again.conflicts.is_empty(), "{again:?}");
+        });
+    }
+}
+
+#[test]
+fn a_period_leaves_the_changes_of_others_alone() {
+    with_tenants(async |world| {
+        let root = Admin::new(&super_user(&world.env));
+        let acme = login(&world.env, "acme/admin");
+        create(&root, "mine").await;
+        create(&acme, "own").await;
+        begin_period(&world).await;
+        set(&root, 2, "acme.own", "max.message.bytes", "1000").await;
+        create(&acme, "new").await;
+        delete(&root, "mine").await;
+        let plan = plan_of_period(&root).await;
+        assert!(plan.steps.len() == 2 && plan.conflicts.is_empty(), "{plan:?}");
+        set(&acme, 2, "own", "max.message.bytes", "2000").await;
+        set(&root, 2, "acme.own", "max.message.bytes", "3000").await;
+        let conflicts = plan_of_period(&root).await.conflicts;
+        assert!(has(&conflicts, "was also changed between your changes"), "{conflicts:?}");
+    });
+}
+
+#[test]
+fn a_second_undo_names_the_next_older_change() {
+    on_one_node(&[], async |world, admin| {
+        let names = ["a", "b", "c"];
+        for name in names {
+            create(&admin, name).await;
+        }
+        let mut ids = Vec::new();
+        for name in names {
+            delete(&admin, name).await;
+            ids.push(plan_of_last(&admin).await.change.id);
+        }
+        run(&world, "undo --execute").await;
+        let plan = plan_of_last(&admin).await;
+        assert_eq!(plan.steps, ["delete topic c"]);
+        assert!(
+            has(&plan.notes, &format!("`ottla undo {}` (deleted topic b)", ids[1])),
+            "{plan:?}"
+        );
+        run(&world, &format!("undo {} --execute", ids[1])).await;
+        let notes = plan_of_last(&admin).await.notes;
+        assert!(has(&notes, &ids[0]), "{notes:?}");
+    });
+}
+
+#[test]
+fn after_a_correction_by_hand_only_the_records_are_restored() {
+    on_one_node(&[], async |world, admin| {
+        run(&world, "record write t a b c").await;
+        set(&admin, 2, "t", "retention.ms", "1").await;
+        let typo = plan_of_last(&admin).await.change.id;
+        world.env.sleep(60 * SECOND).await;
+        set(&admin, 2, "t", "retention.ms", "3600000").await;
+        for id in [None, Some(typo)] {
+            let plan = undo::plan(&admin, &Options { id, ..Options::default() }).await.unwrap();
+            assert_eq!(plan.steps, ["t-0: restore offsets 0 to 2"]);
+            assert!(plan.conflicts.is_empty() && plan.warnings.is_empty(), "{plan:?}");
+        }
+        run(&world, "undo --execute").await;
+        assert_eq!(span(&admin).await, (0, 3));
+        assert_eq!(retention_ms(&admin).await, "3600000");
+
+        let plan = plan_of_last(&admin).await;
+        assert!(has(&plan.warnings, "goes from 3600000 to 1"), "{plan:?}");
+        assert!(!has(&plan.notes, "the trash has no records"), "{plan:?}");
+    });
+}
+
+#[test]
+fn an_undo_warns_if_the_inherited_retention_is_shorter() {
+    on_one_node(&[("log.retention.ms", "3600000")], async |_world, admin| {
+        set(&admin, 2, "t", "retention.ms", "7200000").await;
+        let warnings = plan_of_last(&admin).await.warnings;
+        assert!(has(&warnings, "from 7200000 to the default"), "{warnings:?}");
+    });
+}
+
+#[test]
+fn a_group_that_skipped_removed_records_is_named_and_set_back() {
+    for is_by_retention in [false, true] {
+        on_one_node(&[], async |world, admin| {
+            let consumer = rdkafka(&world);
+            run(&world, "record write t a b c d").await;
+            for group in ["behind", "current", "stopped"] {
+                commit(&consumer, group, 1, 0).await;
+            }
+            commit(&consumer, "current", 4, 0).await;
+            if is_by_retention {
+                set(&admin, 2, "t", "retention.ms", "30000").await;
+                world.env.sleep(60 * SECOND).await;
+            } else {
+                purge(&admin, 4).await;
+            }
+            run(&world, "record write t e f").await;
+            assert_eq!(span(&admin).await, (4, 6));
+            for (group, offset) in [("behind", 5), ("behind", 6), ("current", 6)] {
+                commit(&consumer, group, offset, 0).await;
+            }
+            world.env.sleep(SECOND).await;
+            let skipped = json!([
+                {"group": "behind", "topic": "t", "partition": 0, "offset": 1, "reset_offset": 1}
+            ]);
+            let plan = plan_of_last(&admin).await;
+            assert_eq!(json!(plan.skipped), skipped);
+            run(&world, "undo --execute").await;
+            assert_eq!(offset_of(&admin, "behind").await, 6);
+
+            let path = format!("/api/changes/{}/undo", plan.change.id);
+            assert_eq!(http(&world, "console", Method::GET, &path, "").await["skipped"], skipped);
+            run(&world, &format!("undo {} --reset-groups --execute", plan.change.id)).await;
+            assert_eq!(offset_of(&admin, "behind").await, 1);
+            assert_eq!(offset_of(&admin, "current").await, 6);
+            commit(&consumer, "behind", 6, 0).await;
+            assert_eq!(http(&world, "console", Method::GET, &path, "").await["skipped"], json!([]));
+        });
+    }
+}
+
+#[test]
+fn a_skip_is_shown_only_to_who_may_describe_the_group() {
+    with_tenants(async |world| {
+        let root = Admin::new(&super_user(&world.env));
+        create(&root, "t").await;
+        let producer = Producer::new(root.cluster(), ProducerConfig::default());
+        let record = ProducerRecord { topic: "t".into(), ..ProducerRecord::default() };
+        producer.send(record).await.unwrap().settled().await.unwrap();
+        commit(&root, "g", 0, 0).await;
+        purge(&root, 1).await;
+        let options =
+            Options { id: Some(plan_of_last(&root).await.change.id), ..Options::default() };
+        commit(&root, "g", 1, 0).await;
+        allow(root.cluster(), "bob", 8, "t").await;
+        world.env.sleep(SECOND).await;
+        assert_eq!(undo::plan(&root, &options).await.unwrap().skipped.len(), 1);
+        let plan = undo::plan(&login(&world.env, "bob"), &options).await.unwrap();
+        assert!(plan.steps.len() == 1 && plan.skipped.is_empty(), "{plan:?}");
+    });
+}
+
+#[test]
+fn a_reset_to_the_end_is_a_change_whatever_the_client_id() {
+    on_one_node(&[], async |world, admin| {
+        run(&world, &format!("record write t{}", " a".repeat(40))).await;
+        let config =
+            ConsumerConfig { group_id: Some("members".into()), ..ConsumerConfig::default() };
+        let mut member = Consumer::new(rdkafka(&world).cluster(), config);
+        member.subscribe(&["t".into()]);
+        member.poll(30 * SECOND).await.unwrap();
+        member.close().await.unwrap();
+        commit(&admin, "members", 30, 0).await;
+
+        // Consumers that assign themselves partitions, with and without leader epochs, and restart.
+        let before = summaries(&admin).await;
+        for offsets in [1..=15, 16..=30] {
+            let consumer = rdkafka(&world);
+            for offset in offsets {
+                commit(&consumer, "epochs", offset, 0).await;
+                commit(&consumer, "plain", offset, -1).await;
+            }
+        }
+        assert_eq!(summaries(&admin).await, before);
+
+        for group in ["members", "epochs", "plain"] {
+            commit(&rdkafka(&world), group, 40, -1).await;
+            let steps = plan_of_last(&admin).await.steps;
+            assert_eq!(steps, [format!("set offset of group {group} in t-0 to 30")]);
+        }
+    });
+}
+
+#[test]
+fn the_console_plans_and_undoes_a_period() {
+    on_one_node(&[], async |world, admin| {
+        create(&admin, "u").await;
+        delete(&admin, "t").await;
+        let path = format!("/api/changes/{}/undo", plan_of_last(&admin).await.change.id);
+        delete(&admin, "u").await;
+        let plan =
+            http(&world, "console", Method::GET, &format!("{path}?with_later=true"), "").await;
+        assert_eq!(plan["later_changes"][0]["summary"], "deleted topic u");
+        http(&world, "console", Method::POST, &path, r#"{"with_later":true}"#).await;
+        assert!(admin.list_trash().await.unwrap().topics.is_empty());
+    });
+}
