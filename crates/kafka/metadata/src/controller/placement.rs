@@ -3,8 +3,12 @@
 //! Leaders rotate over the racks, and over the brokers within a rack; each further replica goes to
 //! the next rack. Only unfenced brokers become leaders. A fenced broker gets a replica when no
 //! unfenced broker of its rack is left (kafka-semantics 199).
+//!
+//! A failed leader is replaced by the next in-sync replica of its partition. So racks and brokers are
+//! shuffled before each *cycle*, which places as many partitions as there are unfenced brokers.
+//! Apache Kafka does not shuffle before the first cycle: all small topics then have the same
+//! successor for a broker, which takes over all of its leaders.
 
-use sorting::SharedSort as _;
 use wire::Str;
 
 use super::Random;
@@ -48,146 +52,79 @@ pub(super) fn place(
             brokers.len()
         ));
     }
-    let mut racks = Racks::new(brokers, unfenced_count, random);
-    Ok((0..partition_count).map(|_| racks.place(replication_factor, random)).collect())
-}
-
-/// The brokers of a rack in a circle. Each is used once per epoch, and every epoch starts at the
-/// next broker.
-#[derive(Default)]
-struct Circle {
-    brokers: Vec<i32>,
-    index: usize,
-    offset: usize,
-    epoch: usize,
-}
-
-impl Circle {
-    fn start(&mut self, random: &mut dyn Random) {
-        self.brokers.sort_unstable();
-        if !self.brokers.is_empty() {
-            self.offset = below(self.brokers.len(), random);
+    let mut racks = racks_of(brokers);
+    let mut placed = Vec::with_capacity(partition_count);
+    for index in 0..partition_count {
+        let position = index % unfenced_count;
+        if position == 0 {
+            shuffle_all(&mut racks, random);
         }
+        placed.push(place_partition(&racks, position, replication_factor));
     }
-
-    fn next(&mut self, epoch: usize) -> Option<i32> {
-        if self.brokers.is_empty() {
-            return None;
-        }
-        if self.epoch != epoch {
-            self.epoch = epoch;
-            self.index = 0;
-            self.offset = (self.offset + 1) % self.brokers.len();
-        }
-        if self.index >= self.brokers.len() {
-            return None;
-        }
-        let broker = self.brokers[(self.index + self.offset) % self.brokers.len()];
-        self.index += 1;
-        Some(broker)
-    }
+    Ok(placed)
 }
 
 #[derive(Default)]
 struct Rack {
     name: Option<Str>,
-    unfenced: Circle,
-    fenced: Circle,
+    unfenced: Vec<i32>,
+    fenced: Vec<i32>,
 }
 
 impl Rack {
-    fn next(&mut self, epoch: usize) -> Option<i32> {
-        self.unfenced.next(epoch).or_else(|| self.fenced.next(epoch))
+    /// The broker for the rack's `nth` replica of a partition. The unfenced brokers come first, in a
+    /// circle that begins at `start`.
+    fn broker(&self, start: usize, nth: usize) -> Option<i32> {
+        let (brokers, nth) = match nth.checked_sub(self.unfenced.len()) {
+            None => (&self.unfenced, nth),
+            Some(nth) => (&self.fenced, nth),
+        };
+        (nth < brokers.len()).then(|| brokers[(start + nth) % brokers.len()])
     }
 }
 
-struct Racks {
-    racks: Vec<Rack>,
-    unfenced_count: usize,
-    /// Counts the placed partitions.
-    epoch: usize,
-    /// Counts the placed partitions since the last shuffle.
-    unshuffled_count: usize,
-    /// The rack of the next leader.
-    offset: usize,
+fn racks_of(brokers: &[UsableBroker]) -> Vec<Rack> {
+    let mut racks: Vec<Rack> = Vec::new();
+    for broker in brokers {
+        let known = racks.iter().position(|rack| rack.name == broker.rack);
+        let index = known.unwrap_or_else(|| {
+            racks.push(Rack { name: broker.rack.clone(), ..Rack::default() });
+            racks.len() - 1
+        });
+        let rack = &mut racks[index];
+        if broker.fenced { &mut rack.fenced } else { &mut rack.unfenced }.push(broker.id);
+    }
+    racks
 }
 
-impl Racks {
-    fn new(brokers: &[UsableBroker], unfenced_count: usize, random: &mut dyn Random) -> Self {
-        let mut racks: Vec<Rack> = Vec::new();
-        for broker in brokers {
-            let known = racks.iter().position(|rack| rack.name == broker.rack);
-            let index = known.unwrap_or_else(|| {
-                racks.push(Rack { name: broker.rack.clone(), ..Rack::default() });
-                racks.len() - 1
-            });
-            let rack = &mut racks[index];
-            let circle = if broker.fenced { &mut rack.fenced } else { &mut rack.unfenced };
-            circle.brokers.push(broker.id);
-        }
-        racks.shared_sort_by(|a, b| a.name.cmp(&b.name));
-        for rack in &mut racks {
-            rack.fenced.start(random);
-            rack.unfenced.start(random);
-        }
-        let offset = below(racks.len(), random);
-        Self { racks, unfenced_count, epoch: 0, unshuffled_count: 0, offset }
-    }
-
-    fn place(&mut self, replication_factor: usize, random: &mut dyn Random) -> Vec<i32> {
-        // After as many partitions as there are unfenced brokers, the assignments would repeat.
-        if self.unshuffled_count == self.unfenced_count && self.unfenced_count > 1 {
-            self.shuffle(random);
-            self.unshuffled_count = 0;
-        }
-        let rack_count = self.racks.len();
-        self.offset %= rack_count;
-        let mut replicas = Vec::with_capacity(replication_factor);
-        let mut leader_rack = None;
-        for step in 0..rack_count {
-            let index = (self.offset + step) % rack_count;
-            if let Some(broker) = self.racks[index].unfenced.next(self.epoch) {
-                replicas.push(broker);
-                leader_rack = Some(index);
-                break;
-            }
-        }
-        let mut index = self.offset;
-        // Each broker is used once per epoch, and there are enough brokers, so the loop ends. Even
-        // if each rack adds only one broker, `replication_factor + 1` rounds are enough.
-        let mut rounds_left = (replication_factor + 1) * rack_count;
-        while replicas.len() < replication_factor && rounds_left > 0 {
-            rounds_left -= 1;
-            // The leader's rack was used in the first round.
-            if leader_rack == Some(index) {
-                leader_rack = None;
-            } else if let Some(broker) = self.racks[index].next(self.epoch) {
-                replicas.push(broker);
-            }
-            index = (index + 1) % rack_count;
-        }
-        self.epoch += 1;
-        self.unshuffled_count += 1;
-        self.offset += 1;
-        replicas
-    }
-
-    fn shuffle(&mut self, random: &mut dyn Random) {
-        shuffle(&mut self.racks, random);
-        for rack in &mut self.racks {
-            shuffle(&mut rack.fenced.brokers, random);
-            shuffle(&mut rack.unfenced.brokers, random);
-        }
-    }
+/// Chooses the replicas of the partition at `position` in its cycle. There are enough brokers, and
+/// at least one is unfenced.
+fn place_partition(racks: &[Rack], position: usize, replication_factor: usize) -> Vec<i32> {
+    let first_rack = position % racks.len();
+    // Each time that a rack has the leader, it begins at its next broker. In between it also moves
+    // on, so that a topic with few partitions uses many brokers.
+    let start = position / racks.len() + first_rack;
+    let in_order = || racks[first_rack..].iter().chain(&racks[..first_rack]);
+    let leader_rack = in_order().find(|rack| !rack.unfenced.is_empty());
+    let leader = leader_rack.and_then(|rack| rack.broker(start, 0));
+    // Each round takes one broker of every rack that has one left.
+    let rounds = (0..replication_factor)
+        .flat_map(|round| in_order().filter_map(move |rack| rack.broker(start, round)));
+    let followers = rounds.filter(|broker| Some(*broker) != leader);
+    leader.into_iter().chain(followers).take(replication_factor).collect()
 }
 
-fn below(bound: usize, random: &mut dyn Random) -> usize {
-    random.below(bound as u64) as usize
+fn shuffle_all(racks: &mut [Rack], random: &mut dyn Random) {
+    shuffle(racks, random);
+    for rack in racks {
+        shuffle(&mut rack.fenced, random);
+        shuffle(&mut rack.unfenced, random);
+    }
 }
 
 fn shuffle<T>(items: &mut [T], random: &mut dyn Random) {
     for index in (1..items.len()).rev() {
-        items.swap(index, below(index + 1, random));
+        items.swap(index, random.below(index as u64 + 1) as usize);
     }
 }
 
@@ -221,6 +158,51 @@ mod tests {
             *leaders.entry(replicas[0]).or_insert(0) += 1;
         }
         assert!(leaders.values().all(|count| *count == 10), "{leaders:?}");
+    }
+
+    /// Brokers with the IDs from 0, in turn in the first `rack_count` racks, or without a rack.
+    fn cluster(broker_count: i32, rack_count: i32) -> Vec<UsableBroker> {
+        let rack = |id: i32| Some(["a", "b", "c"][id.checked_rem(rack_count)? as usize]);
+        (0..broker_count).map(|id| broker(id, rack(id), false)).collect()
+    }
+
+    #[test]
+    fn the_leaders_of_a_failed_broker_spread_over_the_others() {
+        for (broker_count, rack_count, partition_count) in
+            [(6, 0, 6), (6, 0, 1), (3, 0, 3), (3, 3, 3), (6, 3, 6), (9, 3, 9), (6, 2, 2)]
+        {
+            let brokers = cluster(broker_count, rack_count);
+            let mut random = FixedRandom::default();
+            let mut gains = BTreeMap::new();
+            for _ in 0..6_000 / partition_count {
+                for replicas in place(&brokers, partition_count, 3, &mut random).unwrap() {
+                    *gains.entry((replicas[0], replicas[1])).or_insert(0) += 1;
+                }
+            }
+            // The successor is in another rack, if there are racks.
+            let successors = broker_count - broker_count.checked_div(rack_count).unwrap_or(1);
+            assert_eq!(gains.len() as i32, broker_count * successors, "{gains:?}");
+            let mean = 6_000 / (broker_count * successors);
+            let even = mean * 2 / 3..mean * 4 / 3;
+            assert!(gains.values().all(|count| even.contains(count)), "{gains:?}");
+        }
+    }
+
+    #[test]
+    fn each_broker_leads_one_partition_of_a_cycle_and_has_as_many_replicas() {
+        for (broker_count, rack_count) in [(5, 0), (4, 2), (6, 2), (6, 3), (9, 3), (18, 3)] {
+            for replication_factor in 1..=4 {
+                let brokers = cluster(broker_count, rack_count);
+                let mut random = FixedRandom::default();
+                let placed =
+                    place(&brokers, brokers.len(), replication_factor, &mut random).unwrap();
+                for id in 0..broker_count {
+                    assert_eq!(placed.iter().filter(|it| it[0] == id).count(), 1, "{placed:?}");
+                    let replicas = placed.iter().filter(|it| it.contains(&id)).count();
+                    assert_eq!(replicas, replication_factor as usize, "{placed:?}");
+                }
+            }
+        }
     }
 
     #[test]
