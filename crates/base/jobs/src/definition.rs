@@ -1,7 +1,7 @@
 //! What the metadata says about a job: that it exists, where it runs, and whose it is.
 
 use client_core::Placement;
-use metadata::{ConfigMap, Image, ResourceType, Tenant, TenantState};
+use metadata::{ConfigMap, Image, Tenant, TenantState};
 use requests::{JobDenial, Owner, Resource};
 use system_topics::jobs::{JobKind, JobResource};
 use wire::Str;
@@ -27,7 +27,7 @@ pub fn placement(image: &Image, name: &str) -> Option<i32> {
 impl<'a> Definition<'a> {
     /// Returns the jobs of a kind, sorted by name. A deleted tenant has none.
     pub fn all(kind: &'static JobKind, image: &'a Image) -> Vec<Self> {
-        let resources = image.configs.of_type(ResourceType::of_job(kind)).into_iter();
+        let resources = image.configs.of_jobs(kind);
         let resources = resources.filter(|it| !system_topics::appending::is_temporary(it.0));
         resources.filter_map(|(name, settings)| Self::of(kind, image, name, settings)).collect()
     }

@@ -12,6 +12,7 @@ mod metadata_version;
 pub mod protection;
 mod record_version;
 mod shared_map;
+mod shared_tree;
 #[cfg(test)]
 mod testing;
 
@@ -24,3 +25,5 @@ pub use loader::{LoadError, Loader, RecordBatch};
 pub use log_report::{CopyReport, LOG_REPORTS_MAX, LogEnd, LogReport};
 pub use metadata_version::MetadataVersion;
 pub use record_version::{RecordOptions, record_version};
+pub use shared_map::{SharedKey, SharedMap};
+pub use shared_tree::{Difference, Entries, SharedTree};

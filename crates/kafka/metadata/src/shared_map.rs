@@ -1,10 +1,10 @@
 //! A hash map whose clones share all entries that did not change.
 //!
 //! The cluster image is published after every commit, while readers still use the previous one. So
-//! adding a topic must not copy ten thousand others. The map has two levels of `Arc`: a vector of
-//! shards, each a small hash table. A change of a shared map copies the vector of pointers and one
-//! shard (about [`ENTRIES_PER_SHARD`] entries); more changes of that shard before the next
-//! publication copy nothing.
+//! adding a topic must not copy ten thousand others. The map has three levels of `Arc`: a list of
+//! blocks, each a list of shards, each a small hash table. A change of a shared map copies one of
+//! each, about 200 pointers and entries among a hundred thousand; more changes of that shard before
+//! the next publication copy nothing. A small map is a single shard.
 //!
 //! Hashes have no random seed per process, so that the seed of a simulation alone reproduces it.
 
@@ -18,11 +18,13 @@ use wire::{Str, Uuid};
 /// The number of shards doubles when their mean size reaches this.
 const ENTRIES_PER_SHARD: usize = 64;
 
+const SHARDS_PER_BLOCK: usize = 64;
+
 /// The maximum number of shards is two to this power.
 const SHARD_BITS_MAX: u32 = 16;
 
 /// A key of a [`SharedMap`], with a hash that is the same in every process.
-pub(crate) trait SharedKey: Eq {
+pub trait SharedKey: Eq {
     /// All 64 bits must be well mixed: the upper seven mark a slot, the middle ones choose the
     /// shard, the lower ones the slot.
     fn shared_hash(&self) -> u64;
@@ -37,7 +39,10 @@ impl SharedKey for Uuid {
 
 impl SharedKey for str {
     fn shared_hash(&self) -> u64 {
-        hash_bytes(self.bytes())
+        // Eight bytes at a time, since authorization looks names up.
+        let (words, rest) = self.as_bytes().as_chunks::<8>();
+        let add = |hash: u64, word: &[u8; 8]| mix(hash ^ u64::from_le_bytes(*word));
+        mix(words.iter().fold(mix(self.len() as u64), add) ^ as_u64(rest))
     }
 }
 
@@ -67,48 +72,67 @@ fn as_u64(bytes: &[u8]) -> u64 {
 
 type Shard<K, V> = HashTable<(K, V)>;
 
+type Block<K, V> = Arc<[Arc<Shard<K, V>>]>;
+
+#[derive(Clone, Debug)]
+enum Shards<K, V> {
+    None,
+    One(Arc<Shard<K, V>>),
+    /// The number of shards is a power of two.
+    Many {
+        blocks: Arc<[Block<K, V>]>,
+        count: usize,
+    },
+}
+
 /// A persistent hash map: `clone` only increments one reference count.
 #[derive(Clone, Debug)]
-pub(crate) struct SharedMap<K, V> {
-    shards: Arc<Vec<Arc<Shard<K, V>>>>,
+pub struct SharedMap<K, V> {
+    shards: Shards<K, V>,
     len: usize,
 }
 
 impl<K, V> Default for SharedMap<K, V> {
     fn default() -> Self {
-        Self { shards: Arc::new(vec![Arc::new(HashTable::new())]), len: 0 }
+        Self { shards: Shards::None, len: 0 }
     }
 }
 
 impl<K: SharedKey + Clone, V: Clone> SharedMap<K, V> {
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
     }
 
-    pub(crate) fn ptr_eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.shards, &other.shards)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    pub(crate) fn get<Q: SharedKey + ?Sized>(&self, key: &Q) -> Option<&V>
+    pub fn get<Q: SharedKey + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
+        if self.is_empty() {
+            return None;
+        }
         self.find(key.shared_hash(), |k| k.borrow() == key).map(|(_, value)| value)
     }
 
     /// Finds the entry with this hash that `is_key` accepts, for a look-up without an owned key.
     pub(crate) fn find(&self, hash: u64, is_key: impl Fn(&K) -> bool) -> Option<(&K, &V)> {
-        let shard = &self.shards[self.shard_of(hash)];
+        let shard = match &self.shards {
+            Shards::None => return None,
+            Shards::One(shard) => shard,
+            Shards::Many { blocks, count } => {
+                let index = shard_of(hash, *count);
+                &blocks[index / SHARDS_PER_BLOCK][index % SHARDS_PER_BLOCK]
+            }
+        };
         shard.find(hash, |(key, _)| is_key(key)).map(|(key, value)| (key, value))
     }
 
     /// Returns the value of `key` for a change in place. Other clones of the map keep the old
     /// value.
-    pub(crate) fn get_mut<Q: SharedKey + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    pub fn get_mut<Q: SharedKey + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
@@ -118,7 +142,7 @@ impl<K: SharedKey + Clone, V: Clone> SharedMap<K, V> {
     }
 
     /// Sets the value of `key` and returns the previous one.
-    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let hash = key.shared_hash();
         let shard = self.shard_mut(hash);
         match shard.entry(hash, |(k, _)| *k == key, |(k, _)| k.shared_hash()) {
@@ -132,7 +156,7 @@ impl<K: SharedKey + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    pub(crate) fn remove<Q: SharedKey + ?Sized>(&mut self, key: &Q) -> Option<V>
+    pub fn remove<Q: SharedKey + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
@@ -146,38 +170,59 @@ impl<K: SharedKey + Clone, V: Clone> SharedMap<K, V> {
 
     /// Returns all entries. The order depends on the keys and the history of the map, but not on
     /// the process.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        self.shards.iter().flat_map(|shard| shard.iter()).map(|(key, value)| (key, value))
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.shards().flat_map(|shard| shard.iter()).map(|(key, value)| (key, value))
     }
 
     /// Returns all values, in the order of [`Self::iter`].
-    pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
+    pub fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
     }
 
-    fn shard_of(&self, hash: u64) -> usize {
-        (hash >> 32) as usize & (self.shards.len() - 1)
+    fn shards(&self) -> impl Iterator<Item = &Arc<Shard<K, V>>> {
+        let (only, blocks) = match &self.shards {
+            Shards::None => (None, &[][..]),
+            Shards::One(shard) => (Some(shard), &[][..]),
+            Shards::Many { blocks, .. } => (None, &blocks[..]),
+        };
+        only.into_iter().chain(blocks.iter().flat_map(|block| block.iter()))
     }
 
     fn shard_mut(&mut self, hash: u64) -> &mut Shard<K, V> {
-        let index = self.shard_of(hash);
-        Arc::make_mut(&mut Arc::make_mut(&mut self.shards)[index])
+        if matches!(self.shards, Shards::None) {
+            self.shards = Shards::One(Arc::default());
+        }
+        Arc::make_mut(match &mut self.shards {
+            Shards::None => unreachable!("the map has just got a shard"),
+            Shards::One(shard) => shard,
+            Shards::Many { blocks, count } => {
+                let index = shard_of(hash, *count);
+                let block = &mut Arc::make_mut(blocks)[index / SHARDS_PER_BLOCK];
+                &mut Arc::make_mut(block)[index % SHARDS_PER_BLOCK]
+            }
+        })
     }
 
     fn grow(&mut self) {
-        let shard_count = self.shards.len();
+        let shard_count = if let Shards::Many { count, .. } = self.shards { count } else { 1 };
         if self.len <= shard_count * ENTRIES_PER_SHARD || shard_count >= 1 << SHARD_BITS_MAX {
             return;
         }
         let mut shards: Vec<Shard<K, V>> = (0..shard_count * 2).map(|_| HashTable::new()).collect();
         for (key, value) in self.iter() {
             let hash = key.shared_hash();
-            let index = (hash >> 32) as usize & (shards.len() - 1);
+            let index = shard_of(hash, shards.len());
             shards[index]
                 .insert_unique(hash, (key.clone(), value.clone()), |(k, _)| k.shared_hash());
         }
-        self.shards = Arc::new(shards.into_iter().map(Arc::new).collect());
+        let shards: Vec<_> = shards.into_iter().map(Arc::new).collect();
+        let blocks = shards.chunks(SHARDS_PER_BLOCK).map(Arc::from).collect();
+        self.shards = Shards::Many { blocks, count: shards.len() };
     }
+}
+
+fn shard_of(hash: u64, shard_count: usize) -> usize {
+    (hash >> 32) as usize & (shard_count - 1)
 }
 
 #[cfg(test)]
@@ -231,12 +276,11 @@ mod tests {
         let before = map.clone();
         map.insert(name(20_000), 20_000);
         let shared = map
-            .shards
-            .iter()
-            .zip(before.shards.iter())
+            .shards()
+            .zip(before.shards())
             .filter(|(after, before)| Arc::ptr_eq(after, before))
             .count();
-        assert_eq!(shared, map.shards.len() - 1);
-        assert!(map.shards.iter().all(|shard| shard.len() < 3 * ENTRIES_PER_SHARD));
+        assert_eq!(shared, map.shards().count() - 1);
+        assert!(map.shards().all(|shard| shard.len() < 3 * ENTRIES_PER_SHARD));
     }
 }

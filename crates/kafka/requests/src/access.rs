@@ -2,11 +2,12 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use arc_swap::{ArcSwap, Guard};
 use config::ServerConfig;
 use metadata::{AclsImage, Image, ResourceType, Tenant};
+use parking_lot::Mutex;
 use security::{
     AclRules, Asked, Authorizer, Decision, InvalidPrincipal, Operation, Principal, Resource,
 };
@@ -41,11 +42,12 @@ struct Rules {
     audit: AuditLog,
     image: Arc<ArcSwap<Image>>,
     ordered: ArcSwap<Ordered>,
-    /// The next generation of the ACLs.
-    next: AtomicU64,
+    /// Held while `ordered` is replaced, so that only one thread applies a change.
+    updating: Mutex<()>,
 }
 
 /// The ACLs of an image, indexed for lookup.
+#[derive(Default)]
 struct Ordered {
     /// The generation, unique to this set of ACLs.
     number: u64,
@@ -125,9 +127,10 @@ impl Access {
             return Self::default();
         };
         let secrets = SecretTopics::new(config);
-        let ordered = ArcSwap::from_pointee(Ordered::new(0, &image.load(), &secrets));
-        let (audit, next) = (audit.clone(), AtomicU64::new(1));
-        let rules = Arc::new(Rules { authorizer, secrets, audit, image, ordered, next });
+        let ordered = ArcSwap::from_pointee(Ordered::default().updated(&image.load(), &secrets));
+        let audit = audit.clone();
+        let updating = Mutex::default();
+        let rules = Arc::new(Rules { authorizer, secrets, audit, image, ordered, updating });
         Self(Some(Arc::new(Shared { rules, allowed: Allowed::default() })), None)
     }
 
@@ -302,35 +305,60 @@ impl Rules {
         self.image.load().provenance.last_contained_offset >= 0
     }
 
-    /// The ACLs of the latest image. The first request after a change indexes them.
+    /// The ACLs of the latest image. The first request after a change applies it to the index.
     fn ordered(&self) -> Guard<Arc<Ordered>> {
+        let ordered = self.ordered.load();
+        if ordered.is_of(&self.image.load(), &self.secrets) { ordered } else { self.update() }
+    }
+
+    #[cold]
+    fn update(&self) -> Guard<Arc<Ordered>> {
+        let _updating = self.updating.lock();
         let (image, ordered) = (self.image.load(), self.ordered.load());
-        if Arc::ptr_eq(&image.acls, &ordered.acls) {
-            let offset = image.provenance.last_contained_offset;
-            if ordered.confirmed.load(Ordering::Relaxed) == offset {
-                return ordered;
-            }
-            if ordered.protects_secrets == self.secrets.are_protected(&image) {
-                ordered.confirmed.store(offset, Ordering::Relaxed);
-                return ordered;
-            }
+        if ordered.is_of(&image, &self.secrets) {
+            return ordered;
         }
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let new = Arc::new(Ordered::new(number, &image, &self.secrets));
+        let new = Arc::new(ordered.updated(&image, &self.secrets));
         self.ordered.store(Arc::clone(&new));
         Guard::from_inner(new)
     }
 }
 
 impl Ordered {
-    fn new(number: u64, image: &Image, secrets: &SecretTopics) -> Self {
-        let (acls, protects_secrets) = (&image.acls, secrets.are_protected(image));
-        let names = protects_secrets.then(|| secrets.names.clone());
+    fn is_of(&self, image: &Image, secrets: &SecretTopics) -> bool {
+        if !Arc::ptr_eq(&image.acls, &self.acls) {
+            return false;
+        }
+        let offset = image.provenance.last_contained_offset;
+        if self.confirmed.load(Ordering::Relaxed) != offset {
+            if self.protects_secrets != secrets.are_protected(image) {
+                return false;
+            }
+            self.confirmed.store(offset, Ordering::Relaxed);
+        }
+        true
+    }
+
+    /// The next generation. Its cost follows the number of ACLs that differ.
+    fn updated(&self, image: &Image, secrets: &SecretTopics) -> Self {
+        let mut rules = self.rules.clone();
+        let mut of_tenants = self.of_tenants.clone();
+        for change in self.acls.acls.differences(&image.acls.acls) {
+            if let Some(removed) = change.before {
+                rules.remove(removed);
+                of_tenants.apply(removed, AclRules::remove);
+            }
+            if let Some(added) = change.after {
+                rules.add(added);
+                of_tenants.apply(added, AclRules::add);
+            }
+        }
+        let protects_secrets = secrets.are_protected(image);
         Self {
-            number,
-            acls: Arc::clone(acls),
-            rules: AclRules::new(acls.acls.values()).protecting(names),
-            of_tenants: TenantRules::new(acls),
+            number: self.number + 1,
+            acls: Arc::clone(&image.acls),
+            rules: rules.protecting(protects_secrets.then(|| secrets.names.clone())),
+            of_tenants,
             protects_secrets,
             confirmed: AtomicI64::new(image.provenance.last_contained_offset),
         }

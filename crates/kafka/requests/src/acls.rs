@@ -38,10 +38,10 @@ pub fn describe(
     if !filter.knows_resources() || !filter.knows_entries() {
         return refused(ErrorCode::InvalidRequest, "The ACL filter contains an unknown type.");
     }
-    let visible = image.acls.visible_to(context.access.tenant()).map(|(_, acl)| acl);
+    let visible =
+        image.acls.select(context.access.tenant(), &filter).into_iter().map(|(_, acl)| acl);
     let knows_users = context.version >= 3 || filter.resource_type == USER;
-    let known = visible.filter(|acl| knows_users || acl.resource_type != USER);
-    let selected: Vec<_> = known.filter(|acl| filter.matches(acl)).collect();
+    let selected: Vec<_> = visible.filter(|acl| knows_users || acl.resource_type != USER).collect();
     let mut resources = BTreeMap::<(i8, &Str, i8), Vec<AclDescription>>::new();
     for acl in &selected {
         let Acl { resource_type, resource_name, pattern_type, .. } = &**acl;

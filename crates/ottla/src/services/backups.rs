@@ -107,16 +107,9 @@ fn job(schedule: &Schedule, hold: &RecoveryHold, now_ms: i64) -> JobStatus {
 
 /// Tells the schedule when the metadata has changed, and when a restore has finished a topic.
 async fn watch_restores(env: Env, mut view: BrokerView, schedule: Arc<Schedule>) {
-    let (mut before, mut scanned) = (0, None);
+    let mut before = 0;
     loop {
-        let unfinished = view.image().map_or(before, |image| {
-            // The marks are settings, which most metadata changes leave alone.
-            let last = scanned.replace(image.configs.clone());
-            if last.is_some_and(|last| image.configs.ptr_eq(&last)) {
-                return before;
-            }
-            image.topics.iter().filter(|it| image.configs.has_restore_mark(&it.name)).count()
-        });
+        let unfinished = view.image().map_or(before, |it| it.configs.with_restore_mark().count());
         if unfinished < before {
             schedule.note_restore(env.clock().wall_ms());
         }

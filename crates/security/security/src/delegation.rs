@@ -1,7 +1,7 @@
 //! The secrets of delegation tokens. They are not stored, but derived from the id of the token and a
 //! key that all nodes have (`delegation.token.secret.key`).
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -28,8 +28,7 @@ pub struct TokenSecrets {
 #[derive(Default)]
 struct Known {
     /// The tokens that `ids` is complete for.
-    tokens: Option<Arc<DelegationTokensImage>>,
-    secrets: BTreeMap<Str, Bytes>,
+    tokens: Arc<DelegationTokensImage>,
     ids: HashMap<Bytes, Str>,
     credentials: HashMap<(i8, Str), ScramCredential>,
 }
@@ -49,27 +48,12 @@ impl TokenSecrets {
     /// The id of the token with this secret. The first call after a change derives what is new.
     pub fn find(&self, tokens: &Arc<DelegationTokensImage>, secret: &[u8]) -> Option<Str> {
         let mut known = self.known.lock();
-        if !known.tokens.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, tokens)) {
-            let Known { secrets, ids, .. } = &mut *known;
-            secrets.retain(|id, secret| {
-                let exists = tokens.tokens.contains_key(id);
-                if !exists {
-                    ids.remove(secret);
-                }
-                exists
-            });
-            for id in tokens
-                .tokens
-                .keys()
-                .filter(|id| !secrets.contains_key(*id))
-                .cloned()
-                .collect::<Vec<_>>()
-            {
-                let secret = self.secret(&id);
-                ids.insert(secret.clone(), id.clone());
-                secrets.insert(id, secret);
-            }
-            known.tokens = Some(Arc::clone(tokens));
+        let before = std::mem::replace(&mut known.tokens, Arc::clone(tokens));
+        for change in before.tokens.differences(&tokens.tokens) {
+            match change.after {
+                Some(_) => known.ids.insert(self.secret(change.key), change.key.clone()),
+                None => known.ids.remove(&self.secret(change.key)),
+            };
         }
         known.ids.get(secret).cloned()
     }

@@ -6,6 +6,7 @@
 mod authorizer;
 mod delegation;
 mod groups;
+mod prefix_tree;
 mod principal;
 pub mod quota;
 mod resource;

@@ -1,16 +1,17 @@
 //! The ACLs of a cluster, ordered so that those for one resource are found fast.
+//!
+//! Clones share their memory, so adding or removing one ACL costs the same among any number.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use hashbrown::HashMap;
-use metadata::{Acl, Cidr};
-use sorting::SharedSort as _;
+use metadata::{Acl, Cidr, SharedMap};
 use system_topics::Names;
 use wire::Str;
 
 use crate::authorizer::Asked;
 use crate::groups::Groups;
+use crate::prefix_tree::PrefixTree;
 use crate::principal::Principal;
 use crate::role::{self, Role};
 
@@ -24,7 +25,7 @@ pub(crate) const ALL: i8 = 2;
 pub(crate) const ALLOW: i8 = 3;
 
 /// All ACLs, by the resources and principals that they are for.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct AclRules {
     /// The index is the code of the type.
     types: [OfType; TYPES],
@@ -49,37 +50,30 @@ pub(crate) struct Client<'a> {
 const TYPES: usize = 8;
 
 /// The ACLs for one type of resource.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct OfType {
     /// Those for all names.
     of_all: Option<OfPattern>,
-    literal: HashMap<Str, OfPattern>,
-    /// Sorted by prefix.
-    prefixed: Vec<Prefix>,
-}
-
-#[derive(Debug)]
-struct Prefix {
-    prefix: Str,
-    rules: OfPattern,
-    /// The place of the longest other prefix that this one begins with.
-    shorter: Option<usize>,
+    literal: SharedMap<Str, OfPattern>,
+    prefixed: PrefixTree<OfPattern>,
 }
 
 /// The ACLs for the same resources.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct OfPattern {
+    /// The number of ACLs, including those whose principal matches nobody.
+    len: usize,
     of_everybody: Vec<Rule>,
     /// The key is the principal without its type.
-    of_one: HashMap<Str, Vec<Rule>>,
+    of_one: SharedMap<Str, Vec<Rule>>,
     /// Those that deny something to a group or a custom role, once more.
     denying_groups: Vec<Rule>,
     /// Those that deny something to a user, once more, by its name in lower case.
-    denying_users: HashMap<String, Vec<Rule>>,
+    denying_users: SharedMap<Str, Vec<Rule>>,
 }
 
 /// One ACL.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Rule {
     pub(crate) acl: Arc<Acl>,
     /// The type of its principal, without a role.
@@ -96,35 +90,36 @@ enum Host {
     Nowhere,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Add,
+    Remove,
+}
+
 impl AclRules {
     /// Orders ACLs.
     pub fn new<'a>(acls: impl IntoIterator<Item = &'a Arc<Acl>>) -> Self {
         let mut rules = Self::default();
-        let mut prefixes: HashMap<(i8, Str), OfPattern> = HashMap::new();
-        for acl in acls {
-            if role::custom_role(acl).is_some() {
-                rules.memberships.add(acl);
-            }
-            let name = acl.resource_name.clone();
-            match acl.pattern_type {
-                LITERAL => {
-                    let Some(of_type) = rules.of_code_mut(acl.resource_type) else { continue };
-                    match &*name {
-                        WILDCARD => of_type.of_all.get_or_insert_default().add(acl),
-                        _ => of_type.literal.entry(name).or_default().add(acl),
-                    }
-                }
-                PREFIXED => prefixes.entry((acl.resource_type, name)).or_default().add(acl),
-                _ => {}
-            }
-        }
-        for ((resource_type, prefix), of_prefix) in prefixes {
-            if let Some(of_type) = rules.of_code_mut(resource_type) {
-                of_type.prefixed.push(Prefix { prefix, rules: of_prefix, shorter: None });
-            }
-        }
-        rules.types.iter_mut().for_each(OfType::link_prefixes);
+        acls.into_iter().for_each(|acl| rules.add(acl));
         rules
+    }
+
+    pub fn add(&mut self, acl: &Arc<Acl>) {
+        self.apply(Change::Add, acl);
+    }
+
+    /// Removes an ACL that was added. One that was added twice stays until its second removal.
+    pub fn remove(&mut self, acl: &Arc<Acl>) {
+        self.apply(Change::Remove, acl);
+    }
+
+    fn apply(&mut self, change: Change, acl: &Arc<Acl>) {
+        if role::custom_role(acl).is_some() {
+            self.memberships.apply(change, acl);
+        }
+        if let Some(of_type) = self.of_code_mut(acl.resource_type) {
+            of_type.apply(change, acl);
+        }
     }
 
     /// With `Some`, ACLs for all topics let only administrators read and write those with secrets.
@@ -169,51 +164,70 @@ impl AclRules {
     ) -> impl Iterator<Item = &'a OfPattern> {
         self.of_code(resource_type).into_iter().flat_map(move |of_type| {
             let literal = of_type.literal.get(name);
-            literal.into_iter().chain(of_type.prefixes_of(name)).chain(&of_type.of_all)
+            literal.into_iter().chain(of_type.prefixed.prefixes_of(name)).chain(&of_type.of_all)
         })
     }
 
     /// All ACLs for a type of resource.
     pub(crate) fn of_type(&self, resource_type: i8) -> impl Iterator<Item = &OfPattern> {
         self.of_code(resource_type).into_iter().flat_map(|of_type| {
-            let prefixed = of_type.prefixed.iter().map(|prefix| &prefix.rules);
-            of_type.literal.values().chain(prefixed).chain(&of_type.of_all)
+            of_type.literal.values().chain(of_type.prefixed.values()).chain(&of_type.of_all)
         })
     }
 }
 
 impl OfType {
-    fn link_prefixes(&mut self) {
-        self.prefixed.shared_sort_by(|a, b| a.prefix.cmp(&b.prefix));
-        for at in 1..self.prefixed.len() {
-            self.prefixed[at].shorter =
-                self.longest_prefix(Some(at - 1), &self.prefixed[at].prefix);
-        }
-    }
-
-    /// Between a prefix of `name` and `name`, the order has only names that begin with that prefix.
-    /// So all prefixes of `name` are found from its predecessor on by way of `shorter`.
-    fn longest_prefix(&self, mut from: Option<usize>, name: &str) -> Option<usize> {
-        while let Some(at) = from {
-            let Prefix { prefix, shorter, .. } = &self.prefixed[at];
-            if name.starts_with(prefix.as_str()) {
-                break;
+    /// Keeps no empty pattern, since a resource without ACLs has a rule of its own.
+    fn apply(&mut self, change: Change, acl: &Arc<Acl>) {
+        let name = &acl.resource_name;
+        match (acl.pattern_type, name.as_str()) {
+            (LITERAL, WILDCARD) => {
+                self.of_all.get_or_insert_default().apply(change, acl);
+                self.of_all.take_if(|pattern| pattern.len == 0);
             }
-            from = *shorter;
+            (LITERAL, _) => {
+                let mut pattern = self.literal.remove(name).unwrap_or_default();
+                pattern.apply(change, acl);
+                if pattern.len > 0 {
+                    self.literal.insert(name.clone(), pattern);
+                }
+            }
+            (PREFIXED, _) => {
+                let pattern = self.prefixed.get_or_insert_default(name);
+                pattern.apply(change, acl);
+                if pattern.len == 0 {
+                    self.prefixed.remove(name);
+                }
+            }
+            _ => {}
         }
-        from
+    }
+}
+
+impl Change {
+    fn apply(self, rules: &mut Vec<Rule>, rule: Rule) {
+        if self == Self::Add {
+            rules.push(rule);
+        } else if let Some(at) = rules.iter().position(|it| it.acl == rule.acl) {
+            rules.remove(at);
+        }
     }
 
-    fn prefixes_of(&self, name: &str) -> impl Iterator<Item = &OfPattern> {
-        let after = self.prefixed.partition_point(|prefix| *prefix.prefix <= *name);
-        let longest = self.longest_prefix(after.checked_sub(1), name);
-        let all = std::iter::successors(longest, |at| self.prefixed[*at].shorter);
-        all.map(|at| &self.prefixed[at].rules)
+    fn apply_by_name(self, by_name: &mut SharedMap<Str, Vec<Rule>>, name: &str, rule: Rule) {
+        let mut rules = by_name.remove(name).unwrap_or_default();
+        self.apply(&mut rules, rule);
+        if !rules.is_empty() {
+            by_name.insert(Str::copy_from(name), rules);
+        }
     }
 }
 
 impl OfPattern {
-    fn add(&mut self, acl: &Arc<Acl>) {
+    fn apply(&mut self, change: Change, acl: &Arc<Acl>) {
+        self.len = match change {
+            Change::Add => self.len + 1,
+            Change::Remove => self.len.saturating_sub(1),
+        };
         let host = match &*acl.host {
             WILDCARD => Host::Any,
             host if host.contains('/') => host.parse().map_or(Host::Nowhere, Host::Range),
@@ -223,17 +237,16 @@ impl OfPattern {
         };
         let rule = |kind| Rule { acl: Arc::clone(acl), kind, host };
         match Role::split(&acl.principal).1.split_once(':') {
-            Some(("User", WILDCARD)) => self.of_everybody.push(rule(Str::new())),
+            Some(("User", WILDCARD)) => change.apply(&mut self.of_everybody, rule(Str::new())),
             Some((kind, name)) => {
                 if acl.permission_type != ALLOW && matches!(kind, Groups::TYPE | role::CUSTOM) {
-                    self.denying_groups.push(rule(Str::new()));
+                    change.apply(&mut self.denying_groups, rule(Str::new()));
                 }
                 if acl.permission_type != ALLOW && kind == "User" {
-                    let rules = self.denying_users.entry(name.to_lowercase()).or_default();
-                    rules.push(rule(Str::new()));
+                    let name = name.to_lowercase();
+                    change.apply_by_name(&mut self.denying_users, &name, rule(Str::new()));
                 }
-                let rules = self.of_one.entry(Str::copy_from(name)).or_default();
-                rules.push(rule(Str::copy_from(kind)));
+                change.apply_by_name(&mut self.of_one, name, rule(Str::copy_from(kind)));
             }
             None => {}
         }
@@ -247,7 +260,7 @@ impl OfPattern {
         });
         let possible = self.denying_groups.iter().take_while(|_| client.has_unknown_groups);
         let in_any_case = if client.ignores_case && !self.denying_users.is_empty() {
-            self.denying_users.get(&client.user.1.to_lowercase())
+            self.denying_users.get(client.user.1.to_lowercase().as_str())
         } else {
             None
         };

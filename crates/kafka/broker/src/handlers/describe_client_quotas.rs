@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use metadata::{ClientQuotasImage, QuotaEntity};
-use sorting::CollectMap as _;
 use wire::messages::{
     DescribeClientQuotasRequest, DescribeClientQuotasResponse,
     describe_client_quotas_request::ComponentData,
@@ -34,7 +33,7 @@ pub(crate) async fn handle(
         let local = |(entity, quotas): (_, &BTreeMap<_, _>)| {
             Some((tenant.local_entity(entity)?, quotas.clone()))
         };
-        ClientQuotasImage { entities: all.entities.iter().filter_map(local).collect_map() }
+        ClientQuotasImage { entities: all.entities.iter().filter_map(local).collect() }
     });
     match find(of_tenant.as_ref().unwrap_or(all), &message) {
         Ok(entries) => DescribeClientQuotasResponse {
@@ -158,7 +157,9 @@ mod tests {
             &[("ip", None)],
         ];
         let values = BTreeMap::from([(Str::from("a quota"), 1.0)]);
-        ClientQuotasImage { entities: of.map(|parts| (entity(parts), values.clone())).into() }
+        ClientQuotasImage {
+            entities: of.iter().map(|parts| (entity(parts), values.clone())).collect(),
+        }
     }
 
     /// The entities that match, each as its types and names; or the error.

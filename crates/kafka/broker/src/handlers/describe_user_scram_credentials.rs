@@ -42,10 +42,10 @@ fn describe(image: &ScramImage, user: Str, count: usize) -> DescribeUserScramCre
         let text = "Cannot describe SCRAM credentials for the same user twice in a single request";
         return failed(ErrorCode::DuplicateResource, text);
     }
-    let credentials = image.credentials.iter().filter(|((_, name), _)| *name == user);
-    let credential_infos: Vec<CredentialInfo> = credentials
-        .map(|((mechanism, _), credential)| CredentialInfo {
-            mechanism: *mechanism,
+    let credential_infos: Vec<CredentialInfo> = image
+        .credentials_of(&user)
+        .map(|(mechanism, credential)| CredentialInfo {
+            mechanism,
             iterations: credential.iterations,
             ..CredentialInfo::default()
         })

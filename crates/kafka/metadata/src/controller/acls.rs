@@ -13,7 +13,7 @@ use crate::MetadataVersion;
 use crate::image::{Acl, AclFilter, Cidr, Tenant};
 
 /// The codes that an ACL can have; those before stand for "unknown" and "any".
-const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = 2..=7;
+pub(super) const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = 2..=7;
 const PATTERN_TYPES: std::ops::RangeInclusive<i8> = 3..=4;
 const OPERATIONS: std::ops::RangeInclusive<i8> = 2..=15;
 const PERMISSIONS: std::ops::RangeInclusive<i8> = 2..=3;
@@ -35,13 +35,12 @@ impl Controller {
         acls: &[Acl],
         random: &mut dyn Random,
     ) -> Result<Decision<CreateAclsResult>> {
-        let existing: HashSet<&Acl> = self.image.acls.acls.values().map(|acl| &**acl).collect();
         let (mut new, mut records) = (HashSet::new(), Vec::new());
         let mut results = Vec::with_capacity(acls.len());
         let mut usage = TenantUsage::new(&self.image);
         for acl in acls {
             let mut valid = check(acl).and_then(|()| self.check_host(&acl.host));
-            if valid.is_ok() && !existing.contains(acl) && !new.contains(acl) {
+            if valid.is_ok() && !self.image.acls.contains(acl) && !new.contains(acl) {
                 let tenant = acl.tenant().and_then(|name| self.image.tenants.get(name));
                 valid = usage.add(tenant, &[(Counted::Acls, 1)]).map(|()| {
                     new.insert(acl);
@@ -108,7 +107,6 @@ impl Controller {
         tenant: Option<&Tenant>,
         filters: &[AclFilter],
     ) -> Result<Decision<DeleteAclsResult>> {
-        let visible: Vec<(Uuid, Arc<Acl>)> = self.image.acls.visible_to(tenant).collect();
         let mut deleted = BTreeSet::new();
         let mut results = Vec::with_capacity(filters.len());
         for filter in filters {
@@ -118,10 +116,10 @@ impl Controller {
                 (true, false) => Err(invalid("Unknown entryFilter.")),
             };
             let selected = checked.map(|()| {
-                let selected = visible.iter().filter(|(_, acl)| filter.matches(acl));
+                let selected = self.image.acls.select(tenant, filter).into_iter();
                 let selected = selected.map(|(id, acl)| {
-                    deleted.insert(*id);
-                    Arc::clone(acl)
+                    deleted.insert(id);
+                    acl
                 });
                 selected.collect::<Vec<_>>()
             });

@@ -10,10 +10,8 @@ use wire::stored::metadata::{
 use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, Random, check_record_count};
-use crate::image::ScramCredential;
+use crate::image::{MECHANISMS, ScramCredential};
 
-/// SCRAM-SHA-256 and SCRAM-SHA-512.
-const MECHANISMS: std::ops::RangeInclusive<i8> = 1..=2;
 /// How often a password must have been hashed.
 const ITERATIONS_MIN: i32 = 4_096;
 /// Each authentication costs its client as many hashes.

@@ -11,6 +11,7 @@ use wire::Str;
 use wire::stored::metadata::ConfigRecord;
 
 use super::Controller;
+use super::acls::RESOURCE_TYPES;
 use super::error::{Error, Reason, Result};
 use crate::features::TENANTS;
 use crate::image::{ConfigMap, ConfigResource, Image, ResourceType, Tenant, TenantState};
@@ -46,14 +47,14 @@ impl Counted {
     }
 
     fn count(self, image: &Image, tenant: &Tenant) -> usize {
-        let topics = image.topics.iter().filter(|topic| tenant.local(&topic.name).is_some());
-        let users = image.scram.credentials.keys().filter_map(|(_, user)| tenant.local_user(user));
-        let acls = image.acls.acls.values().filter(|acl| acl.tenant() == Some(&*tenant.name));
         match self {
-            Self::Topics => topics.count(),
-            Self::Partitions => topics.map(|topic| topic.partition_count()).sum(),
-            Self::Users => users.collect::<BTreeSet<_>>().len(),
-            Self::Acls => acls.count(),
+            Self::Topics => image.topics.of_tenant(&tenant.name).topics,
+            Self::Partitions => image.topics.of_tenant(&tenant.name).partitions,
+            Self::Users => {
+                let users = image.scram.of_tenant(tenant).map(|(_, user)| user);
+                users.collect::<BTreeSet<_>>().len()
+            }
+            Self::Acls => RESOURCE_TYPES.map(|code| image.acls.count_of(tenant, code)).sum(),
         }
     }
 }

@@ -49,9 +49,13 @@ impl Controller {
         {
             changed.clear();
         }
-        records
-            .extend(self.token_removals(&|user| changed.contains(user) || deleted.contains(user)));
+        changed.extend(&deleted);
+        if !changed.is_empty() {
+            records.extend(self.token_removals(&|user| changed.contains(user)));
+        }
         if !deleted.is_empty() {
+            let with_id = deleted.iter().filter(|user| users.ids.contains_key(**user));
+            records.extend(with_id.map(|user| id_record(user, None)));
             records.extend(self.end_users(&|user| deleted.contains(user)));
         }
         records
@@ -70,6 +74,8 @@ impl Controller {
         let mut more: Vec<_> =
             credentials.map(|(mechanism, user)| scram::removal(user.clone(), *mechanism)).collect();
         more.extend(self.token_removals(&is_deleted));
+        let with_id = self.image.scram.ids.keys().filter(|user| is_deleted(user));
+        more.extend(with_id.map(|user| id_record(user, None)));
         more.extend(self.end_users(&is_deleted));
         if records.len() + more.len() <= RECORDS_PER_REQUEST_MAX {
             // An explicit change of the same setting comes later, and so wins.
@@ -93,11 +99,10 @@ impl Controller {
         known.map(|(id, _)| delegation_tokens::removal(id)).collect()
     }
 
-    /// Removes the IDs of users, their entries in `super.users` of tenants, and their ownership of
-    /// the jobs that settings define.
+    /// Removes the entries of users in `super.users` of tenants, and their ownership of the jobs
+    /// that settings define.
     fn end_users(&self, users: Selected<'_>) -> Vec<MetadataRecord> {
-        let ids = self.image.scram.ids.keys().filter(|user| users(user));
-        let mut records: Vec<_> = ids.map(|user| id_record(user, None)).collect();
+        let mut records = Vec::new();
         for tenant in self.image.tenants.iter() {
             let is_deleted = |entry: &&str| names(entry, &|user| users(&tenant.stored_user(user)));
             let (gone, kept): (Vec<_>, Vec<_>) =
@@ -110,7 +115,7 @@ impl Controller {
         }
         for job in system_topics::jobs::kinds() {
             let (kind, principal) = (ResourceType::of_job(job), job.owner[0]);
-            for (resource, settings) in self.image.configs.of_type(kind) {
+            for (resource, settings) in self.image.configs.of_jobs(job) {
                 if settings.get(principal).is_some_and(|owner| names(owner, users)) {
                     records.push(setting(kind, resource, principal, None));
                 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use wire::Uuid;
 
 use crate::image::{ConfigResource, Election, Image, QuotaEntity, Replayed, ResourceType, Topic};
+use crate::shared_tree::SharedTree;
 
 /// All differences between two images.
 #[derive(Clone, Debug, Default)]
@@ -126,8 +127,11 @@ impl Changes {
             delegation_tokens: before.delegation_tokens != after.delegation_tokens,
             brokers: differing(&before.cluster.brokers, &after.cluster.brokers),
             controllers: differing(&before.cluster.controllers, &after.cluster.controllers),
-            acls: differing(&before.acls.acls, &after.acls.acls),
-            client_quotas: differing(&before.client_quotas.entities, &after.client_quotas.entities),
+            acls: changed_keys(&before.acls.acls, &after.acls.acls),
+            client_quotas: changed_keys(
+                &before.client_quotas.entities,
+                &after.client_quotas.entities,
+            ),
             ..Self::default()
         };
         changes.brokers.extend(differing(&before.cluster.demoted, &after.cluster.demoted));
@@ -161,6 +165,13 @@ impl Changes {
     pub fn configs_changed(&self, resource_type: ResourceType) -> bool {
         self.configs.iter().any(|resource| resource.resource_type == resource_type)
     }
+}
+
+fn changed_keys<K: Ord + Clone, V: PartialEq>(
+    before: &SharedTree<K, V>,
+    after: &SharedTree<K, V>,
+) -> BTreeSet<K> {
+    before.differences(after).map(|difference| difference.key.clone()).collect()
 }
 
 fn differing<K: Ord + Clone, V: PartialEq>(

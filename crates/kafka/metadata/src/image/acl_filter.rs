@@ -55,6 +55,22 @@ impl AclFilter {
             && is(self.permission_type, acl.permission_type)
     }
 
+    /// If the filter names one resource pattern: an ACL for it that is not above any that matches.
+    pub(super) fn lowest_match(&self) -> Option<Acl> {
+        if self.resource_type == ANY || ![LITERAL, PREFIXED].contains(&self.pattern_type) {
+            return None;
+        }
+        Some(Acl {
+            resource_type: self.resource_type,
+            resource_name: self.resource_name.clone()?,
+            pattern_type: self.pattern_type,
+            principal: self.principal.clone().unwrap_or_default(),
+            host: Str::new(),
+            operation: i8::MIN,
+            permission_type: i8::MIN,
+        })
+    }
+
     fn matches_name(&self, acl: &Acl) -> bool {
         let is_of_type = [ANY, MATCH, acl.pattern_type].contains(&self.pattern_type);
         is_of_type

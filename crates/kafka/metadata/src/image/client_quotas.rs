@@ -6,6 +6,8 @@ use sorting::CollectMap as _;
 use wire::Str;
 use wire::stored::metadata::{ClientQuotaRecord, client_quota_record::EntityData};
 
+use crate::shared_tree::SharedTree;
+
 /// The users and clients that a quota limits: entity types (`user`, `client-id`, `ip`) with their
 /// names. `None` stands for the default entity.
 pub type QuotaEntity = BTreeMap<Str, Option<Str>>;
@@ -13,7 +15,7 @@ pub type QuotaEntity = BTreeMap<Str, Option<Str>>;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClientQuotasImage {
     /// The quotas by entity. An entity without quotas is not in the map.
-    pub entities: BTreeMap<QuotaEntity, BTreeMap<Str, f64>>,
+    pub entities: SharedTree<QuotaEntity, BTreeMap<Str, f64>>,
 }
 
 impl ClientQuotasImage {
@@ -24,16 +26,16 @@ impl ClientQuotasImage {
             .iter()
             .map(|part| (part.entity_type.detach(), part.entity_name.as_ref().map(Str::detach)))
             .collect_map();
+        let mut quotas = self.entities.get(&entity).cloned().unwrap_or_default();
         if record.remove {
-            if let Some(quotas) = self.entities.get_mut(&entity) {
-                quotas.remove(record.key.as_str());
-                if quotas.is_empty() {
-                    self.entities.remove(&entity);
-                }
-            }
+            quotas.remove(record.key.as_str());
         } else {
-            let quotas = self.entities.entry(entity.clone()).or_default();
             quotas.insert(record.key.detach(), record.value);
+        }
+        if quotas.is_empty() {
+            self.entities.remove(&entity);
+        } else {
+            self.entities.insert(entity.clone(), quotas);
         }
         entity
     }

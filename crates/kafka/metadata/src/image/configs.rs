@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use config::table;
 use sorting::SharedSort as _;
-use system_topics::jobs::{JobKind, JobResource};
+use system_topics::jobs::{self, JobKind, JobResource};
 use wire::Str;
 use wire::stored::metadata::ConfigRecord;
 
 use crate::error::{ReplayError, Result};
 use crate::shared_map::{SharedKey, SharedMap, hash_bytes};
+use crate::shared_tree::SharedTree;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceType {
@@ -98,17 +99,25 @@ pub type ConfigMap = BTreeMap<Str, Str>;
 #[derive(Clone, Debug, Default)]
 pub struct ConfigsImage {
     resources: SharedMap<ConfigResource, Arc<ConfigMap>>,
+    /// The resources that listeners enumerate, so that they need not visit the settings of all topics.
+    index: SharedTree<(Listing, Str), ()>,
+}
+
+/// A list of resources in the index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Listing {
+    /// All of a type other than topics.
+    OfType(ResourceType),
+    /// Those that enable a job of the kind with this name, or name its owner.
+    OfJobs(&'static str),
+    /// The topics that have the mark of a restore.
+    Restoring,
 }
 
 impl ConfigsImage {
     /// Returns the number of resources that have configurations.
     pub fn len(&self) -> usize {
         self.resources.len()
-    }
-
-    /// Whether one is an unchanged clone of the other. Takes constant time.
-    pub fn ptr_eq(&self, other: &Self) -> bool {
-        self.resources.ptr_eq(&other.resources)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -154,6 +163,11 @@ impl ConfigsImage {
         self.is_being_restored(topic) && mark() > Some(system_topics::settings::RESTORE_MARK_BASE)
     }
 
+    /// Returns the topics that a restore from a backup has begun and not finished.
+    pub fn with_restore_mark(&self) -> impl Iterator<Item = &Str> {
+        self.listed(Listing::Restoring, ResourceType::Topic).map(|(name, _)| name)
+    }
+
     /// Whether consumers wait until a restore has brought back the topic's records and group offsets.
     /// A service is held instead, or follows its topic meanwhile.
     pub fn is_closed_to_consumers(&self, topic: &str) -> bool {
@@ -171,8 +185,12 @@ impl ConfigsImage {
         self.resources.iter()
     }
 
-    /// Returns the resources of one type that have configurations, sorted by name.
+    /// Returns the resources of one type that have configurations, sorted by name. For topics this
+    /// is a scan, which a listener must not repeat for each change.
     pub fn of_type(&self, resource_type: ResourceType) -> Vec<(&Str, &Arc<ConfigMap>)> {
+        if resource_type != ResourceType::Topic {
+            return self.listed(Listing::OfType(resource_type), resource_type).collect();
+        }
         let mut found: Vec<_> = self
             .iter()
             .filter(|(resource, _)| resource.resource_type == resource_type)
@@ -180,6 +198,44 @@ impl ConfigsImage {
             .collect();
         found.shared_sort_by(|a, b| a.0.cmp(b.0));
         found
+    }
+
+    /// Returns the resources that enable a job of this kind or name its owner, sorted by name.
+    pub fn of_jobs(&self, kind: &JobKind) -> impl Iterator<Item = (&Str, &Arc<ConfigMap>)> {
+        self.listed(Listing::OfJobs(kind.name), ResourceType::of_job(kind))
+    }
+
+    fn listed(
+        &self,
+        listing: Listing,
+        resource_type: ResourceType,
+    ) -> impl Iterator<Item = (&Str, &Arc<ConfigMap>)> {
+        let keys = self.index.iter_from(|key| key.0 < listing).map(|(key, ())| key);
+        let keys = keys.take_while(move |key| key.0 == listing);
+        keys.filter_map(move |(_, name)| Some((name, self.of(resource_type, name)?)))
+    }
+
+    /// Updates the index after the settings of a resource have changed.
+    fn reindex(&mut self, resource: &ConfigResource) {
+        let ConfigResource { resource_type, name } = resource;
+        let settings = self.resources.get(resource);
+        let is_restoring = *resource_type == ResourceType::Topic && self.has_restore_mark(name);
+        let mut set_listed = |listing, is_listed: bool| {
+            let key = (listing, name.clone());
+            if !is_listed {
+                self.index.remove(&key);
+            } else if !self.index.contains_key(&key) {
+                self.index.insert(key, ());
+            }
+        };
+        if *resource_type == ResourceType::Topic {
+            set_listed(Listing::Restoring, is_restoring);
+        } else {
+            set_listed(Listing::OfType(*resource_type), settings.is_some());
+        }
+        for kind in jobs::kinds().filter(|kind| ResourceType::of_job(kind) == *resource_type) {
+            set_listed(Listing::OfJobs(kind.name), settings.is_some_and(|it| has_job(kind, it)));
+        }
     }
 
     /// Applies a record and returns the resource that it changes.
@@ -209,14 +265,23 @@ impl ConfigsImage {
             }
             (None, None) => {}
         }
+        self.reindex(&resource);
         Ok(Some(resource))
     }
 
     /// Removes the configurations of a deleted topic. Returns the resource if it had any.
     pub(crate) fn remove_topic(&mut self, name: &Str) -> Option<ConfigResource> {
         let resource = ConfigResource::topic(name.clone());
-        self.resources.remove(&resource).map(|_| resource)
+        self.resources.remove(&resource)?;
+        self.reindex(&resource);
+        Some(resource)
     }
+}
+
+fn has_job(kind: &JobKind, settings: &ConfigMap) -> bool {
+    let enabled = settings.get(kind.enabled_by).map_or("", |it| it.trim_matches(|c| c <= ' '));
+    let is_off = enabled.is_empty() || enabled.eq_ignore_ascii_case("false");
+    !is_off || settings.contains_key(kind.owner[0])
 }
 
 /// Brokers also have settings for each listener and plugin, so they accept any name.
@@ -250,6 +315,36 @@ mod tests {
             value: value.map(Str::from),
             ..ConfigRecord::default()
         }
+    }
+
+    #[test]
+    fn the_index_follows_jobs_and_groups() {
+        let mut configs = ConfigsImage::default();
+        for (name, value, is_listed) in [
+            ("retention.ms", Some("1"), false),
+            ("iceberg.enable", Some("true"), true),
+            ("iceberg.enable", Some(" False"), false),
+            ("iceberg.principal", Some("User:ann"), true),
+            ("iceberg.principal", None, false),
+            ("iceberg.enable", Some("true"), true),
+        ] {
+            configs.replay(&record(name, value)).unwrap();
+            assert_eq!(configs.of_jobs(&jobs::ICEBERG_TABLE).count(), usize::from(is_listed));
+        }
+        for value in [Some("http://a"), None] {
+            configs
+                .replay(&ConfigRecord { resource_type: 32, ..record("push.url", value) })
+                .unwrap();
+            assert_eq!(configs.of_type(ResourceType::Group).len(), value.iter().count());
+            assert_eq!(configs.of_jobs(&jobs::PUSH_SUBSCRIPTION).count(), value.iter().count());
+        }
+        let mark = (system_topics::settings::RESTORE_MARK_BASE + 1).to_string().leak();
+        configs.replay(&record(system_topics::settings::RESTORE_MARK, Some("0"))).unwrap();
+        assert_eq!(configs.with_restore_mark().count(), 0, "a branch");
+        configs.replay(&record("retention.bytes", Some(mark))).unwrap();
+        assert_eq!(configs.with_restore_mark().count(), 1);
+        configs.remove_topic(&Str::from("t"));
+        assert!(configs.index.is_empty());
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The cluster's metadata at one offset of the log.
 
 mod acl_filter;
+mod acls;
 mod cidr;
 mod client_quotas;
 mod cluster;
@@ -23,6 +24,7 @@ mod trashed_topic;
 use std::sync::Arc;
 
 pub use acl_filter::AclFilter;
+pub use acls::{Acl, AclsImage};
 pub use cidr::Cidr;
 pub use client_quotas::{ClientQuotasImage, QuotaEntity};
 pub use cluster::{BrokerRegistration, ClusterImage, ControllerRegistration, Endpoint};
@@ -31,9 +33,8 @@ pub(crate) use demotions::Demotion;
 pub use features::FeaturesImage;
 pub use partition::{LeaderRecoveryState, NO_LEADER_CHANGE, Partition};
 pub(crate) use replay::{Election, Replayed};
-pub use security::{
-    Acl, AclsImage, DelegationToken, DelegationTokensImage, ScramCredential, ScramImage,
-};
+pub(crate) use security::MECHANISMS;
+pub use security::{DelegationToken, DelegationTokensImage, ScramCredential, ScramImage};
 pub use tables::TopicTable;
 pub use tenants::{Tenant, TenantLimits, TenantState, TenantsImage};
 pub use topic::Topic;

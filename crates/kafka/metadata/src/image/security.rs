@@ -1,82 +1,18 @@
-//! The data for authentication and authorization: ACLs, SCRAM credentials and delegation tokens.
+//! The data for authentication: SCRAM credentials and delegation tokens.
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
 
 use wire::extension::USER_ID_PREFIX;
 use wire::extension::tag::TOKEN_OWNER_SOURCE;
-use wire::stored::metadata::{
-    AccessControlEntryRecord, ConfigRecord, DelegationTokenRecord, RemoveAccessControlEntryRecord,
-    UserScramCredentialRecord,
-};
+use wire::stored::metadata::{ConfigRecord, DelegationTokenRecord, UserScramCredentialRecord};
 use wire::{Bytes, Str, TaggedFields, Uuid};
 
-use super::ResourceType;
+use super::{ResourceType, Tenant};
 use crate::error::{ReplayError, Result};
+use crate::shared_tree::SharedTree;
 
-/// One access control entry. Its codes are those of the protocol.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Acl {
-    /// The code for topic, group, cluster and so on.
-    pub resource_type: i8,
-    /// The name or prefix of the resource, or `*`.
-    pub resource_name: Str,
-    /// The code for literal or prefixed.
-    pub pattern_type: i8,
-    /// `User:alice`, for example, or `User:*`.
-    pub principal: Str,
-    /// An IP address, or `*`.
-    pub host: Str,
-    pub operation: i8,
-    /// The code for deny or allow.
-    pub permission_type: i8,
-}
-
-impl Acl {
-    pub(crate) fn to_record(&self, id: Uuid) -> AccessControlEntryRecord {
-        AccessControlEntryRecord {
-            id,
-            resource_type: self.resource_type,
-            resource_name: self.resource_name.clone(),
-            pattern_type: self.pattern_type,
-            principal: self.principal.clone(),
-            host: self.host.clone(),
-            operation: self.operation,
-            permission_type: self.permission_type,
-            ..AccessControlEntryRecord::default()
-        }
-    }
-}
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct AclsImage {
-    pub acls: BTreeMap<Uuid, Arc<Acl>>,
-}
-
-impl AclsImage {
-    pub(crate) fn replay(&mut self, record: &AccessControlEntryRecord) {
-        let acl = Acl {
-            resource_type: record.resource_type,
-            resource_name: record.resource_name.detach(),
-            pattern_type: record.pattern_type,
-            principal: record.principal.detach(),
-            host: record.host.detach(),
-            operation: record.operation,
-            permission_type: record.permission_type,
-        };
-        self.acls.insert(record.id, Arc::new(acl));
-    }
-
-    pub(crate) fn replay_removal(&mut self, record: &RemoveAccessControlEntryRecord) -> Result<()> {
-        let removed = self.acls.remove(&record.id);
-        removed.map(|_| ()).ok_or(ReplayError::UnknownAcl(record.id))
-    }
-
-    pub(crate) fn to_records(&self) -> impl Iterator<Item = AccessControlEntryRecord> {
-        self.acls.iter().map(|(id, acl)| acl.to_record(*id))
-    }
-}
+/// The codes of SCRAM-SHA-256 and SCRAM-SHA-512.
+pub(crate) const MECHANISMS: std::ops::RangeInclusive<i8> = 1..=2;
 
 /// The data that a SCRAM exchange needs to check a user's password. `Debug` does not print the
 /// secrets.
@@ -99,16 +35,30 @@ impl fmt::Debug for ScramCredential {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ScramImage {
     /// The key is the mechanism (1 is SHA-256, 2 is SHA-512) and the user.
-    pub credentials: BTreeMap<(i8, Str), ScramCredential>,
+    pub credentials: SharedTree<(i8, Str), ScramCredential>,
     /// The IDs that tell a user from earlier ones of its name. They are stored as cluster-wide broker
     /// settings, which Apache Kafka and older releases keep in their snapshots.
-    pub(crate) ids: BTreeMap<Str, Uuid>,
+    pub(crate) ids: SharedTree<Str, Uuid>,
 }
 
 impl ScramImage {
     /// The mechanisms for which a user has a credential.
     pub(crate) fn mechanisms(&self, user: &Str) -> impl Iterator<Item = i8> {
-        (1..=2).filter(|mechanism| self.credentials.contains_key(&(*mechanism, user.clone())))
+        self.credentials_of(user).map(|(mechanism, _)| mechanism)
+    }
+
+    /// The credentials of a user, with their mechanisms.
+    pub fn credentials_of(&self, user: &Str) -> impl Iterator<Item = (i8, &ScramCredential)> {
+        MECHANISMS.filter_map(|it| Some((it, self.credentials.get(&(it, user.clone()))?)))
+    }
+
+    /// The mechanism and the stored name of each credential of a tenant's users.
+    pub(crate) fn of_tenant(&self, tenant: &Tenant) -> impl Iterator<Item = &(i8, Str)> {
+        MECHANISMS.flat_map(|mechanism| {
+            let lowest = (mechanism, tenant.stored_user(""));
+            let keys = self.credentials.iter_from(|key| *key <= lowest).map(|(key, _)| key);
+            keys.take_while(move |key| key.0 == lowest.0 && key.1.starts_with(&*lowest.1))
+        })
     }
 
     /// The ID of a user, if it exists. It is zero unless an Ottla controller has given it one.
@@ -140,7 +90,7 @@ impl ScramImage {
     }
 
     pub(crate) fn replay(&mut self, record: &UserScramCredentialRecord) -> Result<()> {
-        if !(1..=2).contains(&record.mechanism) {
+        if !MECHANISMS.contains(&record.mechanism) {
             return Err(ReplayError::unknown("SCRAM mechanism", record.mechanism));
         }
         let credential = ScramCredential {
@@ -216,7 +166,7 @@ impl DelegationToken {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DelegationTokensImage {
     /// The tokens by id.
-    pub tokens: BTreeMap<Str, DelegationToken>,
+    pub tokens: SharedTree<Str, DelegationToken>,
 }
 
 impl DelegationTokensImage {

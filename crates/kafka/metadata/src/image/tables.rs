@@ -4,10 +4,10 @@ use config::ENCRYPTION_KEY;
 use config::iceberg::{
     DEFAULT_NAMESPACE, ENABLE, ERRORS_SUFFIX, NAME_LEN_MAX, PLAINTEXT_ALLOW, TABLE, TableConfig,
 };
-use sorting::SharedSort as _;
+use system_topics::jobs::ICEBERG_TABLE;
 use wire::Str;
 
-use super::{ConfigMap, Image, ResourceType, Tenant};
+use super::{ConfigMap, Image, Tenant};
 
 /// A topic with `iceberg.enable=true`.
 #[derive(Clone, Debug)]
@@ -23,11 +23,8 @@ pub struct TopicTable<'a> {
 impl<'a> TopicTable<'a> {
     /// Returns the tables of all topics, in the order of the topics' names.
     pub fn all(image: &'a Image) -> Vec<Self> {
-        let topics = image.configs.of_type(ResourceType::Topic).into_iter();
-        let mut all: Vec<_> =
-            topics.filter_map(|(topic, settings)| Self::of(image, topic, settings)).collect();
-        all.shared_sort_by(|a, b| a.topic.cmp(b.topic));
-        all
+        let topics = image.configs.of_jobs(&ICEBERG_TABLE);
+        topics.filter_map(|(topic, settings)| Self::of(image, topic, settings)).collect()
     }
 
     /// Returns the table of a topic with these settings, if it has one.

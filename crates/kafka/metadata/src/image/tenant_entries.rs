@@ -3,12 +3,10 @@
 //! Every resource of a tenant's ACL has the prefix, the cluster too (`acme.kafka-cluster`). So an
 //! authorizer that knows nothing of tenants grants nothing outside the prefix.
 
-use std::sync::Arc;
-
-use wire::{Str, Uuid};
+use wire::Str;
 
 use super::tenants::{RESOURCE_SEPARATOR, USER_SEPARATOR, after};
-use super::{Acl, AclsImage, QuotaEntity, Tenant};
+use super::{Acl, QuotaEntity, Tenant};
 
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
@@ -35,16 +33,6 @@ impl Acl {
             (name, pattern_type) => (Str::copy_from(name), pattern_type),
         };
         Some(Self { resource_name, pattern_type, principal, ..self.clone() })
-    }
-}
-
-impl AclsImage {
-    /// The ACLs of a tenant with its own names, or without a tenant all as they are stored.
-    pub fn visible_to(&self, tenant: Option<&Tenant>) -> impl Iterator<Item = (Uuid, Arc<Acl>)> {
-        self.acls.iter().filter_map(move |(id, acl)| match tenant {
-            Some(tenant) => Some((*id, Arc::new(tenant.local_acl(acl)?))),
-            None => Some((*id, Arc::clone(acl))),
-        })
     }
 }
 

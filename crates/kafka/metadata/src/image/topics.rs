@@ -5,6 +5,7 @@ use std::sync::Arc;
 use wire::{Str, Uuid};
 
 use super::partition::Partition;
+use super::tenants::RESOURCE_SEPARATOR;
 use super::topic::Topic;
 use crate::error::{ReplayError, Result};
 use crate::shared_map::{SharedKey, SharedMap, hash_bytes};
@@ -15,6 +16,14 @@ pub struct TopicsImage {
     ids: SharedMap<TopicName, Uuid>,
     topics: SharedMap<Uuid, Arc<Topic>>,
     partition_count: usize,
+    /// By the part of a name that would be its tenant's: a tenant may be created after its topics.
+    by_tenant: SharedMap<Str, TopicCounts>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TopicCounts {
+    pub(crate) topics: usize,
+    pub(crate) partitions: usize,
 }
 
 /// A topic name as a key. Names that differ only in `.` and `_` have the same hash, so one look-up
@@ -84,6 +93,23 @@ impl TopicsImage {
         self.ids.find(name_hash(name), collides).map(|(key, _)| &key.0)
     }
 
+    pub(crate) fn of_tenant(&self, tenant: &str) -> TopicCounts {
+        self.by_tenant.get(tenant).copied().unwrap_or_default()
+    }
+
+    /// Changes the counts of the tenant that a topic belongs to, or would belong to.
+    fn recount(&mut self, topic: &str, change: impl FnOnce(&mut TopicCounts)) {
+        let parts = topic.split_once(RESOURCE_SEPARATOR);
+        let Some((tenant, _)) = parts.filter(|(_, local)| !local.is_empty()) else { return };
+        let mut counts = self.of_tenant(tenant);
+        change(&mut counts);
+        if counts.topics == 0 {
+            self.by_tenant.remove(tenant);
+        } else {
+            self.by_tenant.insert(Str::copy_from(tenant), counts);
+        }
+    }
+
     pub(crate) fn create(&mut self, name: Str, id: Uuid) -> Result<()> {
         if let Some(id) = self.id(&name) {
             return Err(ReplayError::DuplicateTopic { name: name.to_string(), id });
@@ -91,6 +117,7 @@ impl TopicsImage {
         if let Some(topic) = self.by_id(id) {
             return Err(ReplayError::DuplicateTopic { name: topic.name.to_string(), id });
         }
+        self.recount(&name, |counts| counts.topics += 1);
         self.ids.insert(TopicName(name.clone()), id);
         self.topics.insert(id, Arc::new(Topic::new(name, id)));
         Ok(())
@@ -100,6 +127,10 @@ impl TopicsImage {
         let topic = self.topics.remove(&id).ok_or(ReplayError::UnknownTopicId(id))?;
         self.ids.remove(&TopicName(topic.name.clone()));
         self.partition_count -= topic.partition_count();
+        self.recount(&topic.name, |counts| {
+            counts.topics -= 1;
+            counts.partitions -= topic.partition_count();
+        });
         Ok(topic)
     }
 
@@ -117,7 +148,12 @@ impl TopicsImage {
             index,
             count,
         })?;
-        self.partition_count += topic.partition_count() - count;
+        let added = topic.partition_count() - count;
+        if added > 0 {
+            let name = topic.name.clone();
+            self.partition_count += added;
+            self.recount(&name, |counts| counts.partitions += added);
+        }
         Ok(())
     }
 }

@@ -137,13 +137,13 @@ impl Quotas {
         &self.0.tenant_connections
     }
 
-    /// The quotas of an image. The first request after a change indexes them.
+    /// The quotas of an image. The first request after a change updates their index.
     fn rules(&self, image: &Image) -> Guard<Arc<Rules>> {
         let ordered = self.0.rules.load();
         if Arc::ptr_eq(&image.client_quotas, &ordered.image) {
             return ordered;
         }
-        let rules = QuotaRules::new(&image.client_quotas);
+        let rules = ordered.rules.updated(&image.client_quotas);
         let new = Arc::new(Rules { image: Arc::clone(&image.client_quotas), rules });
         self.0.rules.store(Arc::clone(&new));
         Guard::from_inner(new)

@@ -13,7 +13,9 @@ fn image(quotas: &[(&'static str, &'static str, f64)]) -> Image {
     let mut image = ClientQuotasImage::default();
     for (user, key, bound) in quotas {
         let entity = BTreeMap::from([(Str::from("user"), Some(Str::from(*user)))]);
-        image.entities.entry(entity).or_default().insert(Str::from(*key), *bound);
+        let mut of_entity = image.entities.get(&entity).cloned().unwrap_or_default();
+        of_entity.insert(Str::from(*key), *bound);
+        image.entities.insert(entity, of_entity);
     }
     Image { client_quotas: Arc::new(image), ..Image::default() }
 }

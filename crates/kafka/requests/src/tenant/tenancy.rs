@@ -1,11 +1,10 @@
 //! The permissions of a tenant's user: nothing outside the tenant, and inside it what the tenant's
 //! own ACLs allow. The cluster's ACLs and super users do not count.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use config::tenant::SERVICE_USER;
-use metadata::{Acl, AclsImage, Tenant};
+use metadata::{Acl, SharedMap, Tenant};
 use security::{AclRules, Asked, Authorizer, Decision, Operation, Principal, Resource};
 use wire::Str;
 
@@ -19,22 +18,19 @@ pub(crate) struct Tenancy {
 }
 
 /// The ACLs of each tenant, with the tenant's own names.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct TenantRules {
-    of_tenants: HashMap<String, AclRules>,
-    none: AclRules,
+    of_tenants: SharedMap<Str, Arc<AclRules>>,
+    none: Arc<AclRules>,
 }
 
 impl TenantRules {
-    pub(crate) fn new(acls: &AclsImage) -> Self {
-        let mut owned = HashMap::<&str, Vec<Arc<Acl>>>::new();
-        for acl in acls.acls.values() {
-            if let Some(tenant) = acl.tenant() {
-                owned.entry(tenant).or_default().extend(acl.local().map(Arc::new));
-            }
-        }
-        let ordered = owned.iter().map(|(name, acls)| ((*name).to_owned(), AclRules::new(acls)));
-        Self { of_tenants: ordered.collect(), none: AclRules::default() }
+    /// Adds or removes a stored ACL, if it is a tenant's.
+    pub(crate) fn apply(&mut self, stored: &Acl, change: fn(&mut AclRules, &Arc<Acl>)) {
+        let Some((tenant, acl)) = stored.tenant().zip(stored.local()) else { return };
+        let mut rules = self.of_tenants.remove(tenant).unwrap_or_else(|| Arc::clone(&self.none));
+        change(Arc::make_mut(&mut rules), &Arc::new(acl));
+        self.of_tenants.insert(Str::copy_from(tenant), rules);
     }
 }
 

@@ -211,6 +211,98 @@ fn all_prefixes_of_a_name_are_found() {
     }
 }
 
+/// A seeded source of choices.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: usize) -> usize {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.0 >> 33) as usize % bound
+    }
+
+    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())]
+    }
+
+    fn name(&mut self) -> String {
+        (0..=self.below(4)).map(|_| self.pick(&["a", "b", "ä", "ö"])).collect()
+    }
+
+    fn acl(&mut self) -> Arc<Acl> {
+        let permission = self.pick(&["allow", "allow", "allow", "deny"]);
+        let principal = self.pick(&["User:a", "User:A", "User:b", "User:*", "Group:a", "nobody"]);
+        let host = self.pick(&["*", "10.0.0.1", "10.0.0.2"]);
+        let operation = self.pick(&["read", "write", "all"]);
+        let resource_type = self.pick(&["topic", "group"]);
+        let name = match self.below(40) {
+            0 => "*".to_owned(),
+            1..15 => format!("{}…", self.name()),
+            _ => self.name(),
+        };
+        acl(&format!("{permission} {principal} {host} {operation} {resource_type} {name}"))
+    }
+}
+
+/// The decision about reading a topic from 10.0.0.1, by a look at every ACL; `None` without ACLs.
+fn scan(acls: &[Arc<Acl>], principal: &str, topic: &str) -> Option<bool> {
+    let is_of_topic = |acl: &&Arc<Acl>| match acl.pattern_type {
+        _ if acl.resource_type != 2 => false,
+        PREFIXED => topic.starts_with(&*acl.resource_name),
+        _ => [topic, "*"].contains(&&*acl.resource_name),
+    };
+    let mut of_topic = acls.iter().filter(is_of_topic).peekable();
+    of_topic.peek()?;
+    let matching = of_topic.filter(|acl| {
+        [principal, "User:*"].contains(&&*acl.principal)
+            && ["10.0.0.1", "*"].contains(&&*acl.host)
+            && [ALL, Read.code()].contains(&acl.operation)
+    });
+    let permissions: Vec<i8> = matching.map(|acl| acl.permission_type).collect();
+    Some(!permissions.is_empty() && permissions.iter().all(|it| *it == ALLOW))
+}
+
+#[test]
+fn every_version_of_the_rules_decides_as_a_scan_of_its_acls() {
+    let mut random = Random(117);
+    let mut versions = vec![(AclRules::default(), Vec::new())];
+    // The number of ACLs grows to a few hundred and shrinks to nothing, twice.
+    for step in 0..3_000 {
+        let (mut rules, mut acls) = versions[step].clone();
+        if acls.is_empty() || random.below(10) < if step % 1_500 < 600 { 9 } else { 1 } {
+            let acl = random.acl();
+            rules.add(&acl);
+            acls.push(acl);
+        } else {
+            rules.remove(&acls.swap_remove(random.below(acls.len())));
+        }
+        versions.push((rules, acls));
+    }
+    for (rules, acls) in &versions {
+        for _ in 0..8 {
+            let (principal, topic) = (random.pick(&["User:a", "User:b", "User:c"]), random.name());
+            let mut asked = Asked {
+                principal: &principal.parse().unwrap(),
+                groups: &Groups::NONE,
+                host: "10.0.0.1".parse().unwrap(),
+                operation: Read,
+                resource: Topic(&topic),
+            };
+            let decide = |rules, asked: &Asked<'_>| match Authorizer::default().decide(rules, asked)
+            {
+                Decision::WithoutAcls { .. } => None,
+                decision => Some(decision.is_allowed()),
+            };
+            assert_eq!(decide(rules, &asked), scan(acls, principal, &topic), "{asked:?}");
+            if random.below(100) == 0 {
+                asked.resource = AnyTopic;
+                let rebuilt = AclRules::new(acls);
+                let expected = Authorizer::default().decide(&rebuilt, &asked).is_allowed();
+                assert_eq!(decide(rules, &asked), Some(expected));
+            }
+        }
+    }
+}
+
 #[test]
 fn the_wildcard_leaves_out_the_records_of_secret_topics() {
     let mut names = system_topics::Names::default();

@@ -1,8 +1,8 @@
 //! The quotas of an image, and which of them holds for a client.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use metadata::{ClientQuotasImage, Tenant};
+use metadata::{ClientQuotasImage, QuotaEntity, SharedTree, Tenant};
 use sorting::CollectMap as _;
 use wire::Str;
 
@@ -54,7 +54,7 @@ pub struct Sharers {
 }
 
 /// Half of the name of an entity with quotas.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
     /// The quota is not about it.
     Any,
@@ -63,20 +63,27 @@ enum Part {
     Named(Str),
 }
 
-type Bounds = HashMap<(Part, Part), f64>;
+type Bounds = SharedTree<(Part, Part), f64>;
 
 /// The quotas of users and client ids, ordered for questions.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct QuotaRules {
+    image: ClientQuotasImage,
     kinds: [Bounds; QuotaKind::ALL.len()],
 }
 
 impl QuotaRules {
     /// The rules of an image.
     pub fn new(image: &ClientQuotasImage) -> Self {
-        let mut rules = Self::default();
-        for (entity, quotas) in &image.entities {
-            let part = |kind: &str| match entity.get(kind) {
+        Self::default().updated(image)
+    }
+
+    /// The rules of another image. The cost follows the number of entities that differ.
+    #[must_use]
+    pub fn updated(&self, image: &ClientQuotasImage) -> Self {
+        let mut rules = Self { image: image.clone(), kinds: self.kinds.clone() };
+        for change in self.image.entities.differences(&image.entities) {
+            let part = |kind: &str| match change.key.get(kind) {
                 None => Part::Any,
                 Some(None) => Part::Default,
                 Some(Some(name)) => Part::Named(name.clone()),
@@ -86,10 +93,12 @@ impl QuotaRules {
                 continue;
             }
             for kind in QuotaKind::ALL {
-                if let Some(bound) = quotas.get(kind.key()) {
-                    let key = (user.clone(), client_id.clone());
-                    rules.kinds[kind as usize].insert(key, *bound);
-                }
+                let bounds = &mut rules.kinds[kind as usize];
+                let key = (user.clone(), client_id.clone());
+                match change.after.and_then(|quotas| quotas.get(kind.key())) {
+                    Some(bound) => bounds.insert(key, *bound),
+                    None => bounds.remove(&key),
+                };
             }
         }
         rules
@@ -161,8 +170,11 @@ impl QuotaRules {
 /// The connections per second that addresses may open, by their names as they were set; `None` is
 /// the default of all others.
 pub fn connection_rates(image: &ClientQuotasImage) -> BTreeMap<Option<Str>, f64> {
-    let rates = image.entities.iter().filter_map(|(entity, quotas)| {
-        let address = entity.get("ip")?;
+    // An address is never combined with a user or a client id, so these entities are adjacent.
+    let first = QuotaEntity::from([(Str::from_static("ip"), None)]);
+    let from_first = image.entities.iter_from(|entity| *entity < first);
+    let addresses = from_first.map_while(|(entity, quotas)| Some((entity.get("ip")?, quotas)));
+    let rates = addresses.filter_map(|(address, quotas)| {
         Some((address.clone(), *quotas.get("connection_creation_rate")?))
     });
     rates.collect_map()
@@ -204,14 +216,26 @@ mod tests {
             (&[(client, Some("app"))], 7.0, "7 /app"),
             (&[(client, None)], 8.0, "8 /app"),
         ];
+        let mut rules = QuotaRules::default();
         for from in 0..quotas.len() {
             let left: Vec<_> = quotas[from..].iter().map(|(entity, b, _)| (*entity, *b)).collect();
-            let rules = QuotaRules::new(&image(&left));
+            rules = rules.updated(&image(&left));
             assert_eq!(found(&rules, "ann", "app").as_deref(), Some(quotas[from].2));
             assert_eq!(rules.find(QuotaKind::Fetch, &Str::new(), &Str::new()), None);
         }
         let rules = QuotaRules::new(&image(&[(&[(user, Some("ann"))], 3.0)]));
         assert_eq!(found(&rules, "bob", "app"), None);
+    }
+
+    #[test]
+    fn connection_rates_are_found_among_other_quotas() {
+        let mut image = image(&[(&[("client-id", Some("z"))], 1.0), (&[("user", None)], 2.0)]);
+        let expected = BTreeMap::from([(None, 3.0), (Some(Str::from("10.0.0.1")), 4.0)]);
+        for (address, rate) in &expected {
+            let quotas = [(Str::from("connection_creation_rate"), *rate)];
+            image.entities.insert([(Str::from("ip"), address.clone())].into(), quotas.into());
+        }
+        assert_eq!(connection_rates(&image), expected);
     }
 
     #[test]
