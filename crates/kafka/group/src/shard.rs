@@ -118,7 +118,7 @@ impl coordinator::Shard for Shard {
                 Group::Other(_) => {}
             }
         }
-        self.state.reconcile(&FormerIds::new(), &mut ctx);
+        self.state.reconcile_all(&mut ctx);
         out
     }
 
@@ -203,7 +203,7 @@ impl coordinator::Shard for Shard {
                 return out;
             }
             Timer::Retention => {
-                self.state.reconcile(&FormerIds::new(), &mut ctx);
+                self.state.reconcile_all(&mut ctx);
                 if out.records.is_empty() {
                     self.state.expire(&self.settings, now_ms, &mut out.records);
                 }
@@ -286,9 +286,15 @@ impl Shard {
             let [old, new] = [&self.cluster, &cluster].map(|it| Some(it.topic(name)?.id));
             if old != new {
                 former.extend(old.map(|id| (name.clone(), id)));
-                is_any_restored |= new.is_some_and(|id| {
-                    self.cluster.trash_status(id).is_some() || cluster.trash_status(id).is_some()
+                let restored = new.filter(|id| {
+                    self.cluster.trash_status(*id).is_some() || cluster.trash_status(*id).is_some()
                 });
+                is_any_restored |= restored.is_some();
+                if old.is_some() || restored.is_some() {
+                    let unchecked = &mut self.state.trash.unchecked;
+                    unchecked.add_name(name);
+                    old.into_iter().chain(restored).for_each(|id| unchecked.add_id(id));
+                }
             }
         }
         self.cluster = cluster;

@@ -10,7 +10,7 @@ use wire::{Bytes, Str};
 use crate::classic::ClassicGroup;
 use crate::consumer::ConsumerGroup;
 use crate::groups::{Group, GroupType};
-use crate::offsets::trash::{Trash, TrashKey, TrashedOffset};
+use crate::offsets::trash::{Trash, TrashKey, TrashedOffset, Unchecked};
 use crate::offsets::{CommittedOffset, Entry, Offsets, OffsetsByTopic};
 use crate::part::Part;
 use crate::record::Record;
@@ -176,7 +176,7 @@ impl State {
 
     pub(crate) fn revert(&mut self, offset: i64) {
         self.uncommitted.revert(offset, &mut self.groups, &mut self.offsets, &mut self.trash);
-        self.trash.is_reconciled = false;
+        self.trash.unchecked = Unchecked::All;
     }
 
     /// Adds a group that a join created. It counts as committed when its first record is.

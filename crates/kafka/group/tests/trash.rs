@@ -1,16 +1,26 @@
 //! The offsets of topics in the trash, through failovers, compaction and failed writes.
 
+use std::cell::Cell;
+
 use coordinator::{Answer, Outcome, Shard as _, StoredRecord, Token};
 use group::TrashStatus::{Deleted, Restored, Restoring};
 use group::{
     Cluster, ClusterChanged, ClusterView, CommitOffsets, CommitPartition, CommitTopic,
     DeleteGroups, Error, FetchOffsets, Record, Request, Response, Settings, Shard, Timer, Topic,
-    TrashStatus,
+    TopicsDeleted, TrashStatus,
 };
 use wire::{Bytes, Str, Uuid};
 
 const OLD: Uuid = Uuid([1; 16]);
 const NEW: Uuid = Uuid([2; 16]);
+
+/// A topic that is always in the trash.
+const TRASHED: Uuid = Uuid([3; 16]);
+
+thread_local! {
+    /// How often a shard has asked for a topic's status, which it does for each offset that it visits.
+    static LOOKUPS: Cell<usize> = const { Cell::new(0) };
+}
 
 /// The existing topics, and the status of the old one.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +57,8 @@ impl Cluster for Topics {
     }
 
     fn trash_status(&self, id: Uuid) -> Option<TrashStatus> {
-        self.1.filter(|_| id == OLD)
+        LOOKUPS.set(LOOKUPS.get() + 1);
+        if id == TRASHED { Some(Deleted) } else { self.1.filter(|_| id == OLD) }
     }
 
     fn has_trash(&self) -> bool {
@@ -110,6 +121,10 @@ impl World {
     }
 
     fn commit(&mut self, id: Uuid, offset: i64, producer: Option<i64>) {
+        self.commit_to("t".into(), id, offset, producer);
+    }
+
+    fn commit_to(&mut self, name: Str, id: Uuid, offset: i64, producer: Option<i64>) {
         let partition =
             CommitPartition { index: 0, offset, leader_epoch: -1, metadata: Str::new() };
         let request = CommitOffsets {
@@ -119,7 +134,7 @@ impl World {
             generation_id: -1,
             knows_member_epochs: true,
             retention_ms: None,
-            topics: vec![CommitTopic { name: "t".into(), id, partitions: vec![partition] }],
+            topics: vec![CommitTopic { name, id, partitions: vec![partition] }],
         };
         self.ask(request.into(), producer);
     }
@@ -210,4 +225,45 @@ fn offsets_leave_the_trash_with_their_topic_or_a_deleted_group() {
     ungrouped.change(DELETED);
     ungrouped.ask(DeleteGroups { group_ids: vec!["g".into()] }.into(), None);
     assert!(erased.log.is_empty() && ungrouped.log.is_empty());
+}
+
+#[test]
+fn deleting_restoring_and_erasing_a_topic_visit_only_its_offsets() {
+    let [few, many] = [10, 100].map(|others| {
+        let mut world = World::new(OLD);
+        for other in 0..others {
+            world.commit_to(format!("live-{other}").into(), NEW, 1, None);
+            let key = group::TrashKey {
+                group_id: "g".into(),
+                topic_id: TRASHED,
+                partition: other,
+                producer_id: None,
+            };
+            let value = Some(group::CommittedOffset {
+                offset: 1,
+                leader_epoch: -1,
+                metadata: Str::new(),
+                commit_timestamp_ms: 0,
+                expire_timestamp_ms: None,
+                topic_id: TRASHED,
+            });
+            let mut out = Outcome::default();
+            out.records.push(Record::TrashedOffset { key, value });
+            world.write(out, None);
+        }
+        world.fail_over(RESTORED);
+        LOOKUPS.set(0);
+        for topics in [DELETED, RESTORED, DELETED, Topics(&[], None)] {
+            let end = world.end;
+            world.change(topics);
+            if topics.1.is_none() {
+                world.ask(TopicsDeleted { topics: vec![(Str::new(), OLD)] }.into(), None);
+            }
+            assert!(world.end > end, "the offset moves");
+            world.fire(&Timer::Trash);
+        }
+        assert_eq!(world.log.len(), 2 * others as usize);
+        LOOKUPS.get()
+    });
+    assert_eq!(few, many);
 }

@@ -1,6 +1,9 @@
 //! Moves offsets into the trash and back, by comparing them with the cluster. So a change that a
 //! failover or a failed write has missed is made later.
 //!
+//! A deletion or a restore compares only the offsets of its topics ([`Unchecked`]). All are compared
+//! after a load or a failed write, and with the periodic check for expired offsets.
+//!
 //! **Invariant:** a group's offsets are neither read nor written while one of them has to move. Each
 //! move writes the new record before the tombstone of the old one.
 
@@ -11,7 +14,7 @@ use wire::{Str, Uuid};
 use super::CommittedOffset;
 use super::delete::tombstone;
 use super::request::{CommitOffsets, FetchOffsets};
-use super::trash::TrashKey;
+use super::trash::{TrashKey, Unchecked};
 use crate::cluster::TrashStatus;
 use crate::context::Context;
 use crate::error::Error;
@@ -29,19 +32,26 @@ const PENDING_MAX_MS: i64 = 24 * 3_600_000;
 pub(crate) type FormerIds = BTreeMap<Str, Uuid>;
 
 impl State {
-    /// Writes the moves of all groups.
+    /// Writes the moves of all offsets, also of those that are believed to stay.
+    pub(crate) fn reconcile_all(&mut self, ctx: &mut Context<'_>) {
+        self.trash.unchecked = Unchecked::All;
+        self.reconcile(&FormerIds::new(), ctx);
+    }
+
+    /// Writes the moves of the unchecked offsets. They stay unchecked until none is left to move.
     pub(crate) fn reconcile(&mut self, former: &FormerIds, ctx: &mut Context<'_>) {
         let mut records = Vec::new();
-        if self.uses_trash(ctx) {
-            let mut group_ids: BTreeSet<&Str> = BTreeSet::new();
-            group_ids.extend(self.groups.keys());
-            group_ids.extend(self.trash.offsets.keys().map(|key| &key.group_id));
+        if !self.trash.unchecked.is_empty() && self.uses_trash(ctx) {
+            let mut group_ids: BTreeSet<&Str> = self.trash.group_ids().collect();
+            group_ids
+                .extend(self.groups.keys().filter(|id| !self.unchecked_partitions(id).is_empty()));
             for group_id in group_ids {
                 records.extend(self.moves(group_id, former, ctx));
             }
         }
-        self.trash.is_reconciled = records.is_empty();
-        if !records.is_empty() {
+        if records.is_empty() {
+            self.trash.unchecked = Unchecked::NONE;
+        } else {
             ctx.out.records.extend(records);
             ctx.out.divisible = true;
             ctx.out.schedule(Timer::Trash, RECHECK_MS);
@@ -58,7 +68,7 @@ impl State {
         group_id: &Str,
         ctx: &mut Context<'_>,
     ) -> Result<(), Error> {
-        if self.trash.is_reconciled
+        if self.trash.unchecked.is_empty()
             || !self.uses_trash(ctx)
             || self.moves(group_id, &FormerIds::new(), ctx).is_empty()
         {
@@ -106,10 +116,17 @@ impl State {
         if records.is_empty() { self.moves_out(group_id, ctx) } else { records }
     }
 
+    fn unchecked_partitions(&self, group_id: &str) -> BTreeSet<(&Str, i32)> {
+        match &self.trash.unchecked {
+            Unchecked::All => self.offsets.partitions(group_id),
+            Unchecked::Topics { names, .. } => self.offsets.partitions_in(group_id, names),
+        }
+    }
+
     fn moves_in(&self, group_id: &Str, former: &FormerIds, ctx: &Context<'_>) -> Vec<Record> {
         let mut records = Vec::new();
         let producers = self.offsets.producers_of(group_id);
-        for (topic, partition) in self.offsets.partitions(group_id) {
+        for (topic, partition) in self.unchecked_partitions(group_id) {
             let id_of = |offset: &CommittedOffset| match former.get(topic) {
                 Some(id) if offset.topic_id.is_zero() => *id,
                 _ => offset.topic_id,
@@ -145,7 +162,7 @@ impl State {
 
     /// Restores and erases offsets, and applies the outcomes of transactions.
     fn moves_out(&self, group_id: &Str, ctx: &Context<'_>) -> Vec<Record> {
-        let (entries, mut records) = (self.trash.of_group(group_id), Vec::new());
+        let (entries, mut records) = (self.trash.unchecked_of(group_id), Vec::new());
         let has_transactions = entries.last().is_some_and(|it| it.0.producer_id.is_some());
         for (key, trashed) in entries {
             let name = ctx.cluster.topic_name(key.topic_id);

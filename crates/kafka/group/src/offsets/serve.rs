@@ -50,6 +50,7 @@ pub(crate) fn topics_deleted(state: &mut State, request: &TopicsDeleted, ctx: &m
     state.topic_tombstones(&request.topics, &mut ctx.out.records);
     serve::topics_gone(state, &request.topics, &mut ctx.out.records);
     if !state.trash.offsets.is_empty() {
+        request.topics.iter().for_each(|(_, id)| state.trash.unchecked.add_id(*id));
         state.reconcile(&FormerIds::new(), ctx);
     }
     ctx.out.divisible = true;

@@ -90,6 +90,19 @@ impl Offsets {
             .collect()
     }
 
+    /// As [`partitions`](Self::partitions), but only of these topics.
+    pub(crate) fn partitions_in(
+        &self,
+        group_id: &str,
+        names: &BTreeSet<Str>,
+    ) -> BTreeSet<(&Str, i32)> {
+        self.pending_of(group_id)
+            .chain(self.by_group.get(group_id))
+            .flat_map(|topics| names.iter().filter_map(move |name| topics.get_key_value(name)))
+            .flat_map(|(topic, partitions)| partitions.keys().map(move |index| (topic, *index)))
+            .collect()
+    }
+
     /// Sets or removes an offset: the committed one, or the one in a producer's open transaction.
     /// Returns the previous value.
     pub(crate) fn set(

@@ -1,7 +1,8 @@
 //! The offsets of topics in the trash. They are stored by topic ID, in a record type that Apache Kafka
 //! and older releases skip, and do not keep their group from expiring.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use coordinator::RecordError;
 use wire::{Reader, Str, Uuid, Writer};
@@ -56,8 +57,37 @@ pub(crate) type TrashEntry<'a> = (&'a TrashKey, &'a TrashedOffset);
 #[derive(Debug, Default)]
 pub(crate) struct Trash {
     pub(crate) offsets: BTreeMap<TrashKey, TrashedOffset>,
-    /// Whether it is known that no offset has to move into or out of the trash.
-    pub(crate) is_reconciled: bool,
+    pub(crate) unchecked: Unchecked,
+}
+
+/// The offsets that may have to move into or out of the trash. All others are known to stay.
+#[derive(Debug, Default)]
+pub(crate) enum Unchecked {
+    /// After a load or a failed write, what has changed is not known.
+    #[default]
+    All,
+    /// The live offsets under these names, and those in the trash with these topic IDs.
+    Topics { names: BTreeSet<Str>, ids: BTreeSet<Uuid> },
+}
+
+impl Unchecked {
+    pub(crate) const NONE: Self = Self::Topics { names: BTreeSet::new(), ids: BTreeSet::new() };
+
+    pub(crate) fn is_empty(&self) -> bool {
+        matches!(self, Self::Topics { names, ids } if names.is_empty() && ids.is_empty())
+    }
+
+    pub(crate) fn add_name(&mut self, name: &Str) {
+        if let Self::Topics { names, .. } = self {
+            names.insert(name.clone());
+        }
+    }
+
+    pub(crate) fn add_id(&mut self, id: Uuid) {
+        if let Self::Topics { ids, .. } = self {
+            ids.insert(id);
+        }
+    }
 }
 
 impl Trash {
@@ -67,7 +97,7 @@ impl Trash {
         key: TrashKey,
         value: Option<TrashedOffset>,
     ) -> Option<TrashedOffset> {
-        self.is_reconciled = false;
+        self.unchecked.add_id(key.topic_id);
         match value {
             Some(value) => self.offsets.insert(key, value),
             None => self.offsets.remove(&key),
@@ -78,8 +108,32 @@ impl Trash {
     pub(crate) fn of_group(&self, group_id: &Str) -> Vec<TrashEntry<'_>> {
         let plain = self.offsets.range(TrashKey::first(None, group_id.clone())..);
         let plain = plain.take_while(|it| it.0.producer_id.is_none() && it.0.group_id == *group_id);
-        let transactional = self.offsets.range(TrashKey::first(Some(0), Str::new())..);
-        plain.chain(transactional.filter(|it| it.0.group_id == *group_id)).collect()
+        plain.chain(self.transactional().filter(|it| it.0.group_id == *group_id)).collect()
+    }
+
+    /// As [`of_group`](Self::of_group), without the committed offsets that are known to stay.
+    pub(crate) fn unchecked_of(&self, group_id: &Str) -> Vec<TrashEntry<'_>> {
+        let Unchecked::Topics { ids, .. } = &self.unchecked else { return self.of_group(group_id) };
+        let plain = ids.iter().flat_map(|&topic_id| {
+            let first = TrashKey { topic_id, ..TrashKey::first(None, group_id.clone()) };
+            let last = TrashKey { partition: i32::MAX, ..first.clone() };
+            self.offsets.range(first..=last)
+        });
+        plain.chain(self.transactional().filter(|it| it.0.group_id == *group_id)).collect()
+    }
+
+    /// The groups that have offsets here, some more than once. Visits one committed offset of each.
+    pub(crate) fn group_ids(&self) -> impl Iterator<Item = &Str> {
+        let keys = std::iter::successors(self.offsets.keys().next(), |key| {
+            let last =
+                TrashKey { topic_id: Uuid([u8::MAX; 16]), partition: i32::MAX, ..(*key).clone() };
+            Some(self.offsets.range((Bound::Excluded(last), Bound::Unbounded)).next()?.0)
+        });
+        keys.map(|key| &key.group_id)
+    }
+
+    fn transactional(&self) -> impl Iterator<Item = TrashEntry<'_>> {
+        self.offsets.range(TrashKey::first(Some(0), Str::new())..)
     }
 
     /// The offsets of a producer's open transaction.
