@@ -8,12 +8,12 @@ use crate::generated::extensions::{
     ActAs, ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
     DescribePrincipalsRequest, DescribePrincipalsResponse, DigestRequest, DigestResponse,
     ExportCredentialsRequest, ExportCredentialsResponse, Health, HoldRequest, HoldResponse,
-    ImportRequest, ImportResponse, ListTrashRequest, ListTrashResponse, PermissionsRequest,
-    PermissionsResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest, RefetchRequest,
-    RefetchResponse, Relay, ScramKeys, ServiceRequest, ServiceResponse, ShareHandoverRequest,
-    ShareHandoverResponse, ShareLocks, StageBranchRequest, StageBranchResponse,
-    StoreOutcomeRequest, StoreOutcomeResponse, TrashedRecordsRequest, TrashedRecordsResponse,
-    TruncateRequest, TruncateResponse,
+    ImportRequest, ImportResponse, ListTrashRequest, ListTrashResponse, NextRecordsRequest,
+    NextRecordsResponse, PermissionsRequest, PermissionsResponse, Ping, QueueProbe, QueueStats,
+    QueueStatsRequest, RefetchRequest, RefetchResponse, Relay, ScramKeys, ServiceRequest,
+    ServiceResponse, ShareHandoverRequest, ShareHandoverResponse, ShareLocks, StageBranchRequest,
+    StageBranchResponse, StoreOutcomeRequest, StoreOutcomeResponse, TrashedRecordsRequest,
+    TrashedRecordsResponse, TruncateRequest, TruncateResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 
@@ -155,6 +155,8 @@ pub mod tag {
     /// DescribeCluster: has queries commit and wait for a cut. The crate `job-status` defines the JSON.
     /// It requires Alter on the cluster.
     pub const BARRIER: u32 = 10_157;
+    /// A partition of ListOffsets: the offset and timestamp of the next record from some offsets.
+    pub const NEXT_RECORDS: u32 = 10_159;
     /// DescribeConfigs, empty: Ottla's client wants the sources that other clients get.
     pub const PUBLIC_SOURCES: u32 = 10_160;
     /// DescribeCluster: empty in a request. The response has the entries of the change history that
@@ -290,6 +292,7 @@ requests! {
     TRUNCATE TruncateRequest -> TruncateResponse;
     ARRIVALS ArrivalsRequest -> ArrivalsResponse;
     CHECK_REMOTE_LOG CheckRemoteLogRequest -> CheckRemoteLogResponse;
+    NEXT_RECORDS NextRecordsRequest -> NextRecordsResponse;
     DIGEST DigestRequest -> DigestResponse;
     REFETCH RefetchRequest -> RefetchResponse;
     SHARE_HANDOVER ShareHandoverRequest -> ShareHandoverResponse;

@@ -27,6 +27,7 @@ mod lifecycle;
 mod liveness;
 mod load;
 mod loggers;
+mod next_records;
 mod once;
 mod other_brokers;
 mod producer_ids;

@@ -42,6 +42,7 @@ mod support;
 mod tenants;
 mod terraform;
 mod tiered;
+mod time_lag;
 mod tls;
 mod tokens;
 mod transactions;

@@ -403,6 +403,28 @@ fn what_is_committed_is_seen_after_a_crash_that_left_the_high_watermark_at_the_e
 }
 
 #[test]
+fn the_next_record_is_none_of_an_aborted_or_open_transaction_and_no_marker() {
+    on_a_node(1, async |broker, user| {
+        let _node = start_with(&broker.start(), SETTINGS).await;
+        let env = user.start();
+        let cluster = client(&env);
+        create_topic(&cluster, "9223372036854775807").await;
+        let mut producer = Producer::begin(&cluster, &env).await.ok().expect("a producer");
+        // Each transaction has a record and a marker.
+        for commits in [true, false, false, true, false] {
+            assert!(transaction(&mut producer, &["a".to_owned()], commits).await.is_ok());
+        }
+        assert!(producer.send("left open").await.is_ok());
+        let response = crate::time_lag::ask(&cluster, TOPIC, &[0, 1, 2, 5, 6, 7, 10]).await;
+        let response = response.expect("a response");
+        let records: Vec<_> = response.records.iter().map(|it| (it.is_found, it.offset)).collect();
+        assert_eq!(records[..5], [(true, 0), (true, 6), (true, 6), (true, 6), (true, 6)]);
+        assert_eq!(records[5..], [(false, 10), (false, 10)]);
+        assert_eq!(crate::time_lag::lags(&cluster, &[7]).await, [client_core::lag::TimeLag::NONE]);
+    });
+}
+
+#[test]
 fn kafka_semantics_137_a_zombie_is_fenced_and_what_it_left_open_is_aborted() {
     on_a_node(1, async |broker, user| {
         let _node = start_with(&broker.start(), SETTINGS).await;

@@ -199,6 +199,8 @@ messages! {
     super::extensions::truncate_response::TruncateResponse,
     super::extensions::arrivals_request::ArrivalsRequest,
     super::extensions::arrivals_response::ArrivalsResponse,
+    super::extensions::next_records_request::NextRecordsRequest,
+    super::extensions::next_records_response::NextRecordsResponse,
     super::extensions::check_remote_log_request::CheckRemoteLogRequest,
     super::extensions::check_remote_log_response::CheckRemoteLogResponse,
     super::extensions::digest_request::DigestRequest,

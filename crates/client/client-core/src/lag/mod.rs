@@ -1,13 +1,14 @@
 //! Time lag: how long the oldest record that a group would get has waited.
 //!
-//! The console, the command line and the brokers' metrics all measure it here, with Kafka's own
-//! requests. A group would get what a `read_committed` consumer reads from its committed offset.
+//! The console, the command line and the brokers' metrics all measure it here, over Kafka's
+//! protocol. A group would get what a `read_committed` consumer reads from its committed offset.
 
 mod delays;
 mod groups;
 mod log_times;
 mod members;
 mod meter;
+mod next_records;
 mod search;
 
 use std::future::poll_fn;

@@ -1,15 +1,19 @@
 //! Finds the next record of each group at one leader.
+//!
+//! Ottla tells its offset and timestamp. From Apache Kafka and earlier releases it is fetched.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use parking_lot::Mutex;
 use sorting::CollectMap as _;
+use wire::extensions::NextRecordsResponse;
 use wire::messages::fetch_response::PartitionData;
 use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ApiKey, ErrorCode, Uuid};
 
 use super::log_times::LogTimes;
+use super::next_records;
 use crate::consumer::fetched::Fetched;
 use crate::{
     Admin, Cluster, ConsumerConfig, Error, Isolation, Partitions, TopicPartition, raw_fetch,
@@ -21,6 +25,8 @@ const BY_NAME: i16 = 12;
 const FIRST_BYTES: i32 = 4 << 10;
 const RESPONSE_BYTES_MAX: i32 = 1 << 20;
 const PARTITIONS_MAX: usize = 128;
+/// The offsets of one partition in one request for next records.
+const OFFSETS_MAX: usize = 8;
 /// After this many bytes, records that have just arrived are not read. That bounds the cost of the
 /// groups that keep up, whose offsets are new in every measurement.
 const RECENT_BYTES_MAX: usize = 1 << 20;
@@ -61,17 +67,96 @@ pub(super) struct LeaderSearch<'a> {
 impl LeaderSearch<'_> {
     pub(super) async fn run(mut self) -> Result<(), Error> {
         self.list_offsets().await?;
-        self.fetch_all().await?;
+        if !self.ask_leader().await? {
+            self.fetch_all().await?;
+        }
         self.estimate_denied().await
+    }
+
+    /// Has the leader find the records. Returns false if it cannot.
+    async fn ask_leader(&mut self) -> Result<bool, Error> {
+        let mut pending = self.searches(false);
+        let mut bytes_read = 0;
+        loop {
+            retain_affordable(&mut pending, bytes_read);
+            let mut round = Partitions::new();
+            for (at, searches) in pending.iter_mut().take(PARTITIONS_MAX) {
+                round.insert(
+                    at.clone(),
+                    searches.split_off(searches.len().saturating_sub(OFFSETS_MAX)),
+                );
+            }
+            if round.is_empty() {
+                return Ok(true);
+            }
+            let offsets_of =
+                |all: &[Search]| all.iter().map(|it| it.fetch_offset).collect::<Vec<_>>();
+            let offsets = round.iter().map(|(at, all)| (at.clone(), offsets_of(all))).collect_map();
+            let responses = next_records::request(self.cluster, self.leader, offsets).await?;
+            let Some(responses) = responses else { return Ok(false) };
+            let mut has_advanced = false;
+            for (at, searches) in &mut round {
+                let before = offsets_of(searches);
+                match responses.get(at) {
+                    Some(response) => {
+                        let bytes = usize::try_from(response.bytes_read).unwrap_or(0);
+                        bytes_read = bytes.saturating_add(bytes_read);
+                        self.advance(at, searches, response);
+                    }
+                    None => searches.clear(),
+                }
+                has_advanced |= offsets_of(searches) != before;
+            }
+            // Otherwise they wait for tiered storage, and the next measurement continues them.
+            if has_advanced {
+                for (at, searches) in round {
+                    pending.entry(at).or_default().splice(..0, searches);
+                }
+            }
+        }
+    }
+
+    /// Keeps what the leader has found, and removes the searches that have ended.
+    fn advance(
+        &mut self,
+        at: &TopicPartition,
+        searches: &mut Vec<Search>,
+        response: &NextRecordsResponse,
+    ) {
+        let now_ms = self.now_ms();
+        let Some(end) = self.limit_readable(at, response.last_stable_offset) else {
+            return searches.clear();
+        };
+        // An error is about the first offset without a result.
+        if response.error_code != 0 && response.records.len() < searches.len() {
+            searches.remove(response.records.len());
+        }
+        let mut logs = self.logs.lock();
+        let mut records = response.records.iter();
+        searches.retain_mut(|search| {
+            let Some(record) = records.next() else { return true };
+            let timestamp = record.is_found.then_some(record.timestamp);
+            if record.is_found || record.offset > search.fetch_offset {
+                log_of(&mut logs, at).add_read(search.from, record.offset, timestamp, now_ms);
+                search.fetch_offset = record.offset;
+            }
+            !record.is_found && search.fetch_offset < end
+        });
+    }
+
+    /// Ends a partition's readable offsets at its last stable offset, if known. Returns their end.
+    fn limit_readable(&mut self, at: &TopicPartition, last_stable_offset: i64) -> Option<i64> {
+        let readable = self.lookups.get_mut(at)?.readable.as_mut()?;
+        if last_stable_offset >= 0 {
+            readable.end = readable.end.min(last_stable_offset);
+        }
+        Some(readable.end)
     }
 
     async fn fetch_all(&mut self) -> Result<(), Error> {
         let (mut pending, mut bytes_read) = (self.searches(false), 0);
         loop {
-            pending.retain(|_, searches| {
-                searches.retain(|search| !search.is_recent || bytes_read < RECENT_BYTES_MAX);
-                !searches.is_empty()
-            });
+            retain_affordable(&mut pending, bytes_read);
             // A request can name a partition only once.
             let mut round = Vec::new();
             for (at, searches) in pending.iter_mut().take(PARTITIONS_MAX) {
@@ -218,10 +303,7 @@ impl LeaderSearch<'_> {
         if data.error_code != 0 {
             return None;
         }
-        let readable = self.lookups.get_mut(at)?.readable.as_mut()?;
-        if data.last_stable_offset >= 0 {
-            readable.end = readable.end.min(data.last_stable_offset);
-        }
+        let end = self.limit_readable(at, data.last_stable_offset)?;
         let (bytes, mut offset) = (raw_fetch::batches(&data), search.fetch_offset);
         let has_batch = records::batches(&bytes).next().is_some();
         if has_batch {
@@ -236,8 +318,16 @@ impl LeaderSearch<'_> {
                 return None;
             }
         }
-        (offset < readable.end).then_some(offset)
+        (offset < end).then_some(offset)
     }
+}
+
+/// Removes the searches for recent records once enough was read, and the partitions without searches.
+fn retain_affordable(pending: &mut Partitions<Vec<Search>>, bytes_read: usize) {
+    pending.retain(|_, searches| {
+        searches.retain(|search| !search.is_recent || bytes_read < RECENT_BYTES_MAX);
+        !searches.is_empty()
+    });
 }
 
 /// The geometric mean, with which bisection bounds the relative error.

@@ -17,6 +17,7 @@ use wire::offset_spec::DEBUGGING_CONSUMER;
 use wire::{ErrorCode, Str};
 
 use crate::error_map;
+use crate::next_records::NextRecords;
 use crate::once::{each_once, join_topics};
 use crate::request::Request;
 
@@ -44,6 +45,7 @@ pub(crate) async fn handle(
     let duplicates = duplicates(&message);
     let topics = message.topics.into_iter().filter(|topic| !topic.partitions.is_empty());
     let (mut responses, mut searches) = (Vec::new(), Vec::new());
+    let mut next_records = NextRecords::default();
     for mut topic in topics {
         each_once(&mut topic.partitions, |partition| partition.partition_index);
         let is_visible = request.may(Operation::Describe, Resource::Topic(&topic.name));
@@ -55,6 +57,10 @@ pub(crate) async fn handle(
                 Some(2..) => Err(ErrorCode::InvalidRequest),
                 _ => lister.list(&topic.name, partition),
             };
+            if matches!(listed, Ok(Listed::Now(_))) {
+                let position = (responses.len(), partitions.len());
+                next_records.add(&request.broker, &topic.name, partition, position);
+            }
             partitions.push(match listed {
                 Ok(Listed::Now(found)) => lister.respond(index, found),
                 Ok(search) => {
@@ -70,13 +76,31 @@ pub(crate) async fn handle(
             ..Default::default()
         });
     }
-    // The remote storage lookups run concurrently.
-    let timeout = u64::try_from(message.timeout_ms).ok().filter(|ms| *ms > 0);
-    let deadline = timeout.map(|ms| request.broker.env.now() + Duration::from_millis(ms));
+    await_searches(&lister, message.timeout_ms, searches, &mut responses).await;
+    if !next_records.is_empty() {
+        Box::pin(next_records.respond(&request.broker, &mut responses)).await;
+    }
+    let tags = message.unknown_tagged_fields.as_slice();
+    if let Some(tag) = tags.iter().find(|it| it.0 == LAST_SERVED) {
+        add_last_served(&request, &tag.1, &mut responses);
+    }
+    ListOffsetsResponse { topics: responses, ..ListOffsetsResponse::default() }
+}
+
+/// Waits for the lookups in remote storage, which run concurrently. Each has the positions of its
+/// topic and partition in `responses`.
+async fn await_searches(
+    lister: &Lister<'_>,
+    timeout_ms: i32,
+    searches: Vec<(usize, usize, Listed)>,
+    responses: &mut [ListOffsetsTopicResponse],
+) {
+    let timeout = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0);
+    let deadline = timeout.map(|ms| lister.request.broker.env.now() + Duration::from_millis(ms));
     for (topic, place, search) in searches {
         let expired = async {
             match deadline {
-                Some(deadline) => request.broker.env.sleep_until(deadline).await,
+                Some(deadline) => lister.request.broker.env.sleep_until(deadline).await,
                 None => std::future::pending().await,
             }
         };
@@ -90,11 +114,6 @@ pub(crate) async fn handle(
             () = expired => {}
         }
     }
-    let tags = message.unknown_tagged_fields.as_slice();
-    if let Some(tag) = tags.iter().find(|it| it.0 == LAST_SERVED) {
-        add_last_served(&request, &tag.1, &mut responses);
-    }
-    ListOffsetsResponse { topics: responses, ..ListOffsetsResponse::default() }
 }
 
 #[cold]

@@ -214,3 +214,23 @@ fn a_tenant_sees_few_settings_of_the_brokers_and_changes_none() {
         assert_eq!(BTreeSet::from(ids).len(), 3);
     });
 }
+
+#[test]
+fn next_records_are_told_only_to_who_may_describe_the_topic() {
+    with_tenants(AUTHORIZER, async |world| {
+        create(&world.user("acme/admin"), topic("t", 1)).await.expect("a topic");
+        let denied = Err(ErrorCode::TopicAuthorizationFailed.code());
+        let unknown = Err(ErrorCode::UnknownTopicOrPartition.code());
+        for (user, name, expected) in [
+            ("acme/admin", "t", Ok(1)),
+            ("acme/ann", "t", denied),
+            ("bob", "acme.t", denied),
+            ("globex/admin", "t", unknown),
+            ("globex/admin", "acme.t", unknown),
+        ] {
+            let response =
+                crate::time_lag::ask(world.user(user).cluster(), name.into(), &[0]).await;
+            assert_eq!(response.map(|it| it.records.len()), expected, "{user} {name}");
+        }
+    });
+}

@@ -30,6 +30,21 @@ fn kafka_semantics_230_records_are_read_from_both_tiers_also_after_a_crash() {
 }
 
 #[test]
+fn a_time_lag_is_found_in_both_tiers() {
+    on_cluster(1, &[], async |world| {
+        world.create(&[&[1]], &[("retention.ms", "-1"), ("segment.ms", "9999999999")]).await;
+        for number in 0..33 {
+            let mut batch = BatchBuilder::new(0);
+            batch.push_key_value(100 + number, None, Some(value(number).as_bytes()));
+            world.send(0, batch).await;
+        }
+        world.until_offset(EARLIEST_LOCAL, 30).await;
+        let lags = crate::time_lag::lags(&world.cluster, &[2, 17, 31]).await;
+        assert_eq!(lags, [102, 117, 131].map(client_core::lag::TimeLag::since));
+    });
+}
+
+#[test]
 fn kafka_semantics_233_offsets_are_found_in_both_tiers() {
     on_cluster(1, &[], async |world| {
         world.create(&[&[1]], &[("retention.ms", "-1"), ("segment.ms", "9999999999")]).await;

@@ -7220,6 +7220,35 @@ impl Filled for extensions::arrivals_response::ArrivalSpan {
     }
 }
 
+impl Filled for extensions::next_records_request::NextRecordsRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let offsets = f.array("offsets");
+        let unknown_tagged_fields = f.tags();
+        Self { offsets, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::next_records_response::NextRecordsResponse {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let last_stable_offset = f.i64("last_stable_offset");
+        let bytes_read = f.i64("bytes_read");
+        let records = f.structs::<extensions::next_records_response::NextRecord>("records", v);
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, last_stable_offset, bytes_read, records, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::next_records_response::NextRecord {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let is_found = f.bool("is_found");
+        let offset = f.i64("offset");
+        let timestamp = f.i64("timestamp");
+        let unknown_tagged_fields = f.tags();
+        Self { is_found, offset, timestamp, unknown_tagged_fields }
+    }
+}
+
 impl Filled for extensions::check_remote_log_request::CheckRemoteLogRequest {
     fn fill(f: &mut Fill, _v: i16) -> Self {
         let check_id = f.uuid("check_id");
@@ -9955,6 +9984,8 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::truncate_response::TruncateResponse>(),
     Case::of::<extensions::arrivals_request::ArrivalsRequest>(),
     Case::of::<extensions::arrivals_response::ArrivalsResponse>(),
+    Case::of::<extensions::next_records_request::NextRecordsRequest>(),
+    Case::of::<extensions::next_records_response::NextRecordsResponse>(),
     Case::of::<extensions::check_remote_log_request::CheckRemoteLogRequest>(),
     Case::of::<extensions::check_remote_log_response::CheckRemoteLogResponse>(),
     Case::of::<extensions::digest_request::DigestRequest>(),
