@@ -102,6 +102,8 @@ pub(super) struct Graph {
     pub(super) nodes: BTreeMap<NodeKey, Node>,
     pub(super) edges: BTreeMap<(NodeKey, NodeKey), Traffic>,
     pub(super) jobs: BTreeMap<health::Resource, NodeKey>,
+    /// The nodes of connectors and jobs, by kind and label.
+    pub(super) labelled: BTreeMap<(&'static str, String), NodeKey>,
 }
 
 fn id(column: Column, name: &str) -> String {
@@ -148,8 +150,12 @@ impl Graph {
         for group in snapshot.groups.iter().flatten() {
             graph.add_group(group);
         }
+        let mut halted = BTreeMap::new();
         for connector in connectors {
-            graph.add_connector(snapshot, connector);
+            halted.extend(graph.add_connector(snapshot, connector));
+        }
+        for ((from, to), edge) in &mut graph.edges {
+            edge.state = halted.get(from).or_else(|| halted.get(to)).copied().unwrap_or(edge.state);
         }
         graph
     }
@@ -236,8 +242,13 @@ impl Graph {
         node.details.status = is_idle.then(|| "No active members".to_owned());
     }
 
-    /// A connector is shown with its configured topics even if it has never moved a record.
-    fn add_connector(&mut self, snapshot: &ClusterSnapshot, connector: &Connector) {
+    /// A connector is shown with its configured topics even if it has never moved a record. Returns
+    /// its node and the state of its edges, if it has failed or was paused or stopped.
+    fn add_connector(
+        &mut self,
+        snapshot: &ClusterSnapshot,
+        connector: &Connector,
+    ) -> Option<(NodeKey, State)> {
         let key = match &connector.group {
             Some(group) => (Column::Reader, group.clone()),
             None => (Column::Writer, source_name(&connector.name)),
@@ -254,8 +265,10 @@ impl Graph {
                     (node.lag + lag, node.lag_is_estimate || lag > 0);
             }
         }
+        let kind = if connector.group.is_some() { "sink" } else { "source" };
+        self.labelled.insert((kind, connector.name.clone()), key.clone());
         let node = self.node(&key);
-        node.kind = if connector.group.is_some() { "sink" } else { "source" };
+        node.kind = kind;
         node.label.clone_from(&connector.name);
         node.link = format!("/connectors/{}", encode(&connector.name));
         node.details.group.clone_from(&connector.group);
@@ -270,13 +283,10 @@ impl Graph {
             _ if failures > 0 => (State::Bad, "Failed".to_owned()),
             "PAUSED" => (State::Idle, "Paused".to_owned()),
             "STOPPED" => (State::Idle, "Stopped".to_owned()),
-            _ => return,
+            _ => return None,
         };
         (node.state, node.details.status) = (state, Some(status));
-        for (_, edge) in self.edges.iter_mut().filter(|((from, to), _)| *from == key || *to == key)
-        {
-            edge.state = state;
-        }
+        Some((key, state))
     }
 }
 

@@ -43,9 +43,8 @@ impl Graph {
     pub(super) fn add_job(&mut self, job: &JobStatus, tenant: Option<&str>) {
         let (kind, link) = appearance(job);
         let label = tenant.map_or_else(|| job.name.clone(), |it| format!("{it}/{}", job.name));
-        let drawn = self.nodes.iter().find(|(_, node)| node.kind == kind && node.label == label);
-        let key = match (drawn, job.group(), kind) {
-            (Some((key, _)), ..) => key.clone(),
+        let key = match (self.drawn(kind, &label), job.group(), kind) {
+            (Some(key), ..) => key.clone(),
             (_, Some(group), _) => (Column::Reader, group.to_owned()),
             (.., "source") => (Column::Writer, source_name(&label)),
             (.., "link") => (Column::Writer, format!("link {label}")),
@@ -57,6 +56,7 @@ impl Graph {
             name: job.name.clone(),
         };
         self.jobs.insert(resource, key.clone());
+        self.labelled.insert((kind, label.clone()), key.clone());
         // An edge from every topic would hide the pipelines.
         if kind != "backup" {
             self.add_job_edges(job, &key);
@@ -87,6 +87,14 @@ impl Graph {
         node.details.error = job.reason.clone().filter(|_| job.state.is_problem());
     }
 
+    /// The node with this kind and label: that of a connector, of an earlier job, or of a group.
+    fn drawn(&self, kind: &'static str, label: &str) -> Option<&NodeKey> {
+        let of_group = (Column::Reader, label.to_owned());
+        let key = self.labelled.get(&(kind, label.to_owned())).unwrap_or(&of_group);
+        let (key, node) = self.nodes.get_key_value(key)?;
+        (node.kind == kind && node.label == label).then_some(key)
+    }
+
     fn add_job_edges(&mut self, job: &JobStatus, key: &NodeKey) {
         let topics = |all: &[Endpoint]| -> Vec<NodeKey> {
             all.iter().filter_map(|it| self.topic(it.topic()?)).collect()
@@ -96,7 +104,8 @@ impl Graph {
         // A reader writes through a producer that is a part of it.
         if key.0 == Column::Reader && !written.is_empty() {
             let part_of = Some(self.node(key).id.clone());
-            let own = self.nodes.iter().find(|(_, node)| node.details.part_of == part_of);
+            let mut writers = self.nodes.iter().take_while(|(key, _)| key.0 == Column::Writer);
+            let own = writers.find(|(_, node)| node.details.part_of == part_of);
             writer = own.map_or(writer, |(key, _)| key.clone());
             self.node(&writer).details.part_of = part_of;
         }
