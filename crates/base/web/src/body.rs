@@ -81,7 +81,8 @@ impl BodyStream {
         self.held = Some(Box::new(value));
     }
 
-    pub(crate) fn is_aborted(&self) -> bool {
+    /// Whether the body has ended because it was cut off.
+    pub fn is_aborted(&self) -> bool {
         matches!(self.source, Source::Aborted)
     }
 

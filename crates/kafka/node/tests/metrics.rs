@@ -73,6 +73,36 @@ fn without_anonymous_names_only_totals_are_shown() {
 }
 
 #[test]
+fn the_page_is_compressed_for_a_scraper_that_accepts_gzip() {
+    on_a_node(1, async |broker, _| {
+        let env = broker.start();
+        let _node = start_with(&env, &[]).await;
+        // The page has several pieces.
+        crate::support::create_with(&client(&env), TOPIC, 400, 1, &[]).await;
+        let (_, plain) = get(&env, "/metrics").await;
+        for (accepted, is_compressed) in [
+            ("gzip", true),
+            ("br, GZIP ; q=0.5", true),
+            ("gzip;q=0", false),
+            ("identity, zstd", false),
+        ] {
+            let header = format!("Accept-Encoding: {accepted}\r\n");
+            let address = ADDRESS.parse().expect("an address");
+            let (head, body) = http::get_with(&env, address, "/metrics", &header).await;
+            assert_eq!(head.contains("content-encoding: gzip"), is_compressed, "{accepted}");
+            let page = if is_compressed {
+                assert!(body.len() * 5 < plain.len(), "{} of {}", body.len(), plain.len());
+                std::io::read_to_string(flate2::read::GzDecoder::new(&body[..])).expect("gzip")
+            } else {
+                String::from_utf8(body).expect("text")
+            };
+            let decoded = samples(&page);
+            assert!(samples(&plain).keys().all(|name| decoded.contains_key(name)));
+        }
+    });
+}
+
+#[test]
 fn what_goes_through_a_topic_is_told() {
     on_a_node(1, async |broker, user| {
         let (env, user) = (broker.start(), user.start());
@@ -322,6 +352,8 @@ fn groups_are_behind_in_records_and_in_time() {
         }
         produce_at(&cluster, &[now]).await;
         assert_eq!(told(4).await, (Some(2.0), Some(1_000.0)));
+        let bytes_out = "kafka_server_brokertopicmetrics_bytesout_total{topic=\"t\"}";
+        assert_eq!(metric_sum(&env, bytes_out).await, 0, "no record is downloaded");
         node.stop().await;
     });
 }

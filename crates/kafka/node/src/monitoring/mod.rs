@@ -8,6 +8,7 @@ mod cluster;
 mod control;
 mod encryption;
 mod groups;
+mod gzip;
 mod health;
 mod jmx;
 mod logs;

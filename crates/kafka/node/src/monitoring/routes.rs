@@ -19,8 +19,8 @@ use super::phase::State;
 use super::services::{self, PendingMetrics};
 use super::sources::Sources;
 use super::{
-    cluster, groups, health, logs, network, partitions, process, quorum, quotas, requests, tenants,
-    tiered, topics,
+    cluster, groups, gzip, health, logs, network, partitions, process, quorum, quotas, requests,
+    tenants, tiered, topics,
 };
 use crate::progress::Progress;
 
@@ -77,10 +77,8 @@ impl MetricsPort {
         let make = move |sender| write(port, Page::new(sender, names, rules));
         Response::new(200, EXPOSITION, BodyStream::made_by(make))
     }
-}
 
-impl Handler for MetricsPort {
-    fn answer_from(&self, client: SocketAddr, request: Request) -> Answering {
+    fn answer_with_login(&self, client: SocketAddr, request: Request) -> Answering {
         let logs_in = request.method == web::Method::GET
             && request.path == "/metrics"
             && request.headers.contains_key(web::header::AUTHORIZATION);
@@ -101,6 +99,14 @@ impl Handler for MetricsPort {
             Some(logins) => logins.answer_from(client, request),
             None => self.answer(request),
         }
+    }
+}
+
+impl Handler for MetricsPort {
+    fn answer_from(&self, client: SocketAddr, request: Request) -> Answering {
+        let accepts_gzip = gzip::is_accepted(&request.headers);
+        let answering = self.answer_with_login(client, request);
+        if accepts_gzip { Box::pin(async { gzip::compress(answering.await) }) } else { answering }
     }
 
     fn answer(&self, request: Request) -> Answering {

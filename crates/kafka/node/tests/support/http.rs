@@ -7,9 +7,22 @@ use env::Env;
 
 /// What a page answers: its status and its body.
 pub(crate) async fn get(env: &Env, address: SocketAddr, path: &str) -> (u16, String) {
+    let (head, body) = get_with(env, address, path, "").await;
+    let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
+    (status, String::from_utf8(body).expect("text"))
+}
+
+/// The head in lower case and the body of the answer to a request with further header lines.
+pub(crate) async fn get_with(
+    env: &Env,
+    address: SocketAddr,
+    path: &str,
+    headers: &str,
+) -> (String, Vec<u8>) {
     let socket = env.network().connect(address).await.expect("a connection");
     let (mut reader, mut writer) = socket.split();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n");
+    let request =
+        format!("GET {path} HTTP/1.1\r\nHost: node\r\n{headers}Connection: close\r\n\r\n");
     writer.write_all(request.as_bytes()).await.expect("room for a request");
     let mut answer = BytesMut::new();
     loop {
@@ -18,19 +31,24 @@ pub(crate) async fn get(env: &Env, address: SocketAddr, path: &str) -> (u16, Str
             break;
         }
     }
-    let answer = String::from_utf8(answer.to_vec()).expect("text");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-    let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
-    let is_chunked = head.to_ascii_lowercase().contains("transfer-encoding: chunked");
-    (status, if is_chunked { unchunk(body) } else { body.to_owned() })
+    let (head, body) = split(&answer, b"\r\n\r\n").expect("a head");
+    let head = head.to_ascii_lowercase();
+    let is_chunked = head.contains("transfer-encoding: chunked");
+    (head, if is_chunked { unchunk(body) } else { body.to_vec() })
 }
 
-fn unchunk(mut body: &str) -> String {
-    let mut text = String::new();
-    while let Some((size, rest)) = body.split_once("\r\n") {
+/// The text before the first `separator`, and the bytes after it.
+fn split<'a>(bytes: &'a [u8], separator: &[u8]) -> Option<(&'a str, &'a [u8])> {
+    let at = bytes.windows(separator.len()).position(|it| it == separator)?;
+    Some((str::from_utf8(&bytes[..at]).expect("text"), &bytes[at + separator.len()..]))
+}
+
+fn unchunk(mut body: &[u8]) -> Vec<u8> {
+    let mut whole = Vec::new();
+    while let Some((size, rest)) = split(body, b"\r\n") {
         let size = usize::from_str_radix(size, 16).expect("a size");
-        text.push_str(&rest[..size]);
-        body = rest[size..].strip_prefix("\r\n").expect("the end of a chunk");
+        whole.extend(&rest[..size]);
+        body = rest[size..].strip_prefix(b"\r\n").expect("the end of a chunk");
     }
-    text
+    whole
 }
