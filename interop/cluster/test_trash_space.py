@@ -111,6 +111,10 @@ class TestSpace:
         _, _, deletion = blocks("A disk is full")
         six = SixBrokers(directory, stack)
         with six.orders.load():
+            six.fill(0.83)
+            assert "the trash may keep clicks for only an hour" in run(six.cluster, *deletion.split()[1:])
+            six.cluster.ottla("trash", "restore", "clicks")
+            six.clicks.wait_until_in_sync()
             six.fill(0.93)
             assert "the deletion of clicks may be final" in run(six.cluster, *deletion.split()[1:])
             six.wait_for_space(0.2, EVICTION_SECONDS)

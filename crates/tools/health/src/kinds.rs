@@ -129,7 +129,7 @@ kinds! {
         rules ["LogDirectoryAlmostFull", "DiskAlmostFull"] by "logDirectory",
         "The disk of {} is almost full",
         "Shorten the retention of the largest topics, or add disk space. The trash gives up its \
-         space by itself while over 90 % is used; ottla trash erase frees the rest.";
+         space by itself until 11 % is free; ottla trash erase frees the rest.";
     TieredStoreRefused: Error in "storage" after 0, rules ["TieredStoreRefused"] by "",
         "A broker cannot use the store of tiered storage",
         "See the broker's log.";

@@ -20,6 +20,8 @@ pub struct DeletionForecast {
     pub too_many: BTreeSet<Str>,
     /// The other topics for which some broker lacks the disk space.
     pub too_large: BTreeSet<Str>,
+    /// The remaining topics that some broker would keep only for an hour.
+    pub short_lived: BTreeSet<Str>,
     /// How many topics would be evicted from the trash.
     pub displaced_count: usize,
     /// Those of them that the client may describe.
@@ -41,6 +43,7 @@ impl Admin {
             for response in responses {
                 forecast.too_many.extend(response.too_many);
                 forecast.too_large.extend(response.too_large);
+                forecast.short_lived.extend(response.short_lived);
                 // The brokers agree, unless one has older metadata or an older release.
                 let displaced_count = usize::try_from(response.displaced_count).unwrap_or(0);
                 if displaced_count > forecast.displaced_count {
@@ -49,6 +52,9 @@ impl Admin {
                 }
             }
             forecast.too_large.retain(|name| !forecast.too_many.contains(name));
+            forecast.short_lived.retain(|name| {
+                !forecast.too_many.contains(name) && !forecast.too_large.contains(name)
+            });
             Ok(forecast)
         })
     }
@@ -73,6 +79,12 @@ impl DeletionForecast {
                 "the deletion of {} may be final: a broker's disk is almost full, or its trash is \
                  limited by trash.max.disk.percent",
                 abridged(&mut self.too_large.iter(), self.too_large.len())
+            ));
+        }
+        if !self.short_lived.is_empty() {
+            warnings.push(format!(
+                "the trash may keep {} for only an hour: a broker's disk is over 80% full",
+                abridged(&mut self.short_lived.iter(), self.short_lived.len())
             ));
         }
         if self.displaced_count > 0 {

@@ -33,7 +33,7 @@ pub(super) async fn add(
     } else {
         let topics = described(request, message.topics);
         add_forecast(request, &topics, &mut list);
-        list.too_large = too_large(request, topics).await;
+        list = check_space(request, topics, list).await;
     }
     for (tag, value) in list.to_tags().unwrap_or_default().as_slice() {
         response.unknown_tagged_fields.push(*tag, value.clone());
@@ -110,13 +110,24 @@ fn add_forecast(request: &Request, topics: &[(Str, Arc<Topic>)], list: &mut List
     list.displaced_count = count as i32;
 }
 
-async fn too_large(request: &Request, mut topics: Vec<(Str, Arc<Topic>)>) -> Vec<Str> {
+/// Adds the topics that this broker's disks would not keep, or not for long.
+async fn check_space(
+    request: &Request,
+    topics: Vec<(Str, Arc<Topic>)>,
+    mut list: ListTrashResponse,
+) -> ListTrashResponse {
     let replicas = Arc::clone(&request.broker.replicas);
-    let check = move || -> Vec<Str> {
-        topics.retain(|(_, topic)| {
-            topic.partition_count() > TRASH_PARTITIONS_MAX || !replicas.fits_in_trash(&topic.name)
-        });
-        topics.into_iter().map(|it| it.0).collect()
+    let check = move || {
+        for (name, topic) in topics {
+            if topic.partition_count() > TRASH_PARTITIONS_MAX
+                || !replicas.fits_in_trash(&topic.name)
+            {
+                list.too_large.push(name);
+            } else if replicas.is_brief_in_trash(&topic.name) {
+                list.short_lived.push(name);
+            }
+        }
+        list
     };
     request.broker.env.blocking(check).await
 }

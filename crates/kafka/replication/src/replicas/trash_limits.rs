@@ -16,12 +16,22 @@ impl Replicas {
     /// Whether this broker's replicas of a topic would stay in the trash. Blocks on disk I/O.
     pub fn fits_in_trash(&self, topic: &str) -> bool {
         let percent = self.directory_settings().trash_max_disk_percent;
+        self.bytes_by_dir(topic).into_iter().all(|(dir, bytes)| dir.trash_fits(bytes, percent))
+    }
+
+    /// Whether one of them would stay for an hour at most. Blocks on disk I/O.
+    pub fn is_brief_in_trash(&self, topic: &str) -> bool {
+        self.bytes_by_dir(topic).into_iter().any(|(dir, bytes)| dir.trash_is_brief(bytes))
+    }
+
+    /// The log directories that have records of a topic, with their bytes.
+    fn bytes_by_dir(&self, topic: &str) -> Vec<(&LogDir, u64)> {
         let slots = self.slots_of(topic).map(|it| it.1).unwrap_or_default();
-        self.dirs().dirs().iter().all(|dir| {
+        let sizes = self.dirs().dirs().iter().map(|dir| {
             let here = slots.iter().filter_map(|it| it.online()).filter(|it| it.dir().is(dir));
-            let bytes: u64 = here.map(|it| it.lock().log.size()).sum();
-            bytes == 0 || dir.trash_fits(bytes, percent)
-        })
+            (dir, here.map(|it| it.lock().log.size()).sum::<u64>())
+        });
+        sizes.filter(|(_, bytes)| *bytes > 0).collect()
     }
 
     /// Whether [`Self::check_trash_space`] may have work.

@@ -26,7 +26,7 @@ const KEPT_MAX: u64 = 1 << 30;
 /// The size of the test file.
 const PROBE_BYTES: usize = 4096;
 const MORE_ROOM: &str = "Lower retention.ms or set retention.bytes on large topics, or add a \
-     disk. A running node evicts its trash while over 90% is used. Writes are rejected below log.dirs.min.free.bytes.";
+     disk. A running node evicts its trash until 11% is free. Writes are rejected below log.dirs.min.free.bytes.";
 /// File systems in memory, or on which a log is not safe.
 const UNFIT: &[(&str, &str)] = &[
     ("tmpfs", "is in memory: all records are lost on reboot"),

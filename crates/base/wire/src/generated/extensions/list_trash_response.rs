@@ -14,6 +14,7 @@ pub struct ListTrashResponse {
     pub too_many: Vec<Str>,
     pub displaced: Vec<Str>,
     pub displaced_count: i32,
+    pub short_lived: Vec<Str>,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -34,6 +35,7 @@ impl ListTrashResponse {
         let mut too_many = Vec::new();
         let mut displaced = Vec::new();
         let mut displaced_count = 0;
+        let mut short_lived = Vec::new();
         let mut unknown_tagged_fields = TaggedFields::new();
         for _ in 0..r.tag_count()? {
             let (tag, end) = r.tag()?;
@@ -41,6 +43,7 @@ impl ListTrashResponse {
                 10 => too_many = r.array(true)?,
                 11 => displaced = r.array(true)?,
                 12 => displaced_count = r.i32()?,
+                13 => short_lived = r.array(true)?,
                 _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
             }
             r.end_tag(tag, end)?;
@@ -52,6 +55,7 @@ impl ListTrashResponse {
             too_many,
             displaced,
             displaced_count,
+            short_lived,
             unknown_tagged_fields,
         })
     }
@@ -80,6 +84,11 @@ impl ListTrashResponse {
         if self.displaced_count != 0 {
             w.tag(&mut tags, 12, &self.unknown_tagged_fields)?;
             w.i32(self.displaced_count);
+            w.end_tag(&tags);
+        }
+        if !self.short_lived.is_empty() {
+            w.tag(&mut tags, 13, &self.unknown_tagged_fields)?;
+            w.array(&self.short_lived, true)?;
             w.end_tag(&tags);
         }
         w.end_tags(tags, &self.unknown_tagged_fields);

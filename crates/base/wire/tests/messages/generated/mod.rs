@@ -7402,6 +7402,8 @@ impl Filled for extensions::list_trash_response::ListTrashResponse {
         let displaced = if f.present("displaced") { f.array("displaced") } else { Vec::new() };
         let displaced_count =
             if f.present("displaced_count") { f.i32("displaced_count") } else { 0 };
+        let short_lived =
+            if f.present("short_lived") { f.array("short_lived") } else { Vec::new() };
         let unknown_tagged_fields = f.tags();
         Self {
             retention_ms,
@@ -7410,6 +7412,7 @@ impl Filled for extensions::list_trash_response::ListTrashResponse {
             too_many,
             displaced,
             displaced_count,
+            short_lived,
             unknown_tagged_fields,
         }
     }

@@ -65,6 +65,12 @@ impl LogDir {
         space.is_ok_and(|space| space.free < share(space.total, WARNING_FREE_PERCENT))
     }
 
+    /// Whether live logs of this size would stay in the trash for an hour at most. Blocks on disk I/O.
+    pub fn trash_is_brief(&self, bytes: u64) -> bool {
+        let Ok(space) = self.files().space(self.path()) else { return false };
+        bytes > allowance(space, self.trash_bytes().saturating_add(bytes), MARGIN_FREE_PERCENT)
+    }
+
     /// Whether live logs of this size would stay in the trash after their deletion, if it may use
     /// `max_percent` of the disk. Blocks on disk I/O.
     pub fn trash_fits(&self, bytes: u64, max_percent: u64) -> bool {
