@@ -114,7 +114,7 @@ groups:
       - alert: LogDirectoryAlmostFull
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DiskAlmostFull"}), "logDirectory", "$1", "subject", "[0-9]+:(.*)") or on (type) max by (type) (ottla_problems{type="DiskAlmostFull"}) > 0
         labels: {severity: warning}
-        annotations: {summary: "The disk of {{ $labels.subject }} is almost full", description: "Shorten the retention of the largest topics, or add disk space. The trash gives up its space by itself while over 90 % is used; ottla trash erase frees the rest."}
+        annotations: {summary: "The disk of {{ $labels.subject }} is almost full", description: "Shorten the retention of the largest topics, or add disk space. The trash gives up its space by itself until 11 % is free; ottla trash erase frees the rest."}
       - alert: TieredStoreRefused
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="TieredStoreRefused"}) or on (type) max by (type) (ottla_problems{type="TieredStoreRefused"}) > 0
         labels: {severity: critical}
