@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use change_history::{Change, Entry, Target};
 use sorting::SharedSort as _;
+use system_topics::appending;
 
 use crate::current::Current;
 use crate::{retention, topics};
@@ -47,6 +48,13 @@ pub(crate) fn is_of_caller(entry: &Entry) -> bool {
 
 fn is_value(change: &Change) -> bool {
     !matches!(change.target, Target::Topic(_) | Target::Records { .. })
+}
+
+/// The IDs of the newer topics that `--append` has taken over. Their records are in the older ones, so
+/// their deletion is nothing to undo.
+fn appended_topics(entries: &[Entry]) -> BTreeSet<&String> {
+    let topics = entries.iter().flat_map(|it| &it.changes).filter_map(|it| it.target.topic());
+    topics.filter(|it| it.name.ends_with(appending::NEW)).map(|it| &it.id).collect()
 }
 
 impl<'a> Accident<'a> {
@@ -111,6 +119,8 @@ impl<'a> Accident<'a> {
                 accident.topics.push(change);
             }
         }
+        let appended = appended_topics(&history[first..]);
+        accident.topics.retain(|it| it.target.topic().is_none_or(|it| !appended.contains(&it.id)));
         // Of two deleted topics of one name, the older gets it back.
         accident.topics.reverse();
         accident

@@ -86,7 +86,7 @@ pub(crate) async fn plan(
         plan.actions.push(Step::RestoreRecords(Restore::Deleted(deleted)));
     }
     if corrects_setting
-        && starts.is_empty()
+        && !plan.is_period
         && expired.iter().any(|it| it.0.is_shorter)
         && expired.iter().all(|it| it.1.is_empty())
     {

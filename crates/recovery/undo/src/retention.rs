@@ -60,6 +60,10 @@ pub(crate) fn shortens(change: &Change, current: &Current) -> bool {
     is_shorter(&change.target, change.new.as_deref(), change.old.as_deref(), current)
 }
 
+pub(crate) fn lengthens(change: &Change, current: &Current) -> bool {
+    is_shorter(&change.target, change.old.as_deref(), change.new.as_deref(), current)
+}
+
 /// The entry with a shorter retention that the one at `at` has corrected, if the records that it
 /// removed are still to be restored.
 pub(crate) async fn corrected_typo(
@@ -68,10 +72,8 @@ pub(crate) async fn corrected_typo(
     at: usize,
     current: &Current,
 ) -> Result<Option<usize>, Error> {
-    for Change { target, old, new, .. } in &history[at].changes {
-        if !is_shorter(target, old.as_deref(), new.as_deref(), current)
-            || target.topic().is_some_and(|it| !current.has(it))
-        {
+    for change @ Change { target, new, .. } in &history[at].changes {
+        if !lengthens(change, current) || target.topic().is_some_and(|it| !current.has(it)) {
             continue;
         }
         for (nth, entry) in history[..at].iter().enumerate().rev() {

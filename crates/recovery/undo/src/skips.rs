@@ -46,7 +46,7 @@ impl<'a> Skip<'a> {
         Some(Self { change, end_offset: change.skipped_to?, offset: number(change.old.as_ref())? })
     }
 
-    fn is_caused_by(&self, removal: &Change) -> bool {
+    fn is_caused_by(&self, removal: &Change, current: &Current) -> bool {
         let Target::Offset { topic, partition, .. } = &self.change.target else { return false };
         match &removal.target {
             Target::Records { topic: purged, partition: index } => {
@@ -54,20 +54,26 @@ impl<'a> Skip<'a> {
                     && index == partition
                     && Some(self.offset) < number(removal.new.as_ref())
             }
-            target => retention::applies_to(target, topic),
+            target => {
+                retention::applies_to(target, topic) && !retention::lengthens(removal, current)
+            }
         }
     }
 }
 
 /// The skips that followed the accident's removals, unless the group has been set back since.
-fn find<'a>(history: &'a [Entry], accident: &Accident<'_>) -> BTreeMap<&'a Target, Skip<'a>> {
+fn find<'a>(
+    history: &'a [Entry],
+    accident: &Accident<'_>,
+    current: &Current,
+) -> BTreeMap<&'a Target, Skip<'a>> {
     let mut skips = BTreeMap::<&Target, Skip<'_>>::new();
     for entry in history {
         for change in &entry.changes {
             if let Some(skip) = Skip::of(change) {
                 let earlier = accident.entries.iter();
                 let earlier = earlier.filter(|it| it.time_ms <= entry.time_ms + TIME_TOLERANCE_MS);
-                if earlier.flat_map(|it| &it.changes).any(|it| skip.is_caused_by(it)) {
+                if earlier.flat_map(|it| &it.changes).any(|it| skip.is_caused_by(it, current)) {
                     skips.entry(&change.target).or_insert(skip);
                 }
             } else if skips
@@ -90,7 +96,7 @@ pub(crate) async fn plan(
     current: &mut Current,
     plan: &mut Plan,
 ) -> Result<(), Error> {
-    let mut skips = find(history, accident);
+    let mut skips = find(history, accident, current);
     skips.retain(|target, _| target.topic().is_some_and(|it| current.has(it)));
     current.read_offsets(admin, skips.values().map(|it| it.change).collect()).await?;
     for (target, Skip { change, offset, end_offset }) in skips {

@@ -81,6 +81,7 @@ pub(crate) async fn plan(
                 {
                     let conflict = admin.append_conflict(old).await?;
                     plan.conflicts.extend(conflict);
+                    current.add_restored(&topic.id, Str::copy_from(old));
                     let step = Step::AppendTo(id, Str::copy_from(old));
                     plan.add(format!("finish the interrupted append to topic {old}"), step);
                 } else {

@@ -10,7 +10,8 @@ use web::Method;
 use wire::Str;
 
 use super::history::{
-    SECOND, client, create, http, login, on_one_node, plan_of_last, run, set, span, summaries,
+    SECOND, TRANSACTIONS, client, create, http, login, on_one_node, plan_of_last, run, set, span,
+    summaries,
 };
 use super::permissions::super_user;
 use super::tenants::with_tenants;
@@ -27,6 +28,13 @@ async fn plan_of_period(admin: &Admin) -> Plan {
 
 async fn delete(admin: &Admin, name: &'static str) {
     admin.delete_topics(&[name.into()]).await.unwrap().remove(0).1.unwrap();
+}
+
+async fn write_keyed(admin: &Admin, topic: &'static str) {
+    let producer = Producer::new(admin.cluster(), ProducerConfig::default());
+    let key = Some(b"key".to_vec().into());
+    let record = ProducerRecord { topic: topic.into(), key, ..ProducerRecord::default() };
+    producer.send(record).await.unwrap().settled().await.unwrap();
 }
 
 async fn purge(admin: &Admin, offset: i64) {
@@ -109,6 +117,45 @@ fn a_name_in_use_keeps_only_its_own_topic_in_the_trash() {
         run(&world, &format!("undo --since {} --force --execute", plan.change.id)).await;
         assert_eq!(span(&admin).await, (0, 3));
         assert_eq!(admin.list_trash().await.unwrap().topics[0].name.as_str(), "taken");
+    });
+}
+
+#[test]
+fn a_repeated_period_does_not_append_again() {
+    on_one_node(&TRANSACTIONS, async |world, admin| {
+        run(&world, "record write t a b c").await;
+        begin_period(&world).await;
+        delete(&admin, "t").await;
+        let id = plan_of_last(&admin).await.change.id;
+        create(&admin, "t").await;
+        run(&world, "record write t d").await;
+        for _ in 0..2 {
+            run(&world, &format!("undo --since {id} --append --execute")).await;
+            // The appended record has a transaction marker.
+            assert_eq!(span(&admin).await, (0, 5));
+        }
+    });
+}
+
+#[test]
+fn a_period_keeps_new_sql_tables_with_rows_and_restores_dropped_ones() {
+    on_one_node(&TRANSACTIONS, async |world, admin| {
+        let sql = async |text: &str| {
+            let body = json!({"ksql": text, "postgresZone": "UTC"}).to_string();
+            http(&world, "sql", Method::POST, "/ksql", &body).await
+        };
+        sql("CREATE TABLE stock (item text PRIMARY KEY)").await;
+        sql("CREATE VIEW v AS SELECT item FROM stock").await;
+        begin_period(&world).await;
+        sql("DROP VIEW v").await;
+        sql("DROP TABLE stock").await;
+        sql("CREATE TABLE filled (item text PRIMARY KEY)").await;
+        write_keyed(&admin, "filled").await;
+        let plan = plan_of_period(&admin).await;
+        assert!(has(&plan.notes, "table filled stays"), "{plan:?}");
+        run(&world, "undo --since 1m --execute").await;
+        sql("DROP VIEW v").await;
+        sql("DROP TABLE filled").await;
     });
 }
 
@@ -252,6 +299,9 @@ fn a_group_that_skipped_removed_records_is_named_and_set_back() {
             assert_eq!(json!(plan.skipped), skipped);
             run(&world, "undo --execute").await;
             assert_eq!(offset_of(&admin, "behind").await, 6);
+            if is_by_retention {
+                assert!(plan_of_last(&admin).await.skipped.is_empty(), "the undo removed nothing");
+            }
 
             let path = format!("/api/changes/{}/undo", plan.change.id);
             assert_eq!(http(&world, "console", Method::GET, &path, "").await["skipped"], skipped);
@@ -269,9 +319,7 @@ fn a_skip_is_shown_only_to_who_may_describe_the_group() {
     with_tenants(async |world| {
         let root = Admin::new(&super_user(&world.env));
         create(&root, "t").await;
-        let producer = Producer::new(root.cluster(), ProducerConfig::default());
-        let record = ProducerRecord { topic: "t".into(), ..ProducerRecord::default() };
-        producer.send(record).await.unwrap().settled().await.unwrap();
+        write_keyed(&root, "t").await;
         commit(&root, "g", 0, 0).await;
         purge(&root, 1).await;
         let options =
