@@ -65,6 +65,7 @@ pub use log::retention::{Expired, newest_segments};
 pub use log::scrub::{Scrubbed, Scrubbing};
 pub use log::tiered::{LocalSegment, TieredState};
 pub use log::trash_chain::{PinnedSegments, Restorable};
+pub use log::trash_retention::LiveLog;
 pub use log::trashed_segment::{TrashJob, TrashedSegment};
 pub use names::{
     ReplicaDirName, ReplicaKind, SegmentFile, SegmentFileName, SegmentFileStage, TopicPartition,

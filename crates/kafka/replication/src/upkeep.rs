@@ -63,7 +63,7 @@ impl Replicas {
                 freeing = after(LOW_SPACE);
                 self.in_background(Self::free_space).await;
             }
-            if trimming <= now && self.has_trash() {
+            if self.must_check_trash_space(trimming <= now) {
                 trimming = after(LOW_SPACE);
                 self.in_background(Self::check_trash_space).await;
             }

@@ -259,7 +259,13 @@ impl Admin {
                     }
                 }
             }
-            let mut losses = new_losses(shown, &plans);
+            // What has expired since it was shown would be gone without the removal too.
+            let is_unexpired = |plan: &&RecordRestore| {
+                let range = ranges.get(&(plan.topic.clone(), plan.partition));
+                range.is_none_or(|it| it.0.expired_offset < plan.start_offset)
+            };
+            let shown = Vec::from_iter(shown.iter().filter(is_unexpired).cloned());
+            let mut losses = new_losses(&shown, &plans);
             if losses.is_empty() {
                 return of_followers;
             }

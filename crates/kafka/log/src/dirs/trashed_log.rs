@@ -150,6 +150,7 @@ impl TrashedLog {
     ) -> Result<(), Error> {
         // The age of a segment says nothing about missing records after it.
         if log.is_incomplete() {
+            self.first_segment_ms = Some(i64::MAX);
             return Ok(());
         }
         let rest = log.unexpired(cleanup, now_ms)?;

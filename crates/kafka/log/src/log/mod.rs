@@ -30,7 +30,7 @@ pub(crate) mod scrub;
 pub(crate) mod tiered;
 pub(crate) mod time_of_offset;
 pub(crate) mod trash_chain;
-mod trash_retention;
+pub(crate) mod trash_retention;
 pub(crate) mod trashed_segment;
 pub(crate) mod truncate;
 

@@ -10,7 +10,7 @@ use env::{Files, OpenOptions};
 use wire::Uuid;
 
 use crate::log::Log;
-use crate::log::retention::latest_ms;
+use crate::log::retention::{latest_ms, modified_ms};
 use crate::{CleanupSettings, Error, LogDir, TrashItem, TrashKind};
 
 const LATEST_PREFIX: &str = "latest-";
@@ -37,23 +37,40 @@ impl CleanupSettings {
     }
 }
 
+/// The log that continues a partition's trashed segments.
+#[derive(Clone, Copy, Debug)]
+pub struct LiveLog {
+    first_offset: i64,
+    bytes: u64,
+}
+
+impl LiveLog {
+    /// For a deleted topic, or a replica that has moved.
+    pub const NONE: Self = Self { first_offset: i64::MAX, bytes: 0 };
+
+    pub fn of(log: &Log) -> Self {
+        Self { first_offset: log.first_segment_base_offset(), bytes: log.size() }
+    }
+}
+
 impl LogDir {
-    /// Erases the trashed segments of a partition that `cleanup` would have removed from its log, which
-    /// has `live_bytes` after them. Returns the offset at which they ended. Blocks on disk I/O.
+    /// Erases the trashed segments of a partition that `cleanup` would have removed from its log.
+    /// Returns the offset at which they ended. Blocks on disk I/O.
     pub fn trash_expire_segments(
         &self,
         topic_id: Uuid,
         partition: i32,
         cleanup: &CleanupSettings,
-        live_bytes: u64,
+        live: LiveLog,
         now_ms: i64,
     ) -> Option<i64> {
         let retention_bytes = u64::try_from(cleanup.retention_bytes).unwrap_or(u64::MAX);
         if !cleanup.delete || (cleanup.retention_ms < 0 && cleanup.retention_bytes < 0) {
             return None;
         }
-        let segments = self.trash_segments(topic_id, partition);
-        let mut later_bytes = live_bytes + segments.iter().map(|item| item.bytes).sum::<u64>();
+        // A removal links its segments before it takes them from the log. They must not count twice.
+        let segments = self.trash_segments(topic_id, partition, live.first_offset);
+        let mut later_bytes = live.bytes + segments.iter().map(|item| item.bytes).sum::<u64>();
         let expired = segments.iter().take_while(|item| {
             later_bytes -= item.bytes;
             later_bytes >= retention_bytes
@@ -96,12 +113,18 @@ impl Log {
     ) -> Result<Unexpired, Error> {
         let segments = self.shared.segments.load_full();
         let all = segments.all();
+        let continues_store = self.log_start_offset() < self.first_segment_base_offset();
         let mut bytes = self.size();
         for (index, segment) in all.iter().enumerate() {
             let next = all.get(index + 1);
             let is_below_start = next.is_some_and(|it| it.base_offset <= self.log_start_offset());
             if segment.size() > 0 && !is_below_start {
-                let first_segment_ms = latest_ms(segment)?;
+                let mut first_segment_ms = latest_ms(segment)?;
+                if continues_store {
+                    // A higher log start would also remove the remote records, whose timestamps may
+                    // be later. But they were written before this segment.
+                    first_segment_ms = first_segment_ms.max(modified_ms(segment)?);
+                }
                 if !cleanup.has_expired(first_segment_ms, now_ms) {
                     // A tiered log starts below its first local segment.
                     let first_offset = if index == 0 { 0 } else { segment.base_offset };

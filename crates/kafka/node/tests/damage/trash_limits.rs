@@ -233,3 +233,16 @@ fn a_typo_before_the_deletion_of_its_topic_removes_nothing_from_the_trash() {
         assert_eq!(trashed_values(world), [6, 6, 6]);
     });
 }
+
+#[test]
+fn a_typo_in_the_default_retention_removes_nothing_from_a_deleted_topic() {
+    with_topic(&[], async |world| {
+        let keys = world.fill(0..6).await;
+        let id = delete_topic(world).await;
+        assert_eq!(world.configure(OF_BROKERS, "log.retention.ms", Some("1")).await, 0);
+        world.pass(5).await;
+        assert_eq!(world.configure(OF_BROKERS, "log.retention.ms", None).await, 0);
+        restore_topic(world, id).await;
+        world.assert_everywhere(0, &keys).await;
+    });
+}

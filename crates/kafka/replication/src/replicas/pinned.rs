@@ -102,11 +102,22 @@ impl Pinned {
 
     /// Queues work. The copy must be idle.
     pub(super) fn start(&mut self, work: Work, jobs: &Jobs) {
+        jobs.queue.lock().push_back(self.add_job(work));
+        jobs.added.notify_one();
+    }
+
+    /// As [`start`](Self::start), but the caller does the work by calling the result.
+    pub(super) fn prepare(&mut self, work: Work) -> impl FnOnce() + use<> {
+        let job = self.add_job(work);
+        move || job.lock().run()
+    }
+
+    fn add_job(&mut self, work: Work) -> Arc<Mutex<Job>> {
         let job = Job { work: Some(work), copy: self.copy.clone(), recovered: None };
         let job = Arc::new(Mutex::new(job));
-        jobs.queue.lock().push_back(Arc::clone(&job));
-        (self.job, self.recovered) = (Some(job), None);
-        jobs.added.notify_one();
+        self.job = Some(Arc::clone(&job));
+        self.recovered = None;
+        job
     }
 
     /// Takes the result of a job that has ended. Returns whether the copy is idle.

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use encryption::Wanted;
 use log::{Log, LogDirs, TopicPartition, TrashItem, TrashKind, TrashedLog};
@@ -30,6 +31,8 @@ pub(super) struct Copies {
     pinned: Mutex<BTreeMap<(Uuid, i32), Pinned>>,
     reports: Mutex<Vec<LogReport>>,
     jobs: Jobs,
+    /// The trash or its limits may have changed since its space was checked.
+    pub(super) is_unchecked: AtomicBool,
 }
 
 impl Copies {
@@ -37,11 +40,12 @@ impl Copies {
         self.add(Pinned::new(copy));
     }
 
-    /// Pins a copy until `work` has ended.
-    pub(super) fn start(&self, copy: TrashedLog, work: Work) {
+    /// Pins a copy for `work`, which the result does when it is called.
+    pub(super) fn prepare(&self, copy: TrashedLog, work: Work) -> impl FnOnce() + use<> {
         let mut pinned = Pinned::new(copy);
-        pinned.start(work, &self.jobs);
+        let run = pinned.prepare(work);
         self.add(pinned);
+        run
     }
 
     /// An interrupted move between directories leaves two copies. The larger one is kept.
@@ -194,7 +198,7 @@ impl Replicas {
         }
     }
 
-    /// Releases the copies that no restore needs, applies the limits of the trash, and does this
+    /// Releases the copies that no restore needs, erases what has left the trash, and does this
     /// broker's part in restores. Call under the `change` lock, after replicas were placed.
     pub(super) fn follow_trash(&self, image: &Image) {
         self.release_copies(image);
@@ -211,7 +215,8 @@ impl Replicas {
                     || self.context.trash.is_obsolete(item)
             });
         }
-        self.trim_trash(image);
+        // An eviction can take long, and metadata must not wait for it.
+        self.copies.is_unchecked.store(true, Ordering::Relaxed);
         let mut reports = Vec::new();
         for entry in image.trash.iter().filter(|it| it.state == TrashState::Restoring) {
             self.report_copies(image, entry, &mut reports);
@@ -222,7 +227,7 @@ impl Replicas {
         }
     }
 
-    fn release_copies(&self, image: &Image) {
+    pub(super) fn release_copies(&self, image: &Image) {
         let all = std::mem::take(&mut *self.copies.pinned.lock());
         for ((topic_id, index), mut pinned) in all {
             let is_idle = pinned.poll();

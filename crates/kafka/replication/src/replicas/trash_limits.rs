@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use log::{CleanupSettings, LogDir, TopicPartition, TrashItem, TrashKind, TrashedLog};
+use log::{CleanupSettings, LiveLog, LogDir, TopicPartition, TrashItem, TrashKind, TrashedLog};
 use metadata::{Image, TrashState};
 use wire::Uuid;
 
@@ -34,9 +35,11 @@ impl Replicas {
         sizes.filter(|(_, bytes)| *bytes > 0).collect()
     }
 
-    /// Whether [`Self::check_trash_space`] may have work.
-    pub(crate) fn has_trash(&self) -> bool {
-        self.context.trash.is_in_use() || self.dirs().dirs().iter().any(|it| it.trash_bytes() > 0)
+    /// Whether to call [`Self::check_trash_space`]. After a change, that does not wait until it `is_due`.
+    pub(crate) fn must_check_trash_space(&self, is_due: bool) -> bool {
+        let has_changed = self.copies.is_unchecked.swap(false, Ordering::Relaxed);
+        let has_bytes = self.dirs().dirs().iter().any(|dir| dir.trash_bytes() > 0);
+        (is_due || has_changed) && (has_bytes || self.context.trash.is_in_use())
     }
 
     /// Evicts what the disks have no room for. Blocks on disk I/O.
@@ -58,7 +61,7 @@ impl Replicas {
         self.trim_trash(&self.image());
     }
 
-    pub(super) fn trim_trash(&self, image: &Image) {
+    fn trim_trash(&self, image: &Image) {
         let percent = self.directory_settings().trash_max_disk_percent;
         let tenant_of = |id: Uuid| {
             let of_live = || Some(image.tenants.owner(&image.topics.by_id(id)?.name)?.name.clone());
@@ -96,18 +99,11 @@ impl Replicas {
                 }
             }
             let now_ms = self.context.expiry_ms();
-            let mut due = BTreeMap::new();
             for item in dir.trash_logs() {
                 if let Some(retention) = retention_of(item.topic_id)
                     && may_have_expired(&item, &retention.cleanup, now_ms)
                 {
-                    due.insert(item.path, retention);
-                }
-            }
-            if !due.is_empty() {
-                let _one_at_a_time = self.change();
-                for item in dir.trash_take_logs(&|item| due.contains_key(&item.path)) {
-                    self.start_expiry(&image, dir, &item, &due[&item.path]);
+                    self.expire_copy(dir, &item, &retention);
                 }
             }
         }
@@ -123,19 +119,24 @@ impl Replicas {
     ) {
         let replica = image.topics.by_id(id).and_then(|topic| self.get(&topic.name, index).ok());
         let replica = replica.filter(|it| it.topic_id() == id && it.dir().is(dir));
-        let live_bytes = replica.as_ref().map_or(0, |it| it.lock().log.size());
+        let live = replica.as_ref().map_or(LiveLog::NONE, |it| LiveLog::of(&it.lock().log));
         let now_ms = self.context.expiry_ms();
-        if let Some(offset) = dir.trash_expire_segments(id, index, cleanup, live_bytes, now_ms)
+        if let Some(offset) = dir.trash_expire_segments(id, index, cleanup, live, now_ms)
             && let Some(replica) = replica
         {
             replica.lock().note_expired(offset);
         }
     }
 
-    /// The copy returns to the trash of its directory when the job has ended.
-    fn start_expiry(&self, image: &Image, dir: &LogDir, item: &TrashItem, of: &TrashRetention) {
+    /// Only one copy at a time is pinned for this, since the disk may need the space of all others.
+    fn expire_copy(&self, dir: &LogDir, item: &TrashItem, of: &TrashRetention) {
+        let one_at_a_time = self.change();
+        let image = self.image();
+        let Some(entry) = image.trash.get(item.topic_id) else { return };
         let Some(copy) = TrashedLog::at(dir, &item.path) else { return };
-        let Some(entry) = image.trash.get(item.topic_id) else { return self.copies.pin(copy) };
+        if dir.trash_take_log(&item.path).is_none() {
+            return;
+        }
         let placed = usize::try_from(copy.partition).ok().and_then(|it| entry.partitions.get(it));
         let work = Work::Expire {
             name: TopicPartition::new(&*entry.name, copy.partition),
@@ -144,7 +145,17 @@ impl Replicas {
             cleanup: of.cleanup,
             now_ms: self.context.expiry_ms(),
         };
-        self.copies.start(copy, work);
+        let expire = self.copies.prepare(copy, work);
+        drop(one_at_a_time);
+        expire();
+
+        let _one_at_a_time = self.change();
+        let image = self.image();
+        self.release_copies(&image);
+        if image.trash.get(item.topic_id).is_some_and(|it| it.state == TrashState::Restoring) {
+            // A restore has begun meanwhile, and waits for the report of this copy.
+            self.keys.changed.notify_one();
+        }
     }
 }
 

@@ -10,7 +10,7 @@
 mod eviction;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
@@ -141,11 +141,17 @@ impl LogDir {
         self.0.trash.items.lock().segments.keys().copied().collect()
     }
 
-    /// The removed segments of a partition, the oldest first.
-    pub(crate) fn trash_segments(&self, topic_id: Uuid, partition: i32) -> Vec<TrashItem> {
+    /// The removed segments of a partition that end at `offset` or below, the oldest first.
+    pub(crate) fn trash_segments(
+        &self,
+        topic_id: Uuid,
+        partition: i32,
+        offset: i64,
+    ) -> Vec<TrashItem> {
         let items = self.0.trash.items.lock();
-        let segments = items.segments.get(&(topic_id, partition));
-        segments.into_iter().flat_map(BTreeMap::values).cloned().collect()
+        let Some(segments) = items.segments.get(&(topic_id, partition)) else { return Vec::new() };
+        let below = segments.range(..(offset.saturating_add(1), PathBuf::new()));
+        below.map(|(_, item)| item.clone()).collect()
     }
 
     /// The last removed segment of a partition that ends at `offset` or below.
@@ -165,6 +171,14 @@ impl LogDir {
     /// eviction.
     pub fn trash_take_logs(&self, selects: Selects<'_>) -> Vec<TrashItem> {
         self.0.trash.items.lock().take_logs(selects)
+    }
+
+    /// As [`trash_take_logs`](Self::trash_take_logs), for the one at `path`.
+    pub fn trash_take_log(&self, path: &Path) -> Option<TrashItem> {
+        let mut items = self.0.trash.items.lock();
+        let item = items.logs.remove(path)?;
+        items.bytes -= item.bytes;
+        Some(item)
     }
 
     /// Takes the segments of a partition out of the trash whose end offsets are within `ends`.

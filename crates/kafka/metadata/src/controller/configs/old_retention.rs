@@ -57,6 +57,9 @@ impl Controller {
                     |name: &str| image.configs.value(ResourceType::Topic, name, key).is_none();
                 let affected = image.topics.iter().filter(|it| inherits(&it.name));
                 topics.extend(affected.map(|it| (it.id, it.name.clone())));
+                // Retention goes on in the trash, so a typo would also empty the deleted topics.
+                let deleted = image.trash.iter().filter(|it| !it.configs.contains_key(key));
+                topics.extend(deleted.map(|it| (it.id, it.name.clone())));
             } else if record.resource_type == ResourceType::Topic.code()
                 && KEYS.contains(&record.name.as_str())
             {
@@ -68,7 +71,10 @@ impl Controller {
         for (id, name) in covered.by_ref().take(RECORDS_PER_REQUEST_MAX) {
             let mut changes = image.trashed_records.changes(id).to_vec();
             let changed_ms = changes.last().map_or(now_ms, |it| now_ms.max(it.changed_ms + 1));
-            let own = image.configs.of(ResourceType::Topic, &name).map(|it| &**it);
+            let own = match image.trash.get(id) {
+                Some(deleted) => Some(&deleted.configs),
+                None => image.configs.of(ResourceType::Topic, &name).map(|it| &**it),
+            };
             changes.push(OldRetention::parse(changed_ms, &|key| {
                 let (value, source) = self.topic_config_value(table::find(TOPIC, key)?, own);
                 value.filter(|_| {
