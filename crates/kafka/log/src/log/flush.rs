@@ -416,8 +416,13 @@ impl Log {
         Some(FlushJob { active_base_offset: i64::MAX, ..self.last_flush(now_ms)? })
     }
 
+    /// Whether a job of this log has not ended.
+    pub(super) fn is_flushing(&self) -> bool {
+        self.jobs.as_ref().is_some_and(|jobs| Arc::strong_count(jobs) > 1)
+    }
+
     fn last_flush(&mut self, now_ms: i64) -> Option<FlushJob> {
-        if self.jobs.as_ref().is_some_and(|jobs| Arc::strong_count(jobs) > 1) {
+        if self.is_flushing() {
             // An in-flight job may find the log closed, so all its work is repeated.
             let end = self.log_end_offset();
             self.snapshots.split_off(end);

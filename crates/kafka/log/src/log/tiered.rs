@@ -153,7 +153,10 @@ impl Log {
         self.home().check_open()?;
         let segments = self.shared.segments.load_full();
         let snapshot = self.home().segment_file(SegmentFile::ProducerSnapshot, end_offset);
-        let awaits_snapshot = self.snapshots.offsets().contains(&end_offset)
+        // A flush that a truncation or a restore has overtaken drops its snapshots for good.
+        let may_be_written = self.snapshots.pending_at(end_offset).is_some() || self.is_flushing();
+        let awaits_snapshot = may_be_written
+            && self.snapshots.offsets().contains(&end_offset)
             && !self.home().checked(&snapshot, self.dir().files().exists(&snapshot))?;
         let is_flushed = end_offset <= self.recovery_point && !awaits_snapshot;
         let is_first = self.first_segment_end_offset() == Some(end_offset);

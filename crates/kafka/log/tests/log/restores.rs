@@ -384,3 +384,19 @@ fn a_restore_and_its_refill_survive_a_crash_at_every_disk_operation() {
         assert!((30..500).contains(&crashes), "{crashes} crashes");
     }
 }
+
+#[test]
+fn a_restore_during_the_flush_of_a_roll_does_not_keep_local_segments_forever() {
+    let mut replica = replica(&twelve_records(), &LogSettings { tiered: true, ..tiny() }, &[]);
+    replica.delete_records(4);
+    replica.log.roll(NOW).unwrap();
+    let end = replica.log.log_end_offset();
+    let job = replica.log.flush(NOW).unwrap();
+    // The job no longer writes the producer snapshot that it has taken over.
+    replica.log.lower_log_start_offset(0, &[]).unwrap();
+    job.run().unwrap();
+    replica.log.flushed(&job);
+    drop(job);
+    flush(&mut replica.log);
+    assert!(replica.log.delete_local_segment(end, NOW).unwrap());
+}
