@@ -69,6 +69,17 @@ pub fn is_repartition(topic: &str) -> bool {
     topic.ends_with("-repartition")
 }
 
+/// Whether a foreign-key join names a topic like this. It purges these as it does repartition topics.
+/// A user's topic may have such a name too, so nothing may be deleted by the name alone.
+pub fn is_join_subscription(topic: &str) -> bool {
+    let Some(name) = topic.strip_suffix("-topic") else { return false };
+    let unnumbered = name.trim_end_matches(|it: char| it.is_ascii_digit());
+    name.ends_with("-subscription-registration")
+        || name.ends_with("-subscription-response")
+        || unnumbered.ends_with("-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-")
+        || unnumbered.ends_with("-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-")
+}
+
 /// Whether this is a changelog or a repartition topic.
 pub fn is_of_streams(topic: &str) -> bool {
     topic.ends_with("-changelog") || is_repartition(topic)
@@ -110,6 +121,20 @@ fn by_prefix<'a>(name: &'a str, prefix: &str, title: &'static str) -> Option<Ins
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_topics_of_named_and_unnamed_joins_are_recognized() {
+        for (topic, expected) in [
+            ("shop-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000004-topic", true),
+            ("shop-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000012-topic", true),
+            ("shop-owner-subscription-registration-topic", true),
+            ("shop-owner-subscription-response-topic", true),
+            ("shop-owner-subscription-response", false),
+            ("shop-subscription-topic", false),
+        ] {
+            assert_eq!(is_join_subscription(topic), expected, "{topic}");
+        }
+    }
 
     #[test]
     fn a_group_names_its_service_and_tenant() {

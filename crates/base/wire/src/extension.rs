@@ -5,13 +5,14 @@
 //! carries a command, such as an import, is otherwise empty.
 
 use crate::generated::extensions::{
-    ActAs, ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
-    DescribePrincipalsRequest, DescribePrincipalsResponse, DigestRequest, DigestResponse,
-    ExportCredentialsRequest, ExportCredentialsResponse, Health, HoldRequest, HoldResponse,
-    ImportRequest, ImportResponse, ListTrashRequest, ListTrashResponse, NextRecordsRequest,
-    NextRecordsResponse, PermissionsRequest, PermissionsResponse, Ping, QueueProbe, QueueStats,
-    QueueStatsRequest, RefetchRequest, RefetchResponse, Relay, ScramKeys, ServiceRequest,
-    ServiceResponse, ShareHandoverRequest, ShareHandoverResponse, ShareLocks, StageBranchRequest,
+    ActAs, ArrivalsRequest, ArrivalsResponse, CheckCommitsRequest, CheckCommitsResponse,
+    CheckRemoteLogRequest, CheckRemoteLogResponse, DescribePrincipalsRequest,
+    DescribePrincipalsResponse, DigestRequest, DigestResponse, ExportCredentialsRequest,
+    ExportCredentialsResponse, Health, HoldRequest, HoldResponse, ImportRequest, ImportResponse,
+    ListTrashRequest, ListTrashResponse, NextRecordsRequest, NextRecordsResponse,
+    PermissionsRequest, PermissionsResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest,
+    RefetchRequest, RefetchResponse, Relay, ScramKeys, ServiceRequest, ServiceResponse,
+    ShareHandoverRequest, ShareHandoverResponse, ShareLocks, StageBranchRequest,
     StageBranchResponse, StoreOutcomeRequest, StoreOutcomeResponse, TrashedRecordsRequest,
     TrashedRecordsResponse, TruncateRequest, TruncateResponse,
 };
@@ -179,6 +180,10 @@ pub mod tag {
     pub const TRASH_BYTES: u32 = 10_188;
     /// DescribeCluster and DeleteTopics: the removed records in the trash.
     pub const TRASHED_RECORDS: u32 = 10_190;
+    /// DescribeCluster: whether groups have committed up to some offsets. It requires ClusterAction.
+    pub const CHECK_COMMITS: u32 = 10_195;
+    /// DeleteRecords, empty: a person asks for it, so it is never routine.
+    pub const NOT_ROUTINE: u32 = 10_196;
 }
 
 /// The values in a [`TrashedRecordsRequest`] and its response.
@@ -302,6 +307,7 @@ requests! {
     SERVICE ServiceRequest -> ServiceResponse;
     LIST_TRASH ListTrashRequest -> ListTrashResponse;
     TRASHED_RECORDS TrashedRecordsRequest -> TrashedRecordsResponse;
+    CHECK_COMMITS CheckCommitsRequest -> CheckCommitsResponse;
     STORE_OUTCOME StoreOutcomeRequest -> StoreOutcomeResponse;
 }
 

@@ -37,8 +37,9 @@ pub use admin::{
     AbortedProducer, AclRule, Admin, ClusterHealth, ConfigChange, ConfigEntry, ConfigResource,
     DelegationToken, DeletedTopic, Deliveries, FeatureChange, GroupOffset, LogDirs, NewTopic,
     OffsetResult, Partitions, Principal, QueueStats, Quorum, QuotaEntity, QuotaEntry, QuotaMatch,
-    QuotaOp, Reassignments, RecordRestore, ResourcePattern, ScramChange, ShareOffset,
-    TOPIC_RESOURCE, TenantDescription, TopicDescription, TransactionFilter, Trash, Undone,
+    QuotaOp, Reassignments, RecordRestore, RemovedRecords, ResourcePattern, ScramChange,
+    ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription, TransactionFilter, Trash,
+    Undone,
 };
 pub use admin::{DeletionForecast, trash_bytes};
 pub use cluster::{ClientConfig, Cluster, OwnBroker, node_of_classic_member, node_of_member};

@@ -8,6 +8,7 @@ mod authorization;
 mod auto_create;
 mod broker_settings;
 mod codecs;
+mod commit_checks;
 mod connection;
 mod coordinators;
 mod directory_assignments;

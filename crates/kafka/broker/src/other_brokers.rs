@@ -14,6 +14,7 @@ use peers::{Address, Error, Purpose};
 use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
 
+use crate::commit_checks::RemoteCommitCheck;
 use crate::leader_offsets::RemoteOffset;
 use crate::liveness::Probes;
 use crate::share::{RemoteConsumers, RemoteDeadLetters, StateRequests};
@@ -55,6 +56,7 @@ pub(crate) struct RemoteRequests {
     pub(crate) dead_letters: Waiting<RemoteDeadLetters>,
     pub(crate) leader_offsets: Waiting<RemoteOffset>,
     pub(crate) consumers: Waiting<RemoteConsumers>,
+    pub(crate) commit_checks: Waiting<RemoteCommitCheck>,
     pub(crate) probes: Probes,
 }
 

@@ -24,6 +24,7 @@ use crate::codecs::CodecPool;
 use crate::extensions::Holds;
 use crate::fetch_session::FetchSessions;
 use crate::groups;
+use crate::handlers::RoutineDeletions;
 use crate::history::HistoryStore;
 use crate::loggers::Loggers;
 use crate::other_brokers::RemoteRequests;
@@ -125,6 +126,7 @@ pub struct Broker {
     pub(crate) failures: Failures,
     pub(crate) writers: Writers,
     pub(crate) holds: Holds,
+    pub(crate) routine_deletions: RoutineDeletions,
     pub(crate) history: Arc<HistoryStore>,
     pub(crate) tenant_storage: TenantStorage,
     pub services: ServiceRegistry,
@@ -187,6 +189,7 @@ impl Broker {
             failures: Failures::default(),
             writers: Writers::default(),
             holds: Holds::default(),
+            routine_deletions: RoutineDeletions::default(),
             history: Arc::default(),
             tenant_storage: TenantStorage::default(),
             services: ServiceRegistry::default(),

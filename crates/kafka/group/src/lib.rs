@@ -18,6 +18,7 @@ mod offsets;
 mod other;
 mod pace;
 mod part;
+mod readers;
 mod record;
 mod request;
 mod settings;
@@ -59,6 +60,7 @@ pub use offsets::request::{
 pub use offsets::track::{OffsetChange, TrackOffsets, TrackedOffsets};
 pub use offsets::trash::TrashKey;
 pub use part::Part;
+pub use readers::{CheckCommits, CheckedOffset, CommitStatus};
 pub use record::Record;
 pub use request::{Request, Response};
 pub use settings::{ConsumerSettings, Settings, ShareSettings};

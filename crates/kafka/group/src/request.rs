@@ -19,6 +19,7 @@ use crate::offsets::request::{
     RestoreOffsets, TopicsDeleted, TxnCommitOffsets,
 };
 use crate::offsets::track::{TrackOffsets, TrackedOffsets, tracked};
+use crate::readers::{CheckCommits, CommitStatus};
 use crate::settings::Settings;
 use crate::shard::Shard;
 use crate::share::request::{
@@ -63,6 +64,7 @@ coordinator::requests! {
     DeleteStates(DeleteStates) -> Result<EndStates, Error>;
     StatesDeleted(StatesDeleted) -> ();
     TrackOffsets(TrackOffsets) -> TrackedOffsets;
+    CheckCommits(CheckCommits) -> Vec<CommitStatus>;
     Survey(Survey) -> SurveyPage;
 }
 
@@ -78,6 +80,7 @@ impl Request {
             | Self::TxnCommitOffsets(_)
             | Self::FetchOffsets(_) => true,
             Self::TrackOffsets(inner) => inner.0.is_quick(state),
+            Self::CheckCommits(_) => state.readers.is_quick(),
             Self::ConsumerHeartbeat(heartbeat) => matches!(
                 state.groups.get(&heartbeat.group_id),
                 Some(Group::Consumer(group)) if group.only_renews_session(heartbeat)
@@ -146,6 +149,7 @@ impl Request {
             | Self::KeepStates(_)
             | Self::ListStates(_)
             | Self::StatesDeleted(_)
+            | Self::CheckCommits(_)
             | Self::Survey(_) => None,
         }
     }

@@ -178,6 +178,9 @@ impl coordinator::Shard for Shard {
             Request::AlterStates(request) => serve::alter_states(state, &request, &mut ctx),
             Request::DeleteStates(request) => serve::delete_states(state, &request, &mut ctx),
             Request::StatesDeleted(request) => serve::states_deleted(state, &request, &mut ctx),
+            Request::CheckCommits(it) => {
+                ctx.out.answer(Response::CheckCommits(state.check_commits(&it)))
+            }
             Request::Survey(request) => ctx.out.answer(Response::Survey(state.survey(&request))),
             Request::ClusterChanged(_) | Request::TrackOffsets(_) => {}
         }

@@ -13,6 +13,7 @@ use crate::groups::{Group, GroupType};
 use crate::offsets::trash::{Trash, TrashKey, TrashedOffset, Unchecked};
 use crate::offsets::{CommittedOffset, Entry, Offsets, OffsetsByTopic};
 use crate::part::Part;
+use crate::readers::Readers;
 use crate::record::Record;
 use crate::share::ShareGroup;
 use crate::streams::StreamsGroup;
@@ -25,6 +26,7 @@ pub(crate) struct State {
     pub(crate) offsets: Offsets,
     pub(crate) trash: Trash,
     pub(crate) uncommitted: Uncommitted,
+    pub(crate) readers: Readers,
     /// Groups whose first record is not committed.
     unwritten_groups: BTreeSet<Str>,
     /// Streams groups that wait for more members. Each has a timer.
@@ -41,6 +43,7 @@ impl State {
         record: Record,
         now_ms: i64,
     ) {
+        self.readers.on_record(&record);
         match record {
             Record::Offset { group_id, topic, partition, value: Some(committed) } => {
                 if !self.groups.contains_key(&group_id) {
@@ -177,6 +180,7 @@ impl State {
     pub(crate) fn revert(&mut self, offset: i64) {
         self.uncommitted.revert(offset, &mut self.groups, &mut self.offsets, &mut self.trash);
         self.trash.unchecked = Unchecked::All;
+        self.readers = Readers::default();
     }
 
     /// Adds a group that a join created. It counts as committed when its first record is.

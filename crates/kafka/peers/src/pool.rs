@@ -51,6 +51,8 @@ pub enum Purpose {
     DeadLetters,
     /// The end offsets of partitions.
     EndOffsets,
+    /// Whether groups have committed the records of a deletion.
+    CommitChecks,
     /// Liveness probes of a leader on behalf of a client.
     Liveness,
     /// Copies of the change history, which wait for a disk.

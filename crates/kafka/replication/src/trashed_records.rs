@@ -140,6 +140,11 @@ impl Partition {
         }
     }
 
+    /// Whether the retention was shortened so recently that what it removes goes to the trash.
+    pub fn has_shortened_retention(&self) -> bool {
+        self.keeping(&self.settings().cleanup).is_shortened
+    }
+
     /// The lowest offset that can be restored.
     pub(crate) fn trash_start_offset(&self) -> Option<i64> {
         self.keeping(&self.settings().cleanup).start_offset

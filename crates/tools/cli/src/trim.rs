@@ -55,7 +55,7 @@ pub(super) async fn run(arguments: TrimArguments, context: &mut Context<'_>) -> 
         return Err(Error::Refused("nothing was deleted; add --execute".to_owned()));
     }
     let mut outcomes = Outcomes::default();
-    for ((_, partition), result) in admin.delete_records(after).await? {
+    for ((_, partition), result) in admin.trim_records(after).await? {
         let name = format!("{topic}-{partition}");
         let line = result.map(|start| format!("{name} starts at offset {start}"));
         outcomes.report(context, &name, line.map_err(Error::from));

@@ -213,6 +213,8 @@ messages! {
     super::extensions::store_outcome_response::StoreOutcomeResponse,
     super::extensions::trashed_records_request::TrashedRecordsRequest,
     super::extensions::trashed_records_response::TrashedRecordsResponse,
+    super::extensions::check_commits_request::CheckCommitsRequest,
+    super::extensions::check_commits_response::CheckCommitsResponse,
     super::extensions::export_credentials_request::ExportCredentialsRequest,
     super::extensions::export_credentials_response::ExportCredentialsResponse,
     super::extensions::scram_keys::ScramKeys,

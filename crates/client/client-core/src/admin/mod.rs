@@ -52,7 +52,7 @@ pub use tenants::TenantDescription;
 pub use topics::{NewTopic, Reassignments, TopicDescription};
 pub use transactions::{AbortedProducer, TransactionFilter};
 pub use trash::{DeletedTopic, Trash};
-pub use trashed_records::{RecordRestore, Undone};
+pub use trashed_records::{RecordRestore, RemovedRecords, Undone};
 
 use crate::cluster::Cluster;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{DeleteRecordsRequest, ListOffsetsRequest};
-use wire::{ErrorCode, Str};
+use wire::{ErrorCode, Str, TaggedFields};
 
 use super::{Admin, CHANGE_TIMEOUT_MS, Partitions, by_topic};
 use crate::CallFuture;
@@ -178,6 +178,14 @@ impl Admin {
         &self,
         before: Partitions<i64>,
     ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
+        self.delete_records_tagged(before, TaggedFields::new())
+    }
+
+    pub(super) fn delete_records_tagged(
+        &self,
+        before: Partitions<i64>,
+        tags: TaggedFields,
+    ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
         Box::pin(async move {
             let env = self.cluster.env();
             let deadline = env.now() + self.cluster.config().api_timeout;
@@ -187,7 +195,7 @@ impl Admin {
                 results.extend(without.into_iter().map(|(key, error)| (key, Err(error))));
                 for (leader, asked) in led {
                     let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
-                    match self.delete_records_at(leader, asked).await {
+                    match self.delete_records_at(leader, asked, tags.clone()).await {
                         Ok(found) => results.extend(found),
                         Err(error) => {
                             results.extend(keys.into_iter().map(|key| (key, Err(error.clone()))))
@@ -215,6 +223,7 @@ impl Admin {
         &self,
         leader: i32,
         before: Partitions<i64>,
+        unknown_tagged_fields: TaggedFields,
     ) -> Result<Partitions<Result<i64, Error>>, Error> {
         let partition = |(partition_index, offset)| DeleteRecordsPartition {
             partition_index,
@@ -229,7 +238,7 @@ impl Admin {
         let request = DeleteRecordsRequest {
             topics: by_topic(before).into_iter().map(topic).collect(),
             timeout_ms: CHANGE_TIMEOUT_MS,
-            ..DeleteRecordsRequest::default()
+            unknown_tagged_fields,
         };
         let response = self.cluster.broker(leader).await?.call(&request).await?;
         let mut results = BTreeMap::new();

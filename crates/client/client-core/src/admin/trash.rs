@@ -12,7 +12,7 @@ use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRe
 use wire::{Bytes, ErrorCode, Str, TaggedFields, Uuid};
 
 use super::topics::creatable;
-use super::{Admin, CHANGE_TIMEOUT_MS, NewTopic};
+use super::{Admin, CHANGE_TIMEOUT_MS, NewTopic, Partitions};
 use crate::CallFuture;
 use crate::error::{Error, check};
 
@@ -205,6 +205,18 @@ impl Admin {
         names: &'a [Str],
     ) -> CallFuture<'a, Vec<(Str, Result<(), Error>)>> {
         self.delete_topics_tagged(names, empty_tag(tag::ERASE))
+    }
+
+    /// As [`delete_records`](Self::delete_records), on a person's request: however often it is
+    /// repeated, the brokers do not take it for a program's routine, which bypasses the trash.
+    ///
+    /// # Errors
+    /// No broker can be reached. An error of a single partition is in its result.
+    pub fn trim_records(
+        &self,
+        before: Partitions<i64>,
+    ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
+        self.delete_records_tagged(before, empty_tag(tag::NOT_ROUTINE))
     }
 }
 

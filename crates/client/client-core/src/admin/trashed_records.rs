@@ -59,6 +59,21 @@ pub struct RecordRestore {
     source: i32,
 }
 
+/// What the trash has, or is about to get, of a topic that exists.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RemovedRecords {
+    pub topic: Str,
+    pub topic_id: Uuid,
+    /// The plans that undo all removals. Empty if a shorter retention has removed nothing yet.
+    pub partitions: Vec<RecordRestore>,
+    /// Of all in-sync replicas together. Each of them counts the segments in tiered storage.
+    pub bytes: i64,
+    /// The time of the last removal; 0 without one.
+    pub removed_ms: i64,
+    /// What the current retention removes still goes to the trash.
+    pub is_shortened: bool,
+}
+
 impl RecordRestore {
     /// Whether any records would come back.
     pub fn is_possible(&self) -> bool {
@@ -140,7 +155,12 @@ impl fmt::Display for RecordRestore {
             return write!(f, "cannot be restored while no in-sync replica responds");
         }
         if self.has_later_deletion {
-            return write!(f, "a later deletion has removed records too; undo that first");
+            return write!(
+                f,
+                "a later deletion has removed records too; undo that first, or all removals with \
+                 `ottla trash restore {} --records --all`",
+                self.topic
+            );
         }
         if !self.is_possible() {
             return write!(f, "offsets {wanted} to {last} are no longer in the trash");
@@ -197,6 +217,18 @@ impl Admin {
         undone: Undone,
     ) -> CallFuture<'a, Vec<RecordRestore>> {
         Box::pin(async move { Ok(plan_all(&self.trashed_ranges(topic).await?, undone)) })
+    }
+
+    /// Lists the topics that have removed records in the trash, or whose shorter retention is about
+    /// to move records there. `topic` limits the list to that one.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub fn list_removed_records<'a>(
+        &'a self,
+        topic: Option<&'a str>,
+    ) -> CallFuture<'a, Vec<RemovedRecords>> {
+        Box::pin(async move { Ok(by_topic(self.ranges_of_brokers(topic).await?)) })
     }
 
     /// Carries out the plans that are possible, and waits until their leaders have.
@@ -323,7 +355,8 @@ impl Admin {
         result
     }
 
-    /// Erases the removed records of a topic from the trash.
+    /// Erases the removed records of a topic from the trash. What an earlier change of its retention
+    /// has yet to remove then bypasses the trash.
     ///
     /// # Errors
     /// UNKNOWN_TOPIC_ID, or the client may not delete the topic.
@@ -336,14 +369,20 @@ impl Admin {
     }
 
     async fn trashed_ranges(&self, topic: Option<&str>) -> Result<Ranges, Error> {
+        Ok(merged(self.ranges_of_brokers(topic).await?))
+    }
+
+    /// The range of each replica, with its broker.
+    async fn ranges_of_brokers(
+        &self,
+        topic: Option<&str>,
+    ) -> Result<Vec<(TrashedRange, i32)>, Error> {
         let topic = topic.map(Str::copy_from).unwrap_or_default();
         let request = TrashedRecordsRequest { action: LIST, topic, ..Default::default() };
-        let (mut ranges, mut failure) = (Ranges::new(), None);
+        let (mut ranges, mut failure) = (Vec::new(), None);
         for broker in self.cluster.metadata(Some(&[])).await?.brokers {
             match self.call_trash(Some(broker.node_id), &request).await {
-                Ok(found) => {
-                    found.into_iter().for_each(|it| merge(&mut ranges, it, broker.node_id))
-                }
+                Ok(found) => ranges.extend(found.into_iter().map(|it| (it, broker.node_id))),
                 Err(error) => failure = Some(error),
             }
         }
@@ -391,6 +430,32 @@ fn new_losses(shown: &[RecordRestore], plans: &[RecordRestore]) -> Vec<String> {
         losses.push(plan.to_string());
     }
     losses
+}
+
+fn by_topic(replicas: Vec<(TrashedRange, i32)>) -> Vec<RemovedRecords> {
+    let mut topics = BTreeMap::<Uuid, RemovedRecords>::new();
+    for (range, _) in &replicas {
+        let topic = topics.entry(range.topic_id).or_default();
+        topic.topic = range.topic.clone();
+        topic.topic_id = range.topic_id;
+        topic.bytes = topic.bytes.saturating_add(range.size);
+        topic.removed_ms = effective(range).map(|it| it.time_ms).fold(topic.removed_ms, i64::max);
+        topic.is_shortened |= range.is_shortened;
+    }
+    for plan in plan_all(&merged(replicas), Undone::All) {
+        topics.entry(plan.topic_id).or_default().partitions.push(plan);
+    }
+    topics.retain(|_, it| !it.partitions.is_empty() || it.is_shortened);
+    topics.into_values().collect()
+}
+
+/// Leaves out the replicas that only report a shorter retention.
+fn merged(replicas: Vec<(TrashedRange, i32)>) -> Ranges {
+    let mut ranges = Ranges::new();
+    for (range, broker) in replicas.into_iter().filter(|it| !it.0.removals.is_empty()) {
+        merge(&mut ranges, range, broker);
+    }
+    ranges
 }
 
 fn merge(ranges: &mut Ranges, new: TrashedRange, broker: i32) {

@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::protection::Protection;
-use replication::Partition;
+use replication::{AppendError, Partition};
 use requests::{Operation, Resource};
 use wire::messages::{
     DeleteRecordsRequest, DeleteRecordsResponse,
     delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult},
 };
-use wire::{ErrorCode, Str};
+use wire::{ErrorCode, Str, TaggedFields};
 
+use super::trashed_records;
 use crate::error_map;
 use crate::history::{log_starts, record_deletions};
 use crate::once::{each_once, join_topics};
@@ -61,9 +62,7 @@ pub(crate) async fn handle(
         });
     }
     let env = &request.broker.env;
-    let starts = log_starts(&asked);
-    let deleted = super::trashed_records::delete_records(&request.broker, asked).await;
-    record_deletions(&request, starts, &deleted).await;
+    let deleted = delete(&request, &message.unknown_tagged_fields, asked).await;
     for ((topic, partition, replica), deleted) in places.into_iter().zip(deleted) {
         let result = &mut topics[topic].partitions[partition];
         let low_watermark = match deleted {
@@ -79,6 +78,30 @@ pub(crate) async fn handle(
         }
     }
     DeleteRecordsResponse { topics, ..DeleteRecordsResponse::default() }
+}
+
+/// Deletes the records. Unless that is routine, the trash keeps them and the history has the change.
+async fn delete(
+    request: &Request,
+    tags: &TaggedFields,
+    mut asked: Vec<(Arc<Partition>, i64)>,
+) -> Vec<Result<i64, AppendError>> {
+    // The high watermark may rise while the groups are checked.
+    for (replica, offset) in &mut asked {
+        *offset = replica.deletable_before(*offset).unwrap_or(*offset);
+    }
+    let routine = trashed_records::find_routine(request, tags, &asked).await;
+    let starts = log_starts(&asked);
+    let deleted = trashed_records::delete_records(&request.broker, asked, &routine).await;
+    let (mut recorded, mut ends) = (Vec::new(), Vec::new());
+    for ((start, result), routine) in starts.into_iter().zip(&deleted).zip(routine) {
+        if let (Ok(end), None) = (result, routine) {
+            recorded.push(start);
+            ends.push(Ok(*end));
+        }
+    }
+    record_deletions(request, recorded, &ends).await;
+    deleted
 }
 
 fn find(request: &Request, topic: &Str, index: i32) -> Result<Arc<Partition>, ErrorCode> {

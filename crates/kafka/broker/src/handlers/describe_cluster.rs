@@ -79,6 +79,7 @@ pub(crate) async fn handle(
     Box::pin(crate::history::answer(&request, &message.unknown_tagged_fields, &mut response)).await;
     let tags = &message.unknown_tagged_fields;
     Box::pin(super::trashed_records::add(&request, tags, &mut response)).await;
+    Box::pin(crate::commit_checks::answer(&request, tags, &mut response)).await;
     let command = request.broker.services.command(&request, &message.unknown_tagged_fields);
     if let Some((tag, result)) = command {
         let bytes = result.await;

@@ -63,3 +63,5 @@ mod trashed_records;
 pub(crate) mod txn_offset_commit;
 pub(crate) mod write_share_group_state;
 pub(crate) mod write_txn_markers;
+
+pub(crate) use self::trashed_records::RoutineDeletions;

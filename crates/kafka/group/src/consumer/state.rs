@@ -176,6 +176,11 @@ impl ConsumerGroup {
             || self.regexes.values().any(|resolved| resolved.topics.contains(topic))
     }
 
+    /// The topics to which members are subscribed, some of them twice.
+    pub(crate) fn subscribed_topics(&self) -> impl Iterator<Item = &Str> {
+        self.topic_counts.keys().chain(self.regexes.values().flat_map(|it| &it.topics))
+    }
+
     /// Makes the next heartbeat check the topics.
     pub(crate) fn topics_changed(&mut self) {
         self.checked_in_epoch = None;

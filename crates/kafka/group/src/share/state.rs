@@ -107,6 +107,13 @@ impl ShareGroup {
         self.topic_counts.contains_key(topic)
     }
 
+    /// The topics with a subscribed member or a share state, some of them twice.
+    pub(crate) fn used_topics(&self) -> impl Iterator<Item = &Str> {
+        let states = self.states.iter();
+        let tracked = states.flat_map(|it| it.initializing.values().chain(it.initialized.values()));
+        self.topic_counts.keys().chain(tracked.map(|it| &it.name))
+    }
+
     /// The topics of all members, with a new subscription for one of them.
     pub(super) fn topics_with(
         &self,

@@ -108,6 +108,11 @@ impl StreamsGroup {
         topology.is_some_and(|topology| topology.reader_of(topic).is_some())
     }
 
+    /// The topics of the topology, also those that no member reads.
+    pub(crate) fn used_topics(&self) -> impl Iterator<Item = &Str> {
+        self.topology.iter().flat_map(|it| it.required_topics())
+    }
+
     /// If the group needs one of the topics, the next heartbeat has to check them.
     pub(crate) fn topics_changed<'a>(&mut self, topics: impl Iterator<Item = &'a Str>) {
         let Some(topology) = &self.topology else { return };

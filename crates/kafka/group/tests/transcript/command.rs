@@ -214,6 +214,17 @@ impl Words {
                 types: self.list("types").into_iter().map(Str::copy_from).collect(),
             }
             .into(),
+            "check-commits" => {
+                let offset = self.number("offset", 0).into();
+                let topic = self.option("topic").expect("a topic");
+                let checked = group::CheckedOffset {
+                    topic,
+                    topic_id: wire::Uuid::ZERO,
+                    partition: 0,
+                    offset,
+                };
+                group::CheckCommits([checked].into()).into()
+            }
             "survey" => Survey {
                 after: self.option("after"),
                 full_at: usize::try_from(self.number("full", 100)).expect("a size"),

@@ -3,6 +3,7 @@
 mod degraded;
 mod durability;
 mod flipped_bits;
+mod routine_deletions;
 mod segments;
 mod space;
 mod trash;

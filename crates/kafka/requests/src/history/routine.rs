@@ -79,6 +79,7 @@ pub(super) fn is_automatic(client: &str, change: &Change, intent: Intent) -> boo
             key.contains(".throttled.") || key == "replica.alter.log.dirs.io.max.bytes.per.second"
         }
         _ if is_interactive(client) || intent == Intent::Reset => false,
+        Target::Topic(topic) if jobs::is_join_subscription(&topic.name) => true,
         Target::Topic(topic) | Target::Records { topic, .. } => jobs::is_of_streams(&topic.name),
         // A consumer without membership sends the same request as a tool, but only moves forward.
         Target::Offset { is_share: false, .. } => {

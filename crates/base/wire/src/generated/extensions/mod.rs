@@ -5,6 +5,8 @@
 pub mod act_as;
 pub mod arrivals_request;
 pub mod arrivals_response;
+pub mod check_commits_request;
+pub mod check_commits_response;
 pub mod check_remote_log_request;
 pub mod check_remote_log_response;
 pub mod describe_principals_request;
@@ -49,6 +51,8 @@ pub mod truncate_response;
 pub use act_as::ActAs;
 pub use arrivals_request::ArrivalsRequest;
 pub use arrivals_response::ArrivalsResponse;
+pub use check_commits_request::CheckCommitsRequest;
+pub use check_commits_response::CheckCommitsResponse;
 pub use check_remote_log_request::CheckRemoteLogRequest;
 pub use check_remote_log_response::CheckRemoteLogResponse;
 pub use describe_principals_request::DescribePrincipalsRequest;

@@ -60,6 +60,7 @@ pub struct TrashedRange {
     pub queue: Str,
     pub removals: Vec<TrashedRemoval>,
     pub expired_offset: i64,
+    pub is_shortened: bool,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -75,11 +76,13 @@ impl TrashedRange {
         let queue = r.str(true)?;
         let removals = r.structs(true, 33, v, TrashedRemoval::decode)?;
         let mut expired_offset = 0;
+        let mut is_shortened = false;
         let mut unknown_tagged_fields = TaggedFields::new();
         for _ in 0..r.tag_count()? {
             let (tag, end) = r.tag()?;
             match tag {
                 0 => expired_offset = r.i64()?,
+                1 => is_shortened = r.bool()?,
                 _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
             }
             r.end_tag(tag, end)?;
@@ -95,6 +98,7 @@ impl TrashedRange {
             queue,
             removals,
             expired_offset,
+            is_shortened,
             unknown_tagged_fields,
         })
     }
@@ -116,6 +120,11 @@ impl TrashedRange {
         if self.expired_offset != 0 {
             w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
             w.i64(self.expired_offset);
+            w.end_tag(&tags);
+        }
+        if self.is_shortened {
+            w.tag(&mut tags, 1, &self.unknown_tagged_fields)?;
+            w.bool(self.is_shortened);
             w.end_tag(&tags);
         }
         w.end_tags(tags, &self.unknown_tagged_fields);

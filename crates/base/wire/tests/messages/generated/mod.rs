@@ -7496,6 +7496,7 @@ impl Filled for extensions::trashed_records_request::TrashAction {
         let last_ms = f.i64("last_ms");
         let leader_epoch = f.i32("leader_epoch");
         let epochs = f.array("epochs");
+        let routine_from = if f.present("routine_from") { f.i64("routine_from") } else { -1 };
         let unknown_tagged_fields = f.tags();
         Self {
             topic_id,
@@ -7507,6 +7508,7 @@ impl Filled for extensions::trashed_records_request::TrashAction {
             last_ms,
             leader_epoch,
             epochs,
+            routine_from,
             unknown_tagged_fields,
         }
     }
@@ -7537,6 +7539,7 @@ impl Filled for extensions::trashed_records_response::TrashedRange {
         let removals =
             f.structs::<extensions::trashed_records_response::TrashedRemoval>("removals", v);
         let expired_offset = if f.present("expired_offset") { f.i64("expired_offset") } else { 0 };
+        let is_shortened = if f.present("is_shortened") { f.bool("is_shortened") } else { false };
         let unknown_tagged_fields = f.tags();
         Self {
             topic,
@@ -7549,6 +7552,7 @@ impl Filled for extensions::trashed_records_response::TrashedRange {
             queue,
             removals,
             expired_offset,
+            is_shortened,
             unknown_tagged_fields,
         }
     }
@@ -7562,6 +7566,33 @@ impl Filled for extensions::trashed_records_response::TrashedRemoval {
         let queue_offset = f.i64("queue_offset");
         let unknown_tagged_fields = f.tags();
         Self { time_ms, start_offset, end_offset, queue_offset, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::check_commits_request::CheckCommitsRequest {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let shards = f.array("shards");
+        let offsets = f.structs::<extensions::check_commits_request::CheckedOffset>("offsets", v);
+        let unknown_tagged_fields = f.tags();
+        Self { shards, offsets, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::check_commits_request::CheckedOffset {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let offset = f.i64("offset");
+        let unknown_tagged_fields = f.tags();
+        Self { topic_id, partition, offset, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::check_commits_response::CheckCommitsResponse {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let results = f.array("results");
+        let unknown_tagged_fields = f.tags();
+        Self { results, unknown_tagged_fields }
     }
 }
 
@@ -10001,6 +10032,8 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::store_outcome_response::StoreOutcomeResponse>(),
     Case::of::<extensions::trashed_records_request::TrashedRecordsRequest>(),
     Case::of::<extensions::trashed_records_response::TrashedRecordsResponse>(),
+    Case::of::<extensions::check_commits_request::CheckCommitsRequest>(),
+    Case::of::<extensions::check_commits_response::CheckCommitsResponse>(),
     Case::of::<extensions::export_credentials_request::ExportCredentialsRequest>(),
     Case::of::<extensions::export_credentials_response::ExportCredentialsResponse>(),
     Case::of::<extensions::scram_keys::ScramKeys>(),

@@ -1,6 +1,7 @@
 //! The extension of DescribeCluster that lists, restores and erases the removed records in the trash.
 
 mod notes;
+mod routine;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use wire::messages::{DeleteTopicsRequest, DescribeClusterResponse};
 use wire::{ErrorCode, Response, Str, TaggedFields, Uuid};
 
 pub(crate) use self::notes::delete_records;
+pub(crate) use self::routine::{RoutineDeletions, find_routine};
 use crate::request::Request;
 use crate::share::sole_queues;
 use crate::state::Broker;
@@ -77,6 +79,7 @@ async fn list(request: &Request, topic: &str) -> Vec<TrashedRange> {
                 restorable_offset: i64::MAX,
                 queue: queue.map(Str::copy_from).unwrap_or_default(),
                 removals: removals(entry),
+                is_shortened: replica.as_ref().is_some_and(|it| it.has_shortened_retention()),
                 ..TrashedRange::default()
             };
             let sync = replica.as_ref().map(|it| it.sync_remote_segments());
@@ -106,6 +109,38 @@ async fn list(request: &Request, topic: &str) -> Vec<TrashedRange> {
             }
         }
         ranges.push(range);
+    }
+    ranges.extend(unnoted(request, topic));
+    ranges
+}
+
+/// The replicas whose retention was shortened a moment ago, so that they have no removal yet.
+fn unnoted(request: &Request, topic: &str) -> Vec<TrashedRange> {
+    let (trash, mut ranges) = (&request.image.trashed_records, Vec::new());
+    for (topic_id, ..) in trash.iter().filter(|it| !it.2.changes.is_empty()) {
+        let Some(stored) = request.image.topics.by_id(topic_id) else { continue };
+        let Some(name) = request.local_name(&stored.name) else { continue };
+        if (!topic.is_empty() && topic != name)
+            || !request.may_unlogged(Operation::Describe, Resource::Topic(&stored.name))
+        {
+            continue;
+        }
+        for (partition, _) in stored.partitions() {
+            if trash.get(topic_id, partition).is_none_or(|it| it.removals.is_empty())
+                && let Some(replica) = in_sync_replica(request, topic_id, partition)
+                && replica.has_shortened_retention()
+            {
+                ranges.push(TrashedRange {
+                    topic: Str::copy_from(name),
+                    topic_id,
+                    partition,
+                    start_offset: replica.log_start_offset(),
+                    restorable_offset: i64::MAX,
+                    is_shortened: true,
+                    ..TrashedRange::default()
+                });
+            }
+        }
     }
     ranges
 }

@@ -72,10 +72,12 @@ async fn send(broker: &Broker, notes: &[TrashAction]) -> Result<(), ErrorCode> {
 /// As [`replication::delete_records`], but the records go to the trash.
 ///
 /// Without a controller they are deleted for good, as in Apache Kafka. But if the trash has earlier
-/// records of the partition, the deletion times out: their restore would undo it unnoticed.
+/// records of the partition, the deletion times out: their restore would undo it unnoticed. For the
+/// same reason, a deletion that is [`routine`](super::find_routine) is noted only after earlier records.
 pub(crate) async fn delete_records(
     broker: &Broker,
     asked: Vec<(Arc<Partition>, i64)>,
+    routine: &[Option<i64>],
 ) -> Vec<Result<i64, AppendError>> {
     let image = broker.image();
     let is_on = broker.config().log_manager.trash_retention_ms > 0
@@ -87,23 +89,19 @@ pub(crate) async fn delete_records(
         let entry = image.trashed_records.get(replica.topic_id(), replica.index());
         let has_earlier = entry.and_then(|it| it.start_offset()).is_some_and(|it| it < offset);
         let is_kept = is_on
+            && routine[nth].is_none()
             && offset > replica.log_start_offset()
             && image.trashes_records_of(replica.topic());
         if (has_earlier || is_kept)
             && !is_noted(&image, replica.topic_id(), replica.index(), offset)
         {
-            notes.push(note(
-                broker,
-                queues.get_or_insert_with(|| sole_queues(&image)),
-                replica,
-                offset,
-            ));
+            let queues = queues.get_or_insert_with(|| sole_queues(&image));
+            let routine_from = routine[nth].unwrap_or(-1);
+            notes.push(TrashAction { routine_from, ..note(broker, queues, replica, offset) });
             required.extend(has_earlier.then_some(nth));
         }
     }
-    let has_all = |image: &Image| {
-        notes.iter().all(|it| is_noted(image, it.topic_id, it.partition, it.end_offset))
-    };
+    let has_all = |image: &Image| notes.iter().all(|it| is_applied(image, it));
     match Box::pin(send(broker, &notes)).await {
         Ok(()) => tokio::select! {
             biased;
@@ -129,6 +127,13 @@ pub(crate) async fn delete_records(
         *result = deleted;
     }
     results
+}
+
+/// The note of a routine deletion may have emptied its entry instead of extending it.
+fn is_applied(image: &Image, note: &TrashAction) -> bool {
+    let entry = image.trashed_records.get(note.topic_id, note.partition);
+    is_noted(image, note.topic_id, note.partition, note.end_offset)
+        || (note.routine_from >= 0 && entry.is_none_or(|it| it.removals.is_empty()))
 }
 
 fn is_noted(image: &Image, topic_id: Uuid, index: i32, offset: i64) -> bool {

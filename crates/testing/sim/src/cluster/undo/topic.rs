@@ -43,7 +43,7 @@ impl<'a> Topic<'a> {
             let end = self.offset(key.1, LATEST).await?;
             *offset = start + (end - start) / one_of(random, &[1_i64, 2, 3]);
         }
-        let results = self.admin.delete_records(before).await?;
+        let results = self.admin.trim_records(before).await?;
         results.into_values().try_for_each(|result| result.map(drop))
     }
 

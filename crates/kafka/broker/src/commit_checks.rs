@@ -1,0 +1,196 @@
+//! Asks all group coordinators whether the groups of a partition have committed up to an offset.
+//!
+//! Any partition of `__consumer_offsets` may have such a group. So each of their leaders gets one
+//! request, which names the partitions that it has to answer for.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::{Backoff, Instant};
+use group::{CheckCommits, CheckedOffset, CommitStatus, GROUP_TOPIC};
+use peers::Purpose;
+use requests::{Operation, Resource};
+use wire::extension::Extension as _;
+use wire::extensions::{CheckCommitsRequest, CheckCommitsResponse, check_commits_request};
+use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use wire::{ErrorCode, Response, TaggedFields};
+
+use crate::other_brokers::{RemoteRequest, Waiting};
+use crate::request::Request;
+use crate::state::Broker;
+
+/// How long a check waits for a coordinator, or for the marker of a transaction.
+const TIMEOUT: Duration = Duration::from_secs(1);
+const BACKOFF: Duration = Duration::from_millis(10);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
+
+#[derive(Debug)]
+pub(crate) struct RemoteCommitCheck {
+    shards: Vec<i32>,
+    offsets: Arc<[CheckedOffset]>,
+}
+
+impl RemoteRequest for RemoteCommitCheck {
+    type Answer = Vec<CommitStatus>;
+
+    const PURPOSE: Purpose = Purpose::CommitChecks;
+
+    fn waiting(broker: &Broker) -> &Waiting<Self> {
+        &broker.remote_requests.commit_checks
+    }
+
+    fn fits(&self, others: &[Self]) -> bool {
+        others.first().is_none_or(|it| it.shards == self.shards)
+    }
+
+    fn request(checks: &[Self]) -> wire::Request {
+        let offsets = checks.iter().flat_map(|it| it.offsets.iter()).map(|it| {
+            check_commits_request::CheckedOffset {
+                topic_id: it.topic_id,
+                partition: it.partition,
+                offset: it.offset,
+                ..Default::default()
+            }
+        });
+        let message = CheckCommitsRequest {
+            shards: checks.first().map(|it| it.shards.clone()).unwrap_or_default(),
+            offsets: offsets.collect(),
+            ..CheckCommitsRequest::default()
+        };
+        let unknown_tagged_fields = message.to_tags().unwrap_or_default();
+        DescribeClusterRequest { unknown_tagged_fields, ..Default::default() }.into()
+    }
+
+    fn answers(checks: &[Self], response: Response) -> Vec<Option<Self::Answer>> {
+        let Response::DescribeCluster(response) = response else { return Vec::new() };
+        let message = CheckCommitsResponse::from_tags(&response.unknown_tagged_fields);
+        let results = message.and_then(Result::ok).unwrap_or_default().results;
+        let mut statuses = results.into_iter().map(decode);
+        let mut answers = Vec::new();
+        for check in checks {
+            let own: Vec<_> = statuses.by_ref().take(check.offsets.len()).collect();
+            answers.push((own.len() == check.offsets.len()).then_some(own));
+        }
+        answers
+    }
+}
+
+fn decode(code: i8) -> CommitStatus {
+    let known = [CommitStatus::NoGroup, CommitStatus::Committed, CommitStatus::Unknown];
+    known.into_iter().find(|it| *it as i8 == code).unwrap_or(CommitStatus::Behind)
+}
+
+/// Adds the statuses of further groups. Without any, these groups count as `missing`.
+fn combine(statuses: &mut [CommitStatus], more: Option<Vec<CommitStatus>>, missing: CommitStatus) {
+    let mut more = more.into_iter().flatten();
+    for status in statuses {
+        *status = (*status).max(more.next().unwrap_or(missing));
+    }
+}
+
+impl Broker {
+    /// For each offset, whether every group of its partition, and at least one, has committed the
+    /// records before it. False if that is not known in time.
+    pub(crate) async fn are_committed(self: &Arc<Self>, offsets: Vec<CheckedOffset>) -> Vec<bool> {
+        let offsets: Arc<[CheckedOffset]> = offsets.into();
+        let deadline = self.env.now() + TIMEOUT;
+        let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
+        loop {
+            let statuses = self.check_all_shards(&offsets, deadline).await;
+            // Kafka Streams deletes as soon as its transaction commits, before the markers arrive.
+            let retry_at = self.env.now() + backoff.next(self.env.random());
+            if !statuses.contains(&CommitStatus::Unknown) || retry_at >= deadline {
+                return statuses.into_iter().map(|it| it == CommitStatus::Committed).collect();
+            }
+            self.env.sleep_until(retry_at).await;
+        }
+    }
+
+    async fn check_all_shards(
+        self: &Arc<Self>,
+        offsets: &Arc<[CheckedOffset]>,
+        deadline: Instant,
+    ) -> Vec<CommitStatus> {
+        let mut by_leader = BTreeMap::<i32, Vec<i32>>::new();
+        if let Some(topic) = self.image().topics.by_name(GROUP_TOPIC) {
+            for (index, partition) in topic.partitions() {
+                by_leader.entry(partition.leader).or_default().push(index);
+            }
+        }
+        let own = by_leader.remove(&self.node_id).unwrap_or_default();
+        let mut answers = Vec::new();
+        for (leader, shards) in by_leader {
+            let check = RemoteCommitCheck { shards, offsets: Arc::clone(offsets) };
+            answers.push(self.ask_broker(leader, check));
+        }
+        let mut statuses = self.check_shards(&own, offsets, deadline).await;
+        for answer in answers {
+            let answer = tokio::select! {
+                biased;
+                answer = answer => answer,
+                () = self.env.sleep_until(deadline) => Err(ErrorCode::NetworkException),
+            };
+            // An older broker responds without a result, and a retry would not change that.
+            let is_temporary = answer == Err(ErrorCode::NetworkException);
+            let missing = if is_temporary { CommitStatus::Unknown } else { CommitStatus::Behind };
+            combine(&mut statuses, answer.ok(), missing);
+        }
+        statuses
+    }
+
+    async fn check_shards(
+        &self,
+        shards: &[i32],
+        offsets: &Arc<[CheckedOffset]>,
+        deadline: Instant,
+    ) -> Vec<CommitStatus> {
+        let call = |shard: &i32| self.groups.call_shard(*shard, CheckCommits(Arc::clone(offsets)));
+        let answers: Vec<_> = shards.iter().map(call).collect();
+        let mut statuses = vec![CommitStatus::NoGroup; offsets.len()];
+        for answer in answers {
+            let answer = tokio::select! {
+                biased;
+                answer = answer => answer.ok(),
+                () = self.env.sleep_until(deadline) => None,
+            };
+            combine(&mut statuses, answer, CommitStatus::Unknown);
+        }
+        statuses
+    }
+}
+
+/// Adds the result of another broker's check, if `tags` has one.
+pub(crate) async fn answer(
+    request: &Request,
+    tags: &TaggedFields,
+    response: &mut DescribeClusterResponse,
+) {
+    let Some(Ok(mut message)) = CheckCommitsRequest::from_tags(tags) else { return };
+    if !request.may(Operation::ClusterAction, Resource::Cluster) {
+        response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
+        return;
+    }
+    let (broker, topics) = (&request.broker, &request.image.topics);
+    let offsets = message.offsets.iter().map(|it| CheckedOffset {
+        topic: topics.by_id(it.topic_id).map(|topic| topic.name.clone()).unwrap_or_default(),
+        topic_id: it.topic_id,
+        partition: it.partition,
+        offset: it.offset,
+    });
+    let offsets: Arc<[CheckedOffset]> = offsets.collect();
+    let shard_count = topics.by_name(GROUP_TOPIC).map_or(0, |it| it.partition_count());
+    let is_known = message.shards.len() <= shard_count;
+    message.shards.truncate(shard_count);
+    let deadline = broker.env.now() + TIMEOUT;
+    let statuses = broker.check_shards(&message.shards, &offsets, deadline).await;
+    // This broker's metadata may be behind that of the sender.
+    let results = offsets.iter().zip(statuses).map(|(checked, status)| {
+        let is_current = is_known && !checked.topic.is_empty();
+        (if is_current { status } else { CommitStatus::Unknown }) as i8
+    });
+    let message = CheckCommitsResponse { results: results.collect(), ..Default::default() };
+    for (tag, value) in message.to_tags().unwrap_or_default().as_slice() {
+        response.unknown_tagged_fields.push(*tag, value.clone());
+    }
+}

@@ -1,0 +1,160 @@
+//! Whether the groups of a partition have committed the records before an offset.
+//!
+//! A group belongs to a partition if it has an offset or a share state there, or is subscribed to its
+//! topic. A check looks only at the groups of its topics. The first check builds the index for that,
+//! and later ones add the groups that have changed since.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use wire::{Str, Uuid};
+
+use crate::groups::Group;
+use crate::offsets::Entry;
+use crate::record::Record;
+use crate::state::State;
+
+/// A check that has more changed groups to index is not quick.
+const QUICK_CHANGES_MAX: usize = 64;
+/// With this many more changed groups than indexed ones, nobody uses the index, and it is dropped.
+const UNUSED_CHANGES_MAX: usize = 10_000;
+
+/// Requests the [`CommitStatus`] of each offset, among the groups of one shard.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CheckCommits(pub Arc<[CheckedOffset]>);
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CheckedOffset {
+    pub topic: Str,
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub offset: i64,
+}
+
+/// The status of several groups is the greatest of theirs. The values are those on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CommitStatus {
+    NoGroup = 0,
+    Committed = 1,
+    /// The commit is part of an open transaction, or the coordinator is not available.
+    Unknown = 2,
+    /// A share group counts as behind, since its offsets are not in this coordinator.
+    Behind = 3,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Readers(Option<Index>);
+
+/// Has at least the groups of each topic, once `changed` is applied.
+#[derive(Debug, Default)]
+struct Index {
+    by_topic: BTreeMap<Str, BTreeSet<Str>>,
+    by_group: BTreeMap<Str, BTreeSet<Str>>,
+    changed: BTreeSet<Str>,
+}
+
+impl Readers {
+    pub(crate) fn on_record(&mut self, record: &Record) {
+        let Some(index) = &mut self.0 else { return };
+        let group_id = match record {
+            Record::TrashedOffset { .. } => return,
+            Record::Offset { group_id, topic, value: Some(_), .. }
+                if index.by_group.get(group_id).is_some_and(|it| it.contains(topic)) =>
+            {
+                return;
+            }
+            Record::Offset { group_id, .. }
+            | Record::Group { group_id, .. }
+            | Record::Part { group_id, .. }
+            | Record::Other { group_id, .. } => group_id,
+        };
+        if !index.changed.contains(group_id) {
+            index.changed.insert(group_id.detach());
+        }
+        if index.changed.len() > index.by_group.len() + UNUSED_CHANGES_MAX {
+            self.0 = None;
+        }
+    }
+
+    pub(crate) fn is_quick(&self) -> bool {
+        self.0.as_ref().is_some_and(|it| it.changed.len() <= QUICK_CHANGES_MAX)
+    }
+}
+
+impl Index {
+    fn set(&mut self, group_id: Str, topics: BTreeSet<Str>) {
+        for topic in self.by_group.remove(&group_id).unwrap_or_default() {
+            let Some(groups) = self.by_topic.get_mut(&topic) else { continue };
+            groups.remove(&group_id);
+            if groups.is_empty() {
+                self.by_topic.remove(&topic);
+            }
+        }
+        for topic in &topics {
+            self.by_topic.entry(topic.clone()).or_default().insert(group_id.clone());
+        }
+        if !topics.is_empty() {
+            self.by_group.insert(group_id, topics);
+        }
+    }
+}
+
+impl State {
+    pub(crate) fn check_commits(&mut self, request: &CheckCommits) -> Vec<CommitStatus> {
+        let mut index = self.readers.0.take().unwrap_or_else(|| Index {
+            changed: self.groups.keys().cloned().collect(),
+            ..Index::default()
+        });
+        for group_id in std::mem::take(&mut index.changed) {
+            let topics = self.topics_of(&group_id);
+            index.set(group_id, topics);
+        }
+        let mut statuses = Vec::with_capacity(request.0.len());
+        for checked in request.0.iter() {
+            let groups = index.by_topic.get(&checked.topic).into_iter().flatten();
+            let worst = groups.map(|group_id| self.commit_status(group_id, checked)).max();
+            statuses.push(worst.unwrap_or(CommitStatus::NoGroup));
+        }
+        self.readers.0 = Some(index);
+        statuses
+    }
+
+    fn topics_of(&self, group_id: &str) -> BTreeSet<Str> {
+        let mut topics: Vec<&Str> = match self.groups.get(group_id) {
+            Some(Group::Classic(group)) => group.subscribed_topics.iter().flatten().collect(),
+            Some(Group::Consumer(group)) => group.subscribed_topics().collect(),
+            Some(Group::Streams(group)) => group.used_topics().collect(),
+            Some(Group::Share(group)) => group.used_topics().collect(),
+            Some(Group::Other(_)) | None => Vec::new(),
+        };
+        topics.extend(self.offsets.partitions(group_id).into_iter().map(|it| it.0));
+        topics.into_iter().cloned().collect()
+    }
+
+    fn commit_status(&self, group_id: &str, checked: &CheckedOffset) -> CommitStatus {
+        let CheckedOffset { topic, topic_id, partition, offset } = checked;
+        let group = self.groups.get(group_id);
+        if matches!(group, Some(Group::Share(_))) {
+            return CommitStatus::Behind;
+        }
+        let is_of_topic =
+            |it: &&Entry| it.committed.topic_id.is_zero() || it.committed.topic_id == *topic_id;
+        let committed = self.offsets.get(group_id, topic, *partition).filter(is_of_topic);
+        let pending = |producer_id| {
+            self.offsets.of_transaction(producer_id)?.get(group_id)?.get(topic)?.get(partition)
+        };
+        let mut pending = self.offsets.producers_of(group_id).into_iter().filter_map(pending);
+        if committed.is_some_and(|it| it.committed.offset >= *offset) {
+            CommitStatus::Committed
+        } else if pending.any(|it| it.committed.offset >= *offset) {
+            CommitStatus::Unknown
+        } else if committed.is_some()
+            || self.offsets.is_pending(group_id, topic, *partition)
+            || group.is_some_and(|it| !it.is_empty() && it.is_subscribed_to(topic))
+        {
+            CommitStatus::Behind
+        } else {
+            CommitStatus::NoGroup
+        }
+    }
+}
