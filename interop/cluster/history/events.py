@@ -187,7 +187,7 @@ class Events:
         self.cluster.note(f"all mistakes in {topic.name} are undone")
 
         def restore_topic() -> bool:
-            return self.cluster.command("trash", "restore", topic.name).returncode == 0 or has_topic()
+            return self.cluster.command("trash", "restore", topic.name, "--topics").returncode == 0 or has_topic()
 
         def has_topic() -> bool:
             return self.cluster.has_topic(topic.name)

@@ -196,7 +196,7 @@ fn section(text: &mut String, command: &Command, parent: &str, level: usize) {
         let works = !NOT_AT_ONCE.iter().any(|not| line.starts_with(not));
         let _ = write!(text, "\n```{}\n{line}\n```\n", if works { "sh" } else { "console" });
     }
-    for command in command.get_subcommands() {
+    for command in command.get_subcommands().filter(|it| !it.is_hide_set()) {
         section(text, command, &name, level + 1);
     }
 }

@@ -57,6 +57,6 @@ pub use restore::{
 pub use saved::{SavedHeader, SavedLine, SavedState};
 pub use schedule::{Schedule, ScheduleOptions};
 pub use secrets::Passphrase;
-pub use selection::Selection;
+pub use selection::{Selection, matches as matches_pattern};
 pub use status::{CutStatus, Status};
 pub use verify::{Verified, VerifyOptions, verify};

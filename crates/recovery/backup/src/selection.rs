@@ -47,7 +47,8 @@ pub(crate) fn matches_any(patterns: &[String], name: &str) -> bool {
     patterns.iter().any(|pattern| matches(pattern, name))
 }
 
-pub(crate) fn matches(pattern: &str, name: &str) -> bool {
+/// Whether `name` matches a pattern, in which `*` stands for any characters.
+pub fn matches(pattern: &str, name: &str) -> bool {
     let mut parts = pattern.split('*');
     let (Some(first), Some(last)) = (parts.next(), parts.next_back()) else {
         return pattern == name;

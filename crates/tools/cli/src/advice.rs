@@ -84,6 +84,8 @@ fn remedy(code: ErrorCode, message: &str) -> &'static str {
             "Use a topic name of up to 249 letters, digits, dots, hyphens and underscores."
         }
         ErrorCode::InvalidConfig => "docs/reference/config.md lists all settings and their values.",
+        // The trash rejects a restore with this code, and no policy is involved.
+        ErrorCode::PolicyViolation if !message.to_lowercase().contains("policy") => "",
         // The message has its own remedy.
         _ if message.contains("`ottla ") => "",
         other => other.advice(),
@@ -201,6 +203,17 @@ mod tests {
         assert!(told(&[]).contains("plaintext"));
         let text = told(&["security.protocol=SSL".to_owned()]);
         assert!(text.contains("client certificate") && !text.contains("plaintext"), "{text}");
+    }
+
+    #[test]
+    fn only_an_error_that_names_a_policy_says_to_follow_it() {
+        let told = |message: &str| {
+            let message = message.to_owned();
+            shown(&ClientError::Refused { code: ErrorCode::PolicyViolation, message }.into())
+        };
+        let gone = "The records are no longer in the trash.";
+        assert_eq!(told(gone), gone);
+        assert!(told("Topic t violates the topic policy.").contains("Follow the policy"));
     }
 
     #[test]

@@ -34,7 +34,6 @@ mod tier;
 mod top;
 mod topic;
 mod trash;
-mod trashed_records;
 mod trim;
 mod user;
 mod whoami;
@@ -64,7 +63,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
-    /// Lists, restores and erases deleted topics.
+    /// Lists, restores and erases deleted topics and removed records.
     ///
     /// Example: ottla trash list
     Trash {

@@ -171,7 +171,7 @@ kinds! {
     UnreadRecordsDeleted: Warning in "retention" after 30,
         rules ["UnreadRecordsDeleted"] by "consumergroup",
         "Records were deleted before group {} read them",
-        "Lengthen the retention, and see ottla trash records. To accept the loss, reset the \
+        "Lengthen the retention, and see ottla trash list. To accept the loss, reset the \
          group's offsets or delete the group.";
     DeadLetters: Warning in "queue" after 0, rules ["DeadLetters"] by "group",
         "Queue {} has dead letters",

@@ -162,7 +162,7 @@ groups:
       - alert: UnreadRecordsDeleted
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="UnreadRecordsDeleted"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="UnreadRecordsDeleted"}) > 0
         labels: {severity: warning}
-        annotations: {summary: "Records were deleted before group {{ $labels.subject }} read them", description: "Lengthen the retention, and see ottla trash records. To accept the loss, reset the group's offsets or delete the group."}
+        annotations: {summary: "Records were deleted before group {{ $labels.subject }} read them", description: "Lengthen the retention, and see ottla trash list. To accept the loss, reset the group's offsets or delete the group."}
       - alert: DeadLetters
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DeadLetters"}), "group", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="DeadLetters"}) > 0
         labels: {severity: warning}

@@ -23,6 +23,7 @@ mod standard_port;
 mod standby;
 mod tenant_services;
 mod tenants;
+mod trash;
 
 use client_core::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};
 use config::{Origin, ServerConfig, StaticConfig};

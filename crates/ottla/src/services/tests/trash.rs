@@ -1,0 +1,207 @@
+//! `ottla trash`, for topics and for records.
+
+use std::io::Write;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Parser;
+use client_core::{Admin, ClientConfig, Cluster};
+use env::{Env, Sim};
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use super::{PLAINTEXT, start};
+
+#[derive(Parser)]
+struct Line {
+    #[command(subcommand)]
+    command: cli::ClusterCommand,
+}
+
+#[derive(Clone, Default)]
+struct Printed(Arc<Mutex<Vec<u8>>>);
+
+impl Write for Printed {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        self.0.lock().write(bytes)
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+struct User(Env);
+
+impl User {
+    /// Returns what the command prints, on both streams.
+    async fn expect(&self, code: u8, words: &str) -> String {
+        let line = Line::try_parse_from(format!("ottla {words} --server broker:9092").split(' '));
+        let printed = Printed::default();
+        let (out, err) = (Box::new(printed.clone()), Box::new(printed.clone()));
+        let ended = Box::pin(cli::run_in(&self.0, line.unwrap().command, out, err)).await;
+        let text = String::from_utf8(printed.0.lock().clone()).unwrap();
+        assert_eq!(ended, code, "{words}: {text}");
+        text
+    }
+
+    async fn fill(&self, topic: &str) {
+        self.expect(0, &format!("topic create {topic} --partitions 1")).await;
+        self.expect(0, &format!("record write {topic} a b c")).await;
+    }
+
+    async fn add_deleted(&self, topic: &str) {
+        self.fill(topic).await;
+        self.expect(0, &format!("topic delete {topic}")).await;
+    }
+
+    async fn add_trimmed(&self, topic: &str) {
+        self.fill(topic).await;
+        self.expect(0, &format!("topic trim {topic} --offset 2 --execute")).await;
+    }
+
+    async fn json(&self, words: &str) -> Vec<Value> {
+        serde_json::from_str(&self.expect(0, &format!("{words} --format json")).await).unwrap()
+    }
+
+    /// The kind and topic of each entry.
+    async fn trash(&self) -> Vec<String> {
+        let entries = self.json("trash list *").await.into_iter();
+        let names = entries.map(|it| format!("{} {}", it["kind"], it["topic"]).replace('"', ""));
+        std::collections::BTreeSet::from_iter(names).into_iter().collect()
+    }
+
+    async fn log_start(&self, topic: &str) -> i64 {
+        let config = ClientConfig::new("broker:9092", "test").unwrap();
+        let admin = Admin::new(&Cluster::new(&self.0, config));
+        let partitions = vec![(wire::Str::copy_from(topic), 0)];
+        let starts = admin.offsets(partitions, wire::offset_spec::EARLIEST, false).await.unwrap();
+        starts.into_values().next().unwrap().unwrap()
+    }
+}
+
+fn with_user(test: impl AsyncFnOnce(User)) {
+    let sim = Sim::new(1);
+    let broker = sim.node("broker");
+    sim.block_on(Box::pin(async {
+        let settings = [PLAINTEXT, ("log.retention.check.interval.ms", "20000")];
+        let world = Box::pin(start(broker.start(), &settings, None)).await;
+        Box::pin(test(User(world.env.clone()))).await;
+    }));
+}
+
+#[test]
+fn one_list_has_topics_and_records_and_the_plain_json_list_only_topics() {
+    with_user(async |user| {
+        user.add_deleted("gone").await;
+        user.add_trimmed("cut").await;
+        assert_eq!(user.trash().await, ["records cut", "topic gone"]);
+        let text = user.expect(0, "trash").await;
+        assert!(
+            text.contains("gone") && text.contains("cut") && text.contains("B in all"),
+            "{text}"
+        );
+        assert!(user.expect(0, "trash list cut").await.contains("cut-0: restore offsets 0 to 1"));
+        let [topic] = &user.json("trash list").await[..] else { panic!("not one topic") };
+        for field in ["topic", "id", "bytes", "deleted_ms", "deleted_by", "expires_ms", "status"] {
+            assert!(!topic[field].is_null(), "{field}");
+        }
+        assert_eq!(user.json("trash records").await[0]["log_start"], 2);
+        let help = Line::try_parse_from(["ottla", "trash", "--help"]).err().unwrap().to_string();
+        assert!(help.contains("\n  erase ") && !help.contains("\n  records "), "{help}");
+    });
+}
+
+#[test]
+fn one_restore_takes_names_and_patterns_and_goes_on_after_a_failure() {
+    with_user(async |user| {
+        for topic in ["shop.a", "shop.b", "other", "left"] {
+            user.add_deleted(topic).await;
+        }
+        user.add_trimmed("shop.c").await;
+        let text = user.expect(1, "trash restore typo shop.* shop.a other none.*").await;
+        assert!(
+            text.contains("typo is not in") && text.contains("none.* matches nothing"),
+            "{text}"
+        );
+        assert_eq!(user.trash().await, ["topic left"]);
+        assert_eq!(user.log_start("shop.c").await, 0);
+        for words in ["shop.c", "shop.c --all", "l* --as x", "left --records"] {
+            user.expect(1, &format!("trash restore {words}")).await;
+        }
+        user.expect(0, "trash restore left --as right").await;
+    });
+}
+
+#[test]
+fn several_topics_are_restored_in_the_time_of_one() {
+    with_user(async |user| {
+        for index in 0..11 {
+            user.add_deleted(&format!("t{index}")).await;
+        }
+        let began = user.0.now();
+        user.expect(0, "trash restore t0").await;
+        let (one, began) = (user.0.now() - began, user.0.now());
+        user.expect(0, "trash restore t*").await;
+        assert!(user.0.now() - began < one * 4, "{one:?} and {:?}", user.0.now() - began);
+    });
+}
+
+#[test]
+fn an_erasure_by_pattern_shows_a_plan_and_needs_execute() {
+    with_user(async |user| {
+        for topic in ["shop.a", "x", "y"] {
+            user.add_deleted(topic).await;
+        }
+        user.add_trimmed("shop.b").await;
+        user.add_trimmed("z").await;
+        let plan = user.expect(1, "trash erase x shop.*").await;
+        assert!(["shop.a", "shop.b", "--execute"].iter().all(|it| plan.contains(it)), "{plan}");
+        assert_eq!(user.trash().await.len(), 5);
+        user.expect(0, "trash erase shop.* --execute").await;
+        assert_eq!(user.trash().await, ["records z", "topic x", "topic y"]);
+        user.expect(1, "trash erase shop.* --execute").await;
+        user.expect(0, "trash erase x z").await;
+        assert_eq!(user.trash().await, ["topic y"]);
+        user.expect(0, "trash erase --all").await;
+        user.expect(0, "trash erase --all").await;
+        assert!(user.trash().await.is_empty());
+    });
+}
+
+#[test]
+fn a_name_means_the_deleted_topic_and_the_older_spelling_its_namesake() {
+    with_user(async |user| {
+        user.add_deleted("t").await;
+        user.add_trimmed("t").await;
+        assert!(user.expect(1, "trash restore t").await.contains("--records"));
+        assert_eq!(user.log_start("t").await, 2);
+        for (words, left) in
+            [("restore t --records", 0), ("records t --restore", 0), ("records t --erase", 2)]
+        {
+            user.expect(0, &format!("trash {words}")).await;
+            assert_eq!(user.trash().await, ["topic t"]);
+            assert_eq!(user.log_start("t").await, left);
+            user.expect(0, "topic trim t --offset 2 --execute").await;
+        }
+        user.expect(0, "topic trim t --offset 3 --execute").await;
+        assert!(user.expect(0, "trash erase t").await.contains("trash erase t --records"));
+        assert_eq!(user.trash().await, ["records t"]);
+    });
+}
+
+#[test]
+fn an_erasure_covers_what_a_shorter_retention_is_about_to_remove() {
+    for words in ["erase t", "erase t* --execute", "erase --all", "records t --erase"] {
+        with_user(async |user| {
+            user.fill("t").await;
+            user.expect(1, "trash erase t").await;
+            user.expect(0, "config set topic t retention.ms=1").await;
+            assert!(user.expect(0, &format!("trash {words}")).await.contains("will remove"));
+            assert_eq!(user.log_start("t").await, 0);
+            user.0.sleep(Duration::from_secs(60)).await;
+            assert_eq!(user.log_start("t").await, 3);
+            assert!(user.trash().await.is_empty(), "{words}");
+        });
+    }
+}
