@@ -202,7 +202,7 @@ fn print_plan(
             // By the time of the next command, the oldest change may have left the period.
             let id = &plan.change.id;
             &format!(
-                "Nothing was changed. To undo exactly these changes, use --since {id} --execute."
+                "Nothing was changed. To undo these changes, and any later ones of yours, use --since {id} --execute."
             )
         }
         _ if !execute => "Nothing was changed. To undo it, add --execute.",
