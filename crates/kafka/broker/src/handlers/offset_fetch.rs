@@ -16,6 +16,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use crate::error_map;
+use crate::history::note_offset_fetch;
 use crate::once::each_once;
 use crate::request::Request;
 
@@ -91,6 +92,9 @@ fn fetch(
     let must_retry =
         !require_stable && unknown.iter().any(|it| it.partitions.iter().any(is_unstable));
     let asks_all = topics.is_none();
+    if !asks_all {
+        note_offset_fetch(request, &group_id, require_stable);
+    }
     let context = asks_all.then(|| request.context.clone());
     let member = (member_id, member_epoch);
     let fetch = FetchOffsets { group_id: group_id.clone(), topics, member, require_stable };

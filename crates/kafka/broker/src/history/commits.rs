@@ -1,13 +1,15 @@
 //! Finds the few offset commits that belong in the history: resets, and skips of removed records.
 //!
 //! A reset is the same request as the commit of a consumer that assigns itself partitions. A tool
-//! sends it once and without a leader epoch, and often to a group whose consumers were members.
+//! sends it once and without a leader epoch, and often to a group whose consumers were members. A
+//! consumer usually reads its offsets first, on the same connection.
 
 use std::time::Duration;
 
 use coordinator::{Call, Error};
 use group::{CommitOffsets, OffsetChange, TrackedOffsets};
 
+use super::connections::Fact;
 use super::offsets::offset_change;
 use super::skips;
 use crate::request::Request;
@@ -71,25 +73,28 @@ impl CommitTracking {
 
 async fn is_reset(request: &Request, changes: &[OffsetChange]) -> bool {
     let broker = &request.broker;
+    let facts = &broker.history.connections;
     let mut is_reset = false;
     let mut jumps = Vec::new();
     for OffsetChange { group_id, topic, partition, old, new, has_had_members } in changes {
         let Some(new) = new else { continue };
-        let has_epoch = new.leader_epoch >= 0;
-        let Some(old) = old else {
-            is_reset |= *has_had_members && !has_epoch;
-            continue;
-        };
-        if old.offset == new.offset {
+        if old.as_ref().is_some_and(|old| old.offset == new.offset) {
             continue;
         }
-        let at = (topic.as_str(), *partition);
-        let is_first = broker.identity.history.is_first_move(request, group_id, at);
-        if *has_had_members {
-            is_reset |= is_first || !has_epoch;
-        } else if is_first && (new.offset < old.offset || (old.leader_epoch >= 0 && !has_epoch)) {
+        let is_of_consumer =
+            new.leader_epoch >= 0 || facts.has(request, group_id, Fact::ReadStable);
+        let Some(old) = old else {
+            is_reset |= *has_had_members && !is_of_consumer;
+            continue;
+        };
+        let is_first = facts.add(request, group_id, Fact::Moved(topic.as_str(), *partition));
+        if new.offset < old.offset {
+            is_reset |= is_first || *has_had_members;
+        } else if is_of_consumer {
+            continue;
+        } else if *has_had_members || (is_first && old.leader_epoch >= 0) {
             is_reset = true;
-        } else if is_first && !has_epoch {
+        } else if is_first && !facts.has(request, group_id, Fact::Read) {
             // Some consumers never send a leader epoch either, so only the target tells.
             jumps.push((old.offset..new.offset, broker.end_offset(topic, *partition)));
         }

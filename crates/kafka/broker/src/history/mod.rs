@@ -3,10 +3,12 @@
 //! A client merges the entries of all brokers. No entry is read at the start, or kept in memory.
 
 mod commits;
+mod connections;
 mod files;
 mod offsets;
 mod protocol;
 mod skips;
+mod unchecked;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,6 +22,8 @@ use requests::history::{Stored, by_tenant};
 use tokio::sync::{Mutex, Semaphore, mpsc};
 
 pub(crate) use self::commits::CommitTracking;
+use self::connections::ConnectionFacts;
+pub(crate) use self::connections::note_offset_fetch;
 use self::files::HistoryLog;
 pub(crate) use self::offsets::{
     log_starts, record_deletions, record_offsets, record_share_offsets, share_changes,
@@ -27,7 +31,7 @@ pub(crate) use self::offsets::{
 };
 use self::protocol::RemoteEntry;
 pub(crate) use self::protocol::answer;
-use self::skips::RecordedSkips;
+use self::skips::Skips;
 use crate::other_brokers::Waiting;
 use crate::state::Broker;
 
@@ -48,7 +52,8 @@ pub(crate) struct HistoryStore {
     unwritten: Semaphore,
     unsent: Semaphore,
     copies: Waiting<RemoteEntry>,
-    skips: RecordedSkips,
+    skips: Skips,
+    connections: ConnectionFacts,
 }
 
 impl Default for HistoryStore {
@@ -59,7 +64,8 @@ impl Default for HistoryStore {
             unwritten: Semaphore::new(PENDING_BYTES_MAX),
             unsent: Semaphore::new(PENDING_BYTES_MAX),
             copies: Waiting::default(),
-            skips: RecordedSkips::default(),
+            skips: Skips::default(),
+            connections: ConnectionFacts::default(),
         }
     }
 }

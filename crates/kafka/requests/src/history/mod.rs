@@ -138,19 +138,6 @@ impl History {
         })
     }
 
-    /// Counts a move of a group's offset, and returns whether it is the first on its connection.
-    pub fn is_first_move(
-        &self,
-        context: &RequestContext,
-        group: &str,
-        partition: (&str, i32),
-    ) -> bool {
-        self.0.as_ref().is_some_and(|shared| {
-            let run = (context.client_address, group, partition);
-            shared.connection_runs.count(run, shared.env.now()) == 1
-        })
-    }
-
     /// Counts a reset. False if the client keeps making them, as a short-lived consumer may appear to.
     pub fn admits_reset(&self, context: &RequestContext, group: &str) -> bool {
         self.0.as_ref().is_some_and(|shared| {
