@@ -2,12 +2,14 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use change_history::{Change, Entry, Target};
 use sorting::SharedSort as _;
 use system_topics::appending;
 
 use crate::current::Current;
+use crate::skips::number;
 use crate::{retention, topics};
 
 /// The last change of each value by an entry that is not undone.
@@ -82,13 +84,13 @@ impl<'a> Accident<'a> {
     pub(crate) fn of_period(history: &'a [Entry], first: usize) -> Self {
         let mut accident = Self { is_period: true, ..Self::default() };
         let mut series = BTreeMap::<Target, Series<'a>>::new();
-        let mut before_skips = BTreeMap::new();
+        let mut skipped = BTreeMap::<&Target, Vec<Range<i64>>>::new();
         for (at, entry) in history.iter().enumerate().skip(first) {
             if !is_of_caller(entry) {
                 for change in &entry.changes {
                     accident.add_other(entry, change, &series);
-                    if change.skipped_to.is_some() {
-                        before_skips.insert(&change.target, &change.old);
+                    if let Some((old, end)) = number(change.old.as_ref()).zip(change.skipped_to) {
+                        skipped.entry(&change.target).or_default().push(old..end);
                     }
                 }
                 continue;
@@ -98,7 +100,10 @@ impl<'a> Accident<'a> {
             let changes = topics::changes(entry, &history[..at]).into_iter().chain(others);
             for (nth, change) in changes.enumerate() {
                 // An earlier run of this undo has set the group back.
-                if before_skips.get(&change.target) == Some(&&change.new) {
+                if let Some(ranges) = skipped.get(&change.target)
+                    && let Some(new) = number(change.new.as_ref())
+                    && ranges.iter().any(|it| it.contains(&new))
+                {
                     continue;
                 }
                 let key = identity(&change.target);

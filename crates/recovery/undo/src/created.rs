@@ -1,4 +1,5 @@
-//! Decides what becomes of the topics that were created in a period. One with records always stays.
+//! Decides what becomes of the topics that were created in a period. One with records always stays,
+//! and keeps its settings.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +10,7 @@ use wire::Str;
 use crate::Plan;
 use crate::accident::Accident;
 use crate::current::Current;
+use crate::retention::shortens;
 use crate::spans::is_written;
 use crate::step::Step;
 
@@ -31,11 +33,16 @@ pub(crate) async fn plan(
     let deleted =
         BTreeSet::from_iter(deleted.filter_map(|it| it.target.topic()).map(|it| &it.name));
     let mut unused = Vec::new();
+    // The IDs of the new topics that stay. Those that were deleted again may be restored.
+    let temporary = accident.topics.iter().filter(|it| it.old.is_none());
+    let mut staying =
+        BTreeSet::from_iter(temporary.filter_map(|it| it.target.topic()).map(|it| it.id.clone()));
     for change in &creations {
         let Target::Topic(topic) = &change.target else { continue };
         let Some(name) = current.topics.get(&topic.id).cloned() else { continue };
         if let Some(reason) = reason_to_stay(admin, &name).await {
             plan.notes.push(format!("topic {name} stays, because {reason}"));
+            staying.insert(topic.id.clone());
         } else if deleted.contains(&name.to_string()) {
             current.topics.remove(&topic.id);
             delete(name, plan);
@@ -44,15 +51,31 @@ pub(crate) async fn plan(
         }
     }
     for change in std::mem::take(&mut accident.values) {
-        if let Some(name) =
-            sql_topic(&change).filter(|it| is_creation(&change) && current.id_of(it).is_some())
-            && let Some(reason) = reason_to_stay(admin, &name).await
-        {
+        let Some(name) = sql_topic(&change).filter(|_| is_creation(&change)) else {
+            accident.values.push(change);
+            continue;
+        };
+        let reason = if deleted.contains(&name.to_string()) {
+            Some("dropping it would delete the restored topic".to_owned())
+        } else if current.id_of(&name).is_some() {
+            reason_to_stay(admin, &name).await
+        } else {
+            None
+        };
+        if let Some(reason) = reason {
             plan.notes.push(format!("{} stays, because {reason}", change.target));
+            staying.extend(current.id_of(&name).cloned());
         } else {
             accident.values.push(change);
         }
     }
+    // A shorter retention is undone all the same, or it would remove the restored records again.
+    accident.values.retain(|change| match &change.target {
+        Target::TopicSetting { topic, .. } => {
+            !staying.contains(&topic.id) || shortens(change, current)
+        }
+        _ => true,
+    });
     unused
 }
 

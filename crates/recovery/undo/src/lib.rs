@@ -8,6 +8,7 @@ mod current;
 mod list;
 mod older;
 mod plan;
+mod presumed;
 mod records;
 mod removals;
 mod retention;

@@ -9,8 +9,8 @@ use crate::current::Current;
 use crate::list::configured_group;
 use crate::step::Step;
 use crate::{
-    Error, Listing, Services, ShownEntry, SkippedRecords, created, list, older, records, retention,
-    skips, topics,
+    Error, Listing, Services, ShownEntry, SkippedRecords, created, list, older, presumed, records,
+    retention, skips, topics,
 };
 
 /// An older change needs its ID: the mistake that the caller means is probably not in the history.
@@ -69,11 +69,19 @@ pub struct Plan {
 /// There is no such change, or the current values cannot be read.
 pub fn plan<'a>(admin: &'a Admin, options: &'a Options) -> BoxFuture<'a, Result<Plan, Error>> {
     Box::pin(async move {
-        let Listing { entries: history, warnings: mut notes } = list(admin).await?;
+        let Listing { entries: mut history, warnings: mut notes } = list(admin).await?;
         let now_ms = admin.cluster().env().clock().wall_ms();
         let mut at = first_entry(&history, options, now_ms)?;
         let is_period = options.with_later || options.age_max_ms.is_some();
         let is_last = options.id.is_none() && !is_period;
+        if is_last {
+            notes.extend(Box::pin(presumed::leave_out(admin, &mut history, true)).await);
+            at = first_entry(&history, options, now_ms)?;
+        } else if is_period {
+            // A change that the caller has named is meant.
+            let unnamed = &mut history[at + usize::from(options.id.is_some())..];
+            notes.extend(Box::pin(presumed::leave_out(admin, unnamed, false)).await);
+        }
         let is_old = now_ms - history[at].time_ms > LAST_CHANGE_AGE_MAX_MS;
         let mut accident = if is_period {
             Accident::of_period(&history, at)

@@ -37,7 +37,7 @@ struct Skip<'a> {
     end_offset: i64,
 }
 
-fn number(value: Option<&String>) -> Option<i64> {
+pub(crate) fn number(value: Option<&String>) -> Option<i64> {
     value?.parse().ok()
 }
 

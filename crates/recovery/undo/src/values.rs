@@ -63,6 +63,13 @@ impl Plan {
         }
         if is_shorter(target, old.as_deref(), now.as_deref(), current) {
             let [from, to] = [&now, old].map(|it| it.as_deref().unwrap_or("the default"));
+            // It may be the correction of a typo from before the period.
+            if self.is_period {
+                self.notes.push(format!(
+                    "{target} stays at {from}, because {to} would shorten the retention; to go back, undo its change by ID"
+                ));
+                return;
+            }
             self.warnings.push(format!(
                 "this shortens the retention, and may remove records: {target} goes from {from} to {to}"
             ));

@@ -1,9 +1,7 @@
-//! `ottla undo` of an accident that is more than one request: periods, corrected typos, skipped
-//! records, and resets by any client.
+//! `ottla undo` of an accident that is more than one request: periods, corrected typos, and
+//! skipped records.
 
-use client_core::{
-    Admin, Consumer, ConsumerConfig, GroupOffset, Producer, ProducerConfig, ProducerRecord,
-};
+use client_core::{Admin, GroupOffset, Producer, ProducerConfig, ProducerRecord};
 use serde_json::json;
 use undo::{Options, Plan};
 use web::Method;
@@ -11,22 +9,21 @@ use wire::Str;
 
 use super::history::{
     SECOND, TRANSACTIONS, client, create, http, login, on_one_node, plan_of_last, run, set, span,
-    summaries,
 };
 use super::permissions::super_user;
 use super::tenants::with_tenants;
 use super::{World, allow};
 
 /// Makes all earlier changes older than `--since 1m`.
-async fn begin_period(world: &World) {
+pub(super) async fn begin_period(world: &World) {
     world.env.sleep(70 * SECOND).await;
 }
 
-async fn plan_of_period(admin: &Admin) -> Plan {
+pub(super) async fn plan_of_period(admin: &Admin) -> Plan {
     undo::plan(admin, &Options { age_max_ms: Some(60_000), ..Options::default() }).await.unwrap()
 }
 
-async fn delete(admin: &Admin, name: &'static str) {
+pub(super) async fn delete(admin: &Admin, name: &'static str) {
     admin.delete_topics(&[name.into()]).await.unwrap().remove(0).1.unwrap();
 }
 
@@ -41,12 +38,12 @@ async fn purge(admin: &Admin, offset: i64) {
     admin.delete_records([(("t".into(), 0), offset)].into()).await.unwrap();
 }
 
-async fn commit(admin: &Admin, group: &'static str, offset: i64, leader_epoch: i32) {
+pub(super) async fn commit(admin: &Admin, group: &'static str, offset: i64, leader_epoch: i32) {
     let at = GroupOffset { offset, leader_epoch, metadata: Str::new() };
     admin.alter_group_offsets(&group.into(), &[(("t".into(), 0), at)].into()).await.unwrap();
 }
 
-async fn offset_of(admin: &Admin, group: &'static str) -> i64 {
+pub(super) async fn offset_of(admin: &Admin, group: &'static str) -> i64 {
     admin.group_offsets(&group.into(), None).await.unwrap().into_values().next().unwrap().offset
 }
 
@@ -61,11 +58,11 @@ async fn retention_ms(admin: &Admin) -> String {
 }
 
 /// A new connection with librdkafka's client ID.
-fn rdkafka(world: &World) -> Admin {
+pub(super) fn rdkafka(world: &World) -> Admin {
     client(&world.env, "broker:9092", "rdkafka")
 }
 
-fn has(lines: &[String], text: &str) -> bool {
+pub(super) fn has(lines: &[String], text: &str) -> bool {
     lines.iter().any(|it| it.contains(text))
 }
 
@@ -334,33 +331,86 @@ fn a_skip_is_shown_only_to_who_may_describe_the_group() {
 }
 
 #[test]
-fn a_reset_to_the_end_is_a_change_whatever_the_client_id() {
+fn a_period_does_not_set_an_older_typo_again() {
     on_one_node(&[], async |world, admin| {
-        run(&world, &format!("record write t{}", " a".repeat(40))).await;
-        let config =
-            ConsumerConfig { group_id: Some("members".into()), ..ConsumerConfig::default() };
-        let mut member = Consumer::new(rdkafka(&world).cluster(), config);
-        member.subscribe(&["t".into()]);
-        member.poll(30 * SECOND).await.unwrap();
-        member.close().await.unwrap();
-        commit(&admin, "members", 30, 0).await;
+        set(&admin, 2, "t", "retention.ms", "1").await;
+        begin_period(&world).await;
+        set(&admin, 2, "t", "retention.ms", "3600000").await;
+        let plan = plan_of_period(&admin).await;
+        assert!(plan.steps.is_empty() && has(&plan.notes, "stays at 3600000"), "{plan:?}");
+        run(&world, "undo --since 1m --force --execute").await;
+        assert_eq!(retention_ms(&admin).await, "3600000");
+    });
+}
 
-        // Consumers that assign themselves partitions, with and without leader epochs, and restart.
-        let before = summaries(&admin).await;
-        for offsets in [1..=15, 16..=30] {
-            let consumer = rdkafka(&world);
-            for offset in offsets {
-                commit(&consumer, "epochs", offset, 0).await;
-                commit(&consumer, "plain", offset, -1).await;
-            }
+#[test]
+fn a_new_topic_that_stays_keeps_its_settings_except_a_shorter_retention() {
+    on_one_node(&[], async |world, admin| {
+        begin_period(&world).await;
+        for name in ["kept", "lost", "typo"] {
+            create(&admin, name).await;
+            write_keyed(&admin, name).await;
+            set(&admin, 2, name, "max.message.bytes", "5000").await;
         }
-        assert_eq!(summaries(&admin).await, before);
+        set(&admin, 2, "kept", "retention.ms", "-1").await;
+        set(&admin, 2, "lost", "cleanup.policy", "compact").await;
+        set(&admin, 2, "typo", "retention.ms", "3600000").await;
+        delete(&admin, "lost").await;
+        let steps = plan_of_period(&admin).await.steps;
+        assert_eq!(steps.len(), 2, "{steps:?}");
+        assert_eq!(steps[0], "restore topic lost from the trash");
+        assert!(steps[1].contains("retention.ms") && steps[1].contains("typo"), "{steps:?}");
+    });
+}
 
-        for group in ["members", "epochs", "plain"] {
-            commit(&rdkafka(&world), group, 40, -1).await;
-            let steps = plan_of_last(&admin).await.steps;
-            assert_eq!(steps, [format!("set offset of group {group} in t-0 to 30")]);
+#[test]
+fn a_period_does_not_drop_the_new_table_whose_topic_it_restores() {
+    let settings = [&TRANSACTIONS[..], &[("deletion.protection.services.enable", "false")]];
+    on_one_node(&settings.concat(), async |world, admin| {
+        begin_period(&world).await;
+        let body = json!({"ksql": "CREATE TABLE x (item text PRIMARY KEY)", "postgresZone": "UTC"});
+        http(&world, "sql", Method::POST, "/ksql", &body.to_string()).await;
+        write_keyed(&admin, "x").await;
+        delete(&admin, "x").await;
+        assert_eq!(plan_of_period(&admin).await.steps, ["restore topic x from the trash"]);
+    });
+}
+
+#[test]
+fn a_repeated_period_does_not_move_a_group_forward_again() {
+    on_one_node(&[], async |world, admin| {
+        let consumer = rdkafka(&world);
+        run(&world, "record write t a b c d e f").await;
+        commit(&consumer, "g", 1, 0).await;
+        purge(&admin, 2).await;
+        begin_period(&world).await;
+        purge(&admin, 4).await;
+        commit(&consumer, "g", 6, 0).await;
+        world.env.sleep(SECOND).await;
+        for _ in 0..2 {
+            run(&world, "undo --since 1m --reset-groups --execute").await;
+            assert_eq!(offset_of(&admin, "g").await, 2);
         }
+    });
+}
+
+#[test]
+fn a_skip_between_two_lookups_of_the_log_start_is_recorded() {
+    on_one_node(&[], async |world, admin| {
+        let consumer = rdkafka(&world);
+        run(&world, "record write t a b c d").await;
+        commit(&consumer, "behind", 1, 0).await;
+        commit(&consumer, "current", 4, 0).await;
+        set(&admin, 2, "t", "retention.ms", "30000").await;
+        world.env.sleep(60 * SECOND).await;
+        run(&world, "record write t e f").await;
+        for (group, offset) in [("current", 5), ("behind", 5), ("behind", 6), ("current", 6)] {
+            commit(&consumer, group, offset, 0).await;
+        }
+        world.env.sleep(3 * SECOND).await;
+        let skipped = plan_of_last(&admin).await.skipped;
+        let skipped = Vec::from_iter(skipped.iter().map(|it| (it.group.as_str(), it.offset)));
+        assert_eq!(skipped, [("behind", 1)]);
     });
 }
 

@@ -16,6 +16,7 @@ mod mirror_settings;
 mod permissions;
 mod problem_list;
 mod recovering;
+mod resets;
 mod restored_queries;
 mod scrape;
 mod secrets;
