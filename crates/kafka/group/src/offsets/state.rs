@@ -98,7 +98,14 @@ impl Offsets {
     ) -> BTreeSet<(&Str, i32)> {
         self.pending_of(group_id)
             .chain(self.by_group.get(group_id))
-            .flat_map(|topics| names.iter().filter_map(move |name| topics.get_key_value(name)))
+            .flat_map(|topics| {
+                // One request can delete a thousand topics, and one group can read as many.
+                if names.len() < topics.len() {
+                    Vec::from_iter(names.iter().filter_map(|name| topics.get_key_value(name)))
+                } else {
+                    Vec::from_iter(topics.iter().filter(|(name, _)| names.contains(*name)))
+                }
+            })
             .flat_map(|(topic, partitions)| partitions.keys().map(move |index| (topic, *index)))
             .collect()
     }

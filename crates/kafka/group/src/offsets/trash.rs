@@ -111,9 +111,15 @@ impl Trash {
         plain.chain(self.transactional().filter(|it| it.0.group_id == *group_id)).collect()
     }
 
-    /// As [`of_group`](Self::of_group), without the committed offsets that are known to stay.
+    /// As [`of_group`](Self::of_group), but may leave out the committed offsets that are known to stay.
     pub(crate) fn unchecked_of(&self, group_id: &Str) -> Vec<TrashEntry<'_>> {
         let Unchecked::Topics { ids, .. } = &self.unchecked else { return self.of_group(group_id) };
+        let own = self.offsets.range(TrashKey::first(None, group_id.clone())..);
+        let own = own.take_while(|it| it.0.producer_id.is_none() && it.0.group_id == *group_id);
+        if own.take(ids.len()).count() < ids.len() {
+            // Its offsets are fewer than the lookups would be.
+            return self.of_group(group_id);
+        }
         let plain = ids.iter().flat_map(|&topic_id| {
             let first = TrashKey { topic_id, ..TrashKey::first(None, group_id.clone()) };
             let last = TrashKey { partition: i32::MAX, ..first.clone() };

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use web::header::{self, HeaderValue};
 use web::{Body, BodyStream, HeaderMap, Response};
 
@@ -23,14 +23,25 @@ pub(super) fn is_accepted(headers: &HeaderMap) -> bool {
 /// Compresses a streamed body. The others are short error messages.
 pub(super) fn compress(mut response: Response) -> Response {
     if let Body::Stream(page) = response.body {
-        response.body = BodyStream::made_by(|sender| send_compressed(page, sender)).into();
+        let (abort, aborted) = oneshot::channel();
+        let mut compressed = BodyStream::made_by(|sender| send_compressed(page, sender, abort));
+        compressed.abort_on(async move {
+            if aborted.await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        });
+        response.body = compressed.into();
         response.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         response.headers.append(header::VARY, HeaderValue::from_static("Accept-Encoding"));
     }
     response
 }
 
-async fn send_compressed(mut page: BodyStream, sender: mpsc::Sender<Bytes>) {
+async fn send_compressed(
+    mut page: BodyStream,
+    sender: mpsc::Sender<Bytes>,
+    abort: oneshot::Sender<()>,
+) {
     // The fastest level, since the thread has other work between two pieces.
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
     while let Some(piece) = page.next().await {
@@ -42,10 +53,12 @@ async fn send_compressed(mut page: BodyStream, sender: mpsc::Sender<Bytes>) {
         }
         tokio::task::yield_now().await;
     }
-    // Without gzip's trailer, a scraper cannot take a page that was cut off for the whole.
-    if !page.is_aborted()
-        && let Ok(rest) = encoder.finish()
-    {
+    if page.is_aborted() {
+        // The transfer must fail, or a scraper could take the part for the whole. Returning would
+        // end it as a success.
+        let _ = abort.send(());
+        std::future::pending::<()>().await;
+    } else if let Ok(rest) = encoder.finish() {
         let _ = sender.send(rest.into()).await;
     }
 }

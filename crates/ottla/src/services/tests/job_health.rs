@@ -226,7 +226,7 @@ fn time_lag_needs_only_describe() {
         eve.lag_meter().measure(&eve, &mut groups).await;
         let now_ms = world.env.clock().wall_ms();
         let tens = groups.map(|it| it.time().ms(now_ms).map(|ms| (ms + 5_000) / 10_000));
-        assert_eq!(tens, [Some(2), Some(1), None, Some(0)]);
+        assert_eq!(tens, [Some(3), Some(2), Some(1), Some(0)]);
     });
 }
 
