@@ -91,8 +91,11 @@ fn combine(statuses: &mut [CommitStatus], more: Option<Vec<CommitStatus>>, missi
 
 impl Broker {
     /// For each offset, whether every group of its partition, and at least one, has committed the
-    /// records before it. False if that is not known in time.
-    pub(crate) async fn are_committed(self: &Arc<Self>, offsets: Vec<CheckedOffset>) -> Vec<bool> {
+    /// records before it. Unknown if a coordinator does not tell in time.
+    pub(crate) async fn commit_statuses(
+        self: &Arc<Self>,
+        offsets: Vec<CheckedOffset>,
+    ) -> Vec<CommitStatus> {
         let offsets: Arc<[CheckedOffset]> = offsets.into();
         let deadline = self.env.now() + TIMEOUT;
         let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
@@ -101,7 +104,7 @@ impl Broker {
             // Kafka Streams deletes as soon as its transaction commits, before the markers arrive.
             let retry_at = self.env.now() + backoff.next(self.env.random());
             if !statuses.contains(&CommitStatus::Unknown) || retry_at >= deadline {
-                return statuses.into_iter().map(|it| it == CommitStatus::Committed).collect();
+                return statuses;
             }
             self.env.sleep_until(retry_at).await;
         }

@@ -129,6 +129,10 @@ fn a_deletion_is_kept_while_a_coordinator_does_not_respond() {
         };
         tokio::join!(biased; Box::pin(delete(&worker, 3)), resume);
         assert_eq!(removals(world), [(2, 3)]);
+        world.pass(2).await;
+        delete(&worker, 4).await;
+        world.pass(1).await;
+        assert_eq!(removals(world), []);
     });
 }
 

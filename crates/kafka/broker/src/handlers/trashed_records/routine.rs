@@ -3,6 +3,8 @@
 //! A *series* is a run of deletions in one partition and leader epoch, each by a program and of
 //! records that every group has committed. Any other deletion ends it. Its first deletion may be a
 //! person's, so it goes to the trash. The later ones are routine, and take the first out again.
+//! One whose commits are unknown goes to the trash too, but continues the series: the next routine
+//! deletion shows that its records are committed.
 //!
 //! Series are kept in memory. After a restart or a leader change, the next deletion starts a new one.
 
@@ -11,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Instant;
-use group::CheckedOffset;
+use group::{CheckedOffset, CommitStatus};
 use parking_lot::Mutex;
 use replication::Partition;
 use wire::extension::tag::NOT_ROUTINE;
@@ -50,8 +52,8 @@ struct Deletion {
     leader_epoch: i32,
     start_offset: i64,
     end_offset: i64,
-    /// A program has asked for it, and every group has committed its records.
-    is_committed: bool,
+    /// Whether every group has committed its records. That of a person counts as behind.
+    status: CommitStatus,
     /// Only for a client that may be a tool: a program keeps its connection, but a person who runs
     /// `kafka-delete-records` twice does not.
     connection: Option<u64>,
@@ -69,14 +71,15 @@ impl Deletions {
             it.connection == deletion.connection
                 && now.saturating_duration_since(it.last) <= PAUSE_MAX
         });
-        if !deletion.is_committed {
+        if !matches!(deletion.status, CommitStatus::Committed | CommitStatus::Unknown) {
             self.kept_end = self.kept_end.max(deletion.end_offset);
             return None;
         }
         let own_start = deletion.start_offset.max(self.kept_end);
         let start_offset = earlier.map_or(own_start, |it| it.start_offset);
         self.series = Some(Series { start_offset, connection: deletion.connection, last: now });
-        (earlier.is_some() || deletion.is_expected).then_some(start_offset)
+        let is_repeated = earlier.is_some() || deletion.is_expected;
+        (is_repeated && deletion.status == CommitStatus::Committed).then_some(start_offset)
     }
 }
 
@@ -98,20 +101,20 @@ pub(crate) async fn find_routine(
             offsets.push(CheckedOffset { topic, topic_id, partition: replica.index(), offset });
         }
     }
-    let mut committed = vec![false; offsets.len()];
+    let mut statuses = vec![CommitStatus::Behind; offsets.len()];
     if !offsets.is_empty() && !is_of_person(request, tags) {
-        committed = Box::pin(broker.are_committed(offsets.clone())).await;
+        statuses = Box::pin(broker.commit_statuses(offsets.clone())).await;
     }
     let connection = (request.client_id == TOOL_CLIENT_ID).then(|| request.connection.id());
     let (image, now) = (broker.image(), broker.env.now());
     let mut deletions = Vec::new();
-    for ((nth, checked), is_committed) in places.into_iter().zip(offsets).zip(committed) {
+    for ((nth, checked), status) in places.into_iter().zip(offsets).zip(statuses) {
         let placed = image.topics.partition(&checked.topic, checked.partition);
         let deletion = Deletion {
             leader_epoch: placed.map_or(-1, |it| it.leader_epoch),
             start_offset: asked[nth].0.log_start_offset(),
             end_offset: checked.offset,
-            is_committed,
+            status,
             connection,
             is_expected: system_topics::jobs::is_join_subscription(&checked.topic),
         };
