@@ -124,6 +124,9 @@ fn one_restore_takes_names_and_patterns_and_goes_on_after_a_failure() {
             text.contains("typo is not in") && text.contains("none.* matches nothing"),
             "{text}"
         );
+        assert!(text.contains("shop.* also matches the removed records of 1 topic"), "{text}");
+        assert_eq!(user.trash().await, ["records shop.c", "topic left"]);
+        user.expect(0, "trash restore shop.* --records").await;
         assert_eq!(user.trash().await, ["topic left"]);
         assert_eq!(user.log_start("shop.c").await, 0);
         for words in ["shop.c", "shop.c --all", "l* --as x", "left --records"] {
@@ -157,6 +160,7 @@ fn an_erasure_by_pattern_shows_a_plan_and_needs_execute() {
         user.add_trimmed("z").await;
         let plan = user.expect(1, "trash erase x shop.*").await;
         assert!(["shop.a", "shop.b", "--execute"].iter().all(|it| plan.contains(it)), "{plan}");
+        assert!(user.expect(1, "trash erase --dry-run x").await.contains("unknown option"));
         assert_eq!(user.trash().await.len(), 5);
         user.expect(0, "trash erase shop.* --execute").await;
         assert_eq!(user.trash().await, ["records z", "topic x", "topic y"]);

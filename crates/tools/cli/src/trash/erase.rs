@@ -7,7 +7,7 @@ use kafka_tools::error::Error;
 use wire::{Str, Uuid};
 
 use super::list::{Entries, show};
-use super::{Kinds, is_pattern, not_in_trash, removed_records, selects};
+use super::{Kinds, is_pattern, not_in_trash, reject_unknown_option, removed_records, selects};
 use crate::Context;
 use crate::outcomes::Outcomes;
 
@@ -32,6 +32,7 @@ pub struct EraseOptions {
 
 pub(super) async fn run(options: EraseOptions, context: &mut Context<'_>) -> Result<(), Error> {
     let EraseOptions { topic, more, kinds, all, execute } = options;
+    reject_unknown_option(topic.as_deref().unwrap_or_default(), &more)?;
     let trash = context.admin.list_trash().await?;
     let mut wanted = Vec::from_iter(topic.into_iter().chain(more));
     let has_plan = wanted.iter().any(|it| is_pattern(it));

@@ -80,6 +80,18 @@ async fn removed_records(
     Ok(found)
 }
 
+/// A topic name may begin with a hyphen, so the parser takes an unknown option for the first name. The
+/// command must not go on with the others.
+fn reject_unknown_option(first: &str, more: &[String]) -> Result<(), Error> {
+    if first.starts_with('-') && !more.is_empty() {
+        return Err(Error::Refused(format!(
+            "unknown option {}; a topic whose name begins with a hyphen needs a command of its own",
+            printable(first)
+        )));
+    }
+    Ok(())
+}
+
 fn not_in_trash(wanted: &str) -> Error {
     let verb = if is_pattern(wanted) { "matches nothing" } else { "is not" };
     Error::Refused(format!("{} {verb} in the trash; see `ottla trash list`", printable(wanted)))

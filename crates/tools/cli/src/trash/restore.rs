@@ -7,10 +7,10 @@ use futures_util::future::join_all;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str, Uuid};
 
-use super::{Kinds, is_pattern, not_in_trash, removed_records, selects};
+use super::{Kinds, is_pattern, not_in_trash, reject_unknown_option, removed_records, selects};
 use crate::Context;
 use crate::outcomes::Outcomes;
-use crate::show::counted;
+use crate::show::{counted, printable};
 
 /// The most topics that are restored at a time.
 const PARALLEL_RESTORES: usize = 100;
@@ -42,6 +42,7 @@ pub struct RestoreOptions {
 
 pub(super) async fn run(options: RestoreOptions, context: &mut Context<'_>) -> Result<(), Error> {
     let RestoreOptions { topic, more, kinds, all, new_name, append, force } = options;
+    reject_unknown_option(&topic, &more)?;
     let mut deleted = context.admin.list_trash().await?.topics;
     deleted.retain(|_| !kinds.records);
     if append || new_name.is_some() {
@@ -79,7 +80,7 @@ pub(super) async fn run(options: RestoreOptions, context: &mut Context<'_>) -> R
 
 /// The names that a pattern matches in the trash. Any other word stands for itself.
 async fn expand(
-    context: &Context<'_>,
+    context: &mut Context<'_>,
     deleted: &[DeletedTopic],
     wanted: &str,
     kinds: Kinds,
@@ -91,7 +92,18 @@ async fn expand(
     let mut names = Vec::from_iter(topics.map(|it| it.name.to_string()));
     if !kinds.topics {
         let records = removed_records(context, wanted).await?.into_iter();
-        names.extend(records.filter(|it| !it.partitions.is_empty()).map(|it| it.topic.to_string()));
+        let records = records.filter(|it| !it.partitions.is_empty());
+        let of_records = Vec::from_iter(records.map(|it| it.topic.to_string()));
+        if names.is_empty() {
+            names = of_records;
+        } else if !of_records.is_empty() {
+            // Whoever restores deleted topics does not mean to undo a deliberate trim beside them.
+            context.terminal.print_error(format!(
+                "{} also matches the removed records of {}; to restore those, add `--records`",
+                printable(wanted),
+                counted(of_records.len() as i64, "topic")
+            ));
+        }
     }
     if names.is_empty() { Err(not_in_trash(wanted)) } else { Ok(names) }
 }
@@ -191,6 +203,10 @@ async fn restore_records_of(
     let restores = planned.iter().map(|(name, plans)| restore_records(&admin, name, undone, plans));
     for ((name, plans), result) in planned.iter().zip(join_all(restores).await) {
         let result = result.and_then(|line| match plans.as_slice() {
+            [] if undone == Undone::All => Err(Error::Refused(format!(
+                "{}; a former leader restores any records that a retention removed only there",
+                not_in_trash(name)
+            ))),
             [] => Err(not_in_trash(name)),
             _ => Ok(line),
         });
