@@ -1,7 +1,7 @@
 //! Records that return from the trash or from a peer leave no gap, and bring their state.
 
 use env::DiskFault;
-use log::{LogSettings, Reason};
+use log::{CleanupSettings, LiveLog, LogSettings, Reason};
 use replica::refill::{Cause, MissingRange};
 
 use crate::peers::{History, Replica, STOPS, Stop};
@@ -399,4 +399,47 @@ fn a_restore_during_the_flush_of_a_roll_does_not_keep_local_segments_forever() {
     drop(job);
     flush(&mut replica.log);
     assert!(replica.log.delete_local_segment(end, NOW).unwrap());
+}
+
+/// Applies `cleanup` to the trashed segments. Returns the offset up to which they have expired.
+fn expire_trash(replica: &Replica, cleanup: &CleanupSettings, now_ms: i64) -> Option<i64> {
+    let log = &replica.log;
+    let topic_id = log.topic_id().unwrap();
+    log.dir().trash_expire_segments(
+        topic_id,
+        partition().partition,
+        cleanup,
+        LiveLog::of(log),
+        now_ms,
+    )
+}
+
+#[test]
+fn a_trashed_segment_without_its_timestamp_expires_by_the_time_of_its_removal() {
+    let mut replica = replica(&twelve_records(), &tiny(), &[3]);
+    replica.delete_records(3);
+    let removed_ms = NOW + 5_000;
+    replica.log.trash_job(0, 3, removed_ms).run().unwrap();
+    let only_below_start = CleanupSettings { delete: false, ..CleanupSettings::default() };
+    replica.log.delete_old_segments(&only_below_start, 3, removed_ms).unwrap();
+    // As release 0.2.0 leaves it.
+    let directory = replica.log.dir().trash_items().remove(0).path;
+    let entries = replica.files().read_dir(&directory).unwrap();
+    let latest = entries.iter().find(|entry| entry.name.starts_with("latest-")).unwrap();
+    replica.files().remove_file(directory.join(&latest.name)).unwrap();
+    replica.restart(Stop::Kill);
+
+    let cleanup = CleanupSettings { retention_ms: 1_000, ..CleanupSettings::default() };
+    assert_eq!(expire_trash(&replica, &cleanup, removed_ms + 1_000), None);
+    assert_eq!(expire_trash(&replica, &cleanup, removed_ms + 1_001), Some(3));
+}
+
+#[test]
+fn a_segment_on_its_way_to_the_trash_counts_once_towards_the_limit_of_size() {
+    let replica = replica(&twelve_records(), &tiny(), &[3, 6]);
+    replica.log.trash_job(0, 6, NOW).run().unwrap();
+    let retention_bytes = replica.log.size() as i64;
+    let cleanup =
+        CleanupSettings { retention_ms: -1, retention_bytes, ..CleanupSettings::default() };
+    assert_eq!(expire_trash(&replica, &cleanup, NOW), None);
 }
