@@ -26,8 +26,8 @@ pub(crate) async fn plan(
     plan: &mut Plan,
 ) -> Vec<Str> {
     let is_creation = |it: &Change| it.old.is_none() && it.new.is_some();
-    let (creations, others): (Vec<_>, Vec<_>) =
-        std::mem::take(&mut accident.topics).into_iter().partition(is_creation);
+    let (creations, others) =
+        std::mem::take(&mut accident.topics).into_iter().partition::<Vec<_>, _>(is_creation);
     accident.topics = others;
     let deleted = accident.topics.iter().filter(|it| it.new.is_none());
     let deleted =
