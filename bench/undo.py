@@ -125,20 +125,16 @@ def retention_typo(segments: int, partitions: int) -> tuple[float, float]:
             producer.produce(TOPIC, bytes(SEGMENT_BYTES // 2), partition=number % partitions)
         expect(not producer.flush(TIMEOUT_SECONDS), "some records were not written")
         time.sleep(SETTLE_SECONDS)
-        costs = []
-        steps = [(("config", "set", "topic", TOPIC, "retention.ms=1"), 0), (("undo", "--execute"), segments)]
-        for command, expected in steps:
+
+        def cost(expected: int, *command: str) -> float:
             began = node.cpu_seconds()
             ottla(*command, *server)
-            until(
-                f"{expected} records are served",
-                lambda expected=expected: served_records(node, partitions) == expected,
-                TIMEOUT_SECONDS,
-                tolerate=(KafkaException,),
-            )
+            what = f"{expected} records are served"
+            until(what, lambda: served_records(node, partitions) == expected, TIMEOUT_SECONDS, tolerate=(KafkaException,))
             time.sleep(SETTLE_SECONDS)
-            costs.append(node.cpu_seconds() - began)
-    return costs[0], costs[1]
+            return float(node.cpu_seconds() - began)
+
+        return cost(0, "config", "set", "topic", TOPIC, "retention.ms=1"), cost(segments, "undo", "--execute")
 
 
 def scaling(segments: int) -> None:
