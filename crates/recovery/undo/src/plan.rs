@@ -55,6 +55,9 @@ pub struct Plan {
     pub is_name_in_use: bool,
     /// The plan is for all of the caller's changes since `change`.
     pub is_period: bool,
+    /// Some of the removed records have left the trash, and do not return.
+    #[serde(skip)]
+    pub lacks_records: bool,
     #[serde(skip)]
     pub(crate) actions: Vec<Step>,
     #[serde(skip)]
@@ -104,6 +107,12 @@ pub fn plan<'a>(admin: &'a Admin, options: &'a Options) -> BoxFuture<'a, Result<
             plan.conflicts.push("your last change is over a day old; pass its ID".to_owned());
         }
         Box::pin(plan.add_steps(admin, &history, accident, &mut current, options)).await?;
+        if is_last && options.reset_groups && plan.skipped.is_empty() {
+            // After an undo, the last change is that undo, and the caller does not mean to revert it.
+            let text = "your last change has made no group skip records; to set back the groups of \
+                        an earlier one, pass its ID";
+            plan.conflicts.push(text.to_owned());
+        }
         if is_last
             && let Some(older) = Box::pin(older::next_older(admin, &history, at, &current)).await
         {
@@ -170,6 +179,7 @@ impl Plan {
             skipped: Vec::new(),
             is_name_in_use: false,
             is_period: accident.is_period,
+            lacks_records: false,
             actions: Vec::new(),
             force: options.force,
             resets_groups: options.reset_groups,

@@ -156,6 +156,7 @@ async fn describe(
     plan: &mut Plan,
 ) -> Result<(), Error> {
     for restore in restores {
+        plan.lacks_records |= restore.restorable_offset > restore.wanted_offset;
         let lines = if restore.is_possible() {
             &mut plan.steps
         } else if corrects_setting && is_lost(restore) {

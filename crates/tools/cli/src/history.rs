@@ -149,7 +149,8 @@ pub(super) async fn undo(arguments: UndoArguments, context: &mut Context<'_>) ->
         plan.execute(&context.admin, &services).await.map_err(failed)?;
         if context.format == Format::Table && !plan.steps.is_empty() {
             let subject = if plan.later_changes.is_empty() { "change is" } else { "changes are" };
-            context.terminal.print(format!("The {subject} undone."))?;
+            let rest = if plan.lacks_records { ", but not all records are back" } else { "" };
+            context.terminal.print(format!("The {subject} undone{rest}."))?;
         }
     }
     Ok(())

@@ -351,7 +351,8 @@ async fn warn_of_losses(context: &mut Context<'_>, names: &[Str]) -> DeletionFor
             vec![format!("cannot check the trash, so the deletion may be final: {error}")]
         }
     };
-    for warning in warnings {
+    let short = super::trash::short_retention_warning(&context.admin, names).await;
+    for warning in warnings.into_iter().chain(short) {
         context.terminal.print_error(format!("warning: {warning}"));
     }
     forecast.unwrap_or_default()

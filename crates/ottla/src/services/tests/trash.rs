@@ -209,3 +209,27 @@ fn an_erasure_covers_what_a_shorter_retention_is_about_to_remove() {
         });
     }
 }
+
+#[test]
+fn a_deletion_warns_of_a_retention_that_ends_before_that_of_the_trash() {
+    with_user(async |user| {
+        user.expect(0, "topic create short --set retention.ms=600000").await;
+        user.fill("long").await;
+        let text = user.expect(0, "topic delete short long").await;
+        assert!(text.contains("the records of short only until they are 10m old\n"), "{text}");
+    });
+}
+
+#[test]
+fn reset_groups_without_an_id_does_not_revert_the_undo() {
+    with_user(async |user| {
+        user.fill("t").await;
+        user.expect(0, "config set topic t retention.ms=1").await;
+        user.0.sleep(std::time::Duration::from_secs(60)).await;
+        user.expect(0, "undo --execute").await;
+        let text = user.expect(1, "undo --reset-groups --execute").await;
+        assert!(text.contains("pass its ID"), "{text}");
+        user.0.sleep(std::time::Duration::from_secs(60)).await;
+        assert_eq!(user.log_start("t").await, 0);
+    });
+}

@@ -101,7 +101,11 @@ pub(super) fn show(
     titled_table(context, &columns, cells.collect())?;
     if has_total {
         context.terminal.flush()?;
-        context.terminal.print_error(format!("{} in all, with replicas", bytes(entries.bytes())));
+        context.terminal.print_error(format!(
+            "{} in all, with replicas. Records leave earlier when their topic's retention ends, \
+             and after an hour if a disk is over 80% full.",
+            bytes(entries.bytes())
+        ));
     }
     Ok(())
 }

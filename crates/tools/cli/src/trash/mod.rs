@@ -7,6 +7,9 @@ mod erase;
 mod list;
 mod records;
 mod restore;
+mod retention;
+
+pub(super) use retention::short_retention_warning;
 
 use clap::{Args, Subcommand};
 use client_core::{DeletedTopic, RemovedRecords};
@@ -21,6 +24,7 @@ pub enum TrashCommand {
     /// Lists the deleted topics and removed records, the newest first. This is the default command.
     ///
     /// In JSON, removed records are listed only with a name, a pattern such as '*', or `--records`.
+    #[command(visible_alias = "ls")]
     List(list::ListOptions),
     /// Restores deleted topics, or the records that a deletion, a purge or a shorter retention removed.
     ///

@@ -1,0 +1,32 @@
+//! Warns of topics whose records will leave the trash before the topics do.
+
+use client_core::{Admin, TOPIC_RESOURCE};
+use wire::Str;
+
+use crate::show::{counted, duration};
+
+/// Names the topic whose `retention.ms` is furthest below the trash's. `None` without one, or if the
+/// settings cannot be read: the user may lack the permission.
+pub(crate) async fn short_retention_warning(admin: &Admin, names: &[Str]) -> Option<String> {
+    let keys = ["retention.ms", "cleanup.policy"].map(Str::from_static);
+    let described = admin.describe_named_configs(None, TOPIC_RESOURCE, names, &keys).await.ok()?;
+    let mut retentions = Vec::new();
+    for (name, entries) in described {
+        let entries = entries.unwrap_or_default();
+        let value = |key: &str| entries.iter().find(|it| it.name == key)?.value.clone();
+        if value("cleanup.policy").is_some_and(|it| it.contains("delete"))
+            && let Some(ms @ 0..) = value("retention.ms").and_then(|it| it.parse::<i64>().ok())
+        {
+            retentions.push((ms, name));
+        }
+    }
+    let trash_ms = admin.list_trash().await.ok()?.retention_ms;
+    retentions.retain(|(ms, _)| *ms < trash_ms);
+    let (ms, name) = retentions.iter().min()?;
+    let others = match retentions.len() - 1 {
+        0 => String::new(),
+        count => format!(", and likewise for {}", counted(count as i64, "more topic")),
+    };
+    let age = duration(*ms);
+    Some(format!("the trash keeps the records of {name} only until they are {age} old{others}"))
+}
