@@ -57,7 +57,7 @@ async fn plan_and_restore(admin: &Admin, removals: &Removals) -> Result<(), Erro
     Err(Error::Refused { code: ErrorCode::PolicyViolation, message: losses.join("\n") })
 }
 
-fn starts_compaction(change: &Change) -> bool {
+pub(crate) fn starts_compaction(change: &Change) -> bool {
     let compacts = |value: Option<&str>| value.is_some_and(|it| it.contains("compact"));
     compacts(change.new.as_deref()) && !compacts(change.old.as_deref())
 }

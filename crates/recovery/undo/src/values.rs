@@ -6,6 +6,7 @@ use system_topics::settings::MIRROR_LINK;
 use crate::Plan;
 use crate::accident::{Accident, identity};
 use crate::current::{Current, is_same, setting_of};
+use crate::records::starts_compaction;
 use crate::retention::{is_shorter, shortens};
 use crate::step::Step;
 
@@ -63,8 +64,9 @@ impl Plan {
         }
         if is_shorter(target, old.as_deref(), now.as_deref(), current) {
             let [from, to] = [&now, old].map(|it| it.as_deref().unwrap_or("the default"));
-            // It may be the correction of a typo from before the period.
-            if self.is_period {
+            // It may be the correction of a typo from before the period. But a compaction ends all
+            // the same, since the trash does not keep what that removes.
+            if self.is_period && !starts_compaction(change) {
                 self.notes.push(format!(
                     "{target} stays at {from}, because {to} would shorten the retention; to go back, undo its change by ID"
                 ));

@@ -344,6 +344,16 @@ fn a_period_does_not_set_an_older_typo_again() {
 }
 
 #[test]
+fn a_period_ends_an_accidental_compaction() {
+    on_one_node(&[], async |world, admin| {
+        begin_period(&world).await;
+        set(&admin, 2, "t", "cleanup.policy", "compact").await;
+        let plan = plan_of_period(&admin).await;
+        assert!(has(&plan.steps, "cleanup.policy"), "{plan:?}");
+    });
+}
+
+#[test]
 fn a_new_topic_that_stays_keeps_its_settings_except_a_shorter_retention() {
     on_one_node(&[], async |world, admin| {
         begin_period(&world).await;
