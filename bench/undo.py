@@ -129,8 +129,12 @@ def retention_typo(segments: int, partitions: int) -> tuple[float, float]:
         def cost(expected: int, *command: str) -> float:
             began = node.cpu_seconds()
             ottla(*command, *server)
-            what = f"{expected} records are served"
-            until(what, lambda: served_records(node, partitions) == expected, TIMEOUT_SECONDS, tolerate=(KafkaException,))
+            until(
+                f"{expected} records are served",
+                lambda: served_records(node, partitions) == expected,
+                TIMEOUT_SECONDS,
+                tolerate=(KafkaException,),
+            )
             time.sleep(SETTLE_SECONDS)
             return float(node.cpu_seconds() - began)
 
