@@ -197,6 +197,11 @@ impl Tiering {
                 Err(failure) if failure.is_missing() => failure,
                 Err(failure) => return Err(failure),
             };
+            // The leader may have replaced the segment since the plan, as its compaction does.
+            let current = self.sync(id_of(partition)).await?;
+            if !current.get(segment.id).is_some_and(|it| it.state == SegmentState::CopyFinished) {
+                return Err(Failure::Superseded);
+            }
             failure.report(format_args!("delete the local segments of {partition:?}"));
             work.local = LocalPlan { delete_below: Some(offsets.start), roll: false };
             let copies = term.is_leader && partition.settings().tiered.is_some_and(|it| it.copies);
@@ -352,16 +357,28 @@ fn decide(
             && retention::is_copy_due(&spans[*at..], tiered.copy_lag, now_ms)
     };
     work.copy_from = next.filter(is_due).map(|_| uncopied);
-    if cleanup.compact {
-        let end = partition.hold_compaction_for_table(partition.end_below_cut(), Some(log));
-        let rules = compaction::Rules {
-            min_cleanable_dirty_ratio: cleanup.min_cleanable_dirty_ratio,
-            min_compaction_lag_ms: cleanup.min_compaction_lag_ms,
-            max_compaction_lag_ms: cleanup.max_compaction_lag_ms,
-        };
-        work.cleaning = compaction::plan(log, log_start, end, rules, now_ms);
+    // A new replica cannot serve restored records before their upload, so that comes first.
+    let is_uploading_restored = work.copy_from.is_some() && awaits_uploads(partition);
+    if cleanup.compact && !is_uploading_restored {
+        work.cleaning = plan_cleaning(partition, log, &cleanup, log_start, now_ms);
     }
     Ok(work)
+}
+
+fn plan_cleaning(
+    partition: &Partition,
+    log: &RemoteLog,
+    cleanup: &log::CleanupSettings,
+    log_start: i64,
+    now_ms: i64,
+) -> Option<compaction::Plan> {
+    let end = partition.hold_compaction_for_table(partition.end_below_cut(), Some(log));
+    let rules = compaction::Rules {
+        min_cleanable_dirty_ratio: cleanup.min_cleanable_dirty_ratio,
+        min_compaction_lag_ms: cleanup.min_compaction_lag_ms,
+        max_compaction_lag_ms: cleanup.max_compaction_lag_ms,
+    };
+    compaction::plan(log, log_start, end, rules, now_ms)
 }
 
 fn restore_epochs(
