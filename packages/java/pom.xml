@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.ottla</groupId>
   <artifactId>ottla</artifactId>
-  <version>0.2.0</version>
+  <version>0.3.0</version>
   <name>Ottla</name>
   <description>A Kafka broker for tests, without Docker: a JUnit extension and Spring's @EmbeddedOttla</description>
   <licenses>
