@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 
 use crate::OsOptions;
 use crate::data_thread::{Queue, Runner, Watchdog};
+use crate::platform::scheduling;
 
 /// The control runtime with its pool for blocking work, and the data threads. Idle threads sleep in
 /// the kernel.
@@ -52,6 +53,8 @@ impl OsThreads {
             .worker_threads(options.control_threads.max(1))
             .max_blocking_threads(options.blocking_threads.max(1))
             .thread_name("control")
+            // A task starts a thread of the pool, perhaps just after a cold read.
+            .on_thread_start(|| _ = scheduling::end_deferral())
             .build()?;
         Ok(Self { control: control.handle().clone(), owned: Mutex::new(Owned::new(Some(control))) })
     }
@@ -121,7 +124,7 @@ pub(crate) fn start_background_thread(
     name: String,
     at_end: impl FnOnce() + Send + 'static,
 ) -> io::Result<(Handle, oneshot::Sender<()>)> {
-    start_thread(name, crate::platform::process::lower_thread_priority, at_end)
+    start_thread(name, scheduling::lower_thread_priority, at_end)
 }
 
 /// Starts a thread with its own runtime, which ends when the returned sender is dropped. `at_start`

@@ -11,7 +11,8 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::queue::{HOST, Queue};
 use super::turns::Turn;
-use crate::platform::process::{ThreadState, shorten_time_slice};
+use crate::platform::process::ThreadState;
+use crate::platform::scheduling;
 
 /// About this many polls of one queue can be stalled at a time. Then its other tasks wait, too.
 /// Each takes a thread, which ends when it is no longer needed. Every connection that reads from a
@@ -36,11 +37,20 @@ pub(crate) fn can_hand_over() -> bool {
 
 /// Has a spare thread run this data thread's other tasks, because the current one is about to block.
 /// Does nothing on other threads, or for the second time in one poll.
+///
+/// For the rest of the poll, this thread also gives way to the others. A disk completes reads in
+/// bursts, and their threads would otherwise take all cores from live traffic at once.
 pub(crate) fn hand_over() {
     if let Some(turn) = TURN.take()
         && let Some(runner) = RUNNER.with_borrow(Weak::upgrade)
     {
-        runner.replace(turn);
+        let is_deferred = scheduling::defer_thread();
+        if !runner.replace(turn) {
+            scheduling::end_deferral();
+        } else if is_deferred {
+            // A read that was loaded ahead does not block, and the spare may be queued on this core.
+            std::thread::yield_now();
+        }
     }
 }
 
@@ -96,7 +106,7 @@ impl Runner {
     fn spawn(self: &Arc<Self>, mut stalled: Option<Turn>) -> io::Result<()> {
         let mut runner = Arc::clone(self);
         let thread = std::thread::Builder::new().name(self.name.clone()).spawn(move || {
-            shorten_time_slice();
+            scheduling::shorten_time_slice();
             RUNNER.set(Arc::downgrade(&runner));
             loop {
                 if stalled.is_none_or(|turn| runner.queue.turns.take_over(turn)) {
@@ -132,7 +142,10 @@ impl Runner {
             if job.run() {
                 job.home.schedule_yielded(&job);
             }
-            TURN.set(None);
+            let has_handed_over = TURN.take().is_none();
+            if has_handed_over {
+                scheduling::end_deferral();
+            }
             HOST.set(None);
             let took = turns.age(turn);
             job.note_poll(took);

@@ -1,5 +1,5 @@
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Barrier, mpsc};
 use std::thread::current;
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use tokio::task::yield_now;
 
 use super::{JobHandle, Runner, hand_over};
 use crate::erased::erase;
+use crate::platform::scheduling::{defer_thread, end_deferral};
 use crate::{Env, Executor, OsOptions, TaskError};
 
 /// Reached only by a test that fails.
@@ -67,6 +68,39 @@ fn a_task_that_hands_over_needs_no_watchdog() {
     assert_eq!(queue.turns.stalls(), 1);
     queue.close();
     has_ended.recv_timeout(LIMIT).unwrap();
+}
+
+#[test]
+fn a_thread_gives_way_only_during_the_poll_that_hands_over() {
+    with_threads(1, async |env, threads| {
+        let probe = async { defer_thread() && end_deferral() };
+        let is_supported = threads[0].spawn("probe", probe).await.unwrap();
+        let env = env.clone();
+        let reader = threads[0].spawn("reader", async move {
+            hand_over();
+            let in_pool = env.blocking(end_deferral);
+            // Only a thread that is not deferred yet can be.
+            let was_deferred = is_supported && !defer_thread();
+            (was_deferred, in_pool.await)
+        });
+        let (was_deferred, has_inherited) = reader.await.unwrap();
+        assert_eq!(was_deferred, is_supported);
+        assert!(!has_inherited);
+
+        // Each blocked task gets another thread, so the reader's is among them.
+        let barrier = Arc::new(Barrier::new(4));
+        let block = |_| {
+            let barrier = Arc::clone(&barrier);
+            threads[0].spawn("live", async move {
+                let was_deferred = end_deferral();
+                barrier.wait();
+                was_deferred
+            })
+        };
+        for live in Vec::from_iter((0..4).map(block)) {
+            assert!(!live.await.unwrap());
+        }
+    });
 }
 
 /// As when every member of a large group replays a topic from a slow disk.

@@ -9,9 +9,13 @@ mod linux;
 mod portable;
 
 #[cfg(all(target_os = "linux", not(feature = "portable")))]
-pub(crate) use linux::{cores, executable, files, memory, network, process, random, usage};
+pub(crate) use linux::{
+    cores, executable, files, memory, network, process, random, scheduling, usage,
+};
 #[cfg(any(not(target_os = "linux"), feature = "portable"))]
-pub(crate) use portable::{cores, executable, files, memory, network, process, random, usage};
+pub(crate) use portable::{
+    cores, executable, files, memory, network, process, random, scheduling, usage,
+};
 
 /// The system's PEM bundle of public certificate authorities.
 pub const SYSTEM_CA_FILE: &str = if cfg!(target_os = "macos") {

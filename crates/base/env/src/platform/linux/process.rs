@@ -1,4 +1,4 @@
-//! Processes, their limits and their priorities.
+//! Processes and their limits.
 
 use std::path::PathBuf;
 
@@ -19,34 +19,6 @@ pub(crate) fn all() -> Vec<Process> {
         Some(Process { id, words, folder })
     };
     ids.filter_map(look_at).collect()
-}
-
-pub(crate) fn lower_thread_priority() {
-    /// When the processors are busy, such a thread gets about a tenth of the time of others.
-    const NICENESS: i32 = 10;
-    // On Linux this changes only the current thread. If it fails, everything still works, but
-    // less smoothly.
-    _ = rustix::process::nice(NICENESS);
-}
-
-/// Since Linux 6.12, a thread with a shorter time slice preempts others when it wakes. Its share of
-/// the processor stays the same. Older kernels ignore the slice.
-#[allow(unsafe_code, reason = "neither rustix nor libc has a function for these calls")]
-pub(crate) fn shorten_time_slice() {
-    /// The kernel's default is at least 0.7 ms.
-    const SLICE_NANOS: u64 = 500_000;
-    // SAFETY: `sched_attr` consists of integers, so zeros are valid. The kernel writes at most the
-    // given size, and reads at most the size that it wrote. Thread 0 is the caller.
-    unsafe {
-        let mut attributes: libc::sched_attr = std::mem::zeroed();
-        let size = size_of_val(&attributes);
-        if libc::syscall(libc::SYS_sched_getattr, 0, &raw mut attributes, size, 0) == 0
-            && attributes.sched_policy == libc::SCHED_OTHER as u32
-        {
-            attributes.sched_runtime = SLICE_NANOS;
-            libc::syscall(libc::SYS_sched_setattr, 0, &raw const attributes, 0);
-        }
-    }
 }
 
 /// When memory is short, the system then kills that process rather than the node.

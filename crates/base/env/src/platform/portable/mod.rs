@@ -8,4 +8,5 @@ pub(crate) mod memory;
 pub(crate) mod network;
 pub(crate) mod process;
 pub(crate) mod random;
+pub(crate) mod scheduling;
 pub(crate) mod usage;

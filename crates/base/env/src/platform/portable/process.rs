@@ -1,4 +1,4 @@
-//! Processes, their limits and their priorities.
+//! Processes and their limits.
 
 use std::path::Path;
 
@@ -21,12 +21,6 @@ pub(crate) fn all() -> Vec<Process> {
     };
     system.processes().values().map(convert).collect()
 }
-
-/// Does nothing: POSIX's `nice` would lower the priority of the whole process.
-pub(crate) fn lower_thread_priority() {}
-
-/// Does nothing: only Linux lets a thread choose its time slice.
-pub(crate) fn shorten_time_slice() {}
 
 /// Does nothing: only Linux has an OOM score.
 pub(crate) fn prefer_for_oom_kill(_id: u32) {}
