@@ -490,6 +490,7 @@ fn charts_have_traffic_and_latency_within_seconds() {
             assert!(last("bytes_in").is_some_and(|it| (7e3..12e3).contains(&it)), "{chart}");
             assert_eq!(last("bytes_out"), Some(0.0), "{chart}");
             assert_eq!(last("produce_p99").is_some(), of != "?topic=t", "{chart}");
+            assert_eq!(last("cold_read_bytes").is_some(), of == "?broker=1", "{chart}");
             assert_eq!(chart["estimated"], serde_json::json!({}));
         }
         let by_topic = json(console, "GET /api/metrics?by=topic&metric=bytes_in", "").await;

@@ -44,6 +44,7 @@ fn traffic() {
         version: "0.2.0".to_owned(),
         produce: Histogram([(500, 98), (4_000, 2)].into()),
         fetch: Histogram::default(),
+        cold_read_bytes: None,
         since: text("ab-1"),
         cursor: text("ab-2"),
         topics: vec![TopicTraffic { name: "a.b".to_owned(), bytes_in: 3, bytes_out: 4 }],
@@ -56,7 +57,9 @@ fn traffic() {
         ("version", "ab-2"),
         ("topic.a.b", "3 4"),
     ];
-    assert_text(report, &released);
+    assert_text(report.clone(), &released);
+    let current = [&released[..3], &[("cold.read", "7")], &released[3..]].concat();
+    assert_text(TrafficReport { cold_read_bytes: Some(7), ..report }, &current);
     let with = |name, value| decode::<TrafficReport>(&[released[0], (name, value)]);
     assert!(with("topic.a", "3 4 5").is_ok(), "a later release may add a word");
     for (name, value) in [("topic.a", "3"), ("topic.a", "x 4"), ("fetch", "1"), ("fetch", "1:-1")] {

@@ -2,6 +2,7 @@
 //!
 //! - `ottla.traffic`: Ottla's version.
 //! - `produce` and `fetch`: a [`Histogram`].
+//! - `cold.read`: the bytes of old data that were read from the disk.
 //! - `since` and `version`: the cursors of a request for changes.
 //! - `topic.NAME`, for each topic with traffic: `BYTES_IN BYTES_OUT`.
 
@@ -20,6 +21,8 @@ pub struct TrafficReport {
     pub version: String,
     pub produce: Histogram,
     pub fetch: Histogram,
+    /// Release 0.2.0 does not report this.
+    pub cold_read_bytes: Option<u64>,
     /// If it is set, the topics that have not changed since this cursor are left out.
     pub since: Option<String>,
     /// The argument for the next request of [`Self::CHANGES`].
@@ -53,6 +56,7 @@ impl Report for TrafficReport {
             ("produce".to_owned(), self.produce.to_string()),
             ("fetch".to_owned(), self.fetch.to_string()),
         ];
+        entries.extend(optional("cold.read", self.cold_read_bytes));
         entries.extend(optional("since", self.since.as_ref()));
         entries.extend(optional("version", self.cursor.as_ref()));
         for TopicTraffic { name, bytes_in, bytes_out } in &self.topics {
@@ -68,6 +72,7 @@ impl Report for TrafficReport {
             match (name.as_str(), name.strip_prefix("topic.")) {
                 ("produce", _) => report.produce = Histogram::decode(name, value)?,
                 ("fetch", _) => report.fetch = Histogram::decode(name, value)?,
+                ("cold.read", _) => report.cold_read_bytes = Some(Words::new(name, value).parse()?),
                 ("since", _) => report.since = Some(value.to_string()),
                 ("version", _) => report.cursor = Some(value.to_string()),
                 (_, Some(topic)) => {

@@ -39,13 +39,13 @@ struct Counted {
 /// Returns the report, with only the visible topics.
 pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> TrafficReport {
     let topics = counts(broker).filter_map(|(topic, bytes)| entry(&topic, bytes, visible));
-    TrafficReport { topics: topics.collect(), ..latencies(broker) }
+    TrafficReport { topics: topics.collect(), ..without_topics(broker) }
 }
 
 /// Returns the topics that have changed since a version. If this process has not issued it, that is
 /// all of them.
 pub(crate) fn changes(broker: &Broker, since: &str, visible: VisibleName<'_>) -> TrafficReport {
-    let mut report = latencies(broker);
+    let mut report = without_topics(broker);
     let new = || Counted { id: broker.env.random().u64(), version: 0, topics: BTreeMap::new() };
     let mut counted = broker.traffic_versions.0.lock();
     let Counted { id, version, topics } = counted.get_or_insert_with(new);
@@ -64,12 +64,13 @@ pub(crate) fn changes(broker: &Broker, since: &str, visible: VisibleName<'_>) ->
     report
 }
 
-fn latencies(broker: &Broker) -> TrafficReport {
+fn without_topics(broker: &Broker) -> TrafficReport {
     TrafficReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         produce: histogram(broker, ApiKey::Produce, Stage::Total),
         // Only the processing time, since a fetch mostly waits for new records.
         fetch: histogram(broker, ApiKey::Fetch, Stage::Local),
+        cold_read_bytes: Some(broker.env.files().cold_reads().read_bytes),
         ..TrafficReport::default()
     }
 }

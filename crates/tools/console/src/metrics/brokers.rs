@@ -15,6 +15,7 @@ pub(super) struct Report {
     pub(super) version: String,
     pub(super) produce: Histogram,
     pub(super) fetch: Histogram,
+    pub(super) cold_read_bytes: Option<i64>,
     /// Bytes in and out by topic.
     pub(super) topics: HashMap<Str, [i64; 2]>,
     /// With this, the next report has only the topics that have changed. Earlier releases have none.
@@ -63,6 +64,7 @@ impl From<TrafficReport> for Report {
             version: report.version,
             produce: Histogram(report.produce.0),
             fetch: Histogram(report.fetch.0),
+            cold_read_bytes: report.cold_read_bytes.map(|bytes| bytes as i64),
             topics,
             cursor: report.cursor,
             is_partial: report.since.is_some(),

@@ -8,6 +8,7 @@
 mod brokers;
 mod connect;
 mod day;
+mod encoding;
 mod excerpt;
 mod reading;
 mod tier;
@@ -61,6 +62,15 @@ pub(crate) enum Metric {
     Records,
     /// A connector's record errors.
     Errors,
+    /// Old data that a broker reads from its disk.
+    ColdReadBytes,
+}
+
+impl Metric {
+    /// Whether release 0.2.0 knows it; see [`encoding`].
+    fn is_original(self) -> bool {
+        self <= Self::Errors
+    }
 }
 
 pub(crate) type Key = (Scope, Metric);

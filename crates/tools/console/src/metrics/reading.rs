@@ -233,6 +233,10 @@ impl Reading {
                     sums.add_traffic(metric, (topic, id), increase(bytes[at], was) / seconds);
                 }
             }
+            if let Some((bytes, before)) = now.cold_read_bytes.zip(was.cold_read_bytes) {
+                let rate = increase(bytes, before) / seconds;
+                sums.add(Scope::Broker, Metric::ColdReadBytes, &broker_name(id), rate);
+            }
             let (mut produce, mut fetch) = (Histogram::default(), Histogram::default());
             for sum in [&mut produce, &mut all_produce] {
                 sum.add_since(&now.produce, &was.produce);

@@ -24,7 +24,7 @@ pub(super) struct Values {
     pub(super) is_complete: bool,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Tier {
     pub(super) times: Vec<i64>,
     pub(super) columns: Vec<Column>,

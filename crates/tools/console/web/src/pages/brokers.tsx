@@ -100,6 +100,8 @@ function ByBroker({ brokers }: { brokers: Broker[] }) {
       <Chart title="Produce latency (p99)" unit="ms" metrics={useMetrics({ by: "broker", metric: "produce_p99" })} lines={lines} unavailable="No produce requests were reported. Only Ottla brokers report latency." />
       <Chart title="Bytes in" unit="bytes/s" metrics={useMetrics({ by: "broker", metric: "bytes_in" })} lines={lines} unavailable={unavailable} />
       <Chart title="Bytes out" unit="bytes/s" metrics={useMetrics({ by: "broker", metric: "bytes_out" })} lines={lines} unavailable={unavailable} />
+      <Chart title="Old data read from disk" unit="bytes/s" metrics={useMetrics({ by: "broker", metric: "cold_read_bytes" })} lines={lines} unavailable={unavailable} />
+      <Chart title="Fetch latency (p99)" unit="ms" metrics={useMetrics({ by: "broker", metric: "fetch_p99" })} lines={lines} unavailable="No fetch requests were reported. Only Ottla brokers report latency." />
     </div>
   );
 }
