@@ -4,6 +4,7 @@
 mod amqp;
 mod config;
 mod connectors;
+mod convert;
 mod group;
 mod iceberg;
 mod log;
@@ -27,6 +28,7 @@ fn main() -> std::io::Result<()> {
     self::amqp::write_corpus()?;
     self::config::write_corpus()?;
     self::connectors::write_corpus()?;
+    self::convert::write_corpus()?;
     self::group::write_corpus()?;
     self::iceberg::write_corpus()?;
     self::log::write_corpus()?;

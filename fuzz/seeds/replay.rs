@@ -26,6 +26,7 @@ use replayed as fuzz_target;
 mod targets {
     mod amqp_frames;
     mod config_server;
+    mod connect_json;
     mod connector_protocols;
     mod group_load;
     mod iceberg_metadata;

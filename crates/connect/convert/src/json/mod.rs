@@ -78,22 +78,22 @@ struct JsonConverter {
     fixed: Option<Arc<Schema>>,
     /// Schemas as text, by their address. The schema is kept, so no other gets its address.
     written: HashMap<usize, (Arc<Schema>, Arc<str>)>,
-    /// The beginnings of the records that were read, by their text.
-    read: HashMap<Arc<str>, Arc<Beginning>>,
+    /// The prefixes of the records that were read, by their text.
+    read: HashMap<Arc<str>, Arc<EnvelopePrefix>>,
     /// That of each topic's last record. Most records of a topic begin alike, and then only their
     /// payload has to be read.
-    last: HashMap<Box<str>, Arc<Beginning>>,
+    last: HashMap<Box<str>, Arc<EnvelopePrefix>>,
 }
 
 /// A record up to its payload.
-struct Beginning {
+struct EnvelopePrefix {
     text: Arc<str>,
     schema: Option<Arc<Schema>>,
     /// Whether the schema [suits](direct::suits) the direct reader.
     is_direct: bool,
 }
 
-impl Beginning {
+impl EnvelopePrefix {
     /// `None` if the record begins otherwise, or has more than a payload. It is then read as a whole.
     fn read(&self, record: &[u8], options: Options) -> Option<Result<Data, Error>> {
         let rest = str::from_utf8(record.strip_prefix(self.text.as_bytes())?).ok()?;
@@ -257,12 +257,12 @@ impl JsonConverter {
             return Ok((schemas::read(&schema, self.options)?, payload));
         }
         let key = &text[..to];
-        let beginning = match self.read.get(key) {
+        let prefix = match self.read.get(key) {
             Some(known) => Arc::clone(known),
             None => {
                 let schema = schemas::read(&schema, self.options)?;
                 let is_direct = schema.as_deref().is_some_and(direct::suits);
-                let new = Arc::new(Beginning { text: key.into(), schema, is_direct });
+                let new = Arc::new(EnvelopePrefix { text: key.into(), schema, is_direct });
                 if self.read.len() >= self.kept_max {
                     self.read.clear();
                 }
@@ -270,11 +270,11 @@ impl JsonConverter {
                 new
             }
         };
-        let schema = beginning.schema.clone();
+        let schema = prefix.schema.clone();
         if self.last.len() > self.kept_max {
             self.last.clear();
         }
-        self.last.insert(topic.into(), beginning);
+        self.last.insert(topic.into(), prefix);
         Ok((schema, payload))
     }
 }

@@ -1,0 +1,25 @@
+//! Reads a record in the envelope of Connect's `JsonConverter`. Its two readers agree on every payload.
+
+#![cfg_attr(not(test), no_main)]
+
+use convert::JsonCodec;
+use libfuzzer_sys::fuzz_target;
+
+/// Returns the value as text, since NaN does not equal itself.
+fn read(schema: &str, payload: &str) -> Option<String> {
+    let record = |payload| format!(r#"{{"schema":{schema},"payload":{payload}}}"#).into();
+    let mut codec = JsonCodec::new(true);
+    // Only a schema that the codec has seen before gets the direct reader.
+    _ = codec.read(&record("null"));
+    let data = codec.read(&record(payload)).ok()?;
+    _ = codec.write(&data);
+    Some(format!("{:?}", data.value))
+}
+
+// A schema, a NUL, and a payload.
+fuzz_target!(|data: &[u8]| {
+    let Ok(text) = str::from_utf8(data) else { return };
+    let Some((schema, payload)) = text.split_once('\0') else { return };
+    // White space leaves a payload to the general reader.
+    assert_eq!(read(schema, payload), read(schema, &format!(" {payload}")));
+});
