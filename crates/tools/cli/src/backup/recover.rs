@@ -385,7 +385,10 @@ fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(), Error> {
     if context.format == Format::Json {
         context.terminal.print(format!("{:#}", serde_json::json!(jobs)))?;
     } else if jobs.is_empty() {
-        note(context, "No jobs are listed for this recovery; older releases list none.")?;
+        note(
+            context,
+            "No jobs are listed: the cluster had none, or the backup is from 0.2.0 or before.",
+        )?;
     } else {
         table(context, &["kind", "tenant", "name", "outside"], jobs.iter().map(row).collect())?;
     }
