@@ -11,9 +11,11 @@ from harness import install
 from harness.nodes import CACHE, ROOT
 
 #: The release that the release gate upgrades from.
-LATEST = "2554df1d"
-#: The release before it. Several tests rely on its older formats and behaviour.
+LATEST = "4755aa65"
+#: A release before 0.1.0. Several tests rely on its older formats and behaviour.
 PREVIOUS = "4bb95915"
+#: Tests of Iceberg tables, views and backups rely on what this release has stored.
+RELEASE_0_1 = "2554df1d"
 #: The first release with the trash and with database copies.
 RELEASE_0_2 = "4755aa65"
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
@@ -61,7 +63,7 @@ def previous_source(directory: Path, revision: str = PREVIOUS) -> Iterator[tuple
     # With the same features and profiles, which end each manifest, the two trees share their compiled libraries.
     old, new = ((tree / "Cargo.toml").read_text().partition("\n[profile.") for tree in (source, ROOT))
     (source / "Cargo.toml").write_text("".join([old[0], *new[1:]]))
-    if revision == LATEST:
+    if revision != PREVIOUS:
         features = "crates/testing/workspace-features/Cargo.toml"
         shutil.copy(ROOT / features, source / features)
     # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
@@ -86,6 +88,10 @@ def previous_release() -> Path:
 
 def latest_release() -> Path:
     return released(LATEST, "OTTLA_LATEST")
+
+
+def release_0_1() -> Path:
+    return released(RELEASE_0_1, "OTTLA_RELEASE_0_1")
 
 
 def release_0_2() -> Path:

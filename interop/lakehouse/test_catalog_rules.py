@@ -96,7 +96,7 @@ def test_foreign_nested_namespace_and_denial(behind):
 
 
 def test_foreign_table_between_two_releases_with_spark(stack, directory, foreign, spark, monkeypatch):
-    old, new = str(builds.latest_release()), nodes.Ottla.binary()
+    old, new = str(builds.release_0_1()), nodes.Ottla.binary()
     monkeypatch.setenv("OTTLA", old)
     lake = Lake(stack, directory, foreign=foreign)
     add_table(lake)

@@ -1,4 +1,4 @@
-"""The tables of the latest release go on with their layout and their history."""
+"""The tables of release 0.1.0 go on with their layout and their history."""
 
 import json
 from contextlib import ExitStack
@@ -37,7 +37,7 @@ def check_prices(lake: Lake, mode: str, expected: list[tuple[int, float]]) -> No
 
 
 def test_append_and_upsert_tables_go_on(stack: ExitStack, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    old, new = str(builds.latest_release()), nodes.Ottla.binary()
+    old, new = str(builds.release_0_1()), nodes.Ottla.binary()
     monkeypatch.setenv("OTTLA", old)
     lake = Lake(stack, directory)
     for mode in MODES:

@@ -72,7 +72,7 @@ def test_a_tenant_cannot_read_another_table(lake):
 
 def test_readers_keep_their_own_keys_after_an_upgrade(stack, directory, minio, monkeypatch):
     new = nodes.Ottla.binary()
-    monkeypatch.setenv("OTTLA", str(builds.latest_release()))
+    monkeypatch.setenv("OTTLA", str(builds.release_0_1()))
     lake = CatalogLake(stack, directory, {"iceberg.warehouse.url": "s3://lake/warehouse"})
     add_table(lake)
     monkeypatch.setenv("OTTLA", new)

@@ -85,8 +85,8 @@ def test_generated(site, seed):
 
 
 def test_upgrade(directory, stack):
-    """The views of the latest release go on. Once replaced, they change only at commits."""
-    site = OneNode(directory, stack, builds.latest_release())
+    """The views of 0.1.0 go on. Once replaced, they change only at commits."""
+    site = OneNode(directory, stack, builds.release_0_1())
     with checked(Bank(site, "tables", SEEDS.start)) as history:
 
         def records():

@@ -138,7 +138,7 @@ def test_object_lock_takes_the_crc_and_the_previous_release_continues(
     site.ottla("backup", "create", url)
     assert tls_proxy.packs[-1] == ("crc32c", True)
     site.fill("orders", 3, RECORD_BYTES)
-    old = builds.latest_release()
+    old = builds.release_0_1()
     output(old, "backup", "create", url, "--server", site.bootstrap)
     assert states(url, old) == states(url) == ["intact"] * 2
     output(old, "backup", "restore", url, "--topic", "orders=copy", "--execute", "--server", site.bootstrap)

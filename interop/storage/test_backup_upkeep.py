@@ -1,4 +1,4 @@
-"""What backups cost in a bucket, write-once buckets, and a location that the previous release shares."""
+"""What backups cost in a bucket, write-once buckets, and a location that release 0.1.0 shares."""
 
 import base64
 import contextlib
@@ -231,7 +231,7 @@ def test_object_lock(minio: Minio, directory: pathlib.Path, new_site: Callable[.
 def test_the_previous_release_shares_the_location(directory: pathlib.Path, new_site: Callable[..., Site]) -> None:
     """The two take turns. Each prune repacks, so the index is stale after every other one."""
     location, site = directory / "backups", new_site("site", 1)
-    url, old, new = location.as_uri(), builds.latest_release(), nodes.Ottla.binary()
+    url, old, new = location.as_uri(), builds.release_0_1(), nodes.Ottla.binary()
     site.ottla("topic", "create", "ledger")
     for number, (creator, pruner) in enumerate([(old, new), (new, old), (old, old), (new, new)] * 2):
         site.ottla("topic", "create", f"clicks-{number}")

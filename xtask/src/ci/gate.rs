@@ -32,7 +32,7 @@ pub(super) const GATE: &[Step] = &[
     events("gate-platform-changes", 11, "topic_recreated,user_recreated,user_recreated_in_console,tenant_recreated,key_rotated,registry_away,store_away"),
     events("gate-platform-standby", 9, "failback,failover,failover_under_load"),
     events("gate-platform-restores", 6, "restore,restore_under_load,restore_to_time"),
-    cases("gate-upgrade", 4, "upgrade", "platform/test_latest_release.py"),
+    cases("gate-upgrade", 6, "upgrade", "platform/test_latest_release.py"),
     cases("gate-broker", 4, "kafka broker tools",
         "broker/test_clients.py::test_live[java] \
          broker/test_tools.py::test_transcript[topics-on_ottla] \
