@@ -20,6 +20,6 @@ fn read(schema: &str, payload: &str) -> Option<String> {
 fuzz_target!(|data: &[u8]| {
     let Ok(text) = str::from_utf8(data) else { return };
     let Some((schema, payload)) = text.split_once('\0') else { return };
-    // White space leaves a payload to the general reader.
+    // After white space, the general reader takes the whole payload.
     assert_eq!(read(schema, payload), read(schema, &format!(" {payload}")));
 });

@@ -138,6 +138,7 @@ pub(crate) fn start_thread(
     let handle = runtime.handle().clone();
     let (stop, stopped) = oneshot::channel();
     std::thread::Builder::new().name(name).spawn(move || {
+        scheduling::end_deferral();
         at_start();
         // Nobody sends a message: the receiver returns when the sender is dropped.
         _ = runtime.block_on(stopped);

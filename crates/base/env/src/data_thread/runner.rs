@@ -43,14 +43,11 @@ pub(crate) fn can_hand_over() -> bool {
 pub(crate) fn hand_over() {
     if let Some(turn) = TURN.take()
         && let Some(runner) = RUNNER.with_borrow(Weak::upgrade)
+        && runner.replace(turn)
+        && scheduling::defer_thread()
     {
-        let is_deferred = scheduling::defer_thread();
-        if !runner.replace(turn) {
-            scheduling::end_deferral();
-        } else if is_deferred {
-            // A read that was loaded ahead does not block, and the spare may be queued on this core.
-            std::thread::yield_now();
-        }
+        // A read that was loaded ahead does not block, and the spare may be queued on this core.
+        std::thread::yield_now();
     }
 }
 
@@ -76,7 +73,10 @@ impl Drop for Ended {
 impl Runner {
     /// Starts a data thread, which sends one message to `ended` after its queue was closed.
     pub(crate) fn start(name: String, group: usize, ended: Sender<()>) -> io::Result<Arc<Self>> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let runtime = Builder::new_current_thread()
+            .enable_all()
+            .on_thread_start(|| _ = scheduling::end_deferral())
+            .build()?;
         let queue = Arc::new(Queue::new(runtime.handle().clone(), group));
         let (owner, spares) = Default::default();
         let runner = Arc::new(Self { queue, name, runtime, owner, spares, _ended: Ended(ended) });

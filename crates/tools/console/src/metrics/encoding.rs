@@ -1,8 +1,8 @@
 //! A [`Tier`] as JSON, for the day's file and for other nodes.
 //!
 //! Release 0.2.0 rejects a whole tier if `columns` has a metric that it does not know. It would then
-//! show no charts during an upgrade, and lose the day in a rollback. So newer metrics are in
-//! `added_columns`, of which each release takes those that it knows.
+//! lose the day in a rollback. So newer metrics are in `added_columns`, of which each release takes
+//! those that it knows.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -24,7 +24,7 @@ pub(crate) fn lower_thread_priority() {
 
 /// A policy that the operator has chosen for the process stays.
 pub(crate) fn shorten_time_slice() {
-    change_class(|class| class.policy == PROMPT.policy || class == DEFERRED, PROMPT);
+    change_class(|class| class.policy == PROMPT.policy, PROMPT);
 }
 
 /// Lets other threads run first, if this one has a short time slice. Returns whether it had.
