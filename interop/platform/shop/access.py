@@ -31,10 +31,10 @@ ROLES = {
 }
 
 
-def create_application_user(site: Site, *, is_previous: bool) -> None:
+def create_application_user(site: Site) -> None:
     """`builds.PREVIOUS` has no roles on subjects."""
     site.create_login("user create shop --prefix shop.")
-    for role, resources in ({"SystemAdmin": ""} if is_previous else ROLES).items():
+    for role, resources in ({"SystemAdmin": ""} if site.is_previous else ROLES).items():
         site.ottla(f"role grant {role} --to User:shop {resources}")
 
 

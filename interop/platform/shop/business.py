@@ -48,7 +48,7 @@ FEED_NICE = 15
 
 
 class Shop:
-    def __init__(self, site: Site, *, is_previous: bool = False, without: Collection[type[Product]] = ()) -> None:
+    def __init__(self, site: Site, *, without: Collection[type[Product]] = ()) -> None:
         self.site, self.without = site, without
         #: What the events have measured.
         self.findings: list[str] = []
@@ -58,9 +58,9 @@ class Shop:
         self.switch: Switch | None = None
         #: The first error of each product in the checks during an event.
         self.errors: dict[type[Product], str] = {}
-        create_application_user(site, is_previous=is_previous)
+        create_application_user(site)
         self.products: list[Product] = []
-        self.deploy(is_previous=is_previous)
+        self.deploy()
         self.expect_none("before any event", self.settle())
 
     def expect_none(self, stage: str, errors: dict[type[Product], str]) -> None:
@@ -69,11 +69,11 @@ class Shop:
             lines.append(f"load average {os.getloadavg()[0]:.0f}; checks.log shows whether the results still changed")
             raise Failure("\n".join([*lines, self.site.unhealthy_jobs(), self.site.last_warnings()]))
 
-    def deploy(self, *, is_previous: bool = False) -> None:
-        """Deploys the products that are missing; with `is_previous`, only those that `builds.PREVIOUS` has."""
+    def deploy(self) -> None:
+        """Deploys the products that are missing, if the nodes have them."""
         deployed = {type(it) for it in self.products}
         for kind in PRODUCTS:
-            if kind not in {*deployed, *self.without} and (kind.is_in_previous_release or not is_previous):
+            if kind not in {*deployed, *self.without} and (kind.is_in_previous_release or not self.site.is_previous):
                 self.products.append(kind(self.site))
 
     def __getitem__(self, kind: type[P]) -> P:

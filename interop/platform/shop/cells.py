@@ -60,7 +60,7 @@ def opened(
     without: Collection[type[Product]] = (),
 ) -> Iterator[Shop]:
     with contextlib.ExitStack() as stack:
-        yield Shop(Site(root, stack, program, backs_up=backs_up), is_previous=is_previous, without=without)
+        yield Shop(Site(root, stack, program, is_previous=is_previous, backs_up=backs_up), without=without)
 
 
 def undergo(shop: Shop, event: Event, dice: random.Random) -> Errors:

@@ -133,6 +133,7 @@ def restart_each_with(shop: Shop, program: str) -> None:
 def rolling_upgrade(shop: Shop, _dice: random.Random) -> None:
     """Each node restarts with the binary under test."""
     restart_each_with(shop, "ottla")
+    shop.site.is_previous = False
     succeed(lambda: shop[Cdc].configure(CONVERGENCE))
     shop.deploy()
 

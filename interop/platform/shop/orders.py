@@ -25,7 +25,7 @@ ORDERS, CUSTOMERS = "shop.public.orders", "shop.public.customers"
 NAMES = {f"c{number}": f"Customer {number} from Köln" for number in range(7)}
 SNAPSHOT_ADVICE = "set snapshot.mode to when_needed"
 COLUMNS = ("id", "stamp", "customer", "cents", "placed")
-#: With this, a new snapshot also deletes the rows that are gone. Older releases do not have it.
+#: With this, a new snapshot also deletes the rows that are gone. `builds.PREVIOUS` does not have it.
 CONVERGENCE = {"converge.enabled": "true"}
 
 
@@ -92,7 +92,7 @@ class Cdc(Product):
             "transforms.key.type": "org.apache.kafka.connect.transforms.ExtractField$Key",
             "transforms.key.field": "id",
         }
-        config |= CONVERGENCE if site.cluster.program == "ottla" else {}
+        config |= {} if site.is_previous else CONVERGENCE
         succeed(lambda: site.connect("PUT", "cdc/config", config))
         succeed(self.check)
 
@@ -228,7 +228,7 @@ class SqlWindow(Product):
         super().__init__(site)
         site.sql(f"CREATE STREAM placed WITH (KAFKA_TOPIC='{ORDERS}', VALUE_FORMAT='AVRO', TIMESTAMP='placed');")
         self.create("baskets", "COLLECT_SET", exactly_once=False)
-        self.has_list = site.cluster.program == "ottla"
+        self.has_list = not site.is_previous
         if self.has_list:
             self.create("basket_lists", "COLLECT_LIST", exactly_once=True)
 

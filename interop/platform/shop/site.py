@@ -71,7 +71,11 @@ class Side:
 class Site:
     """Everything runs until `stack` is closed."""
 
-    def __init__(self, root: Path, stack: contextlib.ExitStack, program: str, *, backs_up: bool) -> None:
+    def __init__(
+        self, root: Path, stack: contextlib.ExitStack, program: str, *, is_previous: bool, backs_up: bool
+    ) -> None:
+        #: Whether the nodes run `builds.PREVIOUS`, which lacks some features.
+        self.is_previous = is_previous
         #: Whether the brokers back up continuously.
         self.backs_up = backs_up
         self.root, self.stack, self.ledger = root, stack, Ledger()
