@@ -10,6 +10,9 @@ pub struct Outline {
     pub kind: String,
     pub tenant: Option<String>,
     pub name: String,
+    /// See [`JobStatus::label`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
     /// The outside systems that it reads or writes, without credentials.
     pub outside: Vec<String>,
 }
@@ -26,7 +29,31 @@ impl Outline {
             kind: job.kind.clone(),
             tenant: job.tenant.clone(),
             name: job.name.clone(),
+            label: job.label.clone(),
             outside: outside.collect(),
         })
+    }
+
+    /// See [`JobStatus::display_name`].
+    pub fn display_name(&self) -> &str {
+        self.label.as_deref().unwrap_or(&self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_view_is_shown_by_its_own_name_if_that_was_stored() {
+        let view = JobStatus {
+            name: "MV_TOTALS_2".to_owned(),
+            label: Some("totals".to_owned()),
+            ..JobStatus::default()
+        };
+        let shown =
+            |json: &str| serde_json::from_str::<Outline>(json).unwrap().display_name().to_owned();
+        assert_eq!(shown(&serde_json::to_string(&Outline::of(&view)).unwrap()), "totals");
+        assert_eq!(shown(r#"{"kind":"view","name":"MV_TOTALS_2"}"#), "MV_TOTALS_2");
     }
 }

@@ -365,8 +365,9 @@ fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
     } else {
         plan.warnings.iter().for_each(|text| warn(context, text));
     }
-    for Outline { kind, tenant, name, .. } in plan.omitted_jobs() {
-        let tenant = tenant.map(|it| format!(" of tenant {it}")).unwrap_or_default();
+    for job in plan.omitted_jobs() {
+        let (kind, name) = (&job.kind, job.display_name());
+        let tenant = job.tenant.as_ref().map(|it| format!(" of tenant {it}")).unwrap_or_default();
         warn(context, &format!("{kind} {name}{tenant} is not restored: {OMITTED}"));
     }
     show_jobs(context, &plan.jobs())?;
@@ -378,7 +379,7 @@ fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(), Error> {
         vec![
             Cell::from(&*job.kind),
             job.tenant.as_deref().map_or(Cell::Unknown, Cell::from),
-            Cell::from(&*job.name),
+            Cell::from(job.display_name()),
             if job.outside.is_empty() { Cell::Unknown } else { Cell::Text(job.outside.join(", ")) },
         ]
     };
