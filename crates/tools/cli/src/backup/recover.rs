@@ -366,7 +366,8 @@ fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
         plan.warnings.iter().for_each(|text| warn(context, text));
     }
     for job in plan.omitted_jobs() {
-        let (kind, name) = (&job.kind, job.display_name());
+        let kind = &job.kind;
+        let name = job.display_name();
         let tenant = job.tenant.as_ref().map(|it| format!(" of tenant {it}")).unwrap_or_default();
         warn(context, &format!("{kind} {name}{tenant} is not restored: {OMITTED}"));
     }
