@@ -1,4 +1,4 @@
-//! Writes a corpus for `connect_json`: a value of each kind, alone, in an array and in a struct.
+//! Writes the corpora of `connect_json` and `connect_text`.
 
 use std::fs;
 
@@ -20,7 +20,31 @@ const VALUES: [(&str, &str); 11] = [
     (r#""type":"map","keys":{"type":"int8"},"values":{"type":"float"}"#, "[[1,2.5]]"),
 ];
 
+/// Headers, and patterns with a date.
+const TEXTS: [&str; 9] = [
+    "-70000",
+    "12345678901234567890123",
+    r#"[1,300,null,-1.5e3,1e149999,"a\"b"]"#,
+    r#"{"at":2024-02-29T12:34:56.007Z,12:34:56.007Z:[2024-02-29,true]}"#,
+    "yyyy-MM-dd'T'HH:mm:ss.SSSXXX\x002024-02-29T12:34:56.007+02:00",
+    "yyyy-MM-dd HH:mm:ss.SSSXXX\x00292278994-08-17 07:12:55.807-01:00",
+    "EEE, dd MMM yy hh:mm a z\0Thu, 29 Feb 24 02:34 PM GMT+02:00",
+    "yyyyDDDkkmm u G\x0020240602434 4 AD",
+    "YYYY-ww W F K\x002025-01 5 1 0",
+];
+
 pub(crate) fn write_corpus() -> std::io::Result<()> {
+    write_records()?;
+    let folder = crate::corpus("connect_text");
+    fs::create_dir_all(&folder)?;
+    for (index, text) in TEXTS.into_iter().enumerate() {
+        fs::write(folder.join(format!("seed-{index}")), text)?;
+    }
+    Ok(())
+}
+
+/// A value of each kind, alone, in an array and in a struct.
+fn write_records() -> std::io::Result<()> {
     let folder = crate::corpus("connect_json");
     fs::create_dir_all(&folder)?;
     for (index, (members, payload)) in VALUES.into_iter().enumerate() {

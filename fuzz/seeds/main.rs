@@ -18,6 +18,7 @@ mod sql;
 mod streams;
 mod telemetry;
 mod tier;
+mod topic;
 mod txn;
 mod web;
 mod wire;
@@ -40,6 +41,7 @@ fn main() -> std::io::Result<()> {
     self::share::write_corpus()?;
     self::telemetry::write_corpus()?;
     self::tier::write_corpus()?;
+    self::topic::write_corpus()?;
     self::txn::write_corpus()?;
     self::sql::write_corpus()?;
     self::streams::write_corpus()?;

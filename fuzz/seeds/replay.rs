@@ -27,6 +27,7 @@ mod targets {
     mod amqp_frames;
     mod config_server;
     mod connect_json;
+    mod connect_text;
     mod connector_protocols;
     mod group_load;
     mod iceberg_metadata;
@@ -48,6 +49,7 @@ mod targets {
     mod streams_internal;
     mod telemetry_otlp;
     mod tier_objects;
+    mod topic_text;
     mod txn_load;
     mod web_request;
     mod wire_request;
