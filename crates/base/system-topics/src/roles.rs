@@ -5,6 +5,9 @@
 
 use crate::{DECLARATIONS, SQL_COMMANDS, SQL_PREFIX, SQL_PROCESSING_LOG, appending, find};
 
+/// Kafka's limit for the name of a topic.
+const NAME_MAX: usize = 249;
+
 /// The topics that control a service. Whoever may write to one of them can act as that service.
 #[derive(Debug, PartialEq, Eq)]
 pub struct ControlTopics {
@@ -30,8 +33,9 @@ pub fn control_topics(name: &str) -> Option<ControlTopics> {
         return one(command_topic(name.strip_suffix(SQL_PROCESSING_LOG.trim_start_matches('*'))?));
     }
     if let Some(rest) = name.strip_prefix(SQL_PREFIX) {
-        // Nothing separates the service ID from the rest of the name.
-        let names = rest.char_indices().map(|(end, _)| command_topic(&rest[..end])).collect();
+        // Nothing separates the service ID from the rest of the name, which nobody has validated yet.
+        let candidates = rest.char_indices().map(|(end, _)| command_topic(&rest[..end]));
+        let names = candidates.take_while(|name| name.len() <= NAME_MAX).collect();
         return Some(ControlTopics { names, must_exist: !is_of_headless_server(rest) });
     }
     let service = DECLARATIONS.iter().find(|it| it.topics.iter().any(|it| it.name == row.name))?;
@@ -66,5 +70,12 @@ mod tests {
             assert!(control_topics(name).unwrap().names.iter().any(|it| it == expected), "{name}");
         }
         assert!(is_open_name("orders.ottla-old") && !is_open_name("orders"));
+    }
+
+    #[test]
+    fn an_overlong_name_has_only_control_topics_that_can_exist() {
+        let name = format!("{SQL_PREFIX}{}", "a".repeat(2_000));
+        let names = control_topics(&name).unwrap().names;
+        assert_eq!(names.iter().map(String::len).max(), Some(NAME_MAX));
     }
 }
