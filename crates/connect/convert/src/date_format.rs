@@ -6,6 +6,8 @@ use calendar::MONTHS;
 
 /// The milliseconds of a day.
 const DAY_MS: i64 = 86_400_000;
+/// The largest width that `format!` takes.
+const WIDTH_MAX: usize = u16::MAX as usize;
 const WEEKDAYS: [&str; 7] =
     ["Thursday", "Friday", "Saturday", "Sunday", "Monday", "Tuesday", "Wednesday"];
 
@@ -29,7 +31,7 @@ impl DateFormat {
     /// Parses a pattern.
     ///
     /// # Errors
-    /// A letter has no meaning, or a quote is not closed.
+    /// A letter has no meaning or is repeated too often, or a quote is not closed.
     pub fn new(pattern: &str) -> Result<Self, PatternError> {
         let mut parts = Vec::new();
         let mut text = String::new();
@@ -56,6 +58,10 @@ impl DateFormat {
                     let mut count = 1;
                     while letters.next_if_eq(&letter).is_some() {
                         count += 1;
+                    }
+                    if count > WIDTH_MAX {
+                        let text = format!("'{letter}' is repeated more than {WIDTH_MAX} times");
+                        return Err(PatternError(text));
                     }
                     parts.push(Part::Field(letter, count));
                 }
@@ -85,7 +91,7 @@ impl DateFormat {
     /// Java, further text may follow.
     pub fn read(&self, text: &str) -> Option<i64> {
         let time = self.fields(text)?;
-        Some(time.local_ms()? - time.zone.unwrap_or(0) * 60_000)
+        time.local_ms()?.checked_sub(time.zone.unwrap_or(0) * 60_000)
     }
 
     /// Reads the whole text, and rejects what no calendar or clock has, such as 31 February. Returns
@@ -369,5 +375,18 @@ mod tests {
         }
         assert!(DateFormat::new("b").is_err());
         assert!(DateFormat::new("'x").is_err());
+    }
+
+    #[test]
+    fn a_field_can_be_as_wide_as_it_can_be_shown() {
+        assert_eq!(DateFormat::new(&"d".repeat(WIDTH_MAX)).unwrap().show(0).len(), WIDTH_MAX);
+        assert!(DateFormat::new(&"d".repeat(WIDTH_MAX + 1)).is_err());
+    }
+
+    #[test]
+    fn a_zone_cannot_move_a_time_out_of_range() {
+        let format = DateFormat::new("yyyy-MM-dd HH:mm:ss.SSSXXX").unwrap();
+        assert_eq!(format.read("292278994-08-17 07:12:55.807Z"), Some(i64::MAX));
+        assert_eq!(format.read("292278994-08-17 07:12:55.807-01:00"), None);
     }
 }

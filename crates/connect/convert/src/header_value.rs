@@ -54,8 +54,7 @@ fn time(text: &str) -> Option<Data> {
 /// The smallest type that has the number.
 fn number(text: &str) -> Option<Data> {
     let number: Decimal = text.parse().ok()?;
-    let whole = number.with_scale(0).and_then(|whole| whole.plain().parse::<i64>().ok());
-    let (kind, value) = if let Some(whole) = whole {
+    let (kind, value) = if let Some(whole) = number.to_i64() {
         if let Ok(whole) = i8::try_from(whole) {
             (Kind::Int8, Value::Int8(whole))
         } else if let Ok(whole) = i16::try_from(whole) {

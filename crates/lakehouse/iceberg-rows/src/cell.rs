@@ -99,7 +99,7 @@ impl Cell {
             let number: Decimal = Some(text).filter(|it| it.len() <= DIGITS_MAX)?.parse().ok()?;
             (number.scale().unsigned_abs() as usize <= DIGITS_MAX).then_some(number)
         };
-        let whole = || i64::try_from(number()?.with_scale(0)?.unscaled()).ok();
+        let whole = || number()?.to_i64();
         Some(match self.ty {
             Type::String => Value::text(text),
             Type::Boolean => Value::Boolean(text.parse().ok()?),

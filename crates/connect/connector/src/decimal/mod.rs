@@ -56,6 +56,18 @@ impl Decimal {
         Some(Decimal { unscaled, scale })
     }
 
+    /// The number, if it is whole and fits. Its exponent costs no time, however large it is.
+    pub fn to_i64(&self) -> Option<i64> {
+        if self.signum() == 0 {
+            return Some(0);
+        }
+        // The first would have 20 digits. The second has fewer digits than places after the point.
+        if self.scale < -18 || u64::try_from(self.scale).is_ok_and(|it| it > self.unscaled.bits()) {
+            return None;
+        }
+        i64::try_from(self.with_scale(0)?.unscaled).ok()
+    }
+
     /// All digits without an exponent, as `BigDecimal.toPlainString`.
     pub fn plain(&self) -> String {
         let (sign, mut digits) = self.digits();
@@ -155,5 +167,23 @@ mod tests {
         assert_eq!(number.with_scale(4).expect("more zeros").to_string(), "1.5000");
         assert_eq!(number.with_scale(1).expect("a zero less").to_string(), "1.5");
         assert_eq!(number.with_scale(0), None);
+    }
+
+    #[test]
+    fn only_a_whole_number_in_range_is_an_i64() {
+        for (text, expected) in [
+            ("-12.00", Some(-12)),
+            ("9e18", Some(9_000_000_000_000_000_000)),
+            ("-9223372036854775808.0", Some(i64::MIN)),
+            ("0e149999", Some(0)),
+            ("0e-149999", Some(0)),
+            ("9223372036854775808", None),
+            ("1.5", None),
+            ("1e19", None),
+            ("1e149999", None),
+            ("1e-149999", None),
+        ] {
+            assert_eq!(text.parse::<Decimal>().expect(text).to_i64(), expected, "{text}");
+        }
     }
 }

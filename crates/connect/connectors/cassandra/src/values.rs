@@ -120,7 +120,7 @@ fn number(value: &Value, schema: Option<&Schema>) -> Option<Decimal> {
 }
 
 fn integer(value: &Value, schema: Option<&Schema>) -> Option<i64> {
-    value.as_integer().or_else(|| number(value, schema)?.with_scale(0)?.plain().parse().ok())
+    value.as_integer().or_else(|| number(value, schema)?.to_i64())
 }
 
 fn float(value: &Value, schema: Option<&Schema>) -> Option<f64> {

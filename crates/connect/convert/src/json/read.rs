@@ -141,9 +141,7 @@ fn schemaless(json: &Json) -> Result<Value, Error> {
 fn whole<T: TryFrom<i64>>(number: &Number) -> Option<T> {
     let number = match number {
         Number::Int(number) => *number,
-        Number::Decimal(text) => {
-            text.parse::<Decimal>().ok()?.with_scale(0)?.plain().parse().ok()?
-        }
+        Number::Decimal(text) => text.parse::<Decimal>().ok()?.to_i64()?,
         Number::Big(_) | Number::Float(_) => return None,
     };
     T::try_from(number).ok()

@@ -140,7 +140,7 @@ fn number(raw: &str, ty: &Type, is_debezium: bool) -> Result<Value> {
         _ if text::is_time(ty) => {}
         _ => return text::parse(raw, ty),
     }
-    let whole = || i64::try_from(parse_decimal(raw)?.with_scale(0)?.unscaled()).ok();
+    let whole = || parse_decimal(raw)?.to_i64();
     let number = raw.parse().ok().or_else(whole).ok_or_else(|| match ty {
         Type::Int8 if !is_debezium => Error::invalid(NOT_BIGINT),
         _ => invalid(ty),
