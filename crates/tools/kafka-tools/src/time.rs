@@ -101,7 +101,7 @@ fn span(text: &str) -> Option<i64> {
         };
         (total, rest, found) = (total.checked_add(part)?, after, true);
     }
-    (found && rest.is_empty()).then_some(sign * total)
+    total.checked_mul(sign).filter(|_| found && rest.is_empty())
 }
 
 fn seconds_ms(number: &str) -> Option<i64> {
@@ -111,7 +111,7 @@ fn seconds_ms(number: &str) -> Option<i64> {
     }
     let whole_ms = whole.parse::<i64>().ok()?.checked_mul(SECOND_MS)?;
     let ms: i64 = format!("{fraction:0<3}")[..3].parse().ok()?;
-    Some(if whole.starts_with('-') { whole_ms - ms } else { whole_ms + ms })
+    whole_ms.checked_add(if whole.starts_with('-') { -ms } else { ms })
 }
 
 #[cfg(test)]
@@ -154,6 +154,14 @@ mod tests {
         assert_eq!(duration_ms("PT-1.25S").unwrap(), -1250);
         assert_eq!(duration_ms("-PT5M").unwrap(), -5 * MINUTE_MS);
         for bad in ["", "P", "PT", "1H", "P1H", "PT1D", "PT1M1H", "PT1Hx", "nonsense"] {
+            assert!(duration_ms(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_time_span_out_of_range_is_rejected() {
+        assert_eq!(duration_ms("PT9223372036854775.807S").unwrap(), i64::MAX);
+        for bad in ["PT9223372036854775.808S", "-PT-9223372036854775.808S"] {
             assert!(duration_ms(bad).is_err(), "{bad}");
         }
     }

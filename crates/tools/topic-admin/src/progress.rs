@@ -146,6 +146,8 @@ impl Progress {
         {
             return None;
         }
+        // The last checkpoint has the most records, and their number must not overflow.
+        targets.iter().try_fold(0_i64, |sum, it| sum.checked_add(*it.offsets.last()?))?;
         let row = |columns: &[Column], at: usize| columns.iter().map(|it| it.offsets[at]).collect();
         let checkpoint = |at| Checkpoint { positions: row(&sources, at), ends: row(&targets, at) };
         let epoch = |at| offsets.get(&at).map_or(-1, |it| it.leader_epoch);
@@ -216,5 +218,14 @@ mod tests {
         assert_eq!(Progress::decode(&stored, &source, &topic("t.ottla-new", 3, 1)), None);
         assert_eq!(Progress::decode(&stored, &topic("t", 1, 3), &copy), None);
         assert_eq!(Progress::decode(&stored, &source, &copy), Some(progress));
+    }
+
+    #[test]
+    fn more_records_than_can_be_counted_are_no_progress() {
+        let (source, copy) = (topic("t", 1, 1), topic("t.ottla-new", 2, 2));
+        let placement = Placement { hash: None, allows_strays: false, sources: 1, targets: 2 };
+        let mut progress = Progress::new(placement);
+        progress.checkpoints.push(Checkpoint { positions: vec![1], ends: vec![i64::MAX, 1] });
+        assert_eq!(Progress::decode(&progress.encode(&source, &copy), &source, &copy), None);
     }
 }
