@@ -18,7 +18,7 @@ pub(crate) fn tabbed(
     };
     let widths: Vec<usize> = (0..header.len()).map(width).collect();
     let line = |cells: &mut dyn Iterator<Item = &str>| -> String {
-        cells.zip(&widths).map(|(cell, width)| format!("{cell:width$}\t")).collect()
+        cells.zip(&widths).map(|(cell, width)| pad(cell, *width) + "\t").collect()
     };
     terminal.print(line(&mut header.iter().copied()))?;
     for row in rows {
@@ -30,6 +30,22 @@ pub(crate) fn tabbed(
 /// Returns a line of cells with given widths, each followed by a space, like Java's `%-Ns %-Ns
 /// ...`.
 pub(crate) fn padded<'a>(cells: impl IntoIterator<Item = (&'a str, usize)>) -> String {
-    let cells = cells.into_iter().map(|(cell, width)| format!("{cell:width$}"));
+    let cells = cells.into_iter().map(|(cell, width)| pad(cell, width));
     cells.collect::<Vec<_>>().join(" ")
+}
+
+/// `format!` panics at a width above 65,535, which the partitions of one consumer can need.
+fn pad(cell: &str, width: usize) -> String {
+    format!("{cell}{}", " ".repeat(width.saturating_sub(cell.chars().count())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_column_can_have_any_width() {
+        assert_eq!(padded([("é", 2), ("long", 1)]), "é  long");
+        assert_eq!(padded([("a", 70_000)]).len(), 70_000);
+    }
 }

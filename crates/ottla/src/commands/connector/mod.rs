@@ -443,7 +443,9 @@ pub(super) fn table<const N: usize>(
     for row in rows {
         let mut line = String::new();
         for (cell, width) in row.iter().zip(widths) {
-            let _ = write!(line, "{cell:<width$}  ");
+            // `format!` panics at a width above 65,535.
+            line.push_str(cell);
+            line.push_str(&" ".repeat(width - cell.chars().count() + 2));
         }
         out.push_str(line.trim_end());
         out.push('\n');

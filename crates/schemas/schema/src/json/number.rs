@@ -112,7 +112,7 @@ impl std::fmt::Display for Decimal<'_> {
         }
         // Here the scale is at most the digits' count and a few zeros.
         let scale = usize::try_from(self.scale).unwrap_or_default();
-        let digits = format!("{digits:0>width$}", width = scale + 1);
+        let digits = "0".repeat((scale + 1).saturating_sub(digits.len())) + &digits;
         let (whole, fraction) = digits.split_at(digits.len() - scale);
         write!(f, "{whole}{}{fraction}", if scale > 0 { "." } else { "" })
     }
@@ -141,5 +141,11 @@ mod tests {
         for (text, expected) in cases {
             assert_eq!(Decimal::of(text).expect(text).to_string(), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn a_decimal_can_have_any_number_of_places() {
+        let text = format!("0.{}", "7".repeat(70_000));
+        assert_eq!(Decimal::of(&text).unwrap().to_string(), text);
     }
 }
