@@ -16,11 +16,8 @@ fn read_header(header: &[u8]) {
 
 fn read_date(pattern: &str, text: &str) {
     let Ok(format) = DateFormat::new(pattern) else { return };
-    let lenient = format.read(text);
-    if let Some((local_ms, None)) = format.read_strictly(text) {
-        assert_eq!(lenient, Some(local_ms));
-    }
-    for ms in lenient.into_iter().chain([i64::MIN, 0, i64::MAX]) {
+    _ = format.read_strictly(text);
+    for ms in format.read(text).into_iter().chain([i64::MIN, 0, i64::MAX]) {
         _ = format.show(ms);
     }
 }

@@ -13,7 +13,7 @@ fn classify(name: &str) {
     _ = system_topics::tenant_of(name);
     _ = jobs::of_query(name);
     _ = jobs::of_group(name, true).count();
-    // Each is longer than the one before, and has a valid length.
+    // The candidates differ in length, and a topic's name has at most 249 bytes.
     assert!(roles::control_topics(name).is_none_or(|control| control.names.len() < 250));
 }
 
