@@ -180,11 +180,11 @@ fn escaped(text: &str) -> String {
     for (index, c) in text.chars().enumerate() {
         match c {
             '\\' | '=' | ':' | '#' | '!' => out.extend(['\\', c]),
-            ' ' if index == 0 => out.push_str("\\ "),
             '\t' => out.push_str("\\t"),
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\x0c' => out.push_str("\\f"),
+            c if index == 0 && c.is_whitespace() => out.extend(['\\', c]),
             c => out.push(c),
         }
     }
@@ -201,6 +201,14 @@ mod tests {
         assert_eq!(MetaProperties::decode(&properties.encode()), Ok(properties.clone()));
         properties = MetaProperties { version: 0, cluster_id: None, ..properties };
         assert_eq!(MetaProperties::decode(&properties.encode()), Ok(properties));
+    }
+
+    #[test]
+    fn a_cluster_id_keeps_its_leading_white_space() {
+        for id in [" a", "\u{a0}a", "\u{b}a", "\ta"] {
+            let properties = MetaProperties::new(id, 7, Uuid([3; 16]));
+            assert_eq!(MetaProperties::decode(&properties.encode()), Ok(properties));
+        }
     }
 
     #[test]
