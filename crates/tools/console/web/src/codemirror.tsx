@@ -42,7 +42,7 @@ function extensions({ label, language, rows }: EditorProps): Extension {
 
 export function CodeMirror(props: EditorProps): JSX.Element {
   const host = useRef<HTMLDivElement>(null);
-  const editor = useRef<{ view: EditorView; options: Compartment }>();
+  const editor = useRef<{ view: EditorView; options: Compartment } | undefined>(undefined);
   const latest = useRef(props);
   latest.current = props;
   useLayoutEffect(() => {

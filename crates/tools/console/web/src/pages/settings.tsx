@@ -33,7 +33,7 @@ function Change({ setting, path, own, onClose, onDone }: { setting: Setting; pat
       {setting.about && <p class="quiet"><Prose text={setting.about} /></p>}
       <label>
         Value for {own}
-        <input class="mono" value={value} autofocus type={setting.is_secret ? "password" : "text"} onInput={(event) => setValue(event.currentTarget.value)} />
+        <input class="mono" value={value} autofocus {...(setting.is_secret ? { type: "password" } : { type: "text" })} onInput={(event) => setValue(event.currentTarget.value)} />
         {hints.length > 0 && <small>{hints.join(" · ")}</small>}
       </label>
       {suggestions.length > 0 && <div class="suggestions">{suggestions.map((option) => <Button key={option} small onClick={() => setValue(option)}>{meaning(name, option) ?? option}</Button>)}</div>}

@@ -51,7 +51,7 @@ export function Shell(): JSX.Element {
   const close = (): void => setOverlay(undefined);
   useKeys(setOverlay);
   // Chunks keep their names across versions, so those loaded after an upgrade may not fit this page.
-  const firstVersion = useRef<string | null>();
+  const firstVersion = useRef<string | null | undefined>(undefined);
   const version = overview.data?.version;
   firstVersion.current ??= version;
   const isOutdated = Boolean(version) && version !== firstVersion.current;

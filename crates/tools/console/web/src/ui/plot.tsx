@@ -54,7 +54,7 @@ function options(host: HTMLElement, lines: Line[], unit: Unit, onHover: (index: 
 
 export function Plot({ times, lines, unit }: { times: number[]; lines: Line[]; unit: Unit }): JSX.Element {
   const host = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot | undefined>(undefined);
   const [hover, setHover] = useState<{ index: number; left: number }>();
   const theme = useTheme();
   const data: uPlot.AlignedData = [times, ...lines.map(({ values }) => values)];

@@ -49,6 +49,8 @@ export function SettingInput({ setting: { definition, value: checked }, value: g
   const common = { id, value, "aria-describedby": `${id}-about`, "aria-invalid": errors.length > 0 };
   const placeholder = service ? `From service ${service}` : (fallback || (example && type !== "PASSWORD" ? `e.g. ${example}` : ""));
   const input = { ...common, placeholder, spellcheck: false, onInput: (event: { currentTarget: { value: string } }) => onChange(event.currentTarget.value) };
+  const isMasked = type === "PASSWORD" && !value.startsWith("${");
+  const list = !isList && options.length > 0 ? `${id}-list` : undefined;
   return (
     <div class="field setting">
       <div><label for={id}>{labelOf(definition)}{definition.required && !service && <span class="bad" title="Required"> *</span>}</label><span class="mono quiet">{name}</span></div>
@@ -58,7 +60,7 @@ export function SettingInput({ setting: { definition, value: checked }, value: g
           {[...new Set([...options, value])].filter(Boolean).map((option) => <option key={option} value={option}>{names[option] ?? option}</option>)}
         </select>
       ) : value.includes("\n") ? <textarea {...input} rows={4} /> : (
-        <input {...input} type={type === "PASSWORD" && !value.startsWith("${") ? "password" : "text"} autocomplete={type === "PASSWORD" ? "new-password" : "off"} list={!isList && options.length > 0 ? `${id}-list` : undefined} />
+        <input {...input} {...(isMasked ? { type: "password" } : { type: "text", list })} autocomplete={type === "PASSWORD" ? "new-password" : "off"} />
       )}
       {!isList && options.length >= 20 && <datalist id={`${id}-list`}>{options.map((option) => <option key={option} value={option} />)}</datalist>}
       {isList && options.length > 0 && <div class="setting-options">{options.map((option) => <button key={option} type="button" aria-pressed={listed.includes(option)} onClick={() => toggle(option)}>{option}</button>)}</div>}

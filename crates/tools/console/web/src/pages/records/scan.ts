@@ -39,7 +39,7 @@ export const LIVE_MAX = 500;
 /** Reads again whenever the query, the limit or `round` changes. */
 export function useScan(topic: string, query: string, limit: number, round: number): Scan & { stop: () => void } {
   const [scan, setScan] = useState<Scan>({ records: [] });
-  const running = useRef<AbortController>();
+  const running = useRef<AbortController | undefined>(undefined);
   const previous = useRef("");
   useLayoutEffect(() => {
     const controller = new AbortController();

@@ -67,7 +67,7 @@ export function RecordTable({ topic, records, open, view, onEdit }: RecordTableP
   const { columns } = view;
   const body = useRef<HTMLTableSectionElement>(null);
   /** Where the open row was on the screen before a step, and which button made it. */
-  const anchor = useRef<{ top: number; label: string | undefined }>();
+  const anchor = useRef<{ top: number; label: string | undefined } | undefined>(undefined);
   const at = records.findIndex((record) => recordId(record) === open);
   const openRow = (): HTMLElement | null | undefined => body.current?.querySelector("tr.open");
   const step = (by: number, label?: string): void => {

@@ -75,7 +75,7 @@ function take(run: Run, text: string): void {
 
 export function useRun(dialect: Dialect, onEnd: () => void): { run: Run | undefined; start: (sql: string, fromBeginning: boolean) => void; stop: () => void } {
   const [run, setRun] = useState<Run>();
-  const running = useRef<AbortController>();
+  const running = useRef<AbortController | undefined>(undefined);
   useEffect(() => () => running.current?.abort(), []);
   const start = (sql: string, fromBeginning: boolean): void => {
     running.current?.abort();

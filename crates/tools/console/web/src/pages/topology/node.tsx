@@ -1,12 +1,12 @@
 // The card of one node, in the graph and in lists.
 
-import type { JSX } from "preact";
+import type { ButtonHTMLAttributes, JSX } from "preact";
 import { Icon } from "../../ui";
 import { caption, type FlowNode, kindOf, lagText } from "./graph";
 
 const TASKS_SHOWN = 12;
 
-interface NodeCardProps extends JSX.ButtonHTMLAttributes<HTMLButtonElement> {
+interface NodeCardProps extends ButtonHTMLAttributes<HTMLButtonElement> {
   node: FlowNode;
   isSelected?: boolean;
   isDimmed?: boolean;

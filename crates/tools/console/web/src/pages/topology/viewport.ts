@@ -19,7 +19,7 @@ const SCALE = { min: 0.2, max: 2 };
 const READABLE = 0.72;
 const DRAG_MIN = 4;
 
-export function useSize(element: RefObject<HTMLElement>): Size {
+export function useSize(element: RefObject<HTMLElement | null>): Size {
   const [size, setSize] = useState({ width: 0, height: 0 });
   useLayoutEffect(() => {
     const target = element.current;
@@ -55,7 +55,7 @@ export interface Viewport {
 }
 
 /** The view fits the content until the user moves it. */
-export function useViewport(element: RefObject<HTMLElement>, content: Size, frame: Size): Viewport {
+export function useViewport(element: RefObject<HTMLElement | null>, content: Size, frame: Size): Viewport {
   const [moved, setMoved] = useState<View>();
   const fitted = useRef<View>({ x: 0, y: 0, scale: 1 });
   fitted.current = fit(content, frame);
