@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 )
@@ -50,9 +51,7 @@ func (c *Cluster) ClearFaults() error {
 // Event triggers an event, such as "kill_node" with Fields{"node": 2}.
 func (c *Cluster) Event(name string, fields Fields) error {
 	body := Fields{"event": name}
-	for key, value := range fields {
-		body[key] = value
-	}
+	maps.Copy(body, fields)
 	return c.request(http.MethodPost, "/events", body, nil)
 }
 

@@ -1,4 +1,4 @@
 // The path has no host, so Go never fetches someone else's module for it.
 module ottla
 
-go 1.19
+go 1.27
