@@ -6,7 +6,14 @@ import java.io.EOFException;
 import java.io.FileDescriptor;
 import java.io.FileInputStream;
 import java.io.FileOutputStream;
+import java.io.InputStream;
 import java.io.PrintStream;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.ClassTransform;
+import java.lang.classfile.CodeTransform;
+import java.lang.classfile.instruction.InvokeInstruction;
+import java.lang.constant.ClassDesc;
+import java.lang.invoke.MethodHandles;
 import java.lang.reflect.InvocationTargetException;
 import java.util.ArrayList;
 import java.util.List;
@@ -33,7 +40,6 @@ public class Tools {
     private static byte[] out;
     private static byte[] err;
     private static int code;
-    private static volatile boolean isOver;
     /** What is to happen when the process ends, such as that a producer sends what it holds. */
     private static final List<Runnable> HOOKS = new ArrayList<>();
 
@@ -48,30 +54,33 @@ public class Tools {
         throw new Ended();
     }
 
-    @SuppressWarnings("removal")
+    /** argparse4j calls System.exit. This defines its parser, before anything loads it, with Exit.exit instead. */
+    private static void redirectParserExit() throws Exception {
+        ClassDesc exit = ClassDesc.of(Exit.class.getName());
+        CodeTransform redirect = (builder, element) -> {
+            if (element instanceof InvokeInstruction call
+                    && call.owner().name().equalsString("java/lang/System") && call.name().equalsString("exit")) {
+                builder.invokestatic(exit, "exit", call.typeSymbol());
+            } else {
+                builder.with(element);
+            }
+        };
+        Class<?> neighbor = Class.forName("net.sourceforge.argparse4j.internal.TerminalWidth");
+        try (InputStream original = neighbor.getResourceAsStream("ArgumentParserImpl.class")) {
+            ClassFile files = ClassFile.of();
+            ClassTransform transform = ClassTransform.transformingMethodBodies(redirect);
+            byte[] parser = files.transformClass(files.parse(original.readAllBytes()), transform);
+            MethodHandles.privateLookupIn(neighbor, MethodHandles.lookup()).defineClass(parser);
+        }
+    }
+
     public static void main(String[] args) throws Exception {
         DataInputStream asked = new DataInputStream(new FileInputStream(FileDescriptor.in));
         DataOutputStream answer = new DataOutputStream(new FileOutputStream(FileDescriptor.out));
         Exit.setExitProcedure(Tools::end);
         Exit.setHaltProcedure(Tools::end);
         Exit.setShutdownHookAdder((name, hook) -> HOOKS.add(hook));
-        // Some tools ask the process itself.
-        System.setSecurityManager(new SecurityManager() {
-            @Override
-            public void checkExit(int status) {
-                if (!isOver) {
-                    end(status, null);
-                }
-            }
-
-            @Override
-            public void checkPermission(java.security.Permission permission) {
-            }
-
-            @Override
-            public void checkPermission(java.security.Permission permission, Object context) {
-            }
-        });
+        redirectParserExit();
         System.setOut(new PrintStream(OUT, false, "UTF-8"));
         System.setErr(new PrintStream(ERR, false, "UTF-8"));
         while (true) {
@@ -79,7 +88,6 @@ public class Tools {
             try {
                 count = asked.readInt();
             } catch (EOFException end) {
-                isOver = true;
                 Runtime.getRuntime().halt(0);
                 return;
             }
