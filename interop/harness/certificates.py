@@ -12,7 +12,7 @@ class Authority:
         self.folder.mkdir(parents=True, exist_ok=True)
         self.key, self.certificate = self.folder / f"{name}.key", self.folder / f"{name}.pem"
         openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "30", "-subj", f"/CN={name}",
-                "-keyout", self.key, "-out", self.certificate)
+                "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-keyout", self.key, "-out", self.certificate)
 
     def sign(self, name, host="127.0.0.1", days=30, password=None):
         """The file with a certificate for a name and a host, and its key. With 0 days it has expired a second later."""

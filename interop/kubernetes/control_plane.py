@@ -58,7 +58,8 @@ def write_credentials() -> None:
     names = "DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local,IP:10.96.0.1,IP:" + GATEWAY
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30"
     for line in (
-        f"{request} -subj /CN=testbed -keyout ca.key -out apiserver.crt",
+        # Python's default TLS context rejects a CA without a key usage.
+        f"{request} -subj /CN=testbed -addext keyUsage=critical,keyCertSign -keyout ca.key -out apiserver.crt",
         f"{request} -subj /CN=apiserver -keyout serving.key -out serving.crt -CA apiserver.crt -CAkey ca.key "
         f"-addext subjectAltName={names} -addext basicConstraints=CA:FALSE",
         "openssl ecparam -name prime256v1 -genkey -noout -out accounts.key",
