@@ -28,6 +28,7 @@ from confluent_kafka.admin import (
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 #: Names of ACLs that are about nobody here.
 OTHERS = "User:somebody-else"
+FORK = multiprocessing.get_context("fork")
 
 
 def start(node_class, part, **settings):
@@ -178,8 +179,8 @@ def logins(node_class, quick):
         Login(node.ports["LOGIN"], "ada", "of ada")()
         ran = node.running_ms()
         quiet, _ = client.run(seconds)
-        of_client, ran, done = node.running_ms() - ran, node.running_ms(), multiprocessing.Queue()
-        processes = [multiprocessing.Process(target=keep_logging_in, args=(node.ports["LOGIN"], 1_000 / clients, seconds, done)) for _ in range(clients)]
+        of_client, ran, done = node.running_ms() - ran, node.running_ms(), FORK.Queue()
+        processes = [FORK.Process(target=keep_logging_in, args=(node.ports["LOGIN"], 1_000 / clients, seconds, done)) for _ in range(clients)]
         [process.start() for process in processes]
         busy, _ = client.run(seconds)
         count = sum(done.get(timeout=60) for _ in processes)

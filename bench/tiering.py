@@ -24,6 +24,8 @@ from harness.waiting import until
 TOPIC: dict[str, object] = {"remote_storage_enable": "true", "local_retention_bytes": 1, "file_delete_delay_ms": 0}
 #: Smaller than the history, so that each pass downloads it.
 CACHE: dict[str, object] = {"remote.log.cache.bytes": 256 << 20}
+#: The default start method would pickle the nodes, and run the main script again.
+FORK = multiprocessing.get_context("fork")
 Figures = dict[str, float]
 
 
@@ -66,7 +68,7 @@ def latencies(node: Any, count: int) -> Figures:
     load.run(3)
 
     def p99(topic: str | None, records: int) -> float:
-        reader = multiprocessing.Process(target=read_forever, args=(node, topic, records), daemon=True)
+        reader = FORK.Process(target=read_forever, args=(node, topic, records), daemon=True)
         if topic:
             reader.start()
         found = float(paced.at(load.run(2)[1], 0.99))
@@ -148,8 +150,8 @@ def delay_requests(listener: socket.socket, port: int, delay: Any) -> None:
 
 def on_minio(folder: pathlib.Path, count: int, stack: contextlib.ExitStack) -> Figures:
     store = tiered.start_minio(folder / "minio", stack)
-    listener, delay = socket.create_server(("127.0.0.1", 0)), multiprocessing.Value("d", 0)
-    proxy = multiprocessing.Process(target=delay_requests, args=(listener, store.port, delay), daemon=True)
+    listener, delay = socket.create_server(("127.0.0.1", 0)), FORK.Value("d", 0)
+    proxy = FORK.Process(target=delay_requests, args=(listener, store.port, delay), daemon=True)
     proxy.start()
     stack.callback(proxy.kill)
     for name in [name for name in os.environ if name.startswith("AWS_")]:
