@@ -19,7 +19,7 @@ def run(bootstrap, registry, folder, stack):
         create(worker, "src", {"connector.class": "FileStreamSource", "file": str(lines), "topic": "avro-lines", "transforms": "h",
                                "transforms.h.type": "org.apache.kafka.connect.transforms.HoistField$Value", "transforms.h.field": "line"})
         create(worker, "snk", {"connector.class": "FileStreamSink", "file": str(copy), "topics": "avro-orders"})
-        python = install.python(SERIALIZERS)
+        python = install.python(*SERIALIZERS)
         subprocess.run([str(python), str(pathlib.Path(__file__).with_name("connect_avro.py")), bootstrap, registry], check=True, timeout=120)
         wanted = ["Struct{id=1,name=a,price=1.5,tags=[x, y]}", "Struct{id=2}"]
         wait(lambda: copy.exists() and copy.read_text().splitlines() == wanted or None, 60,

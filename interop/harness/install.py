@@ -9,7 +9,7 @@ from pathlib import Path
 
 from harness import nodes
 
-UV = "0.14.0"
+UV = "0.14.1"
 
 
 def installed(name: str, install: Callable[[Path], object]) -> Path:
@@ -44,7 +44,7 @@ def python(*packages: str) -> Path:
         env = {"UV_HTTP_TIMEOUT": "180", **os.environ}
         subprocess.run([uv(), "pip", "install", *options, "pip", *packages], env=env, check=True)
 
-    digest = hashlib.sha256(" ".join(sorted(packages)).encode()).hexdigest()[:8]
+    digest = hashlib.sha256(" ".join([sys.version, *sorted(packages)]).encode()).hexdigest()[:8]
     return installed(f"python-{digest}", install) / "bin" / "python"
 
 

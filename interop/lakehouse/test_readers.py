@@ -10,7 +10,7 @@ from judges import DuckDb, Endpoint, PyIceberg
 from test_catalog_access import fetch
 
 #: Daft needs an older Arrow than the other judges have.
-PACKAGES = ("chdb==4.4.0", "chdb-core==26.9.0", "daft==0.7.26", "polars==2.1.0", "pyiceberg[pyarrow]==0.12.0")
+PACKAGES = ("chdb==4.6.0", "chdb-core==26.12.0", "daft==0.7.26", "polars==2.2.0", "pyiceberg[pyarrow]==0.12.0")
 LOAD = """
 from pyiceberg.catalog.rest import RestCatalog
 table = RestCatalog("lake", uri="{url}", credential="{credential}").load_table("acme.orders")

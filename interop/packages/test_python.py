@@ -16,7 +16,7 @@ def app(empty_project):
     empty_project.write("test_orders.py", guide_block("# test_orders.py"))
     empty_project.run(f"{shlex.quote(sys.executable)} -m venv venv")
     install = guide_command("pip install", ".whl")
-    empty_project.run(f"{install} pytest==9.2.0 confluent-kafka==2.16.1 pytest-xdist==3.9.0")
+    empty_project.run(f"{install} pytest==9.2.0 confluent-kafka==2.16.2 pytest-xdist==3.9.0")
     return empty_project
 
 

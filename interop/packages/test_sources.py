@@ -34,7 +34,7 @@ def check_the_binary_is_found(app, command, success):
 def test_pip(app, source):
     app.write("test_orders.py", guide_block("# test_orders.py"))
     app.run(f"{shlex.quote(sys.executable)} -m venv venv")
-    app.run(f"{guide_command('pip install', source)} pytest==9.2.0 confluent-kafka==2.16.1")
+    app.run(f"{guide_command('pip install', source)} pytest==9.2.0 confluent-kafka==2.16.2")
     assert ADVICE in app.run("ottla dev --help", status=1)
     check_the_binary_is_found(app, "pytest test_orders.py", "1 passed")
     script = "import ottla; it = ottla.start(); print(it.client_properties, it.librdkafka_properties)"

@@ -12,7 +12,7 @@ OUTPUT = CACHE / "ports-macos"
 @pytest.mark.requires("rustup")
 @pytest.mark.timeout(cross.BUILD_SECONDS)
 def test_the_program_type_checks_without_warnings():
-    python = install.python("cargo-zigbuild==0.24.1", "ziglang==0.17.1")
+    python = install.python("cargo-zigbuild==0.25.1", "ziglang==0.17.1")
     warnings = cross.cargo(
         [str(python.with_name("cargo-zigbuild")), "check"],
         "aarch64-apple-darwin",

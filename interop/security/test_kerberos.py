@@ -16,7 +16,7 @@ import pytest
 from harness import builds, install
 from harness.nodes import Apache, Ottla
 
-PYTHON_CLIENT = ("kafka-python==3.0.12", "gssapi==1.12.0")
+PYTHON_CLIENT = ("kafka-python==3.0.13", "gssapi==1.12.0")
 Keytabs = dict[str, Path]
 
 pytestmark = [

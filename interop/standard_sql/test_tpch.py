@@ -1,8 +1,9 @@
 """TPC-H's 22 queries, as materialized views and ad hoc, equal PostgreSQL's results while all tables change.
 
-The queries and the data come from DuckDB's package.
+The queries and the data come from DuckDB's extension `tpch`.
 """
 
+import importlib.resources
 from collections import Counter
 
 import duckdb
@@ -52,7 +53,9 @@ DELETES = (
 def generate():
     """Returns the queries, the statements that create and fill the tables, and those that insert the other rows."""
     setup, inserts = [], []
+    extensions = importlib.resources.files("duckdb_extension_tpch") / "extensions"
     with duckdb.connect(config={"autoinstall_known_extensions": False, "threads": 1}) as duck:
+        duck.execute(f"LOAD '{extensions}/v{duckdb.__version__}/tpch.duckdb_extension'")
         duck.execute(f"CALL dbgen(sf = 0.001); {SKEW}")
         for table, key in KEYS.items():
             columns = ", ".join(f"{name} {kind}" for name, kind, *_ in duck.sql(f"DESCRIBE {table}").fetchall())

@@ -8,12 +8,12 @@ from harness import install, nodes
 from harness.run import requirements
 from harness.waiting import Failure
 
-VERSION = "3.0.12"
+VERSION = "3.0.13"
 FOLDER = nodes.CACHE / "kafka-python"
 SOURCES = FOLDER / f"kafka_python-{VERSION}"
 HERE = nodes.HERE / "broker" / "suites"
 TESTS = ["test_admin_integration.py", "test_consumer_integration.py", "test_producer_integration.py"]
-LIBRARIES = ["pytest==8.4.2", "pytest-mock==3.15.1", "pytest-timeout==2.4.0", "py==1.11.0"]
+LIBRARIES = ["pytest==9.2.0", "pytest-mock==3.17.0", "pytest-timeout==2.4.0", "py==1.11.0"]
 SETTINGS = {"node.id": 0, "advertised.listeners": "PLAINTEXT://127.0.0.1:{port}", "num.partitions": 4,
             "offsets.topic.num.partitions": 2, "group.min.session.timeout.ms": 1000}
 

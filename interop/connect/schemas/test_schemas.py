@@ -62,7 +62,7 @@ def run(*words: object, directory: Path | None = None) -> None:
 
 
 def run_with_serializers(program: str, *arguments: object) -> None:
-    run(install.python(SERIALIZERS), HERE / program, *arguments)
+    run(install.python(*SERIALIZERS), HERE / program, *arguments)
 
 
 @pytest.mark.requires("curl")
@@ -126,7 +126,7 @@ def test_rest_proxy_client(node: Node) -> None:
         run(sys.executable, "-m", "pip", "install", *flags, REST_CLIENT)
 
     client = install.installed(REST_CLIENT.replace("==", "-"), install_client)
-    run("env", f"PYTHONPATH={client}", install.python("httpx==0.28.1"), HERE / "rest.py", node.proxy)
+    run("env", f"PYTHONPATH={client}", install.python("httpx==0.29.0"), HERE / "rest.py", node.proxy)
 
 
 @pytest.mark.parametrize("service", ["registry", "proxy"])
