@@ -7,6 +7,7 @@ source, unless EXAMPLES_BUILD is set. OTTLA_EXAMPLES may name the directory with
 import os
 import shlex
 import shutil
+import sys
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -27,7 +28,11 @@ def follow(name: str, directory: Path, **variables: str) -> None:
     project = shutil.copytree(source, directory / name, ignore=ignored)
     environment = {"PATH": os.environ["PATH"], "HOME": str(directory), "CHECKOUT": str(ROOT)}
     environment |= {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(wheels()), "PIP_COMPILE": "0"}
-    with closing(Terminal(project, environment | variables)) as terminal:
+    environment |= variables
+    # The wheels are for this interpreter, and `python3` may be another one outside the repository.
+    python = install.script(directory / "interpreter" / "python3", f'exec {shlex.quote(sys.executable)} "$@"')
+    environment["PATH"] = f"{python.parent}:{environment['PATH']}"
+    with closing(Terminal(project, environment)) as terminal:
         terminal.follow(project / "README.md")
 
 

@@ -3,13 +3,13 @@
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 from ottla._control import Control
 from ottla._errors import OttlaError
 from ottla._process import DevProcess
 
-Settings = Mapping[str, str | int | float | bool]
+type Settings = Mapping[str, str | int | float | bool]
 
 
 class Node(NamedTuple):
@@ -59,7 +59,7 @@ class Cluster:
         self._process, self._control = process, Control(self.control_url)
         self._ready = ready
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:

@@ -16,7 +16,7 @@ STOP_TIMEOUT_SECONDS = 30
 LOG_TAIL_BYTES = 64 * 1024
 
 #: The servers that this process owns. The set also keeps the garbage collector from closing their pipes.
-_running: set["DevProcess"] = set()
+_running: set[DevProcess] = set()
 
 
 class DevProcess:
