@@ -49,14 +49,14 @@ class Distance:
                     threading.Thread(target=self.read, args=(source, pieces, is_delayed), daemon=True).start()
                     threading.Thread(target=self.write, args=(target, pieces), daemon=True).start()
 
-    def read(self, source: socket.socket, pieces: "queue.SimpleQueue[tuple[float, bytes]]", is_delayed: bool) -> None:
+    def read(self, source: socket.socket, pieces: queue.SimpleQueue[tuple[float, bytes]], is_delayed: bool) -> None:
         with contextlib.suppress(OSError):
             while piece := source.recv(1 << 20):
                 pieces.put((time.monotonic() + self.delay * is_delayed, piece))
         pieces.put((0.0, b""))
 
     @staticmethod
-    def write(target: socket.socket, pieces: "queue.SimpleQueue[tuple[float, bytes]]") -> None:
+    def write(target: socket.socket, pieces: queue.SimpleQueue[tuple[float, bytes]]) -> None:
         with contextlib.suppress(OSError):
             while (item := pieces.get())[1]:
                 time.sleep(max(item[0] - time.monotonic(), 0))

@@ -15,13 +15,11 @@ import ssl
 import struct
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from harness.waiting import Failure, expect
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from load import Server
 
-T = TypeVar("T")
 #: An offset for each partition.
 Offsets = dict[int, int]
 
@@ -131,7 +129,7 @@ def count_records(batches: memoryview, offset: int) -> int:
 
 
 @contextlib.contextmanager
-def forked(work: Callable[[], T]) -> Iterator[Callable[[], T]]:
+def forked[T](work: Callable[[], T]) -> Iterator[Callable[[], T]]:
     """Starts a process, and yields a function that waits for its result."""
 
     def run() -> None:

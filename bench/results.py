@@ -16,7 +16,7 @@ class Middle(float):
     #: False if a JVM was still getting faster when its warm-up ended.
     is_warm: bool
 
-    def __new__(cls, runs: Sequence[float], is_warm: bool = True) -> "Middle":
+    def __new__(cls, runs: Sequence[float], is_warm: bool = True) -> Middle:
         middle = super().__new__(cls, statistics.median(runs))
         middle.runs, middle.is_warm = runs, is_warm
         return middle
@@ -52,5 +52,5 @@ def as_text(columns: Columns) -> str:
         table.append([row, *map(cell, values[:2]), *([ratio(*values[:2])] if has_ratio else []),
                       *map(cell, values[2:])])
     first, *widths = (max(map(len, cells)) + 3 for cells in zip(*table, strict=True))
-    text = "\n".join(row.ljust(first) + "".join(map(str.rjust, cells, widths)) for row, *cells in table)
+    text = "\n".join(row.ljust(first) + "".join(map(str.rjust, cells, widths, strict=True)) for row, *cells in table)
     return text + ("\n‡ not warm" if "‡" in text else "")

@@ -50,7 +50,7 @@ class Server(Postgres):
 class Connector:
     """Its name is also its slot and its topic prefix."""
 
-    def __init__(self, case: "Case", name: str, settings: Settings, worker: Worker) -> None:
+    def __init__(self, case: Case, name: str, settings: Settings, worker: Worker) -> None:
         self.case, self.name, self.worker = case, name, worker
         self.settings = {
             "connector.class": CLASS, "name": name, "database.hostname": "127.0.0.1", "database.user": "postgres",
@@ -60,12 +60,12 @@ class Connector:
     def request(self, method: str, path: str, body: object = None) -> Any:
         return self.worker.request(method, f"/connectors/{self.name}{path}", body)
 
-    def create(self) -> "Connector":
+    def create(self) -> Connector:
         self.case.connectors.append(self)
         self.request("PUT", "/config", self.settings)
         return self
 
-    def start(self) -> "Connector":
+    def start(self) -> Connector:
         """Creates it, and waits until it streams."""
         self.create().wait_streaming()
         return self
@@ -100,7 +100,7 @@ class Connector:
         eventually("tasks", self.tasks, [])
         until("the slot is released", lambda: self.slot("active") != "t")
 
-    def resume(self, changed: Settings | None = None) -> "Connector":
+    def resume(self, changed: Settings | None = None) -> Connector:
         if changed:
             self.settings |= changed
             self.request("PUT", "/config", self.settings)

@@ -35,13 +35,13 @@ FLAGS = (
 
 
 class Node:
-    def __init__(self, site: "Site", name: str) -> None:
+    def __init__(self, site: Site, name: str) -> None:
         self.site, self.data, self.log = site, site.directory / name, site.directory / f"{name}.log"
         self.address = f"127.0.0.1:{free_port_pair()}"
         self.process: subprocess.Popen[bytes] | None = None
         site.stack.callback(self.stop, kill=True)
 
-    def start(self, flags: str = "", *words: str, secret: str = Minio.SECRET, binary: Path | None = None) -> "Node":
+    def start(self, flags: str = "", *words: str, secret: str = Minio.SECRET, binary: Path | None = None) -> Node:
         """Starts the node, and waits until it is ready. An empty `secret` leaves out the credentials."""
         # The default ports of the services belong to the host.
         own = f"--data-dir {self.data} --listen {self.address} --override services.enabled= "

@@ -93,7 +93,7 @@ class Site:
     def link(self) -> Any:
         return json.loads(self.ottla("mirror", "status", "dr", "--format", "json"))
 
-    def mirror(self, source: "Site", *topics: str) -> None:
+    def mirror(self, source: Site, *topics: str) -> None:
         for topic in topics:
             source.fill(topic, range(5))
         login = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="root" password='

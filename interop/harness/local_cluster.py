@@ -5,14 +5,12 @@ import socket
 import subprocess
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from harness.nodes import NO_HTTP, Node, Ottla, free_port
 from harness.servers import output
 from harness.waiting import TIMEOUT_SECONDS, Failure, until
 
-N = TypeVar("N", bound=Node)
-T = TypeVar("T")
 Settings = dict[str, object]
 
 
@@ -66,12 +64,12 @@ def error_of(command: Callable[[], object]) -> str:
     raise AssertionError(f"the command succeeded: {printed}")
 
 
-def retry(what: str, holds: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
+def retry[T](what: str, holds: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
     """Like `until`, for a condition whose commands may fail or time out meanwhile. Benchmarks time its polls."""
     return until(what, holds, seconds, tolerate=(Failure, subprocess.TimeoutExpired), pause=0.1)
 
 
-def start(stack: contextlib.ExitStack, node: N, kill: bool = True) -> N:
+def start[N: Node](stack: contextlib.ExitStack, node: N, kill: bool = True) -> N:
     """Starts a node and waits until it is ready. The stack kills it, or else expects a clean shutdown."""
     stack.callback(node.stop, kill=kill)
     node.start().wait_ready(TIMEOUT_SECONDS)
@@ -90,7 +88,7 @@ def running(*nodes: Node) -> Iterator[None]:
         yield
 
 
-class Cluster(Generic[N]):
+class Cluster[N: Node]:
     """Nodes that are configured as one cluster. They run inside a `with` block."""
 
     def __init__(self, folder: Path, nodes: Iterable[N]) -> None:
@@ -113,7 +111,7 @@ class Cluster(Generic[N]):
         self.stack.close()
 
 
-class LocalCluster(Cluster[N]):
+class LocalCluster[N: Node](Cluster[N]):
     """Brokers that are also the voters of a static quorum, with IDs from 1.
 
     A node has no HTTP listener unless its settings name one. Replication factors are left to the settings.

@@ -12,7 +12,7 @@ import subprocess
 import urllib.parse
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from harness import install
 from harness.certificates import Authority
@@ -88,10 +88,7 @@ class Server:
                 self.kill()
 
 
-AnyServer = TypeVar("AnyServer", bound=Server)
-
-
-def started(stack: ExitStack, server: AnyServer) -> AnyServer:
+def started[S: Server](stack: ExitStack, server: S) -> S:
     """Starts a server, which the stack stops."""
     stack.callback(server.stop)
     server.start()

@@ -2,9 +2,7 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
-T = TypeVar("T")
 
 #: Only a failure takes this long, so it can be generous for a loaded host.
 TIMEOUT_SECONDS = 180
@@ -20,7 +18,7 @@ def expect(holds: object, otherwise: str) -> None:
         raise Failure(otherwise)
 
 
-def until(
+def until[T](
     what: str,
     holds: Callable[[], T | None],
     seconds: float = TIMEOUT_SECONDS,
@@ -43,6 +41,6 @@ def until(
         time.sleep(pause)
 
 
-def succeed(action: Callable[[], T], seconds: float = TIMEOUT_SECONDS) -> T:
+def succeed[T](action: Callable[[], T], seconds: float = TIMEOUT_SECONDS) -> T:
     """Repeats an action until it raises no `Failure` or `OSError`. The last error says what was wrong."""
     return until("the action succeeds", lambda: [action()], seconds, tolerate=(Failure, OSError))[0]

@@ -96,7 +96,7 @@ class Informer:
         self.synced = threading.Event()
         self.is_stopped = False
 
-    def start(self) -> "Informer":
+    def start(self) -> Informer:
         spawn(self.follow)
         self.synced.wait()
         return self

@@ -78,7 +78,7 @@ class Bed:
             pytest.skip("it affects the whole cluster, so it does not run with --bed")
 
     @contextlib.contextmanager
-    def namespace(self, purpose: str, values: Object | None = None, operator: bool = True) -> Iterator["Namespace"]:
+    def namespace(self, purpose: str, values: Object | None = None, operator: bool = True) -> Iterator[Namespace]:
         """A namespace under the restricted Pod Security Standard. Its operator must not panic or be denied anything."""
         space = Namespace(self, f"{purpose}-{secrets.token_hex(2)}")
         labels = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}

@@ -25,13 +25,13 @@ class Node:
     number: int
     kind: str
     change: str = "none"
-    children: list["Node"] = field(default_factory=list)
+    children: list[Node] = field(default_factory=list)
 
     def name(self, version: int = 1) -> str:
         prefix = "renamed" if (self.change, version) == ("rename", 2) else self.kind
         return "id" if self.number == 1 else f"{prefix}_{self.number}"
 
-    def fields(self, version: int) -> list["Node"]:
+    def fields(self, version: int) -> list[Node]:
         """Version 2 has them in reverse order."""
         present = [it for it in self.children if it.change != ("add" if version == 1 else "remove")]
         return present if version == 1 else present[::-1]

@@ -24,7 +24,7 @@ class Node(OttlaBuild):
         self.client = {"bootstrap.servers": self.bootstrap}
 
     @contextlib.contextmanager
-    def running(self, *, kill: bool = False) -> Iterator["Node"]:
+    def running(self, *, kill: bool = False) -> Iterator[Node]:
         try:
             yield self.start().wait_ready()
         finally:

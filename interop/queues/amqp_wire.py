@@ -64,13 +64,13 @@ class Wire:
         #: What arrived while `call` waited for a reply.
         self.pending: list[Event] = []
 
-    def __enter__(self) -> "Wire":
+    def __enter__(self) -> Wire:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.socket.close()
 
-    def open(self, *channels: int, heartbeat: int = 0) -> "Wire":
+    def open(self, *channels: int, heartbeat: int = 0) -> Wire:
         self.write(HEADER)
         self.reply(0)
         self.ask(0, spec.Connection.StartOk({"capabilities": CAPABILITIES}, "PLAIN", "\0guest\0guest"))

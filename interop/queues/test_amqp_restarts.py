@@ -13,7 +13,6 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import amqp_servers
 from amqp_faults import declare, delivery, depth, settled
@@ -24,7 +23,6 @@ from pika import spec
 from harness.local_cluster import ottla, retry
 from harness.waiting import TIMEOUT_SECONDS, Failure, until
 
-S = TypeVar("S", bound=Server)
 
 #: Nobody consumes `backlog` until all nodes have restarted.
 QUEUES = ("work", "backlog")
@@ -172,7 +170,7 @@ def serves_queues(node: Server) -> bool:
         return all(depth(wire, queue) >= 0 for queue in QUEUES)
 
 
-def roll(cluster: Sequence[S], restart: Callable[[S], None]) -> Outcome:
+def roll[S: Server](cluster: Sequence[S], restart: Callable[[S], None]) -> Outcome:
     history, ports = History(), [node.amqp_port for node in cluster]
     with Wire(ports[0]).open(1) as wire:
         for queue in QUEUES:

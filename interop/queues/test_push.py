@@ -51,7 +51,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     """The last segment of the path says how to respond."""
 
     protocol_version = "HTTP/1.1"
-    server: "Target"
+    server: Target
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))

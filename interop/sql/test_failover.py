@@ -103,7 +103,7 @@ class Standalone(SqlNode):
     def command(self) -> list[str]:
         return [self.binary(), "ksql-server-start", str(self.file)]
 
-    def wait_ready(self, seconds: float = 60) -> "Standalone":
+    def wait_ready(self, seconds: float = 60) -> Standalone:
         eventually(lambda: Api(self.url).http.get("/healthcheck").status_code, 200, seconds)
         return self
 

@@ -4,7 +4,7 @@ import contextlib
 import datetime
 import json
 from collections import Counter
-from typing import Any, TypeAlias
+from typing import Any
 
 import psycopg
 from confluent_kafka import Producer
@@ -17,7 +17,7 @@ FIRST_VERSION = datetime.datetime(2024, 3, 1, tzinfo=datetime.UTC)
 #: Bounds on a generated query, which keep views on views cheap.
 ROWS_MAX, SCANS_MAX = 60, 10
 
-Rows: TypeAlias = Counter[tuple[Any, ...]]
+type Rows = Counter[tuple[Any, ...]]
 
 
 def rows(connection: Connection, query: str) -> Rows:

@@ -1,7 +1,7 @@
 """A node with the listener for PostgreSQL's dialect, and connections to it and to PostgreSQL."""
 
 import pathlib
-from typing import Any, TypeAlias
+from typing import Any
 
 import psycopg
 
@@ -9,7 +9,7 @@ from harness import nodes
 from harness.local_cluster import OttlaBuild
 from harness.waiting import Failure, succeed
 
-Connection: TypeAlias = psycopg.Connection[Any]
+type Connection = psycopg.Connection[Any]
 
 
 def connect(port: int, **options: Any) -> Connection:

@@ -75,7 +75,7 @@ class ZooKeeperBroker(nodes.Node):
                 self.zookeeper = subprocess.Popen([*self.java, main, str(config)], stdout=log, stderr=log)
         return [*self.java, "kafka.Kafka", str(self.file)]
 
-    def wait_ready(self, seconds: float = 60) -> "ZooKeeperBroker":
+    def wait_ready(self, seconds: float = 60) -> ZooKeeperBroker:
         def has_started() -> bool:
             expect(self.process.poll() is None, f"{self.name} has exited; see {self.log}")
             return b"[KafkaServer id=1] started" in self.log.read_bytes()[self.log_start :]

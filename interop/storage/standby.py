@@ -49,7 +49,7 @@ class Side:
         redirect = "" if "--format json" in line else "2>&1"
         return output("sh", "-c", f"exec {command} {redirect}", cwd=self.nodes[0].folder.parent.parent)
 
-    def as_user(self, login: Path) -> "Side":
+    def as_user(self, login: Path) -> Side:
         """Combines a user's credentials with this cluster's CA."""
         assert self.login
         credentials = [line for line in login.read_text().splitlines() if line.startswith("sasl.")]
@@ -67,7 +67,7 @@ class Side:
     def status(self) -> Any:
         return self.json("mirror status dr")
 
-    def follow(self, source: "Side", options: str = "") -> None:
+    def follow(self, source: Side, options: str = "") -> None:
         self(f"mirror create dr {source.as_source} {options}")
         self.catch_up()
 

@@ -53,7 +53,7 @@ class Site:
                 node.settings[f"{service}.listeners"] = f"http://127.0.0.1:{nodes.free_port()}"
         self.stack = stack
 
-    def start(self) -> "Site":
+    def start(self) -> Site:
         self.stack.enter_context(running(*self.cluster.nodes))
         return self
 

@@ -77,7 +77,7 @@ class Case:
         inline = {tag for step in self.steps for sql in step.statements for tag, _ in _TAGGED.findall(sql)}
         return sorted(inline.union(*(step.tags for step in self.steps)))
 
-    def without(self, tags: Collection[str]) -> "Case":
+    def without(self, tags: Collection[str]) -> Case:
         def strip(sql: str) -> str:
             return _TAGGED.sub(lambda found: "" if found[1] in tags else found[0], sql)
 
@@ -85,7 +85,7 @@ class Case:
         steps = [dataclasses.replace(step, statements=tuple(map(strip, step.statements))) for step in kept]
         return dataclasses.replace(self, steps=tuple(steps))
 
-    def with_settings(self, names: Collection[str]) -> "Case":
+    def with_settings(self, names: Collection[str]) -> Case:
         settings = tuple(pair for pair in self.profile.settings if pair[0] in names)
         return dataclasses.replace(self, profile=Profile(settings, self.profile.server))
 

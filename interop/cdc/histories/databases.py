@@ -14,7 +14,7 @@ from source_servers import SourceTable
 
 from harness import databases, install, servers
 from harness.nodes import free_port
-from harness.servers import LOOPBACK, AnyServer, output
+from harness.servers import LOOPBACK, Server, output
 from harness.waiting import until
 from histories.comparison import Row
 
@@ -35,7 +35,7 @@ def text_rows(connection: Any, query: str) -> list[Row]:
              for at in range(result.nfields)} for row in range(result.ntuples)]
 
 
-def clone(stack: ExitStack, stopped: AnyServer) -> AnyServer:
+def clone[S: Server](stack: ExitStack, stopped: S) -> S:
     server = copy.copy(stopped)
     server.directory, server.port = stopped.directory.with_name(f"{stopped.directory.name}-standby"), free_port()
     server.log = server.directory.with_suffix(".log")

@@ -73,7 +73,7 @@ class History:
             error = self.source.run(step, NAMESPACE)
             expect(not error, f"the generator is wrong: {error}")
 
-    def play(self, *events: Callable[["History"], None]) -> None:
+    def play(self, *events: Callable[[History], None]) -> None:
         try:
             self.begin()
             for event in events:

@@ -6,7 +6,7 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from confluent_kafka import KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, OffsetSpec
@@ -17,7 +17,6 @@ from harness.nodes import Ottla
 from harness.waiting import TIMEOUT_SECONDS, Failure, expect, until
 from history.oracle import Partition, partitions_of
 
-T = TypeVar("T")
 REPLICAS = 3
 REQUEST_SECONDS = 10
 COMMAND_SECONDS = 90
@@ -41,7 +40,7 @@ SETTINGS = {
 }
 
 
-def persist(what: str, action: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
+def persist[T](what: str, action: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
     """Repeats an action until its result is true. Any request may fail while leaders change."""
     return until(what, action, seconds, tolerate=(Failure, KafkaException, OSError, subprocess.TimeoutExpired))
 

@@ -28,10 +28,10 @@ class Shape:
     #: Unique within a schema.
     number: int
     #: The fields of a record, the members of a union, or the one type of an array's or a map's items.
-    parts: list["Shape"]
+    parts: list[Shape]
     is_optional: bool = False
 
-    def fields(self) -> list[tuple[str, "Shape"]]:
+    def fields(self) -> list[tuple[str, Shape]]:
         return [(f"f{index}", part) for index, part in enumerate(self.parts)]
 
 

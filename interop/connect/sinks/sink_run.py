@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import jars
-from harness.servers import AnyServer, started
+from harness.servers import Server, started
 from harness.worker import QUICK_JVM, Settings, Worker, start_broker
 
 MONGODB_CONNECTOR = "org.mongodb.kafka:mongo-kafka-connect:2.0.1"
@@ -33,7 +33,7 @@ class Run:
         self.broker = start_broker(stack, folder, settings)
         self.jvm = QUICK_JVM
 
-    def start(self, kind: Callable[..., AnyServer], *arguments: Any) -> AnyServer:
+    def start[S: Server](self, kind: Callable[..., S], *arguments: Any) -> S:
         """Starts a server in a directory that is named after its class."""
         return started(self.stack, kind(self.folder / kind.__name__.lower(), *arguments))
 

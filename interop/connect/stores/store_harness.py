@@ -13,7 +13,7 @@ from unittest import mock
 
 from harness import certificates, nodes
 from harness.eventually import eventually
-from harness.servers import AnyServer, output
+from harness.servers import Server, output
 from harness.worker import STRING, ConnectApi, start_built_in
 
 STORE_PASSWORD = "changeit"
@@ -68,7 +68,7 @@ class Harness:
         self.directory, self.stack = directory, stack
         self.authority = certificates.Authority(directory / "certificates")
 
-    def start(self, server: AnyServer) -> AnyServer:
+    def start[S: Server](self, server: S) -> S:
         self.stack.callback(server.kill)
         server.start()
         return server

@@ -55,7 +55,7 @@ TYPES: dict[str, tuple[str, dict[str, object], object, object]] = {
 class Node(Cassandra):
     """Nodes share their ports and have their own loopback address. TLS is optional, with a name in the certificate."""
 
-    def __init__(self, harness: Harness, host: str, first: "Node | None") -> None:
+    def __init__(self, harness: Harness, host: str, first: Node | None) -> None:
         super().__init__(harness.directory / f"cassandra-{host}", host)
         self.keystore = harness.keystore(f"cassandra-{host}-node", "localhost")
         if first:

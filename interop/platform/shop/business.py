@@ -7,7 +7,6 @@ import threading
 import time
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
 
 from harness.load import Loop
 from harness.waiting import Failure, succeed, until
@@ -21,7 +20,6 @@ from shop.site import Site
 from shop.stored import Encrypted, Offsets, Registry, Replicas, Tiered
 from shop.tables import AppendTable, UpsertTable
 
-P = TypeVar("P", bound=Product)
 
 #: In the order in which they are deployed.
 PRODUCTS: list[type[Product]] = [
@@ -76,10 +74,10 @@ class Shop:
             if kind not in {*deployed, *self.without} and (kind.is_in_previous_release or not self.site.is_previous):
                 self.products.append(kind(self.site))
 
-    def __getitem__(self, kind: type[P]) -> P:
+    def __getitem__[P: Product](self, kind: type[P]) -> P:
         return next(product for product in self.products if type(product) is kind and isinstance(product, kind))
 
-    def each(self, kind: type[P]) -> list[P]:
+    def each[P: Product](self, kind: type[P]) -> list[P]:
         return [product for product in self.products if isinstance(product, kind)]
 
     @contextlib.contextmanager

@@ -47,7 +47,7 @@ class Table:
         lines = [["", *self.columns]]
         lines += [[it.name, *(column.get(it, "") for column in self.columns.values())] for it in PRODUCTS]
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, line, widths)).rstrip() for line in lines)
+        return "\n".join("  ".join(map(str.ljust, line, widths, strict=True)).rstrip() for line in lines)
 
 
 @contextlib.contextmanager

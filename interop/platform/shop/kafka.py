@@ -22,7 +22,7 @@ class Login:
     password: str
 
     @classmethod
-    def read(cls, file: Path) -> "Login":
+    def read(cls, file: Path) -> Login:
         """Reads a file of client properties."""
         (found,) = re.findall(r'username="(.*?)" password="(.*?)"', file.read_text())
         return cls(*found)

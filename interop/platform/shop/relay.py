@@ -22,7 +22,7 @@ class Relay:
         threading.Thread(target=self.accept, daemon=True).start()
 
     @classmethod
-    def to_endpoint(cls, site: Site, arrivals: Arrivals) -> "Relay":
+    def to_endpoint(cls, site: Site, arrivals: Arrivals) -> Relay:
         """Also starts the HTTP receiver."""
         url = site.stack.enter_context(arrivals.endpoint(VALUE.findall))
         return cls(site, urllib.parse.urlsplit(url).port or 0)

@@ -67,7 +67,7 @@ class AllPorts:
         }
 
     @contextlib.contextmanager
-    def running(self) -> Iterator["AllPorts"]:
+    def running(self) -> Iterator[AllPorts]:
         with running(self.node), contextlib.closing(Connection(self.ports["internal"])) as self.root:
             self.create_user(ADMIN.name)
             for topic in ("payroll", "payroll-empty", "_ottla_mirrors"):

@@ -98,7 +98,8 @@ def expect_cut_off(cluster: Cluster, reader: Reader, client: Settings, topic: st
     eventually("both brokers know", lambda: set(map(log_in, logins)), {"refused"})
     produce(cluster, topic)
     eventually("the open connections get no more records", reader.poll, (2, True), 20)
-    eventually("both brokers close a session", lambda: all(map(operator.gt, revoked(cluster), before)), True, 20)
+    eventually("both brokers close a session", lambda: all(map(operator.gt, revoked(cluster), before, strict=True)),
+               True, 20)
     check("no record came meanwhile", reader.poll(), (2, True))
 
 

@@ -10,7 +10,7 @@ import json
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
 from directory_site import LDAP_REFRESH_SECONDS, STEP_SECONDS, Client, Site
 from row import AFTER, BEFORE, DURING, Row
@@ -19,7 +19,6 @@ from ways import Control, InDirectory, Way
 
 from harness.waiting import until
 
-T = TypeVar("T")
 
 REVOCATION_SECONDS = 10
 #: Nothing signals that a record will not move, so the rows are watched this much longer than the control took.
@@ -50,7 +49,7 @@ class Experiment:
     def failure(self, row: Row) -> str:
         return self.failures.get(row) or self.failures.get(row.way, "")
 
-    def each(self, step: str, action: Callable[[T], object], items: Iterable[T], workers: int = WORKERS) -> None:
+    def each[T](self, step: str, action: Callable[[T], object], items: Iterable[T], workers: int = WORKERS) -> None:
         def attempt(item: T) -> None:
             try:
                 action(item)

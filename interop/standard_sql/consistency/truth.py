@@ -13,7 +13,7 @@ class Moment(NamedTuple):
     version: int
     second: int
 
-    def follows(self, other: "Moment") -> bool:
+    def follows(self, other: Moment) -> bool:
         return all(mine >= theirs for mine, theirs in zip(self, other, strict=True))
 
 
