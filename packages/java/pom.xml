@@ -13,17 +13,18 @@
   </licenses>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <spring.version>6.2.11</spring.version>
+    <spring.version>6.2.19</spring.version>
   </properties>
 
-  <!-- None reaches the application: nanojson is relocated into the jar, and the others are the application's own. -->
+  <!-- None reaches the application: nanojson is relocated into the jar, and the others are the application's own.
+       Those have the versions of Spring Boot 3.5, the oldest that the jar must link with. -->
   <dependencies>
     <dependency>
       <groupId>com.grack</groupId>
       <artifactId>nanojson</artifactId>
-      <version>1.9</version>
+      <version>1.10</version>
       <optional>true</optional>
     </dependency>
     <dependency>
@@ -47,7 +48,7 @@
     <dependency>
       <groupId>org.springframework.kafka</groupId>
       <artifactId>spring-kafka-test</artifactId>
-      <version>3.3.10</version>
+      <version>3.3.16</version>
       <scope>provided</scope>
       <exclusions>
         <exclusion>
@@ -59,7 +60,7 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
-      <version>3.9.1</version>
+      <version>3.9.2</version>
       <scope>provided</scope>
     </dependency>
     <!-- Spring's classes carry these annotations, and javac warns if it cannot find them. -->
@@ -74,8 +75,29 @@
   <build>
     <plugins>
       <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+          </execution>
+        </executions>
+        <configuration>
+          <rules>
+            <requireMavenVersion>
+              <version>3.10</version>
+            </requireMavenVersion>
+            <requireJavaVersion>
+              <version>${maven.compiler.release}</version>
+            </requireJavaVersion>
+          </rules>
+        </configuration>
+      </plugin>
+      <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
         <configuration>
           <compilerArgs>
             <arg>-Xlint:all</arg>
@@ -91,10 +113,17 @@
           <configLocation>${project.basedir}/../../.ci/lint/checkstyle.xml</configLocation>
           <consoleOutput>true</consoleOutput>
         </configuration>
+        <dependencies>
+          <dependency>
+            <groupId>com.puppycrawl.tools</groupId>
+            <artifactId>checkstyle</artifactId>
+            <version>14.6.0</version>
+          </dependency>
+        </dependencies>
       </plugin>
       <plugin>
         <artifactId>maven-shade-plugin</artifactId>
-        <version>3.6.0</version>
+        <version>3.6.2</version>
         <executions>
           <execution>
             <phase>package</phase>

@@ -13,7 +13,10 @@ import java.net.Proxy;
 import java.net.URI;
 import java.util.Map;
 
-/** The client of the control API. Java 17's HttpClient cannot be closed, and would leave threads behind. */
+/**
+ * The client of the control API. An HttpClient would initialize the JVM's default SSLContext, which then ignores a
+ * trust store that the test sets later.
+ */
 record Control(String url) {
     private static final int TIMEOUT_MS = 120_000;
 

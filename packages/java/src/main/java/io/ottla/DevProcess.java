@@ -17,8 +17,8 @@ import java.util.concurrent.TimeoutException;
 
 /** The {@code ottla dev} process, which runs for as long as this JVM holds its standard input open. */
 final class DevProcess {
-    private static final long STOP_TIMEOUT_MS = 30_000;
-    private static final long LOG_TIMEOUT_MS = 1_000;
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration LOG_TIMEOUT = Duration.ofSeconds(1);
     private static final int LOG_TAIL_CHARS = 64 * 1024;
     private static final Path SETSID = Path.of("/usr/bin/setsid");
 
@@ -32,14 +32,14 @@ final class DevProcess {
         builder.command().addAll(arguments);
         // In a session of its own, the server can still clean up when the runner's process group is killed.
         if (Files.isExecutable(SETSID)) {
-            builder.command().add(0, SETSID.toString());
+            builder.command().addFirst(SETSID.toString());
         }
         try {
             process = builder.start();
         } catch (IOException error) {
             throw new OttlaException(error.getMessage(), error);
         }
-        logReader = startDaemon("ottla-log", this::readLog);
+        logReader = Thread.ofPlatform().daemon().name("ottla-log").start(this::readLog);
     }
 
     /** Returns the server's addresses. After a failure, the process has ended. */
@@ -51,15 +51,15 @@ final class DevProcess {
             }
             return JsonParser.object().from(line);
         });
-        startDaemon("ottla-start", addresses);
+        Thread.ofPlatform().daemon().name("ottla-start").start(addresses);
         String reason;
         try {
             return addresses.get(timeout.toMillis(), MILLISECONDS);
         } catch (ExecutionException error) {
             reason = error.getCause().getMessage();
-        } catch (TimeoutException error) {
+        } catch (TimeoutException _) {
             reason = "not ready within " + timeout.toMillis() + " ms";
-        } catch (InterruptedException error) {
+        } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
             reason = "interrupted";
         }
@@ -85,13 +85,13 @@ final class DevProcess {
     private void end() {
         try {
             process.getOutputStream().close();
-            if (!process.waitFor(STOP_TIMEOUT_MS, MILLISECONDS)) {
+            if (!process.waitFor(STOP_TIMEOUT)) {
                 process.destroyForcibly().waitFor();
             }
-            logReader.join(LOG_TIMEOUT_MS);
+            logReader.join(LOG_TIMEOUT);
         } catch (IOException error) {
             throw new OttlaException("cannot stop ottla dev: " + error.getMessage(), error);
-        } catch (InterruptedException error) {
+        } catch (InterruptedException _) {
             // The server's input is closed, so it ends without being waited for.
             Thread.currentThread().interrupt();
         }
@@ -108,12 +108,5 @@ final class DevProcess {
         } catch (IOException error) {
             log.append("cannot read the rest of the log: ").append(error.getMessage());
         }
-    }
-
-    private static Thread startDaemon(String name, Runnable task) {
-        Thread thread = new Thread(task, name);
-        thread.setDaemon(true);
-        thread.start();
-        return thread;
     }
 }
