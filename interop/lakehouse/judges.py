@@ -112,7 +112,8 @@ class DuckDb(Judge):
         try:
             self.connection.execute("DETACH DATABASE IF EXISTS lake")
             self.connection.execute(f"ATTACH '' AS lake (TYPE iceberg, ENDPOINT '{self.endpoint.url}', {options})")
-            return pyarrow.table(self.connection.execute(statement).arrow())
+            result = self.connection.sql(statement)
+            return pyarrow.table({}) if result is None else result.to_arrow_table()
         except duckdb.Error as error:
             raise Failure(f"DuckDB: {error}") from error
 

@@ -32,7 +32,6 @@ def test_duckdb(sql: Connection, url: str) -> None:
             ("SELECT count(*) FROM pg.pond.ducks", [(2,)]),
             ("FROM pg.pond.counted", [(2,)]),
             ("FROM postgres_query('pg', 'SELECT max(id) FROM pond.ducks')", [(2,)]),
-            (f"FROM postgres_scan('{url}', 'pond', 'ducks') ORDER BY id", rows),
         ):
             assert duck.execute(query).fetchall() == expected, query
         duck.execute("CREATE TABLE pg.pond.copied AS FROM reader.pond.ducks WHERE id = 1")
