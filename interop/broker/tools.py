@@ -76,7 +76,7 @@ class Theirs:
             libs = nodes.apache_libs()
             subprocess.run(["javac", "-nowarn", "-cp", f"{libs}/*", "-d", str(classes), str(source)], check=True)
         self.process = subprocess.Popen(
-            [*JAVA, "-Djava.security.manager=allow", "-cp", f"{classes}:{nodes.apache_libs()}/*", "Tools"],
+            [*JAVA, "-cp", f"{classes}:{nodes.apache_libs()}/*", "Tools"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd="/")
 
     def run(self, words, stdin):

@@ -189,7 +189,9 @@ class Cassandra(Server):
         access = [f"--add-exports={name}=ALL-UNNAMED" for name in self.EXPORTS]
         access += [f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in self.OPENS]
         access += ["--add-opens=jdk.management/com.sun.management.internal=ALL-UNNAMED"]
-        return ["java", "-Xmx512m", *access, *(f"-D{name}={value}" for name, value in properties.items()),
+        # Cassandra 5.0 supports no later Java.
+        java = install.conda("openjdk=17") / "bin" / "java"
+        return [java, "-Xmx512m", *access, *(f"-D{name}={value}" for name, value in properties.items()),
                 f"-javaagent:{next(libraries.glob('jamm-*.jar'))}", "-cp", f"{libraries}/*",
                 "org.apache.cassandra.service.CassandraDaemon"]
 

@@ -18,7 +18,7 @@ from harness.waiting import TIMEOUT_SECONDS, expect
 ICEBERG = "1.12.0"
 REGION = "us-east-1"
 SOURCES = Path(__file__).resolve().parent / "java"
-HADOOP = [f"org.apache.hadoop:hadoop-client-{name}:3.4.2" for name in ("api", "runtime")]
+HADOOP = [f"org.apache.hadoop:hadoop-client-{name}:3.5.0" for name in ("api", "runtime")]
 JAVA = ["java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.timezone=UTC", "-Dfile.encoding=UTF-8"]
 S3_FILE_IO = "org.apache.iceberg.aws.s3.S3FileIO"
 
@@ -45,7 +45,8 @@ class SparkSession(JavaServer):
 
     @staticmethod
     def classpath() -> str:
-        artifacts = ["org.apache.spark:spark-sql_2.13:4.1.4", *iceberg("spark-runtime-4.1_2.13", "aws-bundle")]
+        # Iceberg has no runtime for a later Spark. This one's own Hadoop fails on Java 25.
+        artifacts = ["org.apache.spark:spark-sql_2.13:4.1.4", *HADOOP, *iceberg("spark-runtime-4.1_2.13", "aws-bundle")]
         return f"{jars.of_project('spark', jars.project_of(*artifacts))}/*"
 
     def command(self) -> list[object]:
@@ -87,7 +88,7 @@ class ReferenceCatalog(JavaServer):
 
     @staticmethod
     def classpath() -> str:
-        artifacts = [*iceberg("core", "aws", "aws-bundle"), *HADOOP, "org.xerial:sqlite-jdbc:3.50.3.0",
+        artifacts = [*iceberg("core", "aws", "aws-bundle"), *HADOOP, "org.xerial:sqlite-jdbc:3.55.0.0",
                      "org.eclipse.jetty.ee10:jetty-ee10-servlet:12.0.25"]
         servlet = jars.single(f"{iceberg('core')[0]}:jar:tests")
         return f"{jars.of_project('iceberg-catalog', jars.project_of(*artifacts))}/*:{servlet}/*"
@@ -120,6 +121,4 @@ class Nessie(ReferenceCatalog):
             **{f"nessie.catalog.service.s3.default-options.{name}": value for name, value in s3.items()},
         }
         jar = next(jars.single("org.projectnessie.nessie:nessie-quarkus:0.99.0:jar:runner").glob("*.jar"))
-        # It needs Java 21 or later, which may not be the host's default.
-        java = min(map(str, Path("/usr/lib/jvm").glob("*-2[1-9]-*/bin/java")), default=JAVA[0])
-        return [java, *JAVA[1:], *(f"-D{name}={value}" for name, value in properties.items()), "-jar", jar]
+        return [*JAVA, *(f"-D{name}={value}" for name, value in properties.items()), "-jar", jar]

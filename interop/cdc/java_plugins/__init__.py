@@ -32,7 +32,7 @@ def real_plugins() -> dict[str, Path]:
 def iceberg_sink() -> Path:
     """Apache Iceberg's sink connector, with what it needs for a warehouse in a directory."""
     iceberg = [f"org.apache.iceberg:iceberg-{it}:1.10.1" for it in ("kafka-connect", "parquet", "orc")]
-    hadoop = [f"org.apache.hadoop:hadoop-client-{it}:3.4.1" for it in ("api", "runtime")]
+    hadoop = [f"org.apache.hadoop:hadoop-client-{it}:3.5.0" for it in ("api", "runtime")]
     return jars.of_project("iceberg-sink", jars.project_of(*iceberg, *hadoop))
 
 

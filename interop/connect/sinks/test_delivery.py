@@ -59,7 +59,7 @@ def test_rabbitmq_under_kills(run: Run) -> None:
     assert queues.run(scenario, run, 2_000) == 0
 
 
-@pytest.mark.requires("Apache Kafka")
+@pytest.mark.requires("Apache Kafka", "micromamba")
 def test_cassandra_under_kills(run: Run) -> None:
     assert rows.run(scenario, run, 2_000) == 0
 

@@ -25,7 +25,8 @@ CONNECTORS = {
     REQUIREMENTS["mariadb"]: (pipelines.MariaDbJdbcSink, pipelines.MariaDbJdbcSource, pipelines.MariaDbCdc),
     ("micromamba", "curl"): (pipelines.MongoSink, pipelines.MongoSource, pipelines.MongoCdc, pipelines.S3Sink,
                              pipelines.RedisSink, pipelines.RabbitMqSink, pipelines.RabbitMqSource),
-    ("Apache Kafka",): (pipelines.SearchSink, pipelines.CassandraSink),
+    ("Apache Kafka",): (pipelines.SearchSink,),
+    ("Apache Kafka", "micromamba"): (pipelines.CassandraSink,),
     ("java", str(ZooKeeper.LIBRARIES / "zookeeper.jar")): (pipelines.ClickHouseSink,
                                                            pipelines.ExactlyOnceClickHouseSink),
 }

@@ -344,7 +344,7 @@ def needs(kind, *requirements):
 @pytest.mark.parametrize("kind", [
     needs(Jdbc), needs(Redis, "micromamba"), needs(ClickHouse), needs(MongoDb, "micromamba"),
     needs(MongoDbHandler, "micromamba"), needs(Search, "Apache Kafka"), needs(SearchUpsert, "Apache Kafka"),
-    needs(Cassandra, "Apache Kafka"),
+    needs(Cassandra, "Apache Kafka", "micromamba"),
 ])
 def test_the_target_equals_the_source_or_the_sink_has_stopped(sources, kind, directory, stack):
     site, target = sources, kind(sources, directory, stack)

@@ -176,8 +176,8 @@ class Azure(Target):
 
 
 NEEDS = {Postgres: ["PostgreSQL"], MariaDb: ["mariadbd"], Redis: ["micromamba"], Search: ["java", "mvn"],
-         ClickHouse: [], Cassandra: ["java", "mvn"], S3: ["micromamba", "curl"], AivenS3: ["micromamba", "curl"],
-         Azure: ["npm"]}
+         ClickHouse: [], Cassandra: ["java", "mvn", "micromamba"], S3: ["micromamba", "curl"],
+         AivenS3: ["micromamba", "curl"], Azure: ["npm"]}
 
 
 def test_every_declared_fence_has_a_target():

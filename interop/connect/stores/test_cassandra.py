@@ -145,7 +145,7 @@ def numbers(session: Any) -> object:
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.requires("Apache Kafka", "openssl")
+@pytest.mark.requires("Apache Kafka", "micromamba", "openssl")
 def test_types_errors_and_failover(harness: Harness) -> None:
     first = harness.start(Node(harness, "127.0.0.1", None))
     session = connect(first, "cassandra")
