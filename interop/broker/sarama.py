@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness import install
 
-MODULE = "github.com/IBM/sarama@v1.62.0"
+MODULE = "github.com/IBM/sarama@v1.63.0"
 
 
 def sarama_program(name: str) -> Path:

@@ -11,9 +11,9 @@ from pathlib import Path
 from harness import install, jars
 
 MODULES = Path(__file__).parent / "modules"
-JAVA = "org.testcontainers:testcontainers-kafka:2.0.3"
+JAVA = "org.testcontainers:testcontainers-kafka:2.0.5"
 GO = "github.com/testcontainers/testcontainers-go/modules/kafka@v0.40.0"
-NODE = "@testcontainers/kafka@12.2.0 testcontainers@12.2.2"
+NODE = "@testcontainers/kafka@12.2.0 testcontainers@12.2.4"
 RUST = "testcontainers-modules@0.16.0"
 
 
@@ -41,7 +41,7 @@ def go() -> list[str | Path]:
 
 def node() -> list[str | Path]:
     directory = built("start.cjs", f"npm install --silent --no-audit --ignore-scripts --prefix . {NODE}")
-    return [install.conda("nodejs=24") / "bin/node", directory / "start.cjs"]
+    return ["node", directory / "start.cjs"]
 
 
 def rust() -> list[str | Path]:
@@ -52,7 +52,7 @@ def rust() -> list[str | Path]:
 
 
 NEEDS: dict[Callable[[], object], tuple[str, ...]] = {
-    java: ("java", "javac", "mvn"), node: ("npm", "micromamba"), rust: ("cargo", "rustc"), go: ("go",),
+    java: ("java", "javac", "mvn"), node: ("node", "npm"), rust: ("cargo", "rustc"), go: ("go",),
 }
 
 if __name__ == "__main__":

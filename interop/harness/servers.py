@@ -222,7 +222,7 @@ class Minio(Server):
 class Azurite(Server):
     """Microsoft's emulator of Azure Blob Storage."""
 
-    PACKAGE = "azurite@3.35.0"
+    PACKAGE = "azurite@3.38.0"
     ACCOUNT, KEY = "shop", base64.b64encode(b"k" * 64).decode()
 
     @property

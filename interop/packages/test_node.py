@@ -9,7 +9,7 @@ from project import PLATFORM, Project, guide_block, guide_command
 
 pytestmark = pytest.mark.requires("node", "npm")
 
-TOOLS = "kafkajs@2.2.4 jest@30.2.0 vitest@3.2.4 typescript@5.9.3 @types/node@20.19.9"
+TOOLS = "kafkajs@2.2.4 jest@30.5.2 vitest@5.1.2 typescript@7.1.2 @types/node@26.6.13"
 RUNNERS = ("node:test", "jest", "vitest")
 HOLD = """import { writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -48,7 +48,7 @@ def test_the_guide(app, runner):
 
 
 def test_the_api_and_its_types(app):
-    app.run("cp api.mts api.cts && tsc --strict --target es2022 --module node16 --types node api.mts api.cts")
+    app.run("cp api.mts api.cts && tsc --strict --target es2025 --module nodenext --types node api.mts api.cts")
     app.run("node api.mjs", NOISY=app.noisy_binary())
 
 

@@ -73,7 +73,7 @@ def test_maven(app):
 def test_go(app):
     app.write("orders_test.go", guide_block("// orders_test.go"))
     app.run(f"go mod init shop && {guide_block('go mod')}")
-    app.run("go get github.com/twmb/franz-go/pkg/kgo@v1.22.4")
+    app.run("go get github.com/twmb/franz-go/pkg/kgo@v1.22.6")
     check_the_binary_is_found(app, "go test -count=1 -v", "PASS: TestTheProducerRetries")
 
 

@@ -37,7 +37,7 @@ from harness.install import installed
 from harness.plugin import kept_after_failure
 
 HERE = pathlib.Path(__file__).resolve().parent
-AMQPLIB, SPRING, AMQP091_GO = "2.4.4", "4.2.0", "v1.17.0"
+AMQPLIB, SPRING, AMQP091_GO = "2.4.6", "4.2.1", "v1.17.0"
 GO_TESTS_TO_PASS = 58
 PROGRAM_SECONDS = 900
 GENERATED = {"plain": (amqp_generated.PLAIN, "0..100"), "combined": (amqp_combined.COMBINED, "100..112")}

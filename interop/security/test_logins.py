@@ -27,7 +27,7 @@ from harness.plugin import kept_after_failure
 from harness.scenarios import with_kafkajs
 
 PROGRAMS = Path(__file__).parent / "login_clients"
-FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.4"
+FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.6"
 
 pytestmark = pytest.mark.requires("Apache Kafka", "openssl")
 

@@ -21,7 +21,7 @@ from harness import install, nodes
 from harness.certificates import Authority
 from harness.local_cluster import start
 
-JDBC = "42.7.11"
+JDBC = "42.7.15"
 COLUMNS = (
     "id INT PRIMARY KEY, name STRING, price DECIMAL(8, 3), stock BIGINT, weight DOUBLE, sold BOOLEAN, code BYTES, "
     "seen TIMESTAMP, born DATE, opens TIME, tags ARRAY<STRING>"

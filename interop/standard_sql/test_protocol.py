@@ -26,7 +26,7 @@ from harness.waiting import until
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
-JDBC = "org.postgresql:postgresql:42.7.11"
+JDBC = "org.postgresql:postgresql:42.7.15"
 TABLE = (
     "CREATE TABLE t (id int PRIMARY KEY, s text, n numeric, f float8, b bytea, ok boolean, d date, "
     "at timestamptz, span interval, u uuid, tags int8[])"

@@ -23,7 +23,7 @@ from harness.servers import Postgres, started
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
-JDBC = "org.postgresql:postgresql:42.7.11"
+JDBC = "org.postgresql:postgresql:42.7.15"
 NODE_POSTGRES = "8.23.1"
 SCHEMA = [
     """CREATE TABLE orders (id int PRIMARY KEY, customer varchar(20) NOT NULL, total numeric(10, 2),

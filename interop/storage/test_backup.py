@@ -31,7 +31,7 @@ from harness.servers import Minio, Server, output
 from harness.waiting import TIMEOUT_SECONDS, until
 
 PARTITIONS = 4
-AZURITE = "azurite@3.35.0"
+AZURITE = "azurite@3.38.0"
 #: A record: offset, key and value.
 Row = tuple[int, bytes | None, bytes | None]
 

@@ -17,7 +17,7 @@ from harness.waiting import Failure, succeed, until
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
-JDBC = "org.postgresql:postgresql:42.7.11"
+JDBC = "org.postgresql:postgresql:42.7.15"
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 FILMS = """CREATE TYPE rating AS ENUM ('G', 'PG', 'R', 'NC-17');
     CREATE TABLE film (id int PRIMARY KEY, title text NOT NULL, rating rating);

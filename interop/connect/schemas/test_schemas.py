@@ -121,8 +121,7 @@ def test_every_reader_and_writer_of_records(node: Node, binary: Path) -> None:
 
 def test_rest_proxy_client(node: Node) -> None:
     def install_client(target: Path) -> None:
-        # The package asks for a newer Python than it needs.
-        flags = ("-q", "--no-deps", "--ignore-requires-python", "--target", target)
+        flags = ("-q", "--no-deps", "--target", target)
         run(sys.executable, "-m", "pip", "install", *flags, REST_CLIENT)
 
     client = install.installed(REST_CLIENT.replace("==", "-"), install_client)
