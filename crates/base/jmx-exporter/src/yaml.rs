@@ -25,27 +25,27 @@ pub(crate) fn parse(text: &str) -> Result<Node, Error> {
     for event in Parser::new_from_str(text) {
         let (event, _) = event.map_err(|error| Error::Syntax(error.to_string()))?;
         let (anchor, node) = match event {
-            Event::Scalar(text, style, anchor, _) => {
-                let is_null =
-                    matches!(style, ScalarStyle::Plain) && matches!(&*text, "" | "~" | "null");
-                (anchor, if is_null { Node::Null } else { Node::Text(Rc::from(&*text)) })
+            Event::Scalar { value: text, style, anchor_id, .. } => {
+                let is_null = matches!(style, ScalarStyle::Plain { .. })
+                    && matches!(&*text, "" | "~" | "null");
+                (anchor_id, if is_null { Node::Null } else { Node::Text(Rc::from(&*text)) })
             }
-            Event::Alias(anchor) => {
-                let node = anchors.get(&anchor).cloned();
+            Event::Alias { anchor_id, .. } => {
+                let node = anchors.get(&anchor_id).cloned();
                 (0, node.ok_or_else(|| Error::Syntax("an alias contains itself".to_owned()))?)
             }
-            Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
+            Event::SequenceStart { anchor_id, .. } | Event::MappingStart { anchor_id, .. } => {
                 if open.len() == DEPTH_MAX {
                     return Err(Error::Syntax("it is nested too deeply".to_owned()));
                 }
-                open.push((anchor, items.len()));
+                open.push((anchor_id, items.len()));
                 continue;
             }
-            Event::SequenceEnd => {
+            Event::SequenceEnd { .. } => {
                 let (anchor, start) = open.pop().unwrap_or_default();
                 (anchor, Node::List(items.split_off(start).into()))
             }
-            Event::MappingEnd => {
+            Event::MappingEnd { .. } => {
                 let (anchor, start) = open.pop().unwrap_or_default();
                 (anchor, map(items.split_off(start))?)
             }

@@ -67,7 +67,7 @@ pub(crate) fn text(tag: u8, bytes: &[u8]) -> Option<String> {
         UTF8 | PRINTABLE | IA5 => String::from_utf8(bytes.to_vec()).ok(),
         T61 => Some(bytes.iter().map(|byte| char::from(*byte)).collect()),
         BMP => {
-            let units = bytes.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]]));
+            let units = bytes.as_chunks().0.iter().map(|pair| u16::from_be_bytes(*pair));
             String::from_utf16(&units.collect::<Vec<_>>()).ok()
         }
         _ => None,

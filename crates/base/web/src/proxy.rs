@@ -98,7 +98,7 @@ mod tests {
             .https("http://ann:s%3Acret@proxy.example:3128")
             .http("socks5://socks.example")
             .no(".internal.example")
-            .build();
+            .build_lossy();
         let select = |authority, is_tls| Proxy::select(&matcher, authority, is_tls);
         let proxy = Proxy::new("proxy.example", 3128, Some(("ann", "s:cret")));
         assert!(!format!("{proxy:?}").contains("Basic"));

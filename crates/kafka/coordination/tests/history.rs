@@ -31,7 +31,7 @@ async fn client(
     partition: i32,
     history: Arc<Mutex<History>>,
 ) {
-    for offset in 1.. {
+    for offset in 1..i64::MAX {
         let number = random.below(GROUPS.len() as u64) as usize;
         let key = (number, partition);
         history.lock().expect("history").sent.insert(key, offset);

@@ -26,7 +26,7 @@ pub(crate) async fn watch(
     topic: &str,
     status: &SharedStatus,
 ) -> Infallible {
-    let Some(registry) = registry else { return std::future::pending().await };
+    let Some(registry) = registry else { std::future::pending().await };
     loop {
         match Box::pin(fetch(registry, topic)).await {
             Ok(rule) => status.lock().read_rule = rule.map(|it| format!("topic {topic}: {it}")),

@@ -17,7 +17,7 @@ const TELLERS: usize = 5;
 async fn teller(env: Env, producer: Producer, name: String) {
     producer.init_transactions().await.expect("a producer");
     let group = GroupMetadata::without_member(Str::copy_from(&name));
-    for number in 0.. {
+    for number in 0..i32::MAX {
         producer.begin_transaction().expect("a transaction");
         let (from, amount) = (env.random().below(4) as i32, env.random().below(1_000) as i64);
         let key = format!("{name} {number}");

@@ -13,7 +13,7 @@ const FAULTS: usize = 8;
 /// Writes transactions over two partitions, and begins anew after any error.
 async fn writer(cluster: Cluster, name: &'static str) {
     let env = cluster.env().clone();
-    for session in 0.. {
+    for session in 0..i32::MAX {
         let config = ProducerConfig {
             transactional_id: Some(name.into()),
             transaction_timeout: SECOND * 10,

@@ -103,7 +103,7 @@ impl Server {
             for topic in &topics {
                 if let Some(rule) = self.read_rule(topic).await {
                     log.warn("read-rule", &format!("topic {topic}: {rule}"));
-                    return std::future::pending().await;
+                    std::future::pending::<Infallible>().await;
                 }
             }
             self.env.sleep(AGE_MAX).await;

@@ -3,14 +3,12 @@
 const PRIMES: [u32; 5] = [0x9E37_79B1, 0x85EB_CA77, 0xC2B2_AE3D, 0x27D4_EB2F, 0x1656_67B1];
 
 pub(super) fn xxh32(bytes: &[u8]) -> u32 {
-    let stripes = bytes.chunks_exact(16);
-    let tail = stripes.remainder();
+    let (stripes, tail) = bytes.as_chunks();
     let mut hash = if bytes.len() >= 16 { hash_stripes(stripes) } else { PRIMES[4] };
     hash = hash.wrapping_add(bytes.len() as u32);
-    let words = tail.chunks_exact(4);
-    let rest = words.remainder();
+    let (words, rest) = tail.as_chunks();
     for word in words {
-        hash = hash.wrapping_add(little_endian(word).wrapping_mul(PRIMES[2]));
+        hash = hash.wrapping_add(u32::from_le_bytes(*word).wrapping_mul(PRIMES[2]));
         hash = hash.rotate_left(17).wrapping_mul(PRIMES[3]);
     }
     for &byte in rest {
@@ -22,21 +20,17 @@ pub(super) fn xxh32(bytes: &[u8]) -> u32 {
     hash ^ (hash >> 16)
 }
 
-fn hash_stripes<'a>(stripes: impl Iterator<Item = &'a [u8]>) -> u32 {
+fn hash_stripes(stripes: &[[u8; 16]]) -> u32 {
     let mut lanes =
         [PRIMES[0].wrapping_add(PRIMES[1]), PRIMES[1], 0, 0_u32.wrapping_sub(PRIMES[0])];
     for stripe in stripes {
-        for (lane, word) in lanes.iter_mut().zip(stripe.chunks_exact(4)) {
-            let mixed = lane.wrapping_add(little_endian(word).wrapping_mul(PRIMES[1]));
+        for (lane, word) in lanes.iter_mut().zip(stripe.as_chunks().0) {
+            let mixed = lane.wrapping_add(u32::from_le_bytes(*word).wrapping_mul(PRIMES[1]));
             *lane = mixed.rotate_left(13).wrapping_mul(PRIMES[0]);
         }
     }
     let rotated = lanes.iter().zip([1, 7, 12, 18]).map(|(lane, by)| lane.rotate_left(by));
     rotated.fold(0, u32::wrapping_add)
-}
-
-fn little_endian(word: &[u8]) -> u32 {
-    word.iter().rev().fold(0, |value, &byte| value << 8 | u32::from(byte))
 }
 
 #[cfg(test)]

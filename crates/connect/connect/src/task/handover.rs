@@ -21,7 +21,7 @@ pub(super) struct Handover {
 
 impl Handover {
     pub(super) fn start_from(&mut self, offsets: SourceOffsets) {
-        self.given = Some(offsets).filter(|_| self.restarts < RESTARTS_MAX);
+        self.given = (self.restarts < RESTARTS_MAX).then_some(offsets);
     }
 
     pub(super) fn end(&mut self) {

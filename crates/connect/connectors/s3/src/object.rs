@@ -341,7 +341,7 @@ fn tag_of_parts(parts: &[PartId]) -> String {
     for part in parts {
         let digits = part.content_id.trim_matches('"').as_bytes();
         let digit = |digit: u8| char::from(digit).to_digit(16).unwrap_or(0) as u8;
-        let bytes = digits.chunks_exact(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1]));
+        let bytes = digits.as_chunks().0.iter().map(|&[high, low]| digit(high) << 4 | digit(low));
         hash.update(bytes.collect::<Vec<u8>>());
     }
     format!("{}-{}", hex::encode(hash.finalize()), parts.len())

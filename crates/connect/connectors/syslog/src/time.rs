@@ -62,7 +62,10 @@ pub(crate) fn leading<'a>(text: &'a str, calendar: &Calendar) -> Option<(i64, &'
         Some(year) => at(year)?,
         None => {
             // The nearest: a message of 31 December may come in January, and clocks differ.
-            let now = Timestamp::from_millisecond(calendar.now).ok()?.to_zoned(zone.clone()).year();
+            let now = Timestamp::from_millisecond(calendar.now)
+                .ok()?
+                .to_zoned_datetime(zone.clone())
+                .year();
             let years = [now.checked_sub(1)?, now, now.checked_add(1)?];
             years.into_iter().filter_map(at).min_by_key(|at| at.abs_diff(calendar.now))?
         }
@@ -117,7 +120,7 @@ mod tests {
             let (at, _) = leading(text, &calendar(now)).expect("a timestamp");
             Timestamp::from_millisecond(at)
                 .expect("a timestamp")
-                .to_zoned(calendar(now).zone)
+                .to_zoned_datetime(calendar(now).zone)
                 .year()
         };
         assert_eq!(year("2025-01-01T00:00:05Z", "Dec 31 23:59:59 h"), 2024);

@@ -324,7 +324,7 @@ impl Reader {
             return Ok(None);
         }
         let (key, value) = (self.schema(key)?.0, self.schema(value)?.0);
-        let (around, name) = name.rsplit_once('.').map_or(("", &*name), |parts| parts);
+        let (around, name) = name.rsplit_once('.').unwrap_or(("", &name));
         let dot = if around.is_empty() { "" } else { "." };
         let schema = Schema::new(Kind::Map(key.into(), value.into()));
         Ok(Some(schema.named(format!("{around}{dot}{}", with_underscores(name)))))

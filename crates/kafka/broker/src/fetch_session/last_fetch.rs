@@ -63,7 +63,7 @@ impl Reservation {
     fn resize(&mut self, count: usize) -> bool {
         let exchange = |available: usize| (available + self.count).checked_sub(count);
         let fits = count == self.count
-            || self.available.fetch_update(Ordering::Relaxed, Ordering::Relaxed, exchange).is_ok();
+            || self.available.try_update(Ordering::Relaxed, Ordering::Relaxed, exchange).is_ok();
         if fits {
             self.count = count;
         }

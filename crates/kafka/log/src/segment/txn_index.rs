@@ -24,16 +24,14 @@ pub fn encode(entry: &AbortedTransaction) -> [u8; SIZE] {
     bytes[..2].copy_from_slice(&VERSION.to_be_bytes());
     let fields =
         [entry.producer_id, entry.first_offset, entry.last_offset, entry.last_stable_offset];
-    for (field, place) in fields.iter().zip(bytes[2..].chunks_exact_mut(8)) {
-        place.copy_from_slice(&field.to_be_bytes());
+    for (field, place) in fields.iter().zip(bytes[2..].as_chunks_mut().0) {
+        *place = field.to_be_bytes();
     }
     bytes
 }
 
 fn decode_entry(bytes: &[u8; SIZE]) -> Option<AbortedTransaction> {
-    let mut fields = bytes[2..]
-        .chunks_exact(8)
-        .map(|field| field.iter().fold(0_i64, |value, byte| value << 8 | i64::from(*byte)));
+    let mut fields = bytes[2..].as_chunks().0.iter().map(|field| i64::from_be_bytes(*field));
     let entry = AbortedTransaction {
         producer_id: fields.next()?,
         first_offset: fields.next()?,

@@ -73,7 +73,7 @@ struct ForOffset {
 }
 
 /// A partition mostly has a single waiting append, which then needs no allocation here.
-type OffsetWaiters = SmallVec<[ForOffset; 1]>;
+type OffsetWaiters = SmallVec<ForOffset, 1>;
 
 #[derive(Debug)]
 struct ForData {
@@ -210,8 +210,8 @@ impl Waiters {
         }
         let bytes = bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or(i64::MAX);
         // Wake outside the lock: a woken thread may preempt this one and then need the lock.
-        let mut parked = SmallVec::<[Arc<Parked>; 4]>::new();
-        let mut readers = SmallVec::<[Arc<Changes>; 4]>::new();
+        let mut parked = SmallVec::<Arc<Parked>, 4>::new();
+        let mut readers = SmallVec::<Arc<Changes>, 4>::new();
         let mut guard = self.lock();
         if let Some(lists) = guard.as_mut() {
             let waiters = lists.for_data.values().filter(|waiter| waiter.visibility == visibility);

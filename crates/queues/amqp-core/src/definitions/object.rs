@@ -203,7 +203,7 @@ fn value(json: &Json) -> Option<Value> {
         Json::Array(items) => Value::Array(items.iter().map(value).collect::<Option<_>>()?),
         Json::Object(fields) => {
             let field = |(name, json): (&String, &Json)| {
-                Some((name.clone(), value(json)?)).filter(|_| name.len() <= SHORT_BYTES_MAX)
+                (name.len() <= SHORT_BYTES_MAX).then_some((name.clone(), value(json)?))
             };
             Value::Table(Table(fields.iter().map(field).collect::<Option<_>>()?))
         }

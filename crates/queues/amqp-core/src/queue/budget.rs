@@ -29,7 +29,7 @@ impl Budget {
     /// so one stalled consumer cannot take the memory of all others.
     pub(super) fn charge(self: &Arc<Self>, bytes: usize, held: usize) -> Option<Charge> {
         let fits = |used: usize| Some(used + bytes).filter(|sum| sum + held <= self.limit);
-        self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok()?;
+        self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok()?;
         Some(Charge { budget: Arc::clone(self), bytes })
     }
 }

@@ -206,7 +206,7 @@ fn params(field: &Field) -> Vec<(String, String)> {
     for option in field.options.iter().filter(|option| option.is_custom && meta(&option.name)) {
         let value = match &option.value {
             Value::Map(fields) => fields.get("params"),
-            Value::Part(part) => Some(&part.value).filter(|_| part.name == "params"),
+            Value::Part(part) if part.name == "params" => Some(&part.value),
             _ => None,
         };
         let entries = match value {

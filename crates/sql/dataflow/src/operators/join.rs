@@ -248,7 +248,7 @@ impl Join {
 
     fn complete(&self, probe: Probe, cx: &mut Context<'_>) -> Result<()> {
         let Probe { side, key, changes, matches, .. } = probe;
-        let layout = Some(self.layouts[side]).filter(|_| !self.has_ended[1 - side]);
+        let layout = (!self.has_ended[1 - side]).then_some(self.layouts[side]);
         if layout == Some(Layout::Batches) {
             for batch in changes.chunks(BATCH_ROWS) {
                 let weights: Vec<_> =

@@ -34,7 +34,7 @@ fn encode(changes: &[Change]) -> Row {
 }
 
 fn decode(stored: &[Value]) -> Vec<Change> {
-    stored.chunks_exact(2).map(|pair| (pair[0].items().to_vec(), pair[1].int())).collect()
+    stored.as_chunks().0.iter().map(|[row, count]| (row.items().to_vec(), count.int())).collect()
 }
 
 impl Task {

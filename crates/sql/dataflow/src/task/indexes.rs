@@ -95,7 +95,7 @@ impl Indexes {
     fn load(state: &mut State<'_>, flushes: i64) -> Result<Vec<Index>> {
         let mut stored = state.get(keys::INDEXES)?.unwrap_or_default();
         let is_current = pop_number(&mut stored) == flushes;
-        let all = stored.chunks_exact(2).map(|pair| Index {
+        let all = stored.as_chunks::<2>().0.iter().map(|pair| Index {
             prefix: pair[0].bytes().to_vec(),
             columns: Vec::new(),
             position: pair[usize::from(is_current)].bytes().to_vec(),

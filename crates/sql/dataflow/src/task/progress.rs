@@ -61,7 +61,7 @@ fn pack(records: &mut dyn Iterator<Item = [i64; 5]>) -> Value {
 }
 
 fn unpack(value: &Value) -> impl Iterator<Item = [i64; 5]> {
-    value.items().chunks_exact(5).map(|record| std::array::from_fn(|index| record[index].int()))
+    value.items().as_chunks::<5>().0.iter().map(|record| record.each_ref().map(Value::int))
 }
 
 impl Progress {

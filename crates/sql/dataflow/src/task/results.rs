@@ -59,7 +59,8 @@ struct Entry {
 impl Entry {
     fn of(mut stored: Row) -> Self {
         let (flush, rejection) = (pop_number(&mut stored), stored.pop().unwrap_or_default());
-        let rows = stored.chunks_exact(2).map(|pair| (pair[0].items().to_vec(), pair[1].int()));
+        let rows =
+            stored.as_chunks().0.iter().map(|[row, count]| (row.items().to_vec(), count.int()));
         Self { rows: rows.collect(), rejection, flush }
     }
 

@@ -60,9 +60,9 @@ impl Task {
         (time.clock_ms, time.late_rows) = (clock_ms.int(), late_rows.int());
         time.watermarks = watermarks.items().iter().map(Datum::int).collect();
         timing.watermarks = Watermarks::from_stored(reports).ok_or_else(corrupt)?;
-        timing
-            .due_ms
-            .extend(due.items().chunks_exact(2).map(|it| (it[0].int() as i32, it[1].int())));
+        timing.due_ms.extend(
+            due.items().as_chunks::<2>().0.iter().map(|it| (it[0].int() as i32, it[1].int())),
+        );
         Ok(())
     }
 

@@ -50,7 +50,7 @@ fn encode(reports: &Reports) -> Value {
 
 fn decode(stored: &Value) -> Reports {
     let mut reports = Reports::new();
-    for it in stored.items().chunks_exact(3) {
+    for it in stored.items().as_chunks::<3>().0 {
         reports.insert((it[0].int() as usize, it[1].int() as i32), it[2].int());
     }
     reports

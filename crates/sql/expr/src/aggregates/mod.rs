@@ -270,7 +270,7 @@ impl Aggregate {
         self.definition.accumulator.result(state)
     }
 
-    fn arguments(&self, row: &[Value], errors: &mut Vec<EvalError>) -> SmallVec<[Value; 2]> {
+    fn arguments(&self, row: &[Value], errors: &mut Vec<EvalError>) -> SmallVec<Value, 2> {
         let mut frame = Frame::new(row, errors);
         self.arguments.iter().map(|code| code.eval_or_null(&mut frame)).collect()
     }

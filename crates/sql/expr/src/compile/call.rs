@@ -164,7 +164,7 @@ impl Call<'_> {
         let is_legacy = self.compiler.options.is_legacy;
         let arguments = self.codes();
         Code::new(move |frame| {
-            let mut values = SmallVec::<[Value; 4]>::new();
+            let mut values = SmallVec::<Value, 4>::new();
             for argument in &arguments {
                 values.push(if is_legacy {
                     argument.eval(frame)?

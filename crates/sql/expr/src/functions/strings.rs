@@ -112,7 +112,7 @@ fn concat(call: Call<'_>, has_separator: bool) -> Code {
             [separator, parts @ ..] if has_separator => (separator.bytes(), parts),
             parts => (&[][..], parts),
         };
-        let parts: smallvec::SmallVec<[&[u8]; 8]> = present(parts).map(Value::bytes).collect();
+        let parts: smallvec::SmallVec<&[u8], 8> = present(parts).map(Value::bytes).collect();
         check_bytes(parts.iter().map(|part| part.len() + separator.len()).sum())?;
         Ok(from_bytes(is_binary, &parts.join(separator)))
     })

@@ -12,7 +12,7 @@ use crate::logical::KeyLayout;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
-    pub(crate) values: SmallVec<[Value; 1]>,
+    pub(crate) values: SmallVec<Value, 1>,
     pub(crate) window: Option<Window>,
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use schema::framing::Part;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use sql_format::Error as ReadError;
 use sql_syntax::SourceKind;
 use sql_types::Value;
@@ -96,7 +96,7 @@ impl Decoder {
             return Ok(None);
         }
         let (bytes, window) = Suffix(source.window).split(bytes).map_err(ReadError::Invalid)?;
-        let mut values = smallvec![Value::Null; source.key_count()];
+        let mut values = SmallVec::from_iter(std::iter::repeat_n(Value::Null, source.key_count()));
         let is_present =
             self.keys.read(bytes, schema_id, &mut values)? && !matches!(&values[..], [Value::Null]);
         if is_present && let Some(reader) = self.key_timestamp() {

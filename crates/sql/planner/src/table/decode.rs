@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use schema::framing::Part;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use sql_dataflow::Unreadable;
 use sql_format::debezium::{DEFINITION, DELETES_FOLLOW};
 use sql_format::standard::{Image, Reading, RowReader};
@@ -338,8 +338,8 @@ impl Decoder {
                 reader.read_as(how, bytes, schema_id, &mut row)?
             }
             PartReader::Ksql(reader) => {
-                let mut values: SmallVec<[Value; 16]> =
-                    smallvec![Value::Null; self.value_slots.len()];
+                let mut values: SmallVec<Value, 16> =
+                    std::iter::repeat_n(Value::Null, self.value_slots.len()).collect();
                 let has_row = reader.read(bytes, schema_id, &mut values)?;
                 for ((value, slot), field) in
                     values.into_iter().zip(&self.value_slots).zip(&*source.value.fields)

@@ -76,7 +76,7 @@ impl Encoder {
         let Some(key) = &self.key else { return Ok(None) };
         let values =
             key.columns.iter().zip(&key.fields).map(|(at, field)| canonical(&row[*at], &field.ty));
-        key.write(&values.collect::<smallvec::SmallVec<[Value; 4]>>()).map(Some)
+        key.write(&values.collect::<smallvec::SmallVec<Value, 4>>()).map(Some)
     }
 
     pub(crate) fn value(&self, row: &[Value]) -> Result<Vec<u8>, WriteError> {

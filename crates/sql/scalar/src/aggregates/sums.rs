@@ -55,7 +55,7 @@ pub(super) fn merge(state: &mut Value, other: &Value, input: &Type) {
     let [count, tally, sums @ ..] = slots(state, other.items().len()) else { return };
     let [other_count, other_tally, other_sums @ ..] = other.items() else { return };
     *count = Value::Bigint(count.int().wrapping_add(other_count.int()));
-    for entry in other_tally.items().chunks_exact(2) {
+    for entry in other_tally.items().as_chunks::<2>().0 {
         count_key(tally, entry[0].int(), entry[1].int());
     }
     for (sum, other) in sums.iter_mut().zip(other_sums) {
@@ -124,7 +124,9 @@ impl<'a> Sums<'a> {
 
     fn keys(&self) -> impl Iterator<Item = usize> {
         self.tally
-            .chunks_exact(2)
+            .as_chunks::<2>()
+            .0
+            .iter()
             .filter(|entry| entry[1].int() != 0)
             .map(|entry| entry[0].int() as usize)
     }

@@ -130,7 +130,7 @@ impl Input<'_> {
             [a] => function.apply(std::slice::from_ref(&*a.eval_ref(self.row, self.env)?), call),
             [a, b] => function.apply(&[self.value(a)?, self.value(b)?], call),
             args => {
-                let (mut values, mut bytes) = (SmallVec::<[Value; 4]>::new(), 0);
+                let (mut values, mut bytes) = (SmallVec::<Value, 4>::new(), 0);
                 for arg in args {
                     let value = self.value(arg)?;
                     bytes += datum::size(&value);

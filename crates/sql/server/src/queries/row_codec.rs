@@ -48,9 +48,9 @@ pub(super) fn decode(json: &Json) -> Option<Value> {
         "timestamp" => Value::Timestamp(content.as_i64()?),
         "array" => Value::Array(all()?.into()),
         "struct" => Value::Struct(all()?.into()),
-        "map" => {
-            Value::Map(all()?.chunks_exact(2).map(|it| (it[0].clone(), it[1].clone())).collect())
-        }
+        "map" => Value::Map(
+            all()?.as_chunks().0.iter().map(|[key, value]| (key.clone(), value.clone())).collect(),
+        ),
         _ => return None,
     })
 }

@@ -48,7 +48,9 @@ options!(
     /// The store of a table. It is persistent, cached and logged unless that is turned off.
     ///
     /// For a windowed aggregation, `K` is the key without its window.
-    Materialized, Storing, "Names the store and its changelog, and makes sure that it exists."
+    Materialized,
+    Storing,
+    "Names the store and its changelog, and makes sure that it exists."
 );
 
 impl<K: Data, V: Data> Materialized<K, V> {

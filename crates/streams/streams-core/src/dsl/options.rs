@@ -84,7 +84,9 @@ pub(super) struct Consuming {
 
 options!(
     /// How a topic is read.
-    Consumed, Consuming, "Names the source."
+    Consumed,
+    Consuming,
+    "Names the source."
 );
 
 impl<K: Data, V: Data> Consumed<K, V> {
@@ -132,7 +134,9 @@ fn partitioner<K: Data, V: Data>(
 
 options!(
     /// How a topic is written.
-    Produced, Partitioner, "Names the sink."
+    Produced,
+    Partitioner,
+    "Names the sink."
 );
 
 impl<K: Data, V: Data> Produced<K, V> {
@@ -162,7 +166,9 @@ pub(super) struct Repartitioning {
 
 options!(
     /// The options of an explicit repartitioning.
-    Repartitioned, Repartitioning, "Names the repartition topic."
+    Repartitioned,
+    Repartitioning,
+    "Names the repartition topic."
 );
 
 impl<K: Data, V: Data> Repartitioned<K, V> {
@@ -190,12 +196,16 @@ impl<K: Data, V: Data> Repartitioned<K, V> {
 
 options!(
     /// The options of a grouping.
-    Grouped, (), "Names the node that selects the key, and the repartition topic."
+    Grouped,
+    (),
+    "Names the node that selects the key, and the repartition topic."
 );
 
 options!(
     /// The options of a stream-table join. The serdes are the stream's.
-    Joined, Option<i64>, "Names the join, and its repartition topic and buffer."
+    Joined,
+    Option<i64>,
+    "Names the join, and its repartition topic and buffer."
 );
 
 impl<K: Data, V: Data> Joined<K, V> {

@@ -33,7 +33,7 @@ impl Buffer {
     fn storage_key(&self, store: &StateStore, key: &Object) -> Result<Key> {
         let mut bytes = vec![DATA];
         store.descriptor.write(&self.key, key.any(), &mut bytes)?;
-        Ok(Key::from_slice(&bytes))
+        Ok(Key::from(bytes.as_slice()))
     }
 
     fn encode(&self, store: &StateStore, value: Option<&Object>) -> Result<Option<Vec<u8>>> {
@@ -129,7 +129,7 @@ impl Operator for Suppress {
         while let Some((key, stored)) = all.next(store)? {
             let entry = entry(store, &stored)?;
             self.bytes += size(&key, &entry);
-            self.order.insert((entry.time, Key::from_slice(&key)));
+            self.order.insert((entry.time, Key::from(&key[..])));
         }
         Ok(())
     }

@@ -67,7 +67,7 @@ impl Cache {
         let Self { hasher, index, entries, .. } = self;
         let slot = entries.len() as u32;
         self.bytes += size_of::<Entry>() + key.len() + size(value.as_ref());
-        entries.push(Entry { key: Key::from_slice(key), value, written: true, pending: None });
+        entries.push(Entry { key: Key::from(key), value, written: true, pending: None });
         let rehash = |&slot: &u32| hasher.hash_one(entries[slot as usize].key.as_slice());
         index.insert_unique(hasher.hash_one(key), slot, rehash);
         self.last = slot;

@@ -44,7 +44,7 @@ impl Cursor {
             if let Some((last, _)) = chunk.get(limit - 1) {
                 self.limit = (limit * 4).min(LARGEST_CHUNK);
                 if self.reverse {
-                    self.to = Key::from_slice(last);
+                    self.to = Key::from(&last[..]);
                 } else {
                     self.from = concat(&[last, &[0]]);
                 }

@@ -28,7 +28,7 @@ impl StateStore {
             return Ok(None);
         };
         self.storage.delete(&entry)?;
-        Ok(Some((Key::from_slice(entry.get(9..).unwrap_or_default()), self.next_expiry)))
+        Ok(Some((Key::from(entry.get(9..).unwrap_or_default()), self.next_expiry)))
     }
 
     /// To be called before `value` is written.

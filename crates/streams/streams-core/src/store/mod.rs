@@ -50,7 +50,7 @@ use crate::{Error, Headers, RawRecord};
 
 const KEY_INLINE_BYTES: usize = 48;
 
-pub(crate) type Key = SmallVec<[u8; KEY_INLINE_BYTES]>;
+pub(crate) type Key = SmallVec<u8, KEY_INLINE_BYTES>;
 
 const INDEX: u8 = 0;
 pub(crate) const DATA: u8 = 1;
@@ -67,7 +67,9 @@ pub(crate) fn concat(parts: &[&[u8]]) -> Key {
         room.copy_from_slice(part);
         length += part.len();
     }
-    Key::from_buf_and_len(inline, length)
+    let mut key = Key::from(inline);
+    key.truncate(length);
+    key
 }
 
 /// A timestamp and a serialized value.
@@ -243,7 +245,7 @@ impl StateStore {
         self.scratch.clear();
         self.scratch.extend_from_slice(prefix);
         self.descriptor.write(&self.descriptor.definition.key, key, &mut self.scratch)?;
-        Ok(Key::from_slice(&self.scratch))
+        Ok(Key::from(self.scratch.as_slice()))
     }
 
     pub(crate) fn encode(&mut self, value: Option<&AnyData>, time: i64) -> Result<Option<Stored>> {

@@ -110,7 +110,7 @@ impl TimeCursor {
 impl Merge {
     fn start(&mut self, time: i64, segment: (&[u8], &[u8]), store: &mut StateStore) -> Result<()> {
         self.time = time;
-        let mut from = Key::from_slice(segment.0);
+        let mut from = Key::from(segment.0);
         while let Some((key, _)) = store.first((&from, segment.1), false)? {
             let length = key.get(8..PREFIX).and_then(|bytes| bytes.try_into().ok());
             let next = length.and_then(|length| u32::from_be_bytes(length).checked_add(1));
@@ -124,7 +124,7 @@ impl Merge {
     fn add(&mut self, mut cursor: Cursor, store: &mut StateStore) -> Result<()> {
         while let Some(entry) = cursor.next(store)? {
             if store.time_of(&entry.0) == self.time {
-                self.heads.insert(Key::from_slice(store.plain_key(&entry.0)), (entry, cursor));
+                self.heads.insert(Key::from(store.plain_key(&entry.0)), (entry, cursor));
                 break;
             }
         }

@@ -159,10 +159,10 @@ struct Keyspace {
     all: Keyspaces,
 }
 
-fn data_key(key: &[u8]) -> SmallVec<[u8; 64]> {
+fn data_key(key: &[u8]) -> SmallVec<u8, 64> {
     let mut prefixed = SmallVec::with_capacity(key.len() + 1);
     prefixed.push(DATA);
-    prefixed.extend_from_slice(key);
+    prefixed.extend(key);
     prefixed
 }
 

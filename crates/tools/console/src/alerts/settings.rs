@@ -389,7 +389,7 @@ impl Quiet {
         else {
             return false;
         };
-        let now = now.to_zoned(zone).time();
+        let now = now.to_zoned_datetime(zone).time();
         if from <= to { from <= now && now < to } else { from <= now || now < to }
     }
 }

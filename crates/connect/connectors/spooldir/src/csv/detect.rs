@@ -4,7 +4,7 @@ use super::CsvDialect;
 use super::rows::{Row, RowError, Rows, Syntax};
 
 /// The separators that are tried, the most likely first.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 const SAMPLE_ROWS: usize = 50;
 
 /// The start of a file, read with one separator.

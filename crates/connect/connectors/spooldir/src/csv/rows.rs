@@ -243,7 +243,7 @@ mod tests {
             let quoted = |field: &[u8]| String::from_utf8_lossy(field).replace('"', "\"\"");
             let line = format!("\"{}\",\"{}\"\r\n", quoted(&fields[0]), quoted(&fields[1]));
             assert_eq!(read(line.repeat(2).as_bytes(), None, 3), Ok(vec![fields; 2]));
-            let (noise, escape) = (text(12), Some(b'\\').filter(|_| round % 2 == 0));
+            let (noise, escape) = (text(12), (round % 2 == 0).then_some(b'\\'));
             assert_eq!(read(&noise, escape, 1), read(&noise, escape, 64));
         }
     }

@@ -57,7 +57,7 @@ fn join_all(
         enter(&mut subquery, &columns)?;
         let column = Scalar::column(columns.len(), Type::Bool);
         let is_required = predicates.contains(&column);
-        let is_excluded = predicates.contains(&!column.clone());
+        let is_excluded = predicates.contains(&!column);
         match kind {
             ApplyKind::Scalar => columns.extend(outer.scalar(subquery)?),
             ApplyKind::Lateral => columns.extend(outer.lateral(subquery)?),
