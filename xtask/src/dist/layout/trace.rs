@@ -41,7 +41,7 @@ pub(super) fn called(
     let addresses: Vec<String> = functions.iter().map(|it| format!("{:x}", it.address)).collect();
     files::write(&directory.join("functions"), &addresses.join("\n"))?;
     files::write(&directory.join("tracer.c"), include_str!("tracer.c"))?;
-    let compile = ["-shared", "-fPIC", "-o", "tracer.so", "tracer.c"];
+    let compile = ["-std=c23", "-shared", "-fPIC", "-o", "tracer.so", "tracer.c"];
     files::run(Command::new("cc").args(compile).current_dir(directory))?;
 
     let address = configure(directory)?;

@@ -14,12 +14,12 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { INT3 = 0xcc };
+constexpr unsigned char INT3 = 0xcc;
 
 static unsigned char *base, *original;
 static int calls;
 
-static void on_breakpoint(int number, siginfo_t *info, void *context) {
+static void on_breakpoint(int, siginfo_t *, void *context) {
     greg_t *next = &((ucontext_t *)context)->uc_mcontext.gregs[REG_RIP];
     *next -= 1;
     size_t offset = (unsigned char *)*next - base;
@@ -28,7 +28,7 @@ static void on_breakpoint(int number, siginfo_t *info, void *context) {
 }
 
 // Copies the code of the first object, which is the executable, and makes it writable.
-static int open_code(struct dl_phdr_info *object, size_t size, void *unused) {
+static int open_code(struct dl_phdr_info *object, size_t, void *) {
     base = (unsigned char *)object->dlpi_addr;
     for (const Elf64_Phdr *segment = object->dlpi_phdr; segment < object->dlpi_phdr + object->dlpi_phnum; segment++) {
         if (segment->p_type != PT_LOAD || !(segment->p_flags & PF_X)) continue;
@@ -41,13 +41,13 @@ static int open_code(struct dl_phdr_info *object, size_t size, void *unused) {
     return 1;
 }
 
-__attribute__((constructor)) static void start(void) {
+[[gnu::constructor]] static void start() {
     unsetenv("LD_PRELOAD");
     FILE *functions = fopen("functions", "r");
     calls = open("calls", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644);
     if (!functions || calls < 0) err(1, "cannot open the files of the trace");
-    dl_iterate_phdr(open_code, NULL);
-    sigaction(SIGTRAP, &(struct sigaction){.sa_sigaction = on_breakpoint, .sa_flags = SA_SIGINFO}, NULL);
+    dl_iterate_phdr(open_code, nullptr);
+    sigaction(SIGTRAP, &(struct sigaction){.sa_sigaction = on_breakpoint, .sa_flags = SA_SIGINFO}, nullptr);
     for (size_t offset; fscanf(functions, "%zx", &offset) == 1;) base[offset] = INT3;
     fclose(functions);
 }
