@@ -60,12 +60,10 @@ def extract(revision: str, source: Path) -> Path:
 def previous_source(directory: Path, revision: str = PREVIOUS) -> Iterator[tuple[Path, dict[str, str]]]:
     """Yields the tree of a release below a directory, and the variables for building it."""
     source = extract(revision, directory / "source")
-    # With the same features and profiles, which end each manifest, the two trees share their compiled libraries.
+    # With the same compiler and profiles, which end each manifest, the two trees share the libraries that are equal.
+    shutil.copy(ROOT / "rust-toolchain.toml", source)
     old, new = ((tree / "Cargo.toml").read_text().partition("\n[profile.") for tree in (source, ROOT))
     (source / "Cargo.toml").write_text("".join([old[0], *new[1:]]))
-    if revision != PREVIOUS:
-        features = "crates/testing/workspace-features/Cargo.toml"
-        shutil.copy(ROOT / features, source / features)
     # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
     yield source, {"RUSTC_WORKSPACE_WRAPPER": str(install.script(directory / "wrapper", 'exec "$@"'))}
     shutil.rmtree(source)

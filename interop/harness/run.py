@@ -40,9 +40,10 @@ def uses_namespaces(target: Path) -> bool:
 def quick_java(java: str) -> Path:
     """Returns a directory with a `java` that leaves out the C2 compiler, which costs a test more CPU than it saves.
 
+    It also allows the native code of the compression libraries, which would print a warning.
     JAVA_TOOL_OPTIONS would add a line to the output of every tool.
     """
-    command = f'exec {shlex.quote(java)} -XX:TieredStopAtLevel=1 "$@"'
+    command = f'exec {shlex.quote(java)} -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED "$@"'
     return install.installed(f"quick{java.replace('/', '-')}", lambda it: install.script(it / "java", command))
 
 

@@ -205,7 +205,7 @@ def apache_worker_libraries() -> Path:
     This release suits the plugins too: Debezium 3.6 needs `common.utils.Sanitizer`, which Kafka 4.4 does not have.
     """
     artifacts = [f"org.apache.kafka:connect-{name}:{nodes.KAFKA_CONNECTORS}" for name in ("runtime", "file")]
-    artifacts += [f"org.apache.logging.log4j:log4j-{name}:2.25.1" for name in ("slf4j-impl", "core")]
+    artifacts += [f"org.apache.logging.log4j:log4j-{name}:2.26.1" for name in ("slf4j-impl", "core")]
     return jars.of_project("connect", jars.project_of(*artifacts))
 
 

@@ -30,7 +30,7 @@ def app(empty_project):
 
 def with_spring_boot_4(pom):
     """It brings JUnit 6, and has Kafka's auto-configuration in a starter of its own."""
-    pom = pom.replace("3.5.6", "4.0.0").replace(">spring-boot-starter<", ">spring-boot-starter-kafka<")
+    pom = pom.replace("3.5.16", "4.2.1").replace(">spring-boot-starter<", ">spring-boot-starter-kafka<")
     return pom.replace("target/boot3", "target/boot4")
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import jars
+from harness import install, jars
 from harness.eventually import eventually
 from harness.local_cluster import ottla, start
 from harness.nodes import Ottla, free_port
@@ -15,7 +15,7 @@ from harness.servers import output
 PROGRAM = Path(__file__).parent / "login_clients" / "DelegationTokens.java"
 
 
-@pytest.mark.requires("java", "mvn")
+@pytest.mark.requires("java", "mvn", "micromamba")
 @pytest.mark.parametrize(
     ("version", "way"), [("3.2.3", "owner"), ("3.9.1", "root"), ("3.9.1", "password"), ("3.9.1", "delete")]
 )
@@ -38,8 +38,11 @@ def test_a_token_is_revoked(directory: Path, stack: ExitStack, version: str, way
         change = f"--alter --entity-type users --entity-name {name} --add-config SCRAM-SHA-512=[password=secret]"
         ottla("kafka-configs", "--bootstrap-server", node.bootstrap, *change.split())
 
+    # Client 3.2 calls `Subject.getSubject`, which later Javas do not support.
+    java = install.conda("openjdk=17") / "bin" / "java" if version == "3.2.3" else "java"
+
     def tokens(user: str, action: str) -> str:
-        return output("java", "-XX:TieredStopAtLevel=1", "-cp", f"{libraries}/*", PROGRAM, server, user, action)
+        return output(java, "-XX:TieredStopAtLevel=1", "-cp", f"{libraries}/*", PROGRAM, server, user, action)
 
     tokens("owner", "create")
     eventually("the token is listed", lambda: tokens("root", "count"), "1")
