@@ -36,17 +36,18 @@ jobs:
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: packages/go/go.mod
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
+      - uses: ./.github/actions/maven
       - name: Install the pinned toolchain
         run: rustup toolchain install
       # The binaries then run on RHEL 8, Debian 10, Ubuntu 20.04 and later.
