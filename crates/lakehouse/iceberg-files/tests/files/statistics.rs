@@ -2,6 +2,7 @@
 
 use iceberg::value::{decimal, to_bytes};
 use iceberg::{Type, Value};
+use parquet::basic::{ColumnOrder, SortOrder};
 use parquet::file::metadata::ParquetMetaDataReader;
 
 use crate::{field, layout, write};
@@ -32,6 +33,15 @@ fn numbers_are_ordered_by_value() {
         let ty = Type::Decimal { precision, scale: 2 };
         assert_bounds(ty, &[-1, 128, -129, 127].map(decimal), [-129, 128].map(decimal));
     }
+}
+
+/// Readers such as Polars 1.41 reject a file with any other order.
+#[test]
+fn floats_have_the_column_order_that_every_reader_knows() {
+    let (file, _) = write(&layout(&[field(1, Type::Double)]), &[vec![Value::Float64(1.5)]], 1);
+    let metadata = ParquetMetaDataReader::new().parse_and_finish(&file).unwrap();
+    let order = metadata.file_metadata().column_order(0);
+    assert_eq!(order, ColumnOrder::TYPE_DEFINED_ORDER(SortOrder::SIGNED));
 }
 
 #[test]
