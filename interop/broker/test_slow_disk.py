@@ -5,6 +5,7 @@ A lease on a file blocks other processes that open it, for up to 45 s by default
 
 import base64
 import contextlib
+import ctypes
 import fcntl
 import os
 import signal
@@ -81,13 +82,19 @@ def test_other_partitions_are_served(directory, stack):
     assert metric(url, "ottla_data_thread_stalls_total") > 0
 
 
+def reads_without_waiting(descriptor: int) -> bool:
+    """Calls libc, since Pythons that are built for an old one lack `os.RWF_NOWAIT`."""
+    rwf_nowait = 8
+    byte = ctypes.create_string_buffer(1)
+    iovec = (ctypes.c_size_t * 2)(ctypes.addressof(byte), 1)
+    return ctypes.CDLL(None).preadv2(descriptor, iovec, 1, ctypes.c_int64(0), rwf_nowait) == 1
+
+
 def evict(segment: Path) -> bool:
     """Drops a file from the page cache. Returns False if its file system has no `RWF_NOWAIT`, as tmpfs."""
     with segment.open("rb") as file:
         os.fsync(file.fileno())
-        try:
-            os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
-        except OSError:
+        if not reads_without_waiting(file.fileno()):
             return False
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     return True
