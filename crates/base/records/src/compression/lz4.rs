@@ -132,8 +132,10 @@ pub(super) fn compress(input: &[u8], out: &mut Vec<u8>) {
     use std::io::Write;
     let info = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
     let mut encoder = FrameEncoder::with_frame_info(info, out);
+    // Without the flush, a frame of one block would state its size, unlike those that Kafka writes.
+    let flushed = encoder.write_all(input).and_then(|()| encoder.flush());
     // Writing to a vector cannot fail.
-    let written = encoder.write_all(input).is_ok() && encoder.try_finish().is_ok();
+    let written = flushed.is_ok() && encoder.try_finish().is_ok();
     debug_assert!(written);
 }
 
@@ -148,6 +150,15 @@ mod tests {
         output.room(limit).fill(b'#');
         decompress_block(block, 64 << 10, &mut output)?;
         Ok(output.into_bytes())
+    }
+
+    #[test]
+    fn a_frame_has_the_header_that_kafka_writes() {
+        for size in [0, 1, 100_000] {
+            let mut frame = Vec::new();
+            compress(&vec![b'a'; size], &mut frame);
+            assert_eq!(frame[..7], [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82], "{size}");
+        }
     }
 
     #[test]
