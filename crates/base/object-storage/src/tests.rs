@@ -222,6 +222,23 @@ fn no_error_of_s3_passes_for_a_complete_upload() {
 }
 
 #[test]
+fn a_refused_delete_in_gcs_has_its_cause() {
+    for (code, kind) in
+        [("AccessDenied", ErrorKind::Denied), ("RetentionPolicyNotMet", ErrorKind::Immutable)]
+    {
+        let body = format!("<Error><Code>{code}</Code><Message>because</Message></Error>");
+        let server = connector_testkit::Server::new(move |_| (403, body.clone()));
+        server.run(async |env| {
+            let url = "gs://lake?endpoint=http://server&credentials=anonymous";
+            let error = open(&env, url, &[]).unwrap().delete("key").await.unwrap_err();
+            assert_eq!(error.kind, kind, "{error}");
+        });
+        let requests = Vec::from_iter(server.seen().into_iter().map(|request| request.line));
+        assert_eq!(requests, ["DELETE /lake/key"]);
+    }
+}
+
+#[test]
 fn every_new_object_has_the_storage_class_and_the_kms_key_and_is_signed_by_the_role() {
     let body = "<R><UploadId>u</UploadId><ETag>2</ETag><AccessKeyId>role</AccessKeyId>\
                 <SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>\

@@ -201,6 +201,8 @@ impl Location {
         let builder = GoogleCloudStorageBuilder::new()
             .with_bucket_name(&self.bucket)
             .with_base_url(&self.endpoint)
+            // A batch would hide why a delete was refused.
+            .with_disable_bulk_delete(true)
             .with_http_connector(transport.clone())
             .with_retry(NO_RETRIES);
         let builder = match credentials {
