@@ -35,7 +35,8 @@ OWN = {"checksum": "checksum|crc", "checking records": "RecordCheck|ProducedBatc
 SYSTEM, BROKER = "the system besides", "the broker's code besides"
 PROBE = "ottla_budget:allocation"
 EVENTS = {"system calls": "raw_syscalls:sys_enter", "times a thread left its core": "context-switches",
-          "waits for locks and threads": "syscalls:sys_enter_futex", "page faults": "page-faults", "allocations": PROBE}
+          "waits for locks and threads": "syscalls:sys_enter_futex", "page faults": "page-faults",
+          "allocations of up to 1 KiB": f"{PROBE}_mi_wmalloc_small", "larger allocations": f"{PROBE}_mi_malloc"}
 
 
 @contextlib.contextmanager
@@ -86,9 +87,10 @@ def columns_of(server: Server, workload: Workload, scale: float) -> dict[str, di
 
 def add_probe(program: str) -> None:
     """Makes calls of the allocator an event. By name, perf finds the function only with debug information."""
-    code = subprocess.run(["objdump", "-F", "--disassemble=mi_malloc", program], check=True, capture_output=True, text=True).stdout
-    offset = re.findall(r"<mi_malloc> \(File Offset: (\w+)\):", code)[0]
-    subprocess.run(["perf", "probe", "-q", "-x", program, "--add", f"{PROBE}={offset}"], check=True)
+    for function in ("mi_wmalloc_small", "mi_malloc"):
+        code = subprocess.run(["objdump", "-F", f"--disassemble={function}", program], check=True, capture_output=True, text=True).stdout
+        offset = re.findall(rf"<{function}> \(File Offset: (\w+)\):", code)[0]
+        subprocess.run(["perf", "probe", "-q", "-x", program, "--add", f"{PROBE}_{function}={offset}"], check=True)
 
 
 def measure(quick: bool) -> dict[str, dict[str, float]]:

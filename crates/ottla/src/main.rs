@@ -16,7 +16,6 @@ use ottla::commands::{
 #[cfg(feature = "connect")]
 use ottla::commands::{connector, copy, demo};
 use ottla::features;
-use ottla::launch::allocator::Allocator;
 use ottla::launch::{container, server_start, start};
 #[cfg(feature = "sql")]
 use ottla::services::sql;
@@ -25,7 +24,7 @@ use ottla::services::{connect_internal_topics, connect_worker, mirror_maker};
 use ottla::services::{console, mcp, rest_proxy, schema_registry};
 
 #[global_allocator]
-static ALLOCATOR: Allocator = Allocator;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The names of all tools.
 fn all_tools() -> impl Iterator<Item = &'static str> {

@@ -1,6 +1,5 @@
 //! Starting a node as a process: command line, containers, systemd, logging, `--secure`.
 
-pub mod allocator;
 pub mod container;
 pub(crate) mod free_memory;
 pub(crate) mod greeting;
