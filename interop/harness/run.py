@@ -44,7 +44,7 @@ def quick_java(java: str) -> Path:
     JAVA_TOOL_OPTIONS would add a line to the output of every tool.
     """
     command = f'exec {shlex.quote(java)} -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED "$@"'
-    return install.installed(f"quick{java.replace('/', '-')}", lambda it: install.script(it / "java", command))
+    return install.installed(f"quiet{java.replace('/', '-')}", lambda it: install.script(it / "java", command))
 
 
 def main(arguments: list[str]) -> int:

@@ -16,7 +16,6 @@ const claimsOf = (id) => {
 };
 const application = (name) => ({ client_id: name, client_secret: "secret", grant_types: ["client_credentials"], redirect_uris: [], response_types: [] });
 
-// Node.js 20 deadlocks if the garbage collector runs while a generated key object is exported, so the key goes through PEM.
 const signingKey = generateKeyPairSync("rsa", { modulusLength: 2048, privateKeyEncoding: { type: "pkcs8", format: "pem" } }).privateKey;
 
 const provider = new Provider(`https://127.0.0.1:${port}`, {

@@ -53,7 +53,7 @@ impl TestTimes {
     }
 }
 
-/// Reads `Running unittests src/lib.rs (target/debug/deps/log-1a2b)`.
+/// Reads `Running unittests src/lib.rs (target/debug/build/log/1a2b/out/log-1a2b)`.
 fn executable(line: &str) -> Option<&str> {
     let (_, path) = line.strip_prefix("Running ")?.strip_suffix(')')?.split_once(" (")?;
     Some(path)

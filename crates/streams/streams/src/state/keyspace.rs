@@ -162,7 +162,7 @@ struct Keyspace {
 fn data_key(key: &[u8]) -> SmallVec<u8, 64> {
     let mut prefixed = SmallVec::with_capacity(key.len() + 1);
     prefixed.push(DATA);
-    prefixed.extend(key);
+    prefixed.extend_from_slice_copy(key);
     prefixed
 }
 
