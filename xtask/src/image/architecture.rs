@@ -80,7 +80,23 @@ impl Architecture {
             let relative = library.strip_prefix(&root).or_else(|_| library.strip_prefix("/"))?;
             found.push((root.join(relative), Path::new("/").join(relative)));
         }
+        move_beside_libc(&mut found);
         Ok(found)
+    }
+}
+
+/// An image has no `ld.so.conf`, through which the host may find a library, such as a newer GCC's.
+/// Its loader searches the directory of the C library. The loader itself keeps its path.
+fn move_beside_libc(libraries: &mut [(PathBuf, PathBuf)]) {
+    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut in_image = libraries.iter().map(|(_, in_image)| in_image);
+    let Some(libc) = in_image.find(|path| name(path).starts_with("libc.so")).cloned() else {
+        return;
+    };
+    for (_, in_image) in libraries {
+        if name(in_image).starts_with("lib") {
+            *in_image = libc.with_file_name(name(in_image));
+        }
     }
 }
 
@@ -105,5 +121,14 @@ mod tests {
             Ok(vec![Path::new("/lib/libc.so.6"), Path::new("/lib64/ld.so")])
         );
         assert!(libraries("\tlibz.so.1 => not found\n").is_err());
+    }
+
+    #[test]
+    fn a_library_goes_where_the_loader_of_the_image_finds_it() {
+        let mut found = ["/opt/gcc/lib/libgcc_s.so.1", "/lib/arch/libc.so.6", "/lib64/ld.so"]
+            .map(|path| (PathBuf::from(path), PathBuf::from(path)));
+        move_beside_libc(&mut found);
+        let expected = ["/lib/arch/libgcc_s.so.1", "/lib/arch/libc.so.6", "/lib64/ld.so"];
+        assert_eq!(found.map(|(_, in_image)| in_image), expected.map(PathBuf::from));
     }
 }
