@@ -56,11 +56,13 @@ class Site:
         run(f"mount --bind {self.home}/etc/hosts /etc/hosts")
         cluster.stack.callback(run, "umount /etc/hosts")
         warehouse = f"--override iceberg.warehouse.url=file://{cluster.root}/warehouse"
-        first.usual_command, join = (f"{line} {warehouse}" for line in guide("Expose the services"))
+        (expose,) = guide("Expose the services")
+        first.usual_command = f"{expose} {warehouse}"
         start(first)
         for host in others:
             cluster.prepare_join(host, first)
-            host.usual_command = join
+            # It inherits `services.expose`.
+            host.usual_command = f"ottla start --join node.properties {warehouse}"
             start(host)
         login = cluster.directory(first) / "client.properties"
         for directory in (cluster.root, self.home):
