@@ -33,8 +33,8 @@ SECRETS = {
 }
 #: A denial in the body of a response that has begun with another status.
 DENIAL = re.compile(r'(?i)authorization[ _](failed|denied)|not authorized|_code":403|is denied|required signature')
-#: The label under which a metric counts the denials of other requests.
-ERROR_LABEL = re.compile(r'[{,]error="[A-Z_]+"')
+#: Denials of other requests: a metric's label, and the reasons why a part of an answer is unknown.
+OTHER_DENIALS = re.compile(r'[{,]error="[A-Z_]+"|"unknown":\[.*?\]')
 
 
 @pytest.fixture(scope="module")
@@ -61,7 +61,7 @@ def difference(node: Ports, user: User, permissions: set[str] | None, row: Row) 
 
 def verdict(node: Ports, user: User, permissions: set[str] | None, row: Row, response: tuple[int, str]) -> str | None:
     status, text = response
-    is_denied = status in (401, 403) or bool(DENIAL.search(ERROR_LABEL.sub("", text)) and row.need != "user")
+    is_denied = status in (401, 403) or bool(DENIAL.search(OTHER_DENIALS.sub("", text)) and row.need != "user")
     # A port may also say that a hidden resource does not exist.
     is_refused = is_denied or status >= 400 and (status, text) != row.send(node, ADMIN)
     if leaked := leaks(row, text, permissions):
