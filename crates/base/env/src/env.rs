@@ -253,6 +253,18 @@ impl Env {
         Blocking::new(self.blocking_erased(Box::new(move || -> AnyOutput { Box::new(work()) })))
     }
 
+    /// Pauses [blocking work](Self::blocking) until `deadline`. In a simulation it returns at once,
+    /// since such work takes no time there.
+    pub fn pause_blocking_until(&self, deadline: Instant) {
+        match &*self.0.tasks {
+            Tasks::Os(_) => {
+                std::thread::park_timeout(deadline.saturating_duration_since(self.now()))
+            }
+            #[cfg(feature = "sim")]
+            Tasks::Sim(_) => {}
+        }
+    }
+
     fn blocking_erased(&self, work: AnyWork) -> JoinHandle<AnyOutput> {
         match &*self.0.tasks {
             Tasks::Os(threads) => threads.control().spawn_blocking(work),

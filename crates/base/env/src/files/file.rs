@@ -67,6 +67,15 @@ impl File {
         Self(Kind::Layered(Arc::new(Layered { below: self, layer })))
     }
 
+    /// Returns the file below its layer, and the position there of the content at `offset`.
+    #[must_use]
+    pub fn stored_at(&self, offset: u64) -> (&Self, u64) {
+        match &self.0 {
+            Kind::Layered(file) => (&file.below, file.stored(offset)),
+            _ => (self, offset),
+        }
+    }
+
     /// Returns a range of this file as a part of a message. A socket sends it without a copy if it
     /// can.
     #[must_use]

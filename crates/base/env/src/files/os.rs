@@ -121,11 +121,13 @@ pub(super) fn space(path: &Path) -> io::Result<Space> {
     })
 }
 
-/// The machine's start, and the folder's own number, which a copy of it does not have.
+/// The machine's start, the file system's, and the folder's own number, which a copy of it does not
+/// have. A volume that is detached loses its page cache, although the machine keeps running.
 pub(super) fn lifetime(folder: &Path) -> Option<String> {
     let boot = platform::files::boot_id()?;
     let stat = rustix::fs::stat(folder).ok()?;
-    Some(format!("{}/{}/{}", boot.trim(), stat.st_dev, stat.st_ino))
+    let mount = platform::files::mount_number(stat.st_dev).unwrap_or(0);
+    Some(format!("{}/{}/{mount}/{}", boot.trim(), stat.st_dev, stat.st_ino))
 }
 
 fn ns_since_epoch(time: SystemTime) -> Option<i64> {

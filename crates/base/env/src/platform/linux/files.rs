@@ -105,6 +105,16 @@ pub(crate) fn boot_id() -> Option<String> {
     std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
 }
 
+/// A number that changes when the ext4 or XFS file system on a device is mounted anew, but not with
+/// another bind mount, as for a restarted container. Its directory in sysfs is created at that time.
+pub(crate) fn mount_number(device: rustix::fs::Dev) -> Option<u64> {
+    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+    let block_device = std::fs::read_link(format!("/sys/dev/block/{major}:{minor}")).ok()?;
+    let name = block_device.file_name()?;
+    let directory = |kind| rustix::fs::stat(Path::new("/sys/fs").join(kind).join(name)).ok();
+    ["ext4", "xfs"].into_iter().find_map(directory).map(|stat| stat.st_ino)
+}
+
 pub(crate) fn mount_points_above(path: &Path) -> Option<Vec<PathBuf>> {
     let mounts = std::fs::read_to_string(MOUNTS).ok()?;
     Some(

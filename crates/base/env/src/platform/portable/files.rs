@@ -45,6 +45,10 @@ pub(crate) fn boot_id() -> Option<String> {
     None
 }
 
+pub(crate) fn mount_number(_device: rustix::fs::Dev) -> Option<u64> {
+    None
+}
+
 /// A mount point is on another device than its parent.
 pub(crate) fn mount_points_above(path: &Path) -> Option<Vec<PathBuf>> {
     let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
