@@ -26,6 +26,12 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     let whole: &[(u8, &[u8])] = &[(0, &first), (5, &second), (10, &epochs), (11, &identity)];
     write("log_directory", "unclean", &directory(whole))?;
     write("log_directory", "torn", &directory(&[(0, &first), (5, &second[..second.len() - 9])]))?;
+    let entry = journal_entry(&second, 9);
+    write(
+        "log_directory",
+        "journaled",
+        &directory(&[(0, &first), (5, &second[..20]), (11, &identity), (18, &entry)]),
+    )?;
     let clean: &[(u8, &[u8])] = &[
         (0, &first),
         (3, &aborted),
@@ -49,6 +55,17 @@ fn segment(base_offset: i64, count: i64) -> Vec<u8> {
         bytes.extend_from_slice(&builder.build());
     }
     bytes
+}
+
+/// Returns an entry of the journal with the bytes of the second segment from `position` on.
+fn journal_entry(segment: &[u8], position: u32) -> Vec<u8> {
+    let bytes = &segment[position as usize..];
+    let mut entry = vec![7; 16];
+    entry.extend(0_i32.to_be_bytes());
+    entry.extend([5_i64, 8].map(i64::to_be_bytes).concat());
+    entry.extend([position, bytes.len() as u32].map(u32::to_be_bytes).concat());
+    entry.extend(bytes);
+    entry
 }
 
 /// Returns a producer snapshot without producers: version, checksum, count.

@@ -25,6 +25,8 @@ fuzz_target!(|data: &[u8]| {
     let sim = Sim::new(1);
     let node = sim.node("node");
     let env = node.start();
+    // A directory with replicas is opened only if it has an identity.
+    drop(LogDirs::open(&env, options()).expect("an empty directory"));
     let written = write_files(env.files(), data);
     written.expect("the simulated disk has room");
     let Some((dirs, mut log)) = open(&env) else { return };
@@ -38,9 +40,11 @@ fuzz_target!(|data: &[u8]| {
     assert_eq!((log.log_start_offset(), log.log_end_offset()), bounds);
 });
 
+const JOURNAL: &str = ".ottla_journal.1";
+
 /// The file names that a byte of the input can choose: first those of the replica, then those of
 /// the log directory.
-const NAMES: [&str; 18] = [
+const NAMES: [&str; 19] = [
     "t-0/00000000000000000000.log",
     "t-0/00000000000000000000.index",
     "t-0/00000000000000000000.timeindex",
@@ -59,6 +63,7 @@ const NAMES: [&str; 18] = [
     "log-start-offset-checkpoint",
     ".kafka_cleanshutdown",
     "replication-offset-checkpoint",
+    JOURNAL,
 ];
 
 fn write_files(files: &Files, mut rest: &[u8]) -> std::io::Result<()> {
@@ -70,8 +75,12 @@ fn write_files(files: &Files, mut rest: &[u8]) -> std::io::Result<()> {
         rest = after;
         let name = NAMES[usize::from(name) % NAMES.len()];
         let file = files.open(dir.join(name), OpenOptions::truncate())?;
-        let segment = name.contains(".log").then(|| with_checksums(content));
-        file.write_all_at(segment.as_deref().unwrap_or(content), 0)?;
+        let content = match name {
+            JOURNAL => journal_of(content),
+            _ if name.contains(".log") => with_checksums(content),
+            _ => content.to_vec(),
+        };
+        file.write_all_at(&content, 0)?;
     }
     Ok(())
 }
@@ -91,16 +100,31 @@ fn with_checksums(data: &[u8]) -> Vec<u8> {
     data
 }
 
-fn open(env: &Env) -> Option<(LogDirs, Log)> {
-    let options = LogDirsOptions {
+/// Returns a journal whose only frame has these bytes as its entries, and a valid checksum.
+fn journal_of(entries: &[u8]) -> Vec<u8> {
+    let with_crc = |bytes: &[u8]| [&crc32c(bytes).to_be_bytes(), bytes].concat();
+    let nonce = [1; 8];
+    let version_and_nonce = [&1_u32.to_be_bytes()[..], &nonce].concat();
+    let mut file = [&b"OTTLAJNL"[..], &with_crc(&version_and_nonce)].concat();
+    file.resize(4096, 0);
+    file.extend(nonce);
+    file.extend(with_crc(&[&(entries.len() as u32).to_be_bytes(), entries].concat()));
+    file
+}
+
+fn options() -> LogDirsOptions {
+    LogDirsOptions {
         dirs: vec![PathBuf::from("/data")],
         node_id: 1,
         cluster_id: None,
         open_files_max: 10,
         min_free_bytes: None,
         recovery_threads_per_dir: 1,
-    };
-    let dirs = LogDirs::open(env, options).ok()?;
+    }
+}
+
+fn open(env: &Env) -> Option<(LogDirs, Log)> {
+    let dirs = LogDirs::open(env, options()).ok()?;
     let settings = Arc::new(LogSettings { segment_bytes: 2_000, ..LogSettings::default() });
     let of_all = Arc::clone(&settings);
     let mut loaded = env.block_on(dirs.load(Arc::new(move |_: &TopicPartition| of_all.clone())));

@@ -1,5 +1,5 @@
 //! Reads the small files of a log directory: checkpoints, markers, identity, producer snapshots,
-//! aborted transactions. A file that is accepted must be the same after writing and reading it
+//! aborted transactions, the journal. A file that is accepted must be the same after writing and reading it
 //! again.
 
 #![cfg_attr(not(test), no_main)]
@@ -12,7 +12,7 @@ use records::crc32c;
 // The first byte chooses the kind of file; the rest is its content.
 fuzz_target!(|data: &[u8]| {
     let Some((kind, file)) = data.split_first() else { return };
-    match kind % 7 {
+    match kind % 8 {
         0 => offsets(file),
         1 => leader_epochs(file),
         2 => {
@@ -44,6 +44,13 @@ fuzz_target!(|data: &[u8]| {
             if let Ok(producers) = producer_snapshot::decode(&with_checksum(file)) {
                 let written = producer_snapshot::encode(producers.iter().copied());
                 assert_eq!(producer_snapshot::decode(&written), Ok(producers));
+            }
+        }
+        7 => {
+            if let Ok(journal) = log::journal_format::decode(file) {
+                assert!(
+                    journal.entries.iter().map(|it| it.bytes.len()).sum::<usize>() <= file.len()
+                );
             }
         }
         _ => {

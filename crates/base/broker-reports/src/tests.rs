@@ -45,6 +45,8 @@ fn traffic() {
         produce: Histogram([(500, 98), (4_000, 2)].into()),
         fetch: Histogram::default(),
         cold_read_bytes: None,
+        flush: Histogram::default(),
+        journal_bytes: None,
         since: text("ab-1"),
         cursor: text("ab-2"),
         topics: vec![TopicTraffic { name: "a.b".to_owned(), bytes_in: 3, bytes_out: 4 }],
@@ -58,8 +60,11 @@ fn traffic() {
         ("topic.a.b", "3 4"),
     ];
     assert_text(report.clone(), &released);
-    let current = [&released[..3], &[("cold.read", "7")], &released[3..]].concat();
-    assert_text(TrafficReport { cold_read_bytes: Some(7), ..report }, &current);
+    let of_disks = [("cold.read", "7"), ("flush", "90:3"), ("journal", "8192")];
+    let current = [&released[..3], &of_disks, &released[3..]].concat();
+    let flush = Histogram([(90, 3)].into());
+    let report = TrafficReport { cold_read_bytes: Some(7), flush, ..report };
+    assert_text(TrafficReport { journal_bytes: Some(8192), ..report }, &current);
     let with = |name, value| decode::<TrafficReport>(&[released[0], (name, value)]);
     assert!(with("topic.a", "3 4 5").is_ok(), "a later release may add a word");
     for (name, value) in [("topic.a", "3"), ("topic.a", "x 4"), ("fetch", "1"), ("fetch", "1:-1")] {

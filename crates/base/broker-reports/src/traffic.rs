@@ -2,6 +2,7 @@
 //!
 //! - `ottla.traffic`: Ottla's version.
 //! - `produce` and `fetch`: a [`Histogram`].
+//! - `flush`: a [`Histogram`] of the flushes, and `journal`: the bytes of the journals.
 //! - `cold.read`: the bytes of old data that were read from the disk.
 //! - `since` and `version`: the cursors of a request for changes.
 //! - `topic.NAME`, for each topic with traffic: `BYTES_IN BYTES_OUT`.
@@ -23,6 +24,9 @@ pub struct TrafficReport {
     pub fetch: Histogram,
     /// Release 0.2.0 does not report this.
     pub cold_read_bytes: Option<u64>,
+    /// Empty before the first flush.
+    pub flush: Histogram,
+    pub journal_bytes: Option<u64>,
     /// If it is set, the topics that have not changed since this cursor are left out.
     pub since: Option<String>,
     /// The argument for the next request of [`Self::CHANGES`].
@@ -57,6 +61,8 @@ impl Report for TrafficReport {
             ("fetch".to_owned(), self.fetch.to_string()),
         ];
         entries.extend(optional("cold.read", self.cold_read_bytes));
+        entries.extend(optional("flush", Some(&self.flush).filter(|it| !it.0.is_empty())));
+        entries.extend(optional("journal", self.journal_bytes));
         entries.extend(optional("since", self.since.as_ref()));
         entries.extend(optional("version", self.cursor.as_ref()));
         for TopicTraffic { name, bytes_in, bytes_out } in &self.topics {
@@ -73,6 +79,8 @@ impl Report for TrafficReport {
                 ("produce", _) => report.produce = Histogram::decode(name, value)?,
                 ("fetch", _) => report.fetch = Histogram::decode(name, value)?,
                 ("cold.read", _) => report.cold_read_bytes = Some(Words::new(name, value).parse()?),
+                ("flush", _) => report.flush = Histogram::decode(name, value)?,
+                ("journal", _) => report.journal_bytes = Some(Words::new(name, value).parse()?),
                 ("since", _) => report.since = Some(value.to_string()),
                 ("version", _) => report.cursor = Some(value.to_string()),
                 (_, Some(topic)) => {

@@ -45,10 +45,11 @@ pub use name_pattern::NamePattern;
 pub use node_keys::{CurrentKeys, NodeKeys};
 pub use push::{PUSH_SECRET_PREFIX, PushUrl};
 pub use server::{
-    ConnectionOverrides, DynamicSettings, FetchConfig, GroupCoordinatorConfig, ListenerLimits,
-    Listeners, LogManagerConfig, MetadataLogConfig, MetricsConfig, MigrationPolicy, NetworkConfig,
-    NodeConfig, ProductsConfig, QuorumConfig, QuotaConfig, RemoteLogConfig, ReplicationConfig,
-    Roles, ServerConfig, ShareConfig, ThrottleConfig, TransactionConfig, parse_protocol_map,
+    ConnectionOverrides, DynamicSettings, FetchConfig, FlushBeforeAck, GroupCoordinatorConfig,
+    ListenerLimits, Listeners, LogManagerConfig, MetadataLogConfig, MetricsConfig, MigrationPolicy,
+    NetworkConfig, NodeConfig, ProductsConfig, QuorumConfig, QuotaConfig, RemoteLogConfig,
+    ReplicationConfig, Roles, ServerConfig, ShareConfig, ThrottleConfig, TransactionConfig,
+    parse_protocol_map,
 };
 pub use setting::{DefaultValue, Effect, Importance, Kind, Mode, Setting, Synonym};
 pub use static_config::{Origin, Sources, StaticConfig, built_in};

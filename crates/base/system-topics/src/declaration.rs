@@ -154,6 +154,12 @@ impl SystemTopic {
         Self { holds_secrets: true, defines_jobs: true, ..Self::new(name, contents) }
     }
 
+    /// Whether the topic says what exists, such as schemas, connectors or views. It is small, and other
+    /// topics depend on it, so every in-sync replica flushes it.
+    pub fn holds_definitions(&self) -> bool {
+        self.defines_jobs || self.cut_order == CutOrder::AfterRecords
+    }
+
     /// Sets [`SystemTopic::loss`].
     pub const fn protected(self, loss: &'static str) -> Self {
         Self { loss: Some(loss), ..self }

@@ -85,6 +85,12 @@ pub fn is_of_streams(topic: &str) -> bool {
     topic.ends_with("-changelog") || is_repartition(topic)
 }
 
+/// Whether a topic's offsets must have no gap. Kafka Streams notices that a local store is ahead of its
+/// changelog only if its checkpoint is out of range. AMQP counts a queue's messages by offsets.
+pub fn must_be_contiguous(topic: &str) -> bool {
+    is_of_streams(topic) || is_of_amqp(topic)
+}
+
 /// Whether AMQP names a queue's topic and group like this, in any virtual host.
 pub fn is_of_amqp(name: &str) -> bool {
     let is_internal = |name| [AMQP_TRANSIT, AMQP_DELAYED].contains(&name);

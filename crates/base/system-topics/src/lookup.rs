@@ -74,6 +74,13 @@ impl std::fmt::Display for Instance<'_> {
 pub struct Names(Vec<(String, &'static SystemTopic)>);
 
 impl Names {
+    /// The names in the settings of a node, which `value_of` looks up.
+    pub fn of<'a>(value_of: impl Fn(&str) -> Option<&'a str>) -> Self {
+        let named =
+            |row: &'static SystemTopic| Some((value_of(row.setting?)?.trim().to_owned(), row));
+        Self(all().filter_map(named).collect())
+    }
+
     /// Adds a setting of a node. One that names no system topic has no effect.
     pub fn add(&mut self, setting: &str, value: &str) {
         let row = all().find(|row| row.setting == Some(setting));
@@ -105,8 +112,17 @@ impl Names {
     /// is ruled out without a search of the table.
     pub fn holds_secrets(&self, name: &str) -> bool {
         let name = crate::appending::original(name);
-        (is_reserved(name) || name == CONNECT_CONFIGS || self.0.iter().any(|it| it.0 == name))
-            && self.known(name).is_some_and(|row| row.holds_secrets)
+        self.may_be_known(name) && self.known(name).is_some_and(|row| row.holds_secrets)
+    }
+
+    /// See [`SystemTopic::holds_definitions`].
+    pub fn holds_definitions(&self, name: &str) -> bool {
+        self.may_be_known(name) && self.known(name).is_some_and(SystemTopic::holds_definitions)
+    }
+
+    /// Rules out most applications' topics without a search of the table.
+    fn may_be_known(&self, name: &str) -> bool {
+        is_reserved(name) || name == CONNECT_CONFIGS || self.0.iter().any(|it| it.0 == name)
     }
 
     /// Also counts the usual names of the topics of workers and servers outside the nodes.

@@ -228,8 +228,8 @@ impl Lifecycle {
         if !reports.is_empty() && now >= due {
             tracing::warn!(
                 "{} partitions have no leader: all their replicas had an unclean shutdown, and the \
-                 controller waits for the missing ones to elect the longest log \
-                 (unclean.recovery.timeout.ms). To elect the longest one that is online now, run \
+                 controller waits for the missing ones to elect the longest log. To elect the \
+                 longest one that is online now, which may lose acknowledged records, run \
                  kafka-leader-election --election-type unclean --all-topic-partitions",
                 reports.len()
             );

@@ -65,7 +65,12 @@ pub(crate) fn changes(broker: &Broker, since: &str, visible: VisibleName<'_>) ->
 }
 
 fn without_topics(broker: &Broker) -> TrafficReport {
+    let mut flush = Histogram::default();
+    broker.replicas.flush_times().buckets().for_each(|(micros, count)| flush.add(micros, count));
+    let dirs = broker.replicas.dirs().dirs();
     TrafficReport {
+        flush,
+        journal_bytes: Some(dirs.iter().map(|dir| dir.journal_bytes()).sum()),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         produce: histogram(broker, ApiKey::Produce, Stage::Total),
         // Only the processing time, since a fetch mostly waits for new records.

@@ -12,12 +12,12 @@
 //! The modules, each of which uses only those before it: `format` has the small text files, `dir` a
 //! log directory and the files open in it, `segment` the batches with their indexes, `log` the log
 //! operations and recovery, `compaction` the cleaner's work, [`search`] the search by key or
-//! header, `dirs` all directories of a node.
+//! header, `dirs` all directories of a node. `journal` lets the logs of a directory share a flush.
 //! A roll, retention, compaction and a refill replace the immutable list of segments under the
 //! writer's lock, through its one owner, `log::layout`.
 //!
 //! **Invariants.** Readers see whole batches only, and none above the bound they give. Nothing
-//! below the recovery point is lost by a power loss. After an I/O error a log directory is not
+//! below the synced offset is lost by a power loss. After an I/O error a log directory is not
 //! written to any more. Every offset without a record has a reason ([`Log::audit`]).
 //!
 //! Absent here: replication (what may be read, and by whom), network, settings by name, threads.
@@ -28,6 +28,7 @@ mod dirs;
 mod error;
 mod fingerprint;
 mod format;
+mod journal;
 mod log;
 mod names;
 pub mod search;
@@ -55,6 +56,7 @@ pub use format::meta_properties::MetaProperties;
 pub use format::{
     checkpoint, clean_shutdown, encryption_metadata, meta_properties, partition_metadata,
 };
+pub use journal::format as journal_format;
 pub use log::Log;
 pub use log::append::AppendInfo;
 pub use log::audit::{AuditError, OffsetSpan, Reason};
@@ -77,7 +79,7 @@ pub use names::{
 };
 pub use segment::rot::RottenBatch;
 pub use segment::txn_index;
-pub use settings::{CleanupSettings, LogSettings};
+pub use settings::{CleanupSettings, FlushPolicy, LogSettings};
 
 /// Topic of the metadata log, which the quorum opens itself.
 pub const CLUSTER_METADATA: &str = system_topics::CLUSTER_METADATA;

@@ -27,13 +27,27 @@ pub struct LogSettings {
     pub flush_messages: i64,
     /// `flush.ms`: after this time unflushed records make a flush due.
     pub flush_ms: i64,
-    /// Whether a record counts only once it is synced: `flush.messages` = 1, or
-    /// `log.flush.before.ack`.
-    pub sync_appends: bool,
+    pub flush_policy: FlushPolicy,
     /// `file.delete.delay.ms`: how long removed segments and replicas stay on the disk.
     pub file_delete_delay_ms: i64,
     /// `producer.id.expiration.ms`: producers idle for this long expire when a log is loaded.
     pub producer_id_expiration_ms: i64,
+}
+
+/// Which replicas sync a record before it is committed: `log.flush.before.ack`, or `flush.messages`
+/// = 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FlushPolicy {
+    NoReplica,
+    Leader,
+    InSyncReplicas,
+}
+
+impl FlushPolicy {
+    /// Whether the high watermark waits for the leader's disk.
+    pub fn includes_leader(self) -> bool {
+        self != Self::NoReplica
+    }
 }
 
 impl Default for LogSettings {
@@ -50,7 +64,7 @@ impl Default for LogSettings {
             encryption_key: None,
             flush_messages: i64::MAX,
             flush_ms: i64::MAX,
-            sync_appends: false,
+            flush_policy: FlushPolicy::NoReplica,
             file_delete_delay_ms: 60_000,
             producer_id_expiration_ms: 24 * 60 * 60 * 1000,
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use client_core::{Sasl, Security};
 use config::endpoint::{self, Endpoint};
-use config::{NodeKeys, ServerConfig, StaticConfig, Value};
+use config::{FlushBeforeAck, NodeKeys, ServerConfig, StaticConfig, Value};
 use env::Env;
 use log::LogDirsOptions;
 use metadata::{ClientQuotasImage, Image, ResourceType};
@@ -22,6 +22,7 @@ use replication::{
     ThrottleSettings, TopicSettings, TopicSettingsOf, UpkeepIntervals,
 };
 use security::quota::{QuotaWindow, connection_rates};
+use system_topics::Names;
 use web::RotatingPassword;
 use wire::Uuid;
 use wire::topic_change::TopicMark;
@@ -508,15 +509,22 @@ pub(crate) fn scrubber(config: &ServerConfig) -> f64 {
 /// Tells the settings of topics: what the image says of them over what the broker says. Topics
 /// without settings of their own share one object, since there may be tens of thousands.
 pub(crate) fn topic_settings(config: Arc<ArcSwap<ServerConfig>>) -> Arc<TopicSettingsOf> {
+    // These settings need a restart.
+    let statics = config.load_full();
+    let names = Names::of(|setting| statics.static_config().get(setting));
     let of_defaults: Mutex<Option<(Arc<ServerConfig>, Arc<TopicSettings>)>> = Mutex::default();
     Arc::new(move |image: &Image, topic: &str| {
         let config = config.load_full();
         let overrides = image.configs.of(ResourceType::Topic, topic);
         let mark = image.topics.id(topic).map(|id| image.topic_mark(id)).unwrap_or_default();
-        if overrides.is_some() || topic == tier::METADATA_TOPIC || mark != TopicMark::default() {
+        let holds_definitions = names.holds_definitions(topic);
+        let is_special = holds_definitions || topic == tier::METADATA_TOPIC;
+        if overrides.is_some() || is_special || mark != TopicMark::default() {
             let overrides = overrides.into_iter().flat_map(|map| map.iter());
             let overrides = overrides.map(|(name, value)| (&**name, &**value));
-            return Arc::new(settings_of(&config, topic, overrides).with_mark(mark));
+            return Arc::new(
+                settings_of(&config, topic, holds_definitions, overrides).with_mark(mark),
+            );
         }
         let mut shared = of_defaults.lock();
         if let Some((of, settings)) = shared.as_ref()
@@ -524,7 +532,7 @@ pub(crate) fn topic_settings(config: Arc<ArcSwap<ServerConfig>>) -> Arc<TopicSet
         {
             return Arc::clone(settings);
         }
-        let settings = settings_of(&config, topic, std::iter::empty());
+        let settings = settings_of(&config, topic, false, std::iter::empty());
         *shared = Some((config, Arc::clone(&settings)));
         settings
     })
@@ -533,15 +541,20 @@ pub(crate) fn topic_settings(config: Arc<ArcSwap<ServerConfig>>) -> Arc<TopicSet
 fn settings_of<'a>(
     config: &ServerConfig,
     topic: &str,
+    holds_definitions: bool,
     overrides: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Arc<TopicSettings> {
     let log_manager = &config.log_manager;
     let describes_tier = topic == tier::METADATA_TOPIC && config.remote_log.is_enabled();
     let broker = BrokerDefaults {
         producer_id_expiration_ms: i64::from(log_manager.producer_id_expiration_ms),
-        // Local segments are deleted once their copy is recorded, so a power loss must not undo
-        // that record.
-        flush_before_ack: log_manager.flush_before_ack || describes_tier,
+        // A power loss must not undo what others rely on: a schema's ID, or the record of an upload,
+        // after which the local segment is deleted.
+        flush_before_ack: if holds_definitions || describes_tier {
+            FlushBeforeAck::InSyncReplicas
+        } else {
+            log_manager.flush_before_ack
+        },
     };
     let (mut log_config, unusable) = config.topic_defaults.log_config_of_stored(overrides);
     log_config.remote_storage_enable &= crate::tiered::may_be_tiered(topic);

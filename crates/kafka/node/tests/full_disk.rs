@@ -27,7 +27,8 @@ async fn fill(cluster: &Cluster, from: usize) -> Vec<String> {
 fn clients_are_refused_before_the_disk_is_full_and_taken_again_when_there_is_room() {
     for seed in 0..5 {
         on_a_node(seed, async |broker, user| {
-            broker.disk().set_capacity(1 << 20);
+            let journal_bytes = 128 << 10;
+            broker.disk().set_capacity((1 << 20) + journal_bytes);
             let _node = start(&broker.start()).await;
             let cluster = client(&user.start());
             create_topic(&cluster, "9223372036854775807").await;

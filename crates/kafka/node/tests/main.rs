@@ -4,6 +4,7 @@ mod access;
 mod alter_configs;
 mod answers;
 mod api_versions;
+mod blackouts;
 mod brokers;
 mod cleanup;
 mod client;

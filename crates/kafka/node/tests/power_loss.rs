@@ -8,6 +8,8 @@ use env::{DiskFault, DiskOperation};
 
 use crate::support::*;
 
+const NO_FLUSH: &[(&str, &str)] = &[("log.flush.before.ack", "false")];
+
 #[test]
 fn what_was_flushed_survives_the_loss_of_power() {
     for seed in 0..20 {
@@ -38,7 +40,7 @@ fn without_a_flush_a_prefix_survives_and_the_node_goes_on() {
     let losses = std::cell::Cell::new(0);
     for seed in 0..40 {
         on_a_node(seed, async |broker, user| {
-            let _node = start(&broker.start()).await;
+            let _node = start_with(&broker.start(), NO_FLUSH).await;
             let cluster = client(&user.start());
             create_topic(&cluster, "9223372036854775807").await;
             let mut sent = Vec::new();
@@ -60,6 +62,60 @@ fn without_a_flush_a_prefix_survives_and_the_node_goes_on() {
         });
     }
     assert!(losses.get() > 0, "no seed lost anything: the power loss is none");
+}
+
+#[test]
+fn the_offsets_of_lost_records_are_reported_and_not_used_again() {
+    let losses = std::cell::Cell::new(0);
+    for seed in 0..10 {
+        on_a_node(seed, async |broker, user| {
+            let _node = start_with(&broker.start(), NO_FLUSH).await;
+            let cluster = client(&user.start());
+            create_topic(&cluster, "9223372036854775807").await;
+            // The flush of the new log is over.
+            tokio::time::sleep(Duration::from_secs(6)).await;
+            for i in 0..30 {
+                produce(&cluster, &format!("value {i}")).await;
+            }
+            // The high watermark is checkpointed.
+            tokio::time::sleep(Duration::from_secs(6)).await;
+            broker.power_loss();
+
+            let node = start_with(&broker.start(), NO_FLUSH).await;
+            let cluster = client(&user.start());
+            let next = produce(&cluster, "more").await;
+            let lost = node.broker_and_cleaner().expect("a broker").0.replicas().lost_ends();
+            let lost = Vec::from_iter(lost.into_iter().map(|it| it.offsets));
+            let values_from = async |offset| match fetch_at(&cluster, offset).await.records {
+                Some(wire::Records::Bytes(bytes)) => decode(&bytes),
+                other => panic!("{other:?}"),
+            };
+            let kept = values_from(0).await.iter().filter(|it| *it != "more").count() as i64;
+            assert_eq!(lost, Vec::from_iter((kept < 30).then_some(kept..30)), "seed {seed}");
+            assert!(next >= 30, "seed {seed}: offset {next} is used twice");
+            // A group that had read everything gets the new record.
+            assert_eq!(values_from(30).await, ["more"], "seed {seed}");
+            losses.set(losses.get() + lost.len());
+        });
+    }
+    assert!(losses.get() > 0, "no seed lost anything");
+}
+
+#[test]
+fn a_definition_is_flushed_even_if_other_records_are_not() {
+    for seed in 0..10 {
+        on_a_node(seed, async |broker, user| {
+            let settings = [NO_FLUSH[0], ("connect.config.storage.topic", "t")];
+            let _node = start_with(&broker.start(), &settings).await;
+            let cluster = client(&user.start());
+            create_with(&cluster, TOPIC, 1, 1, &[]).await;
+            produce(&cluster, "connector").await;
+            broker.power_loss();
+
+            let _node = start_with(&broker.start(), &settings).await;
+            assert_eq!(read_all(&client(&user.start())).await, ["connector"], "seed {seed}");
+        });
+    }
 }
 
 #[test]
@@ -134,17 +190,20 @@ fn a_node_ends_when_all_its_directories_or_its_metadata_log_failed() {
 }
 
 /// Kafka-storage §3.6: with `flush.messages` = 1 an acknowledgement, whatever the acks, says that
-/// the record is on the disk; `log.flush.before.ack` says so of acks=all.
+/// the record is on the disk. By default it says so too, since a single node is the whole ISR.
 #[test]
 fn what_is_acknowledged_after_a_sync_survives_the_loss_of_power() {
     const NEVER: &str = "9223372036854775807";
-    for (flush_messages, before_ack, acks) in
-        [("1", "false", 1), ("1", "false", -1), (NEVER, "true", -1)]
-    {
+    for (flush_messages, settings, acks) in [
+        ("1", NO_FLUSH, 1),
+        ("1", NO_FLUSH, -1),
+        (NEVER, &[("log.flush.before.ack", "true")], -1),
+        (NEVER, &[], -1),
+        (NEVER, &[], 1),
+    ] {
         for seed in 0..15 {
             on_a_node(seed, async |broker, user| {
-                let settings = [("log.flush.before.ack", before_ack)];
-                let _node = start_with(&broker.start(), &settings).await;
+                let _node = start_with(&broker.start(), settings).await;
                 let cluster = client(&user.start());
                 create_topic(&cluster, flush_messages).await;
                 let mut sent = Vec::new();
@@ -156,7 +215,7 @@ fn what_is_acknowledged_after_a_sync_survives_the_loss_of_power() {
                 assert_eq!(read_all(&cluster).await, sent, "seed {seed}");
                 broker.power_loss();
 
-                let _node = start_with(&broker.start(), &settings).await;
+                let _node = start_with(&broker.start(), settings).await;
                 let cluster = client(&user.start());
                 assert_eq!(read_all(&cluster).await, sent, "seed {seed}");
             });
@@ -167,7 +226,7 @@ fn what_is_acknowledged_after_a_sync_survives_the_loss_of_power() {
 #[test]
 fn flush_ms_brings_records_onto_the_disk_in_time() {
     on_a_node(1, async |broker, user| {
-        let settings = [("log.flush.interval.ms", "500")];
+        let settings = [("log.flush.interval.ms", "500"), NO_FLUSH[0]];
         let _node = start_with(&broker.start(), &settings).await;
         let env = user.start();
         let cluster = client(&env);
@@ -189,7 +248,7 @@ fn a_record_whose_sync_fails_is_not_acknowledged() {
         let cluster = client(&user.start());
         create_topic(&cluster, "1").await;
         produce(&cluster, "good").await;
-        broker.disk().inject(DiskFault::io(DiskOperation::Sync).on("t-0"));
+        broker.disk().inject(DiskFault::io(DiskOperation::Sync).on(".ottla_journal"));
         let storage_error = 56;
         assert_eq!(try_produce(&cluster, "bad", -1).await.0, storage_error);
         assert_eq!(try_produce(&cluster, "worse", 1).await.0, storage_error);

@@ -19,7 +19,7 @@ use crate::flush::Flusher;
 use crate::isolation::Isolation;
 use crate::isr_changes::{IsrChanges, Proposed};
 use crate::mirror_cuts::MirrorCuts;
-use crate::partition::{Following, Partition};
+use crate::partition::{Following, LostEnds, Partition};
 use crate::producer_expiry::ProducerLimit;
 use crate::refill::Refills;
 use crate::retention::ExpiryClock;
@@ -80,6 +80,7 @@ pub(crate) struct BrokerContext {
     pub(crate) mirror_cuts: MirrorCuts,
     pub(crate) table_holds: TableHolds,
     pub(crate) refills: Refills,
+    pub(crate) lost_ends: LostEnds,
     pub(crate) suspects: Suspects,
     pub(crate) read_budget: ReadBudget,
     pub(crate) trash: RecordTrash,
@@ -121,6 +122,7 @@ impl BrokerContext {
             table_holds: TableHolds::default(),
             expiry_clock: OnceLock::new(),
             refills: Refills::default(),
+            lost_ends: LostEnds::default(),
             suspects: Suspects::default(),
             read_budget: ReadBudget::default(),
             trash: RecordTrash::default(),

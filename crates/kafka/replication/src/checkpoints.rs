@@ -176,10 +176,14 @@ fn each_offset(
     let copy = partition.future.lock();
     let state = partition.lock();
     let high_watermark = state.replica.high_watermark();
+    // Until the replica leads or has caught up, the next start must find a lost end too.
+    let committed = state.checkpointed_end.as_deref().copied();
     let copy = copy.as_ref().map(|copy| &copy.log);
     for log in std::iter::once(&state.log).chain(copy) {
         let offset = match checkpoint {
-            OffsetCheckpoint::HighWatermark => Some(high_watermark.min(log.log_end_offset())),
+            OffsetCheckpoint::HighWatermark => {
+                committed.or_else(|| Some(high_watermark.min(log.log_end_offset())))
+            }
             OffsetCheckpoint::RecoveryPoint => Some(log.recovery_point()),
             OffsetCheckpoint::LogStartOffset => log.log_start_offset_to_checkpoint(),
             OffsetCheckpoint::CleanerOffset => None,

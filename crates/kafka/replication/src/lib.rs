@@ -55,9 +55,9 @@ pub use isr_changes::{IsrChanges, Proposed};
 pub use metrics_view::PartitionFigures;
 pub use moves::{AlterError, Cordoned, DirectorySettings, FuturePlace};
 pub use partition::{
-    Appended, Awaited, CaughtUp, Changes, ListAsk, Listed, OffsetSpec, Parked, Partition, ReadAsk,
-    ReadOutcome, RemoteState, RemoteSync, ReplicaFetch, Subscription, TrafficCounts, TrafficSums,
-    TransactionalBatch, Visibility,
+    Appended, Awaited, CaughtUp, Changes, ListAsk, Listed, LostEnd, OffsetSpec, Parked, Partition,
+    ReadAsk, ReadOutcome, RemoteState, RemoteSync, ReplicaFetch, Subscription, TrafficCounts,
+    TrafficSums, TransactionalBatch, Visibility,
 };
 pub use replicas::{
     DirectorySettingsOf, KeyFigures, Replicas, ReplicasOptions, Staged, TopicReplicas,

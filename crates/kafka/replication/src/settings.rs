@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use config::{CompressionType, LogConfig, ThrottledReplicas};
-use log::{CleanupSettings, LogSettings};
+use config::{CompressionType, FlushBeforeAck, LogConfig, ThrottledReplicas};
+use log::{CleanupSettings, FlushPolicy, LogSettings};
 use records::{Codec, Compression, ProduceRules, TimestampType};
 use tier::retention::Limits;
 use wire::extension::LINK_FENCED;
@@ -60,8 +60,8 @@ pub struct TieredSettings {
 pub struct BrokerDefaults {
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration_ms: i64,
-    /// `log.flush.before.ack`: acks=all waits for the disk.
-    pub flush_before_ack: bool,
+    /// `log.flush.before.ack`.
+    pub flush_before_ack: FlushBeforeAck,
 }
 
 impl TopicSettings {
@@ -170,7 +170,12 @@ fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {
         index_interval_bytes: u32::try_from(config.index_interval_bytes).unwrap_or(0),
         flush_messages: config.flush_messages,
         flush_ms: config.flush_ms,
-        sync_appends: config.flush_messages <= 1 || broker.flush_before_ack,
+        flush_policy: match broker.flush_before_ack {
+            _ if config.flush_messages <= 1 => FlushPolicy::InSyncReplicas,
+            FlushBeforeAck::NoReplica => FlushPolicy::NoReplica,
+            FlushBeforeAck::Leader => FlushPolicy::Leader,
+            FlushBeforeAck::InSyncReplicas => FlushPolicy::InSyncReplicas,
+        },
         file_delete_delay_ms: config.file_delete_delay_ms,
         producer_id_expiration_ms: broker.producer_id_expiration_ms,
         compact: config.cleanup_policy.compact,

@@ -56,8 +56,10 @@ impl World {
         let dirs = LogDirs::open(&env, options).unwrap();
         let config = ServerConfig::new(StaticConfig::without_file("/a")).unwrap();
         let config = config.topic_defaults.log_config([("flush.ms", "1000")]).unwrap();
-        let broker =
-            BrokerDefaults { producer_id_expiration_ms: 86_400_000, flush_before_ack: false };
+        let broker = BrokerDefaults {
+            producer_id_expiration_ms: 86_400_000,
+            flush_before_ack: config::FlushBeforeAck::NoReplica,
+        };
         let settings = Arc::new(TopicSettings::new(&config, broker));
         let name = TopicPartition::new("t", 0);
         let log = dirs.create(&dirs.dirs()[0], &name, TOPIC_ID, settings.log.clone()).unwrap();

@@ -100,12 +100,16 @@ impl Replicas {
         }
     }
 
-    /// Removes deleted files once `file.delete.delay.ms` has passed.
+    /// Removes deleted files once `file.delete.delay.ms` has passed, and their records from the journal.
     async fn remove_deleted(self: &Arc<Self>) {
         let now_ms = self.env().clock().wall_ms();
-        if self.dirs().dirs().iter().any(|dir| dir.has_deleted(now_ms)) {
+        let is_due = |dir: &log::LogDir| dir.has_deleted(now_ms) || dir.is_journal_wipe_due(now_ms);
+        if self.dirs().dirs().iter().any(is_due) {
             self.in_background(move |replicas| {
-                replicas.dirs().dirs().iter().for_each(|dir| dir.remove_deleted(now_ms));
+                for dir in replicas.dirs().dirs() {
+                    dir.remove_deleted(now_ms);
+                    dir.wipe_journal_if_due(now_ms);
+                }
             })
             .await;
         }

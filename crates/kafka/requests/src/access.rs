@@ -68,12 +68,8 @@ struct SecretTopics {
 
 impl SecretTopics {
     fn new(config: &ServerConfig) -> Self {
-        let (mut names, settings) = (Names::default(), config.static_config());
-        for setting in system_topics::all().filter_map(|row| row.setting) {
-            if let Some(value) = settings.get(setting) {
-                names.add(setting, value);
-            }
-        }
+        let settings = config.static_config();
+        let names = Names::of(|setting| settings.get(setting));
         let is_protected = settings.get(PROTECT_SECRETS).is_some_and(is_true);
         Self { names, node: config.node.node_id.to_string(), is_protected }
     }

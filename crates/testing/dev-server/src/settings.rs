@@ -26,6 +26,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("metrics.listeners", ""),
     // Test suites clean up by deleting every topic that they list.
     ("deletion.protection.services.enable", "false"),
+    // The data is deleted at the end.
+    ("log.flush.before.ack", "false"),
     ("log.dirs.min.free.bytes", "16777216"),
     ("replica.fetch.backoff.ms", "50"),
     ("broker.heartbeat.interval.ms", "500"),

@@ -52,7 +52,8 @@ pub struct TopicPlan {
     /// The number of partitions at the start.
     pub partitions: i32,
     pub cleanup: Cleanup,
-    /// True with `flush.messages=1`: then even a power loss must not remove acknowledged records.
+    /// True unless `log.flush.before.ack` is `false` and the topic lacks `flush.messages=1`. Then even a
+    /// power loss must not remove acknowledged records.
     pub flushed: bool,
     /// True if transactions write to the topic. Their markers also use offsets.
     pub transactions: bool,
@@ -196,14 +197,17 @@ impl Plan {
         );
         let mut faults = faults::draw(&random.fork(), faults_for, dirs, clients.len());
         let mut server = server(&random.fork());
-        match transactions {
-            None => {}
-            // The decisions of the transaction coordinator and their markers are on the disk before
-            // they count.
-            Some(Transactions::Flushed) => {
-                server.push(("log.flush.interval.messages", "1".to_owned()));
-            }
-            Some(Transactions::NotFlushed) => faults::replace_power_losses(&mut faults),
+        let is_default = match transactions {
+            None => seed % 3 != 2,
+            Some(transactions) => transactions == Transactions::Flushed,
+        };
+        if is_default {
+            topics.iter_mut().for_each(|topic| topic.flushed = true);
+        } else {
+            server.push((FLUSH_BEFORE_ACK, "false".to_owned()));
+        }
+        if transactions == Some(Transactions::NotFlushed) {
+            faults::replace_power_losses(&mut faults);
         }
         let disk_ms = one_of(&random, &[0, 2, 20, 60]);
         let node_faults = Vec::new();
@@ -225,6 +229,11 @@ impl Plan {
         }
     }
 
+    /// Whether a power loss keeps all that was committed, also in the coordinators' topics.
+    pub(crate) fn is_durable(&self) -> bool {
+        self.server.iter().all(|(name, _)| *name != FLUSH_BEFORE_ACK)
+    }
+
     /// Whether several nodes run.
     pub fn is_cluster(&self) -> bool {
         !self.node_faults.is_empty()
@@ -235,6 +244,9 @@ impl Plan {
         self.topics.iter().find(|topic| topic.name == name)
     }
 }
+
+/// A plan sets this only to turn the flush off.
+const FLUSH_BEFORE_ACK: &str = "log.flush.before.ack";
 
 /// Returns one of `choices` at random.
 pub(crate) fn one_of<T: Copy>(random: &Random, choices: &[T]) -> T {
@@ -258,13 +270,7 @@ fn transactions(random: &Random, topics: &mut [TopicPlan]) -> Option<Transaction
         return None;
     }
     let flushed = random.chance(1, 2);
-    for topic in topics {
-        topic.transactions = true;
-        if flushed {
-            topic.flushed = true;
-            topic.settings.retain(|(name, _)| *name != "flush.messages");
-        }
-    }
+    topics.iter_mut().for_each(|topic| topic.transactions = true);
     Some(if flushed { Transactions::Flushed } else { Transactions::NotFlushed })
 }
 

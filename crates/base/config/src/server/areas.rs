@@ -136,8 +136,7 @@ typed! {
         cordoned_log_dirs: Vec<String> = "cordoned.log.dirs",
         /// -1: a share of the disk.
         dirs_min_free_bytes: i64 = "log.dirs.min.free.bytes",
-        /// acks=all waits for the disk.
-        flush_before_ack: bool = "log.flush.before.ack",
+        flush_before_ack: FlushBeforeAck = "log.flush.before.ack",
         flush_offset_checkpoint_interval_ms: i32 = "log.flush.offset.checkpoint.interval.ms",
         flush_scheduler_interval_ms: i64 = "log.flush.scheduler.interval.ms",
         flush_start_offset_checkpoint_interval_ms: i32 =
@@ -461,5 +460,28 @@ impl Typed for Vec<HostPort> {
     fn take(value: Option<&Value>) -> Option<Self> {
         let items: Vec<String> = Typed::take(value)?;
         parse_bootstrap_servers(&items).ok()
+    }
+}
+
+/// `log.flush.before.ack`: which replicas have a record on their disks when it is committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FlushBeforeAck {
+    /// `false`.
+    NoReplica,
+    Leader,
+    /// `true`.
+    InSyncReplicas,
+}
+
+impl Typed for FlushBeforeAck {
+    const KIND: Kind = Kind::String;
+
+    fn take(value: Option<&Value>) -> Option<Self> {
+        match String::take(value)?.to_ascii_lowercase().as_str() {
+            "false" => Some(Self::NoReplica),
+            "leader" => Some(Self::Leader),
+            "true" => Some(Self::InSyncReplicas),
+            _ => None,
+        }
     }
 }

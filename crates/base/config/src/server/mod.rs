@@ -15,10 +15,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use areas::{
-    ConnectionOverrides, FetchConfig, GroupCoordinatorConfig, LogManagerConfig, MetadataLogConfig,
-    MetricsConfig, MigrationPolicy, NetworkConfig, NodeConfig, ProductsConfig, QuorumConfig,
-    QuotaConfig, RemoteLogConfig, ReplicationConfig, Roles, ShareConfig, ThrottleConfig,
-    TransactionConfig,
+    ConnectionOverrides, FetchConfig, FlushBeforeAck, GroupCoordinatorConfig, LogManagerConfig,
+    MetadataLogConfig, MetricsConfig, MigrationPolicy, NetworkConfig, NodeConfig, ProductsConfig,
+    QuorumConfig, QuotaConfig, RemoteLogConfig, ReplicationConfig, Roles, ShareConfig,
+    ThrottleConfig, TransactionConfig,
 };
 pub use listeners::{ListenerLimits, Listeners, parse_protocol_map};
 

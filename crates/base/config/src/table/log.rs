@@ -107,11 +107,17 @@ pub(super) const ROWS: &[Setting] = &[
          retriable error, while fetches, offset commits and deletions continue. Followers stop at \
          half of it. -1: 5% of the disk, at most 1 GiB.",
     ),
-    boolean("log.flush.before.ack", false).cluster_wide().own().works().doc(
-        "Fsync on the leader and its in-sync followers before a record is committed: acks=all \
-         waits for an fsync shared by all appends to the partition, and consumers see only flushed \
-         records. `flush.messages=1` does this per topic, and also makes acks=1 wait for the leader.",
-    ),
+    string("log.flush.before.ack", "leader")
+        .valid(Valid::OneOfAnyCase(&["leader", "true", "false"]))
+        .cluster_wide()
+        .own()
+        .works()
+        .doc(
+            "Which replicas flush a record before it is committed, so that acks=all is answered and \
+             consumers get it. `leader`: it survives a power loss of all nodes. `true`: every \
+             in-sync replica, so it also survives a lost disk at the same time. `false`: none, as \
+             in Apache Kafka. `flush.messages=1` is `true` for one topic.",
+        ),
     long("log.flush.interval.messages", i64::MAX).at_least(1).high().cluster_wide().works().doc(
         "Default of `flush.messages`: flush a log to disk after this \
          many records.",

@@ -116,6 +116,7 @@ pub(super) const ROWS: &[Setting] = &[
         .doc("Interval between checks for leaderless partitions that allow unclean election."),
     long("unclean.recovery.timeout.ms", 60_000).at_least(0).own().works().doc(
         "How long the controller waits for all replicas of a partition that has no in-sync or \
-         eligible replica, before it elects the longest log among those that are online.",
+         eligible replica, before it elects the longest log among those that are online. Unless \
+         this is set, it waits on while a missing replica may have the only copy of a flushed record.",
     ),
 ];

@@ -21,6 +21,8 @@ metrics! {
     /// Time to flush a log to disk.
     FLUSH_TIME: Summary "kafka_log_logflushstats_logflushrateandtimems" in "ms" []
         as "kafka.log:type=LogFlushStats,name=LogFlushRateAndTimeMs" "Count";
+    /// The size of the journal's files.
+    JOURNAL_BYTES: Gauge "ottla_log_journal_bytes" in "bytes" ["logDirectory"];
     /// Time to load all logs at startup.
     LOAD_TIME: Gauge "ottla_log_load_seconds" in "s" [];
     /// Logs loaded at startup.

@@ -190,6 +190,9 @@ fn append(
     // Dropping the last slice frees the frame, so the next request reuses cache-warm memory.
     response.responses.iter_mut().for_each(|topic| topic.name = topic.name.detach());
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
+    let times =
+        waiting.iter().map(|it| it.replica.time_to_acknowledge(it.appended.awaits, timeout));
+    let timeout = times.min().unwrap_or(timeout);
     Handled::Waits(Unacknowledged { waiting, timeout, response })
 }
 

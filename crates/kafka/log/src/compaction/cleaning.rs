@@ -103,6 +103,7 @@ pub struct CleaningSummary {
 pub struct Cleaning {
     pub(super) home: Arc<Home>,
     pub(super) topic_partition: TopicPartition,
+    topic_id: Option<wire::Uuid>,
     pub(super) truncations: u64,
     /// The segments of the log when the cleaning began, with the active one last.
     segments: Arc<[Arc<Segment>]>,
@@ -172,7 +173,8 @@ impl Cleaning {
         Some(Self {
             home: log.home().clone(),
             topic_partition: log.topic_partition.clone(),
-            truncations: log.home().written().truncations,
+            topic_id: log.topic_id,
+            truncations: log.home().truncations(),
             phase: Phase::Mapping {
                 segment: after.saturating_sub(1),
                 position: u32::MAX,
@@ -196,7 +198,7 @@ impl Cleaning {
     /// The cleaning cannot continue; `step` must not be called again.
     pub fn step(&mut self) -> Result<Step, CleanError> {
         self.home.check_open()?;
-        if self.truncations != self.home.written().truncations {
+        if self.truncations != self.home.truncations() {
             return Err(CleanError::Aborted);
         }
         match &self.phase {
@@ -324,7 +326,15 @@ impl Cleaning {
             self.summary.bytes_before += sources.iter().map(|s| u64::from(s.size())).sum::<u64>();
             self.summary.bytes_after += current.output.size();
             let cleaned = current.output.finish(modified)?;
-            return Ok(Step::Replace(Replacement::new(cleaned, sources, self.truncations)));
+            // Here and not in the swap, which holds the partition's lock.
+            let last = sources.last().map_or(i64::MIN, |segment| segment.base_offset);
+            let replacement = Replacement::new(cleaned, sources, self.truncations);
+            self.home.leave_journal(
+                self.topic_id,
+                self.topic_partition.partition,
+                i64::MIN..=last,
+            )?;
+            return Ok(Step::Replace(replacement));
         }
         let worked = self.copy_chunk(&mut current);
         if let Phase::Copying { copy, .. } = &mut self.phase {

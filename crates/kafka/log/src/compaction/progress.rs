@@ -11,8 +11,8 @@ impl Cleaning {
     /// Records the completed cleaning in the log, unless the log was replaced or truncated since.
     /// Returns whether it was recorded.
     pub fn finish(&self, log: &mut Log, end_offset: i64) -> bool {
-        let counts = Arc::ptr_eq(log.home(), &self.home)
-            && self.truncations == log.home().written().truncations;
+        let counts =
+            Arc::ptr_eq(log.home(), &self.home) && self.truncations == log.home().truncations();
         if counts {
             log.cleaned_up_to = CleanedUpTo::offset(end_offset);
         }

@@ -37,7 +37,7 @@ impl Replacement {
         log.home().check_open()?;
         let segments = log.shared.segments.load_full();
         let Some(range) = find(&segments, &self.sources) else { return Ok(false) };
-        if self.truncations != log.home().written().truncations {
+        if self.truncations != log.home().truncations() {
             return Ok(false);
         }
         let cleaned = self.cleaned.clone();

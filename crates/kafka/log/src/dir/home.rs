@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use arc_swap::ArcSwapOption;
 use encryption::{DataKey, FileCipher, HEADER_BYTES, Undecryptable};
@@ -16,39 +16,52 @@ use crate::{Error, SegmentFile};
 #[derive(Debug)]
 pub(crate) struct Home {
     pub(crate) dir: LogDir,
-    name: Mutex<Box<str>>,
+    pub(crate) location: Arc<Location>,
     closed: AtomicBool,
     /// Whether the log directory counts this replica.
     counted: AtomicBool,
     written: Mutex<Written>,
+    /// How often the log was truncated. Changed under the lock of `written`.
+    truncations: AtomicU64,
+    journal_generation: AtomicU32,
     /// The data key of an encrypted log, as its file has it. Set before any segment is opened.
     pub(crate) key: ArcSwapOption<DataKey>,
+}
+
+/// What the journal keeps of a log, also after that is dropped.
+#[derive(Debug)]
+pub(crate) struct Location {
+    /// The name of the replica directory.
+    pub(crate) name: Mutex<Box<str>>,
+    /// Whether the log was flushed and closed, so that its entries need no checkpoint.
+    pub(crate) is_flushed: AtomicBool,
 }
 
 /// The write state of the files that a flush replaces whole. Its lock serializes concurrent flushes
 /// with each other and with truncations.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
-    /// How often the log was truncated.
-    pub(crate) truncations: u64,
     /// The sequence number of the last leader epoch checkpoint written.
     pub(crate) epochs: u64,
 }
 
 impl Home {
     pub(crate) fn new(dir: LogDir, name: impl Into<Box<str>>) -> Self {
+        let location = Location { name: Mutex::new(name.into()), is_flushed: false.into() };
         Self {
             dir,
-            name: Mutex::new(name.into()),
+            location: Arc::new(location),
             closed: AtomicBool::new(false),
             counted: AtomicBool::new(false),
             written: Mutex::default(),
+            truncations: AtomicU64::new(0),
+            journal_generation: AtomicU32::new(0),
             key: ArcSwapOption::empty(),
         }
     }
 
     pub(crate) fn path(&self) -> PathBuf {
-        let name = self.name.lock();
+        let name = self.location.name.lock();
         self.dir.path().join(&**name)
     }
 
@@ -78,9 +91,29 @@ impl Home {
         self.written.lock()
     }
 
+    /// Does not wait for a flush that writes files.
+    pub(crate) fn truncations(&self) -> u64 {
+        self.truncations.load(Ordering::Acquire)
+    }
+
+    /// Voids the jobs that began before.
+    pub(crate) fn note_truncation(&self) {
+        let _no_file_is_written = self.written();
+        self.truncations.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// The journal takes a job only in the generation in which it began.
+    pub(crate) fn journal_generation(&self) -> u32 {
+        self.journal_generation.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn end_journal_generation(&self) {
+        self.journal_generation.fetch_add(1, Ordering::AcqRel);
+    }
+
     /// Replaces a file in the directory, which is not renamed meanwhile. Blocks on disk I/O.
     pub(crate) fn write_atomically(&self, file: &str, bytes: &[u8]) -> Result<(), Error> {
-        let name = self.name.lock();
+        let name = self.location.name.lock();
         let path = self.dir.path().join(&**name).join(file);
         let written = self.dir.files().write_atomically(&path, bytes);
         drop(name);
@@ -89,7 +122,7 @@ impl Home {
 
     /// Renames the directory.
     pub(crate) fn rename(&self, to: &str) -> Result<(), Error> {
-        let mut name = self.name.lock();
+        let mut name = self.location.name.lock();
         let (from, target) = (self.dir.path().join(&**name), self.dir.path().join(to));
         self.dir.checked(&from, self.dir.files().rename(&from, &target))?;
         *name = to.into();

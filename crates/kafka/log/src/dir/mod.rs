@@ -27,6 +27,7 @@ use crate::dir::space::Room;
 use crate::dir::stalls::Writes;
 use crate::format::clean_shutdown::{self, CLEAN_SHUTDOWN_FILE};
 use crate::format::running::{self, RUNNING_FILE};
+use crate::journal::Journal;
 use crate::{Error, TopicPartition};
 
 /// A directory with its identity.
@@ -56,6 +57,7 @@ struct State {
     /// Why the directory is offline, if it is.
     offline: OnceLock<Arc<str>>,
     room: Room,
+    journal: Journal,
     trash: trash::Trash,
     writes: Writes,
     replicas: AtomicUsize,
@@ -118,6 +120,7 @@ impl LogDir {
             open_files,
             offline,
             room: Room::new(min_free_bytes, total),
+            journal: Journal::new(total),
             trash: trash::Trash::default(),
             writes: Writes::default(),
             replicas: AtomicUsize::new(0),
@@ -202,6 +205,10 @@ impl LogDir {
         &self.0.files
     }
 
+    pub(crate) fn journal(&self) -> &Journal {
+        &self.0.journal
+    }
+
     pub(crate) fn encryption(&self) -> &Encryption {
         &self.0.encryption
     }
@@ -270,7 +277,8 @@ impl LogDir {
     /// # Errors
     /// The file cannot be written; then the shutdown does not count as clean.
     pub fn mark_clean(&self, broker_epoch: i64) -> Result<(), Error> {
-        self.check_online()?;
+        // Apache Kafka, which may use the directory next, would not replay the journal.
+        self.wipe_journal()?;
         // A log that has waited for its key since a crash is yet to be recovered.
         if self.encryption().locked().values().any(|locked| !locked.is_clean) {
             return Ok(());
@@ -315,6 +323,9 @@ impl LogDir {
             let mut removals = self.0.removals.lock();
             removals.extract_if(.., |removal| removal.due_ms <= now_ms).collect()
         };
+        if !due.is_empty() {
+            self.note_removal();
+        }
         for Removal { path, .. } in due {
             if let Err(error) = remove(self.files(), &path) {
                 tracing::warn!(
@@ -327,7 +338,7 @@ impl LogDir {
 }
 
 /// Whether an error says that the disk, or a quota on it, is full.
-fn is_full(error: &io::Error) -> bool {
+pub(crate) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 

@@ -1,7 +1,7 @@
 //! Detects writes that a slow disk holds up, without reading a clock for each write.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 
 use crate::LogDir;
 use crate::dir::home::Home;
@@ -11,14 +11,21 @@ use crate::dir::home::Home;
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     current: AtomicUsize,
-    running: [AtomicU32; 2],
+    /// By generation, and then the queued syncs.
+    running: [AtomicU32; 3],
+    /// Whether a queued sync has ended since the last sample, or the first one has begun.
+    has_queue_progress: AtomicBool,
 }
+
+/// The counter of the syncs, from their request on. They queue up on a healthy disk at its full
+/// throughput, and after a crash, so they are stalled only if none of them ends.
+const QUEUED: usize = 2;
 
 /// A write that producers wait for. It runs until this is dropped.
 #[derive(Debug)]
 pub(crate) struct RunningWrite {
     home: Arc<Home>,
-    generation: usize,
+    counter: usize,
 }
 
 impl RunningWrite {
@@ -26,13 +33,25 @@ impl RunningWrite {
         let writes = &home.dir.0.writes;
         let generation = writes.current.load(Ordering::Relaxed);
         writes.running[generation].fetch_add(1, Ordering::Relaxed);
-        Self { home: Arc::clone(home), generation }
+        Self { home: Arc::clone(home), counter: generation }
+    }
+
+    pub(crate) fn begin_queued(home: &Arc<Home>) -> Self {
+        let writes = &home.dir.0.writes;
+        if writes.running[QUEUED].fetch_add(1, Ordering::Relaxed) == 0 {
+            writes.has_queue_progress.store(true, Ordering::Relaxed);
+        }
+        Self { home: Arc::clone(home), counter: QUEUED }
     }
 }
 
 impl Drop for RunningWrite {
     fn drop(&mut self) {
-        self.home.dir.0.writes.running[self.generation].fetch_sub(1, Ordering::Relaxed);
+        let writes = &self.home.dir.0.writes;
+        writes.running[self.counter].fetch_sub(1, Ordering::Relaxed);
+        if self.counter == QUEUED {
+            writes.has_queue_progress.store(true, Ordering::Relaxed);
+        }
     }
 }
 
@@ -46,6 +65,7 @@ impl LogDir {
         if !is_stalled {
             writes.current.store(older, Ordering::Relaxed);
         }
-        is_stalled
+        let has_progress = writes.has_queue_progress.swap(false, Ordering::Relaxed);
+        is_stalled || (!has_progress && writes.running[QUEUED].load(Ordering::Relaxed) > 0)
     }
 }

@@ -17,6 +17,7 @@ use crate::dirs::LogDirs;
 use crate::format::checkpoint::{LEADER_EPOCH_CHECKPOINT, encode_leader_epochs};
 use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
 use crate::format::partition_metadata::{self, PARTITION_METADATA_FILE};
+use crate::journal::ALL_SEGMENTS;
 use crate::log::recovery::Known;
 use crate::log::{Log, cleaned_up_to, load};
 use crate::segment::Segment;
@@ -226,6 +227,7 @@ impl StagedBranch {
             let id = partition_metadata::encode(topic_id);
             dir.written(&path, dir.files().write_atomically(&path, &id))?;
             log.topic_id = Some(topic_id);
+            log.leave_journal(ALL_SEGMENTS)?;
             log.set_settings(settings);
             // Without this checkpoint, recovery would mistake the gaps of compaction for lost
             // records.

@@ -27,6 +27,7 @@ use crate::dirs::stray::Stray;
 use crate::dirs::trashed_log::TrashedLog;
 use crate::format::checkpoint::OffsetCheckpoint;
 use crate::format::meta_properties::META_PROPERTIES_FILE;
+use crate::journal::{self, ALL_SEGMENTS};
 use crate::log::recovery::Known;
 use crate::log::{Log, key, load};
 use crate::{CLUSTER_METADATA, Error, LogSettings, ReplicaDirName, ReplicaKind, TopicPartition};
@@ -89,7 +90,8 @@ pub struct Loaded {
 #[derive(Debug)]
 pub struct LoadedLog {
     pub log: Log,
-    /// The checkpointed high watermark, clamped to the log; the log start offset if unknown.
+    /// The checkpointed high watermark, at least the log start offset. If it is above the log end
+    /// offset, the log has lost committed records.
     pub high_watermark: i64,
 }
 
@@ -105,7 +107,7 @@ pub struct FailedReplica {
 impl LogDirs {
     /// Locks the directories, checks that they belong to this node and to one cluster, and gives an
     /// identity to empty ones. Reads and removes the clean shutdown markers, so that a later crash
-    /// is detected.
+    /// is detected. Replays the journals.
     ///
     /// # Errors
     /// [`Error::Locked`], [`Error::Identity`], [`Error::NoIdentity`], or a directory that cannot be
@@ -150,7 +152,11 @@ impl LogDirs {
             let files = env.files().clone();
             let encryption =
                 Encryption::new(keyring.clone(), env.random().clone(), found.has_encrypted_logs);
-            LogDir::new(found, stop, files, open_files.clone(), options.min_free_bytes, encryption)
+            let min_free = options.min_free_bytes;
+            let dir = LogDir::new(found, stop, files, open_files.clone(), min_free, encryption);
+            // An error has taken the directory offline, and was logged.
+            _ = journal::replay::replay(&dir);
+            dir
         });
         Ok(Self {
             env: env.clone(),
@@ -443,6 +449,8 @@ impl LogDirs {
     /// # Errors
     /// Its directory cannot be renamed.
     pub fn set_aside(&self, log: &Log) -> Result<(), Error> {
+        // A replay does not look for strays.
+        log.leave_journal(ALL_SEGMENTS)?;
         self.retire(log, ReplicaKind::Stray)
     }
 
@@ -552,8 +560,10 @@ impl Found {
         let home = Arc::new(Home::new(dir.clone(), name.as_str()));
         match dir.check_online().and_then(|()| load::load(home, known.clone())) {
             Ok(log) => {
-                let high_watermark =
-                    self.high_watermark.clamp(log.log_start_offset(), log.log_end_offset());
+                let high_watermark = self.high_watermark.max(log.log_start_offset());
+                if known.is_replicated && high_watermark > log.log_end_offset() {
+                    dir.records_are_lost();
+                }
                 into.push(LoadedLog { log, high_watermark });
             }
             Err(Error::NoKey { wanted, reason, .. }) => {

@@ -62,7 +62,7 @@ impl Log {
             .log()
             .write_vectored_at(&mut slices, position.into())
             .and_then(|()| self.index(&segment, &header, position, marker));
-        Self::undo_without_space(&segment, position, written)?;
+        self.undo_without_space(&segment, position, written)?;
         self.take_in(&header, marker);
         segment.note_recent(header.base_offset(), position);
         self.publish(&segment, &incoming);
@@ -116,11 +116,13 @@ impl Log {
 
     /// Truncates the partial write that a full disk left in the file.
     fn undo_without_space(
+        &mut self,
         segment: &Arc<Segment>,
         position: u32,
         written: Result<(), Error>,
     ) -> Result<(), Error> {
         if matches!(written, Err(Error::NoSpace { .. })) {
+            self.active.has_failed_write = true;
             segment.log().set_len(position.into())?;
             // The next segment will have these offsets, so a power loss must not bring them back.
             if !segment.can_append() {
@@ -143,12 +145,12 @@ impl Log {
         self.directory_changed |= position == 0;
         self.active.reserve(&segment, position, bytes.len(), self.settings.segment_bytes)?;
         let written = segment.log().write_all_at(bytes, position.into());
-        Self::undo_without_space(&segment, position, written)?;
+        self.undo_without_space(&segment, position, written)?;
         for batch in batches(bytes) {
             let (batch, position) = (batch?, segment.size());
             let marker = marker_of(&batch)?;
             let indexed = self.index(&segment, &batch, position, marker);
-            Self::undo_without_space(&segment, position, indexed)?;
+            self.undo_without_space(&segment, position, indexed)?;
             self.take_in(&batch, marker);
             segment.note_recent(batch.base_offset(), position);
             self.publish(&segment, &Incoming::of(&batch));

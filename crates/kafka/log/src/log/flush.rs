@@ -2,6 +2,7 @@
 //! I/O runs outside it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use env::OpenOptions;
 
@@ -9,13 +10,15 @@ use crate::dir::home::Home;
 use crate::dir::stalls::RunningWrite;
 use crate::format::checkpoint::{LEADER_EPOCH_CHECKPOINT, encode_leader_epochs};
 use crate::format::partition_metadata::PARTITION_METADATA_FILE;
+use crate::journal::format::SegmentId;
+use crate::journal::{ENTRY_BYTES_MAX, Pending};
 use crate::log::aborted::{self, ABORTED_SEGMENTS_FILE};
 use crate::log::{Log, producer_snapshot};
 use crate::segment::Segment;
-use crate::{Error, LogDir, SegmentFile};
+use crate::{Error, FlushPolicy, LogDir, SegmentFile};
 
-/// A pending flush: [`run`](Self::run) it on a thread that may block, then hand it to
-/// [`Log::flushed`].
+/// A pending flush: [`run`](Self::run) it on a thread that may block, or pass it to
+/// [`LogDir::write_journal`]. Then hand it to [`Log::flushed`].
 #[derive(Debug)]
 #[must_use]
 pub struct FlushJob {
@@ -29,6 +32,11 @@ pub struct FlushJob {
     first_base_offset: i64,
     active_base_offset: i64,
     up_to: i64,
+    /// The position of `up_to` in the last of `segments`, if that was the active one.
+    end_position: Option<u32>,
+    /// Set if the journal may take the records.
+    journal_start: Option<JournalStart>,
+    pub(crate) is_journaled: bool,
     began_ms: i64,
     unflushed_bytes: u64,
     truncations: u64,
@@ -36,7 +44,15 @@ pub struct FlushJob {
     /// The reference count shows the log that this job is still in flight.
     _unended: Arc<()>,
     /// Other flushes than those that producers wait for take seconds on a healthy disk under load.
-    _awaited: Option<RunningWrite>,
+    awaited: Option<RunningWrite>,
+}
+
+/// Where the unsynced bytes of a job's only segment begin.
+#[derive(Debug, Clone, Copy)]
+struct JournalStart {
+    segment: SegmentId,
+    position: u32,
+    generation: u32,
 }
 
 /// How much of a log a flush makes durable.
@@ -57,6 +73,35 @@ impl FlushJob {
     /// The log directory of the flushed log.
     pub fn dir(&self) -> &LogDir {
         &self.home.dir
+    }
+
+    /// Whether [`LogDir::write_journal`] can take the job. It may then run beside another job of its
+    /// log.
+    pub fn fits_journal(&self) -> bool {
+        self.journal_entry().is_some()
+    }
+
+    /// Whether [`LogDir::write_journal`] has done the job.
+    pub fn is_journaled(&self) -> bool {
+        self.is_journaled
+    }
+
+    /// Whether the job is one of [`Log::sync`].
+    pub fn is_of_records(&self) -> bool {
+        self.extent == Extent::Records
+    }
+
+    /// Marks the I/O of a journal's write that producers wait for.
+    pub(crate) fn begin_write(&self) -> Option<RunningWrite> {
+        self.awaited.is_some().then(|| RunningWrite::begin(&self.home))
+    }
+
+    pub(crate) fn journal_entry(&self) -> Option<Pending<'_>> {
+        let JournalStart { segment: id, position, generation } = self.journal_start?;
+        let positions = position..self.end_position?;
+        let segment =
+            self.segments.last().filter(|_| positions.len() <= ENTRY_BYTES_MAX as usize)?;
+        Some(Pending { id, segment, positions, end_offset: self.up_to, generation })
     }
 
     /// Whether the job syncs only the log's identity and the directory entries of files without
@@ -132,9 +177,9 @@ impl FlushJob {
 
     fn write_snapshots(&self) -> Result<(), Error> {
         for (offset, snapshot) in &self.snapshots {
-            let written = self.home.written();
+            let _no_truncation = self.home.written();
             // After a truncation the snapshots may describe records that are no longer in the log.
-            if written.truncations != self.truncations {
+            if self.home.truncations() != self.truncations {
                 break;
             }
             producer_snapshot::write(&self.home, *offset, snapshot)?;
@@ -195,8 +240,32 @@ impl Log {
 
     /// Whether a follower must flush before it reports its log end offset to the leader.
     pub fn awaits_flush(&self) -> bool {
-        let is_unflushed = self.log_end_offset() > self.synced_offset();
-        (self.settings.sync_appends && is_unflushed) || self.is_flush_due()
+        let is_required = self.settings.flush_policy == FlushPolicy::InSyncReplicas;
+        (is_required && self.has_unsynced()) || self.is_flush_due()
+    }
+
+    /// Whether a power loss may remove records.
+    pub fn has_unsynced(&self) -> bool {
+        self.log_end_offset() > self.synced_offset()
+    }
+
+    /// At most this much of the active segment is not durable.
+    pub fn unsynced_active_bytes(&self) -> u32 {
+        self.shared.segments.load().active().size().saturating_sub(self.active.synced_position)
+    }
+
+    /// Whether the next job of [`sync`](Self::sync) [fits the journal](FlushJob::fits_journal). A replay
+    /// creates no file, so the names of the log and of its active segment must be durable.
+    pub fn fits_journal(&self) -> bool {
+        let are_names_durable =
+            !self.directory_changed && !self.metadata_changed && !self.is_syncing_names;
+        are_names_durable
+            && self.topic_id.is_some()
+            // The header of an encrypted segment is in no entry.
+            && self.active.synced_position > 0
+            && !self.active.has_failed_write
+            && self.synced_offset() >= self.active_segment_base_offset()
+            && self.unsynced_active_bytes() <= ENTRY_BYTES_MAX
     }
 
     /// Whether the log is empty and its directory entries may not be durable: it is new, or was
@@ -208,8 +277,7 @@ impl Log {
     /// When `flush.ms` requires a flush, in ms of the wall clock; `None` if nothing is unflushed or
     /// the setting is disabled.
     pub fn flush_deadline_ms(&self) -> Option<i64> {
-        let unflushed = self.log_end_offset() > self.synced_offset();
-        let asked = unflushed && self.settings.flush_ms != i64::MAX;
+        let asked = self.has_unsynced() && self.settings.flush_ms != i64::MAX;
         asked.then(|| self.flushed_ms.saturating_add(self.settings.flush_ms))
     }
 
@@ -223,18 +291,37 @@ impl Log {
         let all = self.shared.segments.load_full();
         let unsynced = all.starting_at(self.synced_offset()).iter();
         let segments = unsynced.filter(|segment| segment.size() > 0).cloned().collect();
-        Some(self.job(segments, up_to, now_ms, Extent::Records))
+        let topic_id = self.topic_id.filter(|_| self.fits_journal());
+        self.active.has_failed_write = false;
+        let journal_start = topic_id.map(|topic_id| JournalStart {
+            segment: SegmentId {
+                topic_id,
+                partition: self.topic_partition.partition,
+                base_offset: all.active().base_offset,
+            },
+            position: self.active.synced_position,
+            generation: self.home().journal_generation(),
+        });
+        Some(FlushJob { journal_start, ..self.job(segments, up_to, now_ms, Extent::Records) })
     }
 
     /// Extends a job of [`sync`](Self::sync) to the records that were appended since, if it syncs
     /// their file anyway. Must be called before the job runs.
     pub fn extend_sync(&self, job: &mut FlushJob) {
-        let active = self.active_segment();
-        let syncs_active = job.segments.last().is_some_and(|last| Arc::ptr_eq(last, &active));
-        let needs_more = self.directory_changed || self.metadata_changed;
-        if job.extent == Extent::Records && syncs_active && !needs_more {
+        let needs_more =
+            self.directory_changed || self.metadata_changed || self.active.has_failed_write;
+        if job.extent == Extent::Records
+            && !needs_more
+            && let Some(size) = self.size_if_active(job.segments.last())
+        {
             job.up_to = self.log_end_offset();
+            job.end_position = Some(size);
         }
+    }
+
+    fn size_if_active(&self, segment: Option<&Arc<Segment>>) -> Option<u32> {
+        let segments = self.shared.segments.load();
+        segment.filter(|it| Arc::ptr_eq(it, segments.active())).map(|it| it.size())
     }
 
     /// Returns a job that flushes the whole log; `None` if nothing is unflushed.
@@ -303,9 +390,13 @@ impl Log {
         extent: Extent,
     ) -> FlushJob {
         let jobs = Arc::clone(self.jobs.get_or_insert_default());
-        let is_awaited = extent == Extent::Records && self.settings.sync_appends;
+        let is_awaited = extent == Extent::Records && self.settings.flush_policy.includes_leader();
+        self.is_syncing_names |= self.metadata_changed || self.directory_changed;
         FlushJob {
             home: self.home().clone(),
+            end_position: self.size_if_active(segments.last()),
+            journal_start: None,
+            is_journaled: false,
             segments,
             leader_epochs: None,
             snapshots: Vec::new(),
@@ -317,10 +408,10 @@ impl Log {
             up_to,
             began_ms: now_ms,
             unflushed_bytes: self.unflushed_bytes,
-            truncations: self.home().written().truncations,
+            truncations: self.home().truncations(),
             extent,
             _unended: jobs,
-            _awaited: is_awaited.then(|| RunningWrite::begin(self.home())),
+            awaited: is_awaited.then(|| RunningWrite::begin_queued(self.home())),
         }
     }
 
@@ -336,9 +427,15 @@ impl Log {
         if !self.is_of_this_log(job) {
             return;
         }
+        self.is_syncing_names &= !job.metadata_changed && !job.directory_changed;
         // What was truncated since and written again is not what the job synced.
-        if job.truncations == self.home().written().truncations {
+        if job.truncations == self.home().truncations() {
             self.synced_offset = self.synced_offset.max(job.up_to);
+            if let Some(position) = job.end_position
+                && self.size_if_active(job.segments.last()).is_some()
+            {
+                self.active.synced_position = self.active.synced_position.max(position);
+            }
             if job.extent == Extent::Everything {
                 self.recovery_point = self.recovery_point.max(job.up_to);
                 self.unflushed_bytes -= self.unflushed_bytes.min(job.unflushed_bytes);
@@ -363,13 +460,14 @@ impl Log {
 
     /// Records a flush that failed on a full disk, so that a later one completes its work.
     pub fn flush_postponed(&mut self, job: FlushJob) {
+        self.is_syncing_names &= !job.metadata_changed && !job.directory_changed;
         self.metadata_changed |= job.metadata_changed;
         self.directory_changed |= job.directory_changed;
         self.epochs_changed |= job.leader_epochs.is_some();
         self.aborted_segments_changed |= job.aborted_segments.is_some();
         let closed = job.segments.into_iter();
         self.rolled.extend(closed.filter(|segment| segment.base_offset < job.active_base_offset));
-        if job.truncations == self.home().written().truncations {
+        if job.truncations == self.home().truncations() {
             self.snapshots.put_back(job.snapshots);
         }
     }
@@ -400,6 +498,7 @@ impl Log {
             self.flushed(&job);
         }
         self.home().close();
+        self.home().location.is_flushed.store(true, Ordering::Release);
         Ok(())
     }
 

@@ -272,7 +272,7 @@ impl Inheritance {
         end: i64,
     ) -> Result<Vec<(i64, Vec<u8>)>, Error> {
         // A running flush must not write the snapshots that it has taken along.
-        log.home().written().truncations += 1;
+        log.home().note_truncation();
         producer_snapshot::write_pending(log)?;
         producer_snapshot::write_empty_if_absent(log, self.boundary)?;
         let offsets =

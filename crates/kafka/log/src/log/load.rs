@@ -13,6 +13,7 @@ use crate::format::checkpoint::{
 };
 use crate::format::partition_metadata;
 use crate::format::partition_metadata::PARTITION_METADATA_FILE;
+use crate::journal::ALL_SEGMENTS;
 use crate::log::cleaned_up_to::CleanedUpTo;
 use crate::log::listing::{self, Listing};
 use crate::log::producer_snapshot::Snapshots;
@@ -28,6 +29,8 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     key::attach(&home, &known.settings)?;
     let listing = Listing::read(&home)?;
     let topic_id = if listing.has_metadata { read_topic_id(&home, &known)? } else { None };
+    // Recovery may truncate a log that this process has journaled, as one from the trash.
+    home.leave_journal(topic_id, known.topic_partition.partition, ALL_SEGMENTS)?;
     let listed_aborted =
         if listing.has_aborted_segments { aborted::read_list(&home)? } else { Vec::new() };
     let mut segments = open_segments(&home, &listing, &listed_aborted, &known)?;
@@ -86,6 +89,9 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     // Writes from before a crash may not be durable yet.
     log.metadata_changed = !known.clean && topic_id.is_some();
     log.doubt_directory(!whole);
+    if recovery_point == end_offset {
+        log.active.synced_position = log.active_segment().size();
+    }
     Ok(log)
 }
 

@@ -26,6 +26,7 @@ impl Log {
         if !fits {
             return Ok(false);
         }
+        self.leave_journal(segment.base_offset..=segment.base_offset)?;
         segment.patch(rotten.position, batches)?;
         segment.rot.remove(stretch);
         Ok(true)

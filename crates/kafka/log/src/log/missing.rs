@@ -164,7 +164,7 @@ impl Log {
     /// Marks the closed segments that overlap `offsets`, to be replaced by the records of `source`.
     pub fn mark_for_repair(&mut self, offsets: &Range<i64>, source: i32) {
         // This ends a running cleaning, which would merge the segments.
-        self.home().written().truncations += 1;
+        self.home().note_truncation();
         let segments = self.shared.segments.load_full();
         let spans = segments.all().windows(2).map(|pair| pair[0].base_offset..pair[1].base_offset);
         let overlapping = spans.filter(|it| it.start.max(offsets.start) < it.end.min(offsets.end));

@@ -47,6 +47,7 @@ use crate::dir::LogDir;
 use crate::dir::home::Home;
 use crate::format::partition_metadata;
 use crate::format::partition_metadata::PARTITION_METADATA_FILE;
+use crate::journal::ALL_SEGMENTS;
 use crate::log::cleaned_up_to::CleanedUpTo;
 use crate::log::layout::{CurrentSegments, Layout};
 use crate::log::producer_snapshot::Snapshots;
@@ -76,7 +77,7 @@ pub struct Log {
     pub(crate) active: Active,
     /// Everything below this offset is durable, with its indexes.
     pub(crate) recovery_point: i64,
-    /// The records below this offset are durable.
+    /// The records below this offset are durable, in their segments or in the journal.
     pub(crate) synced_offset: i64,
     /// Bytes that recovery would have to scan after a crash, roughly.
     pub(crate) unflushed_bytes: u64,
@@ -95,6 +96,8 @@ pub struct Log {
     pub(crate) metadata_changed: bool,
     /// Whether files were created since the directory was last synced.
     pub(crate) directory_changed: bool,
+    /// Whether a running job syncs what the two flags above stood for.
+    pub(crate) is_syncing_names: bool,
     /// The first offset that a segment on the disk may have after a power loss: names of removed
     /// segments come back as long as the directory was not synced.
     pub(crate) first_on_disk: i64,
@@ -156,6 +159,7 @@ impl Log {
             jobs: None,
             metadata_changed: false,
             directory_changed: false,
+            is_syncing_names: false,
             first_on_disk,
             checkpointed: 0,
             rolled: Vec::new(),
@@ -202,7 +206,8 @@ impl Log {
         self.metadata_changed = true;
         self.directory_changed = true;
         self.topic_id = Some(topic_id);
-        Ok(())
+        // The entries of a deleted replica of this partition would not fit these files.
+        self.leave_journal(ALL_SEGMENTS)
     }
 
     /// The log directory that holds this log.

@@ -47,8 +47,10 @@ impl Log {
         if offset >= old {
             return Ok(());
         }
+        // A segment from the trash may take the name of one that was journaled.
+        self.leave_journal(i64::MIN..=old)?;
         // This ends a running cleaning.
-        home.written().truncations += 1;
+        home.note_truncation();
         // The new ranges can take in one before the first segment. A loss must stay one.
         let has_loss = self.missing().any(|range| range.cause == Cause::Loss);
         let cause = if has_loss { Cause::Loss } else { Cause::Restore };

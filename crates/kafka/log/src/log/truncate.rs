@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::journal::ALL_SEGMENTS;
 use crate::log::Log;
 use crate::log::producer_snapshot;
 use crate::segment::Segment;
@@ -53,10 +54,11 @@ impl Log {
             Some(batch) => (batch.base_offset.min(offset), batch.position),
             None => (offset, size),
         };
+        self.leave_journal(last.base_offset..=i64::MAX)?;
         self.lower_checkpointed(offset)?;
         let home = self.home().clone();
         self.cleaned_up_to.lower(offset, &home.dir, &self.topic_partition)?;
-        self.home().written().truncations += 1;
+        self.home().note_truncation();
         last.unshare()?;
         let cut = self.shortened(last, offset, position)?;
         self.active = Active::new(now_ms, self.jitter_ms(cut.base_offset));
@@ -127,6 +129,7 @@ impl Log {
     /// A file cannot be written.
     pub fn truncate_fully_and_start_at(&mut self, offset: i64, now_ms: i64) -> Result<(), Error> {
         self.home().check_open()?;
+        self.leave_journal(ALL_SEGMENTS)?;
         self.prepare_recovery_point(offset)?;
         self.lower_checkpointed(offset)?;
         if self.settings.tiered && offset > self.log_start_offset() {
@@ -135,7 +138,7 @@ impl Log {
         }
         let home = self.home().clone();
         self.cleaned_up_to.lower(offset, &home.dir, &self.topic_partition)?;
-        self.home().written().truncations += 1;
+        self.home().note_truncation();
         let segments = self.shared.segments.load_full();
         self.erase_trash();
         let first = Arc::new(Segment::new(self.home().clone(), offset));

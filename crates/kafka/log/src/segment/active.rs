@@ -34,6 +34,11 @@ pub(crate) struct Active {
     pub(crate) created_ms: i64,
     /// The jitter subtracted from `segment.ms` for this segment.
     pub(crate) jitter_ms: i64,
+    /// The bytes below this position are durable. More of them may be.
+    pub(crate) synced_position: u32,
+    /// Whether a failed write may have left bytes that a power loss brings back. A replay would not
+    /// overwrite them, so the next sync must be of the file.
+    pub(crate) has_failed_write: bool,
     /// The end of the preallocated space; 0 if there is none.
     reserved: u32,
 }
@@ -47,6 +52,8 @@ impl Active {
             first_timestamp: None,
             created_ms,
             jitter_ms,
+            synced_position: 0,
+            has_failed_write: false,
             reserved: 0,
         }
     }

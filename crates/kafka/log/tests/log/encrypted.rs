@@ -13,7 +13,7 @@ use crate::support::*;
 const KEYS: &[u8] = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 const FIRST: &str = "00000000000000000000.log";
 
-fn settings(base: LogSettings) -> Arc<LogSettings> {
+pub(crate) fn settings(base: LogSettings) -> Arc<LogSettings> {
     Arc::new(LogSettings { encryption_key: Some("k".to_owned()), ..base })
 }
 
@@ -27,7 +27,7 @@ fn dirs_with(node: &Node, keys: &[u8]) -> LogDirs {
         .unwrap()
 }
 
-fn open(node: &Node, settings: &Arc<LogSettings>) -> (LogDirs, Log) {
+pub(crate) fn open(node: &Node, settings: &Arc<LogSettings>) -> (LogDirs, Log) {
     let dirs = dirs_with(node, KEYS);
     let mut loaded = node.load(&dirs, settings);
     assert!(loaded.failed.is_empty() && loaded.locked.is_empty(), "{loaded:?}");
@@ -41,7 +41,7 @@ fn open(node: &Node, settings: &Arc<LogSettings>) -> (LogDirs, Log) {
     (dirs, log)
 }
 
-fn host(world: &World) -> &SimNode {
+pub(crate) fn host(world: &World) -> &SimNode {
     let World::Sim { node } = world else { unreachable!() };
     node
 }

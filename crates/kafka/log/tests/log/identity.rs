@@ -146,7 +146,8 @@ fn checkpoints_that_cannot_be_read_count_as_empty() {
 fn kafka_storage_4_8_the_high_watermark_comes_from_its_checkpoint() {
     everywhere(|world| {
         let settings = Arc::new(small());
-        for (stored, expected) in [(3, 3), (9, 5), (0, 2)] {
+        // One above the log end shows a loss. The replica's state machine lowers it.
+        for (stored, expected) in [(3, 3), (9, 9), (0, 2)] {
             let node = world.start();
             let (dirs, mut log) = node.log(&settings);
             if log.log_end_offset() == 0 {

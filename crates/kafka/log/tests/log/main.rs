@@ -13,6 +13,8 @@ mod dirs;
 mod encrypted;
 mod identity;
 mod idle;
+mod journal;
+mod journal_model;
 mod jumps;
 mod missing;
 mod model;

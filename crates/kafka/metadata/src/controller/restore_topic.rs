@@ -130,13 +130,7 @@ impl Controller {
     }
 
     pub(super) fn system_topic_names(&self) -> system_topics::Names {
-        let mut names = system_topics::Names::default();
-        for setting in system_topics::all().filter_map(|row| row.setting) {
-            if let Some(value) = self.settings.server.static_config().get(setting) {
-                names.add(setting, value);
-            }
-        }
-        names
+        system_topics::Names::of(|setting| self.settings.server.static_config().get(setting))
     }
 
     /// Every broker reports partition 0, which shows that its group coordinator knows of the restore.

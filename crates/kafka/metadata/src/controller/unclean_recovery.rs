@@ -7,14 +7,17 @@
 
 use std::collections::BTreeMap;
 
+use config::{FlushBeforeAck, Value};
 use wire::Uuid;
 use wire::stored::metadata::MetadataRecord;
 
 use super::leadership::BrokerChange;
 use super::partition_change::Election;
 use super::{Controller, Millis};
-use crate::image::{BrokerRegistration, Partition, Topic, TrashedTopic};
+use crate::image::{BrokerRegistration, Partition, ResourceType, Topic, TrashedTopic};
 use crate::{CopyReport, LogEnd, LogReport};
+
+const FLUSH_BEFORE_ACK: &str = "log.flush.before.ack";
 
 /// The last reports of each broker, in memory only; `None` for a broker that does not report.
 #[derive(Clone, Debug, Default)]
@@ -135,10 +138,34 @@ impl Controller {
         }
         let since = partition.replicas.iter().filter_map(|id| Some(report(*id)?.since)).min();
         let timeout = self.settings.unclean_recovery_timeout_ms();
-        // An acknowledged record was on min.insync.replicas logs, so it was on one of these.
-        let compared = partition.replicas.iter().filter(|id| is_not_longer(id)).count();
-        let are_enough = compared + self.effective_min_isr(&topic.name) > partition.replicas.len()
-            || partition.last_known_elr.iter().any(is_not_longer);
+        let mut last_leaders = partition.last_known_elr.iter().filter(|id| is_not_longer(id));
+        let are_enough = if self.waits_for_flushed_records(&topic.name) {
+            // A leader may have lost power before its first flush, or was down when it was elected.
+            // One whose disk has a record of the last leadership has flushed all that was committed.
+            let has_flushed = |it: Reported| it.end.epoch + 1 == partition.leader_epoch;
+            last_leaders.any(|id| report(*id).is_some_and(has_flushed))
+        } else {
+            // An acknowledged record was on min.insync.replicas logs, so it was on one of these.
+            let compared = partition.replicas.iter().filter(|id| is_not_longer(id)).count();
+            compared + self.effective_min_isr(&topic.name) > partition.replicas.len()
+                || last_leaders.next().is_some()
+        };
         are_enough && since.is_some_and(|since| now.saturating_sub(since) >= timeout)
+    }
+
+    /// Whether a committed record may be on a single disk, and the user has set no limit on the wait for
+    /// it. The brokers are taken to have this node's `log.flush.before.ack`.
+    fn waits_for_flushed_records(&self, topic: &str) -> bool {
+        let server = &self.settings.server;
+        let dynamic = self.image.configs.of(ResourceType::Broker, "");
+        let is_on_leader_only = match dynamic.and_then(|it| it.get(FLUSH_BEFORE_ACK)) {
+            Some(value) => value.trim().eq_ignore_ascii_case("leader"),
+            None => server.log_manager.flush_before_ack == FlushBeforeAck::Leader,
+        };
+        is_on_leader_only
+            && topic != system_topics::REMOTE_LOG_METADATA
+            && !self.system_topic_names().holds_definitions(topic)
+            && self.topic_config(topic, "flush.messages") != Some(Value::Long(1))
+            && server.static_config().get("unclean.recovery.timeout.ms").is_none()
     }
 }

@@ -30,12 +30,8 @@ pub(super) struct InternalTopics {
 
 impl InternalTopics {
     pub(super) fn of(config: &ServerConfig) -> Self {
-        let (settings, mut names) = (config.static_config(), Names::default());
-        for setting in system_topics::all().filter_map(|row| row.setting) {
-            if let Some(name) = settings.get(setting) {
-                names.add(setting, name);
-            }
-        }
+        let settings = config.static_config();
+        let names = Names::of(|setting| settings.get(setting));
         Self { names, audit_topic: settings.get("audit.log.topic").map(|it| it.trim().to_owned()) }
     }
 

@@ -35,6 +35,8 @@ pub(crate) async fn write(sources: &Sources, text: &mut Text) {
     let mut family = text.family(&table::TRASH_EVICTED);
     named().for_each(|(name, dir)| family.sample([name], dir.trash_evicted_bytes()));
 
+    let mut family = text.family(&table::JOURNAL_BYTES);
+    named().for_each(|(name, dir)| family.sample([name], dir.journal_bytes()));
     let flushes = replicas.flush_times();
     let (before, _) = sources.earlier().flushes.compare(sources.env.now(), &flushes);
     text.family(&table::FLUSH_TIME).summary([], &flushes.since(&before), &flushes);

@@ -50,6 +50,18 @@ fn a_leader_with_a_stalled_disk_is_replaced_and_returns_more_slowly_each_time() 
 }
 
 #[test]
+fn a_disk_that_is_always_busy_with_flushes_of_10_ms_is_healthy() {
+    with_topic(&[], async |world| {
+        let (flush, began) = (Duration::from_millis(10), world.env.now());
+        world.host(1).set_blocking_delay(flush..=flush);
+        while world.env.now() - began < Duration::from_secs(12) {
+            assert!(world.send("key", Some(1)).await >= flush);
+        }
+        assert_eq!((world.degraded(), world.state().0), (vec![], 1));
+    });
+}
+
+#[test]
 fn a_leader_whose_data_port_drops_packets_is_replaced() {
     with_topic(&[], async |world| {
         let keys = world.fill(0..2).await;

@@ -230,7 +230,7 @@ impl Cluster {
                 replicas: BROKERS.into(),
                 isr: BROKERS.into(),
             };
-            world.partition.assign(&assignment, &[]);
+            world.partition.assign(&assignment, &Default::default());
         }
     }
 
@@ -385,7 +385,7 @@ fn a_follower_asks_as_much_and_as_often_as_the_node_says() {
             replicas: BROKERS.into(),
             isr: BROKERS.into(),
         };
-        world.partition.assign(&assignment, &[]);
+        world.partition.assign(&assignment, &Default::default());
         world.env.sleep(Duration::from_secs(10)).await;
         let asked = leader.asked.lock();
         let (_, request, timeout) = &asked[0];

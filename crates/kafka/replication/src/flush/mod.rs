@@ -1,15 +1,17 @@
 //! Flushes logs while they are served.
 //!
-//! A partition runs at most one flush at a time, off the request path. Flushes requested meanwhile
-//! are combined into the next one. This group commit lets many appends share a sync. A sync also
-//! covers the appends that arrive while it waits for a thread.
+//! A *sync* makes a log's records durable, and a *background flush* also its indexes. A partition runs
+//! at most one of each, off the request path. What is requested meanwhile is combined into the next
+//! one, and a sync also covers the appends that arrive while it waits for a thread.
 //!
-//! Partitions are flushed in parallel. The kernel then merges their flushes of the device's cache,
-//! and a stalled file holds up only its own thread.
+//! A small sync goes to the [`journal`] of its log directory, where all partitions share one flush.
+//! Any other job syncs the log's own files, in parallel with those of other partitions. The kernel
+//! then merges their flushes of the device's cache, and a stalled file holds up only its own thread.
 //!
-//! **Invariant:** data that a flush reports as durable also has durable directory entries, since
-//! flushes of one log never run concurrently.
+//! **Invariant:** data that a flush reports as durable also has durable directory entries. Only a sync
+//! that fits the journal runs beside a background flush, and it depends on no name which that one syncs.
 
+mod journal;
 mod log_starts;
 mod new_logs;
 
@@ -18,7 +20,7 @@ use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use env::{Env, Task};
+use env::{Env, Instant, Task};
 use log::{FlushJob, Log};
 use metrics::{Distribution, Histogram};
 use parking_lot::MutexGuard;
@@ -32,13 +34,23 @@ pub(crate) use new_logs::{ONE_BY_ONE, flush_together};
 /// bounds how much crash recovery scans, and how much the OS has to write at once.
 pub(crate) const UNFLUSHED_BYTES_MAX: u64 = 256 << 20;
 
+/// A follower syncs this much in the background, even if no commit waits for it. Its commits will wait
+/// for the rest if it becomes the leader.
+const FOLLOWER_UNSYNCED_BYTES_MAX: u32 = 8 << 20;
+
 /// The retry interval for a flush that failed on a full disk.
 const ROOM_PAUSE: Duration = Duration::from_secs(1);
 
 /// The pending and running flushes of one log.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Flushing {
+    /// Whether a sync is running.
+    syncing: bool,
+    /// Whether a background flush is running.
     running: bool,
+    /// Whether the last job was a sync of the log's own files. A background flush goes first then,
+    /// since a stream of large appends would otherwise keep it waiting for ever.
+    has_synced_files: bool,
     /// Whether the `flush.ms` timer, which sets `records`, is running.
     timed: bool,
     /// Flush all records.
@@ -49,7 +61,7 @@ pub(crate) struct Flushing {
     everything: bool,
     /// The last flush failed on a full disk.
     no_room: bool,
-    /// A retry timer is running; no flush starts until it fires.
+    /// A retry timer is running; no background flush starts until it fires. A sync needs no space.
     postponed: bool,
 }
 
@@ -57,7 +69,8 @@ pub(crate) struct Flushing {
 #[derive(Debug, Default)]
 #[must_use]
 pub(crate) struct Wanted {
-    job: Option<FlushJob>,
+    sync: Option<FlushJob>,
+    background: Option<FlushJob>,
     timer: Option<Duration>,
 }
 
@@ -80,41 +93,55 @@ impl Flushing {
     /// for the flush (`flush.messages`, kafka-storage §3.6).
     pub(crate) fn after_append(&mut self, log: &Log, rolled: bool) -> bool {
         let due = log.is_flush_due();
-        if due || log.settings().sync_appends {
-            self.want_records();
-        }
+        let is_far_behind = log.settings().flush_policy.includes_leader()
+            && log.unsynced_active_bytes() >= FOLLOWER_UNSYNCED_BYTES_MAX;
+        self.records |= log.awaits_flush() || is_far_behind;
         self.rolled |= rolled;
         self.everything |= log.unflushed_bytes() >= UNFLUSHED_BYTES_MAX;
         due
     }
 
     pub(crate) fn next(&mut self, log: &mut Log, now_ms: i64) -> Wanted {
-        Wanted { job: self.next_job(log, now_ms), timer: self.next_timer(log, now_ms) }
+        let mut wanted = Wanted::default();
+        if self.has_synced_files {
+            wanted.background = self.next_background(log, now_ms);
+        }
+        wanted.sync = self.next_sync(log, now_ms);
+        wanted.background = wanted.background.or_else(|| self.next_background(log, now_ms));
+        Wanted { timer: self.next_timer(log, now_ms), ..wanted }
     }
 
-    /// The next flush, if one is wanted and none runs.
-    fn next_job(&mut self, log: &mut Log, now_ms: i64) -> Option<FlushJob> {
-        if self.running || self.postponed {
+    fn next_sync(&mut self, log: &mut Log, now_ms: i64) -> Option<FlushJob> {
+        if !self.records || self.syncing || (self.running && !log.fits_journal()) {
+            return None;
+        }
+        self.records = false;
+        let job = log.sync(now_ms)?;
+        self.syncing = true;
+        self.has_synced_files = !job.fits_journal();
+        Some(job)
+    }
+
+    fn next_background(&mut self, log: &mut Log, now_ms: i64) -> Option<FlushJob> {
+        if self.running || self.postponed || (self.syncing && self.has_synced_files) {
             return None;
         }
         let mut job = None;
-        if std::mem::take(&mut self.records) {
-            job = log.sync(now_ms);
-        }
-        if job.is_none() && std::mem::take(&mut self.rolled) {
+        if std::mem::take(&mut self.rolled) {
             job = log.flush_rolled(now_ms);
         }
         if job.is_none() && std::mem::take(&mut self.everything) {
             job = log.checkpoint(now_ms);
         }
         self.running = job.is_some();
+        self.has_synced_files &= job.is_none();
         job
     }
 
     /// The time until `flush.ms` requires a flush, unless a timer is already running.
     fn next_timer(&mut self, log: &Log, now_ms: i64) -> Option<Duration> {
         // A running or pending flush makes the timer redundant. This is rechecked when it ends.
-        if self.timed || self.running || self.records {
+        if self.timed || self.syncing || self.running || self.records {
             return None;
         }
         let deadline_ms = log.flush_deadline_ms()?;
@@ -132,6 +159,7 @@ pub(crate) struct Flusher {
     /// Approximate bytes by which the recovery points are ahead of their checkpoints.
     unwritten_bytes: AtomicU64,
     start_requests: StartRequests,
+    journals: journal::Queues,
 }
 
 impl Flusher {
@@ -141,13 +169,18 @@ impl Flusher {
             times: Histogram::default(),
             unwritten_bytes: AtomicU64::new(0),
             start_requests: StartRequests::default(),
+            journals: journal::Queues::default(),
         }
     }
 
     /// Starts what [`State::next_flush`] found, once the partition's lock is released.
     pub(crate) fn start(&self, partition: &Partition, wanted: Wanted) {
-        if let Some(job) = wanted.job {
-            self.run_in_background(partition.me.clone(), job);
+        for job in wanted.sync.into_iter().chain(wanted.background) {
+            if job.fits_journal() {
+                self.queue_for_journal(partition, job);
+            } else {
+                self.run_in_background(partition.me.clone(), job);
+            }
         }
         if let Some(delay) = wanted.timer {
             self.call_after(delay, "flush.ms", partition.me.clone(), Self::on_timer);
@@ -190,12 +223,19 @@ impl Flusher {
     }
 
     fn run(&self, partition: &Partition, mut job: FlushJob, now_ms: i64) {
+        if job.is_journaled() {
+            return self.done(partition, partition.lock(), job, Ok(()), now_ms);
+        }
         partition.lock().log.extend_sync(&mut job);
         let began = self.env.now();
         let result = job.run();
+        self.record_time(began);
+        self.done(partition, partition.lock(), job, result, now_ms);
+    }
+
+    fn record_time(&self, began: Instant) {
         let took = self.env.now().saturating_duration_since(began).as_micros();
         self.times.record(u64::try_from(took).unwrap_or(u64::MAX));
-        self.done(partition, job, result, now_ms);
     }
 
     /// Handles the expiry of the `flush.ms` timer.
@@ -214,19 +254,23 @@ impl Flusher {
     fn done(
         &self,
         partition: &Partition,
+        mut state: MutexGuard<'_, State>,
         job: FlushJob,
         result: Result<(), log::Error>,
         now_ms: i64,
     ) {
-        let mut state = partition.lock();
-        state.flushing.running = false;
+        if job.is_of_records() {
+            state.flushing.syncing = false;
+        } else {
+            state.flushing.running = false;
+        }
         // Ignore a flush of the old log if the replica has moved meanwhile.
         if state.log.is_of_this_log(&job) {
             match result {
                 Ok(()) => {}
                 Err(error) if error.is_for_want_of_space() => {
                     state.log.flush_postponed(job);
-                    return self.postpone(partition, state, &error);
+                    return self.postpone(partition, state, &error, now_ms);
                 }
                 Err(error) => {
                     drop(state);
@@ -260,11 +304,14 @@ impl Flusher {
         partition: &Partition,
         mut state: MutexGuard<'_, State>,
         error: &log::Error,
+        now_ms: i64,
     ) {
         state.flushing.everything = true;
         state.flushing.postponed = true;
         let is_first = !std::mem::replace(&mut state.flushing.no_room, true);
+        let wanted = state.next_flush(now_ms);
         drop(state);
+        self.start(partition, wanted);
         if is_first {
             tracing::warn!("cannot flush {partition:?} until disk space is available: {error}");
         }

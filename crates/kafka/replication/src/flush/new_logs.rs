@@ -51,7 +51,7 @@ pub(crate) fn flush_together(partitions: impl Iterator<Item = Arc<Partition>>, n
     for (partition, job) in jobs {
         let is_done = dirs.iter().any(|dir| dir.is(job.dir()));
         let result = if is_done { Ok(()) } else { job.run() };
-        partition.context.flusher.done(&partition, job, result, now_ms);
+        partition.context.flusher.done(&partition, partition.lock(), job, result, now_ms);
     }
 }
 
@@ -63,7 +63,7 @@ impl Partition {
         state.flushing.want_all();
         let mut wanted = state.next_flush(now_ms);
         drop(state);
-        let job = wanted.job.take_if(|job| job.is_of_names());
+        let job = wanted.background.take_if(|job| job.is_of_names());
         self.context.flusher.start(&self, wanted);
         job.map(|job| (self, job))
     }

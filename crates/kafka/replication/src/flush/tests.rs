@@ -70,7 +70,7 @@ fn a_flush_without_room_is_tried_again_by_itself() {
         let mut state = world.partition.lock();
         assert!(state.flushing.no_room);
         assert!(state.flushing.postponed, "not before its time");
-        assert!(state.next_flush(world.now_ms()).job.is_none());
+        assert!(state.next_flush(world.now_ms()).background.is_none());
     }
     world.host.disk().clear_faults();
     world.run_for(Duration::from_secs(2));
@@ -126,7 +126,7 @@ fn append_and_request_sync(world: &World) -> Option<FlushJob> {
     world.append();
     let mut state = world.partition.lock();
     state.flushing.want_records();
-    state.next_flush(world.now_ms()).job
+    state.next_flush(world.now_ms()).sync
 }
 
 fn run(world: &World, job: FlushJob) {
@@ -143,7 +143,7 @@ fn appends_before_a_sync_starts_share_it_and_survive_a_power_loss() {
         assert!(append_and_request_sync(&world).is_none());
         run(&world, job);
         assert_eq!(world.synced(), 2);
-        assert!(!world.partition.lock().flushing.running, "no second sync");
+        assert!(!world.partition.lock().flushing.syncing, "no second sync");
         let written = world.host.disk().files().read(segment).unwrap();
         world.host.disk().power_loss(&Random::seeded(seed));
         assert_eq!(world.host.disk().files().read(segment).unwrap(), written);
@@ -157,7 +157,13 @@ fn an_append_during_a_sync_waits_for_the_next() {
     let result = job.run();
     assert!(append_and_request_sync(&world).is_none());
     world.sim.block_on(async {
-        world.partition.context.flusher.done(&world.partition, job, result, world.now_ms());
+        world.partition.context.flusher.done(
+            &world.partition,
+            world.partition.lock(),
+            job,
+            result,
+            world.now_ms(),
+        );
         assert_eq!(world.synced(), 1);
     });
     world.run_for(Duration::from_millis(10));
@@ -220,7 +226,7 @@ fn a_flush_that_finds_its_log_closed_is_no_error() {
     world.append();
     let mut state = world.partition.lock();
     state.flushing.want_all();
-    let job = state.next_flush(world.now_ms()).job.unwrap();
+    let job = state.next_flush(world.now_ms()).sync.unwrap();
     state.log.close(world.now_ms()).unwrap();
     drop(state);
     assert!(matches!(job.run(), Err(log::Error::Closed { .. })));

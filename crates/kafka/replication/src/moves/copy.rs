@@ -124,7 +124,7 @@ pub(crate) fn swap(
     if future.log_end_offset() != state.log.log_end_offset() {
         return Ok(Swapped::Behind);
     }
-    if state.log.settings().sync_appends {
+    if state.log.settings().flush_policy.includes_leader() {
         // These records were acknowledged as durable.
         let job = future.sync(now_ms);
         run(future, job)?;

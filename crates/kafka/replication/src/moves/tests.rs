@@ -93,7 +93,10 @@ const TOPIC_ID: Uuid = Uuid([7; 16]);
 fn settings() -> Arc<TopicSettings> {
     let config = ServerConfig::new(StaticConfig::without_file("/a")).unwrap();
     let config = config.topic_defaults.log_config([("segment.bytes", "1048576")]).unwrap();
-    let broker = BrokerDefaults { producer_id_expiration_ms: 86_400_000, flush_before_ack: false };
+    let broker = BrokerDefaults {
+        producer_id_expiration_ms: 86_400_000,
+        flush_before_ack: config::FlushBeforeAck::NoReplica,
+    };
     Arc::new(TopicSettings::new(&config, broker))
 }
 
@@ -225,7 +228,7 @@ fn records_deleted_while_the_log_changes_its_directory_stay_deleted() {
     let (replicas, isr) = (vec![1], vec![1]);
     world.append(5, 0);
     let assignment = Assignment { leader: 1, leader_epoch, partition_epoch, replicas, isr };
-    partition.assign(&assignment, &[]);
+    partition.assign(&assignment, &Default::default());
     world.copy_all();
     let deleted = world.sim.block_on(async {
         let deletion = crate::delete_records(&world.env, vec![(Arc::clone(partition), 3)]);

@@ -1,12 +1,16 @@
 //! The result of an append, and the wait for its acknowledgement.
 
 use std::pin::pin;
+use std::time::Duration;
 
 use env::{Env, Instant};
 use replica::{CommitStatus, Refusal};
 
 use super::Partition;
 use crate::error::AppendError;
+
+/// A producer that waits only for the leader's flush does so for at least this long.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,13 +33,20 @@ pub struct Awaited {
     pub leader_epoch: i32,
     /// Whether to wait for the other in-sync replicas (acks=all).
     pub replicas: bool,
-    /// Whether to wait for a flush (`flush.messages`).
+    /// Whether to wait for the leader's flush, even if not for the high watermark.
     pub disk: bool,
     /// Whether the wait fails when this broker is isolated, since there may be a new leader.
     pub unless_isolated: bool,
 }
 
 impl Partition {
+    /// The time that a producer's append may wait. Its `timeout` is for other replicas: Apache Kafka
+    /// acknowledges at once if there are none, so a client may have set it to less than a flush takes.
+    pub fn time_to_acknowledge(&self, awaited: Awaited, timeout: Duration) -> Duration {
+        let awaits_others = || awaited.replicas && self.lock().replica.isr().len() > 1;
+        if timeout >= FLUSH_TIMEOUT || awaits_others() { timeout } else { FLUSH_TIMEOUT }
+    }
+
     /// Waits until an append can be acknowledged.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ mod generation;
 mod importing;
 mod list_offsets;
 mod log_view;
+mod lost_end;
 mod reading;
 mod restored;
 mod restoring;
@@ -52,6 +53,8 @@ use generation::Generation;
 pub use list_offsets::{ListAsk, Listed, OffsetSpec};
 pub(crate) use log_view::LogView;
 pub use log_view::{CaughtUp, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch};
+pub use lost_end::LostEnd;
+pub(crate) use lost_end::LostEnds;
 pub use restoring::RemoteSync;
 use state::Published;
 pub(crate) use state::{State, committable_offset};
@@ -59,6 +62,7 @@ pub(crate) use traffic::Retired;
 use traffic::Traffic;
 pub use traffic::{TrafficCounts, TrafficSums};
 pub use transactions::TransactionalBatch;
+pub(crate) use transitions::Circumstances;
 pub(crate) use waiters::Waiters;
 pub use waiters::{Parked, Visibility};
 
@@ -322,6 +326,10 @@ impl Partition {
     /// Locks the state. There is no poisoning: the log keeps itself consistent after a panic.
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock()
+    }
+
+    pub(crate) fn try_lock_for(&self, wait: std::time::Duration) -> Option<MutexGuard<'_, State>> {
+        self.state.try_lock_for(wait)
     }
 }
 

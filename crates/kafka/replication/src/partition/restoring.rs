@@ -10,7 +10,7 @@ use log::{Log, Restorable};
 use metadata::RestoredStart;
 use replica::{Assignment, EpochEntry, LeaderEpochs};
 
-use super::{Partition, State};
+use super::{Circumstances, Partition, State};
 use crate::flush::Wanted;
 use crate::tiered::Tiering;
 
@@ -125,7 +125,7 @@ impl Partition {
         restored: &RestoredStart,
         may_lead: bool,
         assignment: &Assignment,
-        copying: &[i32],
+        circumstances: &Circumstances<'_>,
     ) {
         let _pinning = self.context.trash.pinning.lock();
         self.cuts.fetch_add(1, Ordering::AcqRel);
@@ -141,7 +141,7 @@ impl Partition {
         let offsets = state.offsets();
         state.replica.on_log_bounds(offsets);
         self.cuts.fetch_sub(1, Ordering::AcqRel);
-        self.assign_locked(state, assignment, copying);
+        self.assign_locked(state, assignment, circumstances);
         if offsets.log_start_offset < start {
             let offset = offsets.log_start_offset;
             tracing::info!("lowered the log start offset of {self:?} from {start} to {offset}");

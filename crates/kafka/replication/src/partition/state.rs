@@ -23,6 +23,11 @@ pub(crate) struct State {
     /// The log is empty and stands in for one in a missing directory. Its own directory is reported
     /// once a leader responds to a fetch.
     pub(crate) is_placeholder: bool,
+    /// Whether a reassignment is moving the partition.
+    pub(super) is_reassigning: bool,
+    /// The checkpointed high watermark, if the log was loaded with a lower end. It is forgotten once
+    /// the replica has led, or has caught up with its leader.
+    pub(crate) checkpointed_end: Option<Box<i64>>,
     /// The trash lacks the records below this offset, because they expired. 0 after a start.
     pub(crate) expired_offset: i64,
 }
@@ -52,6 +57,8 @@ impl State {
             reads: Reads::default(),
             digest_findings: None,
             is_placeholder: false,
+            is_reassigning: false,
+            checkpointed_end: None,
             expired_offset: 0,
         }
     }
@@ -91,6 +98,11 @@ impl State {
         disk: bool,
     ) -> Appended {
         let replicas = acks == ALL && last_offset >= self.replica.high_watermark();
+        // Without other in-sync replicas, clients expect to read at once what was acknowledged.
+        let is_alone = acks == 1
+            && !self.replica.needs_others()
+            && last_offset >= committable_offset(&self.log);
+        let disk = disk || is_alone;
         Appended {
             base_offset,
             log_append_time_ms,
@@ -121,19 +133,16 @@ impl State {
     /// The next flush, for [`Flusher::start`](crate::flush::Flusher::start) once the lock is
     /// released. Call after every change to `flushing`.
     pub(crate) fn next_flush(&mut self, now_ms: i64) -> Wanted {
-        self.flushing.next(&mut self.log, now_ms)
-    }
-
-    /// As [`next_flush`](Self::next_flush), but first requests a sync if commits require one.
-    pub(crate) fn commit_on_disk(&mut self, now_ms: i64) -> Wanted {
-        if self.log.settings().sync_appends {
+        // This includes what a new leader has fetched as a follower.
+        if self.replica.is_leader() && committable_offset(&self.log) < self.log.log_end_offset() {
             self.flushing.want_records();
         }
-        self.next_flush(now_ms)
+        self.flushing.next(&mut self.log, now_ms)
     }
 }
 
-/// How far a replica's own log counts for the high watermark.
+/// How far a leader's own log counts for the high watermark.
 pub(crate) fn committable_offset(log: &Log) -> i64 {
-    if log.settings().sync_appends { log.synced_offset() } else { log.log_end_offset() }
+    let is_on_disk = log.settings().flush_policy.includes_leader();
+    if is_on_disk { log.synced_offset() } else { log.log_end_offset() }
 }

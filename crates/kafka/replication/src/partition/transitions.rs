@@ -10,33 +10,56 @@ use super::{Following, Partition, State};
 use crate::flush::Wanted;
 use crate::settings::TopicSettings;
 
+/// What the metadata says about a replica besides its [`Assignment`].
+#[derive(Debug, Default)]
+pub(crate) struct Circumstances<'a> {
+    /// The new replicas that are catching up.
+    pub(crate) copying: &'a [i32],
+    pub(crate) is_reassigning: bool,
+    /// Whether the metadata has this process's registration. Before that, it may still make this
+    /// replica the leader that it was before a crash.
+    pub(crate) is_registered: bool,
+}
+
 impl Partition {
-    /// Applies the role from the metadata log. `copying` are new replicas that are catching up.
-    pub(crate) fn assign(&self, assignment: &Assignment, copying: &[i32]) {
-        self.assign_locked(self.lock(), assignment, copying);
+    /// Applies the role from the metadata log.
+    pub(crate) fn assign(&self, assignment: &Assignment, circumstances: &Circumstances<'_>) {
+        self.assign_locked(self.lock(), assignment, circumstances);
     }
 
     pub(super) fn assign_locked(
         &self,
         mut guard: MutexGuard<'_, State>,
         assignment: &Assignment,
-        copying: &[i32],
+        circumstances: &Circumstances<'_>,
     ) {
         let state = &mut *guard;
+        let copying = circumstances.copying;
+        let now_ms = self.context.wall_ms();
+        state.is_reassigning = circumstances.is_reassigning;
         self.apply_missed_deletion(state, assignment);
         let offsets = state.offsets();
         let transition = self
             .context
             .with(|context| state.replica.on_reassignment(assignment, copying, offsets, context));
-        if let Transition::Leader { epoch_start_offset: Some(_), .. } = transition {
+        // An empty log reports its first epoch to an unclean recovery. With the epoch of a leadership
+        // that the previous process had, it would win over the logs that have the records it lost.
+        let is_empty = offsets.log_end_offset > 0 && state.log.size() == 0;
+        if let Transition::Leader { epoch_start_offset: Some(_), .. } = transition
+            && (circumstances.is_registered || !is_empty)
+        {
             state.log.begin_leader_epoch(assignment.leader_epoch);
         }
         if !state.replica.is_leader() {
             state.verifications.clear();
+        } else if circumstances.is_registered && state.checkpointed_end.is_some() {
+            self.continue_after_lost_end(state, now_ms);
+            let offsets = state.offsets();
+            self.context.with(|context| state.replica.on_appended(offsets, context));
         }
         let following = Following::under(self, state);
         let published = self.publish(state);
-        let wanted = state.commit_on_disk(self.context.wall_ms());
+        let wanted = state.next_flush(now_ms);
         let has_followers = !state.replica.remote_replicas().is_empty();
         drop(guard);
         if has_followers {
@@ -97,7 +120,7 @@ impl Partition {
         }
         let outcome = self.context.with(|context| state.replica.on_rules(rules, offsets, context));
         let published = self.publish(state);
-        let wanted = state.commit_on_disk(self.context.wall_ms());
+        let wanted = state.next_flush(self.context.wall_ms());
         // Under the lock, since `mirror.link` decides who may append.
         self.settings.store(settings);
         drop(guard);

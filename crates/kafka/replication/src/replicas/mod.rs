@@ -32,7 +32,7 @@ use crate::error::LookupError;
 use crate::fetcher::{LeaderChange, LeaderLosses};
 use crate::isr_changes::Proposed;
 use crate::moves::{DirectorySettings, Moves};
-use crate::partition::{Partition, Retired, State, committable_offset};
+use crate::partition::{Circumstances, Partition, Retired, State, committable_offset};
 use crate::settings::TopicSettings;
 use crate::throttles::{ThrottleSettingsOf, Throttles};
 
@@ -371,11 +371,13 @@ impl Replicas {
             log_end_offset: log.log_end_offset(),
             committable_offset: committable_offset(&log),
         };
-        let state = ReplicaState::new(self.node_id, high_watermark, offsets, rules);
+        let replica = ReplicaState::new(self.node_id, high_watermark, offsets, rules);
+        let mut state = State::new(log, replica);
+        state.checkpointed_end =
+            (high_watermark > offsets.log_end_offset).then(|| Box::new(high_watermark));
         let context = Arc::clone(&self.context);
         let name = topic.name.clone();
-        let partition =
-            Partition::new(name, topic.id, index, State::new(log, state), settings, context);
+        let partition = Partition::new(name, topic.id, index, state, settings, context);
         self.context.refills.add_if_incomplete(&partition);
         self.set(&topic.name, index, Slot::Online(partition));
     }
@@ -416,7 +418,11 @@ impl Replicas {
                 replicas: partition.replicas.to_vec(),
                 isr: partition.isr.to_vec(),
             };
-            let copying = partition.copying_replicas();
+            let circumstances = Circumstances {
+                copying: &partition.copying_replicas(),
+                is_reassigning: partition.is_reassigning(),
+                is_registered: self.is_registered_in(image),
+            };
             let restored =
                 image.trashed_records.get(topic.id, index).and_then(|it| it.restored.as_ref());
             match restored.filter(|it| replica.lock().replica.leader_epoch() < it.leader_epoch) {
@@ -426,9 +432,9 @@ impl Replicas {
                     replica.reconfigure(Arc::clone(&settings), self.rules(&settings));
                     let may_lead = partition.isr.contains(&self.node_id)
                         || partition.eligible_leader_replicas.contains(&self.node_id);
-                    replica.restore_and_assign(restored, may_lead, &assignment, &copying);
+                    replica.restore_and_assign(restored, may_lead, &assignment, &circumstances);
                 }
-                None => replica.assign(&assignment, &copying),
+                None => replica.assign(&assignment, &circumstances),
             }
             self.leaderless.note(topic, index, partition);
         }

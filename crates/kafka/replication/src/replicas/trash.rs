@@ -145,7 +145,7 @@ impl Replicas {
     }
 
     /// Whether the controller has accounted for what this process may have lost before its start.
-    fn is_registered_in(&self, image: &Image) -> bool {
+    pub(super) fn is_registered_in(&self, image: &Image) -> bool {
         image.cluster.broker(self.node_id).is_some_and(|it| it.epoch == self.broker_epoch())
     }
 

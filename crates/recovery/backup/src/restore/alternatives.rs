@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use object_storage::Store;
 use sorting::CollectMap as _;
+use system_topics::jobs::must_be_contiguous;
 
 use super::RestoreOptions;
 use super::choose::{continues, is_selective};
-use super::gap::{SMALLEST_GAP, must_be_contiguous};
+use super::gap::SMALLEST_GAP;
 use super::superseded::Superseded;
 use super::warnings::listed;
 use crate::history::History;

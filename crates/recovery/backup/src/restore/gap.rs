@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client_core::{BoxFuture, Cluster, Partitions, raw_fetch};
 use futures_util::future::{Either, select};
-use system_topics::{jobs, origin};
+use system_topics::origin;
 use wire::Str;
 
 use crate::Error;
@@ -24,12 +24,6 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) fn unreached(end: i64, elapsed_ms: i64) -> i64 {
     let most = elapsed_ms.max(0).saturating_add(SKEW_MS).saturating_mul(RECORDS_PER_MS);
     end.saturating_add(most).saturating_add(ROUNDING - 1) / ROUNDING * ROUNDING
-}
-
-/// Kafka Streams notices that a local store is ahead of its changelog only if its checkpoint is out
-/// of range. AMQP counts a queue's messages by offsets.
-pub(super) fn must_be_contiguous(name: &str) -> bool {
-    jobs::is_of_streams(name) || jobs::is_of_amqp(name)
 }
 
 /// Finds the gaps that restores have left within these offsets, in ascending order.

@@ -9,7 +9,7 @@ use super::append::final_name;
 use super::mark::Mark;
 use super::part::Part;
 use super::source::Origin;
-use super::{Plan, RestoreOptions, TargetState, TopicPlan, choose, gap};
+use super::{Plan, RestoreOptions, TargetState, TopicPlan, choose};
 use crate::brokers::retrying;
 use crate::manifest::Topic;
 use crate::{Error, topics};
@@ -63,7 +63,7 @@ impl Plan {
                 topic.has_gap = topic.keeps_name()
                     && !self.options.reuse_offsets
                     && topic.row.is_none()
-                    && !gap::must_be_contiguous(&topic.source);
+                    && !system_topics::jobs::must_be_contiguous(&topic.source);
                 topic.reserves_ids =
                     topics::allocates_ids(&topic.name) && !self.options.reuse_offsets;
                 self.topics.push(topic);

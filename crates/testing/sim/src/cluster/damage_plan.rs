@@ -66,7 +66,7 @@ impl Plan {
             topic.settings.retain(|(name, _)| *name != "internal.segment.bytes");
             let bytes = one_of(&random, &["2000", "6000"]);
             topic.settings.push(("internal.segment.bytes", bytes.to_owned()));
-            // The simulator delays syncs, but not appends.
+            // The simulator delays syncs, but not a follower's appends.
             if matches!(degradation, Degradation::StalledDisk(_)) {
                 topic.settings.push(("flush.messages", "1".to_owned()));
             }

@@ -72,7 +72,8 @@ impl Plan {
         let random = Random::seeded(seed ^ 0xd1_5c5);
         plan.clients.clear();
         for (nth, topic) in plan.topics.iter_mut().enumerate() {
-            // All nodes may lose power at once. Internal topics are not flushed, so none is used.
+            // Disks are lost while all nodes lose power. Only the leaders flush the internal topics,
+            // so none is used.
             topic.transactions = false;
             topic.settings.push(("flush.messages", "1".to_owned()));
             let (acks, compression, idempotent) =

@@ -11,17 +11,12 @@ use crate::history::{Event, History};
 use crate::host::Host;
 use crate::plan::Plan;
 
-/// How long a power loss waits until all replicas are in sync. Without that it is a mere kill.
-const BEFORE_POWER_LOSS: Duration = Duration::from_secs(10);
-/// How long no other node loses power after one did, unless all replicas are in sync earlier.
-const AFTER_POWER_LOSS: Duration = Duration::from_secs(600);
-
 /// Something that happens to one node. Times are in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeFault {
     /// `kill -9`; the process starts again after this time.
     Kill(u64),
-    /// The disk loses what was not synced. The replicas were in sync before.
+    /// The disk loses what was not synced.
     PowerLoss(u64),
     /// An orderly stop.
     Stop(u64),
@@ -76,12 +71,9 @@ pub(super) struct Harm<'a> {
     plan: &'a Plan,
     sim: &'a Sim,
     nodes: &'a [SimNode],
-    cluster: &'a client_core::Cluster,
     history: &'a History,
     replicas: &'a Replicas<'a>,
     begun: tokio::time::Instant,
-    /// Held while a node is without what it lost with its power.
-    power: Mutex<()>,
     /// For each node, held while it has a fault.
     struck: Vec<Mutex<()>>,
 }
@@ -91,13 +83,12 @@ impl<'a> Harm<'a> {
         plan: &'a Plan,
         sim: &'a Sim,
         nodes: &'a [SimNode],
-        cluster: &'a client_core::Cluster,
         history: &'a History,
         replicas: &'a Replicas<'a>,
     ) -> Self {
-        let (begun, power) = (sim.clock().now(), Mutex::new(()));
+        let begun = sim.clock().now();
         let struck = nodes.iter().map(|_| Mutex::new(())).collect();
-        Self { plan, sim, nodes, cluster, history, replicas, begun, power, struck }
+        Self { plan, sim, nodes, history, replicas, begun, struck }
     }
 
     /// The faults of one node, one after the other.
@@ -133,7 +124,9 @@ impl<'a> Harm<'a> {
         match fault {
             NodeFault::Kill(pause) => process.apply(ProcessFault::Kill { pause: ms(pause) }).await,
             NodeFault::Stop(pause) => process.apply(ProcessFault::Stop { pause: ms(pause) }).await,
-            NodeFault::PowerLoss(pause) => self.lose_power(nth, process, ms(pause)).await,
+            NodeFault::PowerLoss(pause) => {
+                process.apply(ProcessFault::PowerLoss { pause: ms(pause) }).await
+            }
             NodeFault::Apart(pause) | NodeFault::CutOff(pause) => {
                 for other in self.others(nth) {
                     network.cut(node.address(), other.address());
@@ -164,25 +157,6 @@ impl<'a> Harm<'a> {
                 network.set_latency(Duration::ZERO..=ms(1));
             }
             NodeFault::Clock(skew) => node.set_clock_skew_ms(skew),
-        }
-    }
-
-    /// One node at a time loses what was not on its disk; the others have it.
-    async fn lose_power(&self, nth: usize, process: &Host<'_>, pause: Duration) {
-        let Ok(guard) = self.power.try_lock() else {
-            self.note(nth, "keeps its power, because another node lost it");
-            return;
-        };
-        if !self.replicas.until_in_sync(self.cluster, BEFORE_POWER_LOSS).await {
-            self.note(nth, "keeps its power, because replicas are out of sync");
-            return;
-        }
-        process.apply(ProcessFault::PowerLoss { pause }).await;
-        let end = self.begun + self.plan.faults_for;
-        tokio::select! {
-            biased;
-            _ = self.replicas.until_in_sync(self.cluster, AFTER_POWER_LOSS) => drop(guard),
-            () = tokio::time::sleep_until(end) => {}
         }
     }
 

@@ -82,7 +82,7 @@ const TIMING: &[(&str, &str)] = &[
 /// Runs a seed with a cluster.
 #[must_use]
 pub fn run_cluster(seed: u64) -> Outcome {
-    run_plan(Plan::of_cluster(seed).with_spare_broker_by_seed())
+    run_plan(Plan::of_cluster(seed).with_spare_broker_by_seed().with_blackout_by_seed())
 }
 
 /// Runs a seed in which nodes of a cluster start with the wrong directories.
@@ -214,7 +214,7 @@ impl Stage<'_> {
         }
         let operator = Box::pin(Operator::new(&incidents)).await;
         let _watch = plan.is_fault_free.then(|| warnings::forbid(history));
-        let harm = Harm::new(self.plan, self.sim, self.nodes, &cluster, history, replicas);
+        let harm = Harm::new(self.plan, self.sim, self.nodes, history, replicas);
         let harm = &harm;
         let lives = (0..).zip(processes).map(|(nth, process)| boxed(harm.life(nth, process)));
         let lives = lives.chain([boxed(encrypted::disturb(self.plan, self.nodes, history))]);

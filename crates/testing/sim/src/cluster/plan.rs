@@ -1,5 +1,5 @@
 //! The plan of a cluster's run. Everything that is acknowledged there has to stay: topics have three
-//! replicas, producers wait for all in sync, and at most one node loses power at a time.
+//! replicas, and producers wait for all in sync. Any number of nodes may lose power.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use env::Random;
 use records::Compression;
 
 use super::NODES;
-use super::faults::draw;
+use super::faults::{NodeFault, draw};
 use crate::plan::{Cleanup, ClientPlan, GroupProtocol, Plan, TopicPlan, one_of};
 
 /// The range of the time in which faults happen, in seconds.
@@ -56,6 +56,22 @@ impl Plan {
         self
     }
 
+    /// Adds a power loss of all nodes to half of the seeds. Hosts fail up to seconds apart, so one may be
+    /// elected in between.
+    pub(crate) fn with_blackout_by_seed(mut self) -> Self {
+        let random = Random::seeded(self.seed ^ 0xb1ac_c007);
+        if self.seed % 2 == 1 {
+            let at_ms = 2_000 + random.below(self.faults_for.as_millis() as u64 - 6_000);
+            let spread_ms = one_of(&random, &[1, 50, 3_000]);
+            for faults in &mut self.node_faults {
+                let at = Duration::from_millis(at_ms + random.below(spread_ms));
+                faults.push((at, NodeFault::PowerLoss(spread_ms + random.below(5_000))));
+                faults.sort_by_key(|(at, _)| *at);
+            }
+        }
+        self
+    }
+
     /// Adds a broker for a quarter of the seeds. Four consecutive seeds have the same nodes, since
     /// plans vary in other ways among those.
     pub(crate) fn with_spare_broker_by_seed(self) -> Self {
@@ -76,7 +92,6 @@ fn topic(random: &Random, nth: u64, transactions: bool) -> TopicPlan {
         // The share group reads the first topic over one connection.
         partitions: if nth == 0 { 1 } else { 1 + random.below(3) as i32 },
         cleanup: Cleanup::Nothing,
-        // Replicas keep what one node loses.
         flushed: true,
         transactions,
         settings,

@@ -1,6 +1,6 @@
 //! The committed offset of a group behaves like a register: a client that fetches it gets a value
 //! that was committed, and no newer commit was acknowledged before the request. A power loss may
-//! remove commits, since `__consumer_offsets` is not flushed.
+//! remove commits, if `__consumer_offsets` is not flushed.
 
 use std::time::Duration;
 

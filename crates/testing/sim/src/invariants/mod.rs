@@ -87,6 +87,7 @@ pub(crate) struct Case<'a> {
     plan: &'a Plan,
     history: &'a Recorded,
     kept: &'a [StoredPartition],
+    /// The power losses that may have removed committed records.
     losses: Vec<Duration>,
     /// The logs with a corrupt batch, and the times when they may have been truncated there: at a
     /// power loss, or at a later end of the process, since recovery stops before a batch that is
@@ -126,9 +127,8 @@ struct Rot<'a> {
 impl<'a> Case<'a> {
     fn new(plan: &'a Plan, history: &'a Recorded, kept: &'a [StoredPartition]) -> Self {
         let end = history.entries.last().map_or(Duration::ZERO, |entry| entry.at);
-        // In a cluster, the other nodes keep what one loses.
         let losses: Vec<Duration> =
-            if plan.is_cluster() { Vec::new() } else { history.power_losses().collect() };
+            if plan.is_durable() { Vec::new() } else { history.power_losses().collect() };
         let mut rotten: BTreeMap<&Partition, Rot<'_>> = BTreeMap::new();
         for Entry { at, event, .. } in &history.entries {
             match event {

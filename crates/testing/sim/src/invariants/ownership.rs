@@ -2,7 +2,7 @@
 //!
 //! A member owns a partition from the response that assigns it until it gives the partition back,
 //! or until its session may have expired. A power loss may remove the coordinator's decisions,
-//! since `__consumer_offsets` is not flushed; partitions owned before it do not count any more.
+//! if `__consumer_offsets` is not flushed; partitions owned before it do not count any more.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -57,7 +57,7 @@ impl Refilled {
     pub fn put_in_place(mut self, log: &mut Log, now_ms: i64) -> Result<bool, Error> {
         log.home().check_open()?;
         let is_current = Arc::ptr_eq(self.pieces.home(), log.home())
-            && self.truncations == log.home().written().truncations
+            && self.truncations == log.home().truncations()
             && log.missing().next() == Some(&self.range)
             && self.range.offsets.end <= log.recovery_point;
         if !is_current {
@@ -65,6 +65,7 @@ impl Refilled {
         }
         if let Some(first) = self.pieces.closed().first() {
             let base_offset = first.offsets.start;
+            log.leave_journal(i64::MIN..=self.range.offsets.end - 1)?;
             prepare_checkpoints(log, base_offset, self.log_start_offset)?;
             self.write_producer_state(log)?;
             self.swap(log, now_ms)?;

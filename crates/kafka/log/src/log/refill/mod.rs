@@ -80,7 +80,7 @@ impl Log {
             epochs: self.epochs.clone(),
             snapshots: self.snapshots.offsets().to_vec(),
             unbroken: unbroken_start..unbroken_end,
-            truncations: self.home().written().truncations,
+            truncations: self.home().truncations(),
             is_compacted: self.is_or_was_compacted(),
             is_tiered: self.settings.tiered,
         };

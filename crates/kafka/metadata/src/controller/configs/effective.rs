@@ -115,7 +115,11 @@ impl Controller {
     }
 
     /// Returns a topic's value, parsed.
-    pub(super) fn topic_config(&self, topic: &str, key: &'static str) -> Option<Value> {
+    pub(in crate::controller) fn topic_config(
+        &self,
+        topic: &str,
+        key: &'static str,
+    ) -> Option<Value> {
         let row = table::find(TOPIC, key)?;
         let of_topic = self.image.configs.of(ResourceType::Topic, topic);
         let (value, _) = self.topic_config_value(row, of_topic.map(|configs| &**configs));

@@ -11,7 +11,7 @@ use replica::{EpochEndOffset, LogOffsets, OutOfRange, Refusal};
 use wire::Bytes;
 
 use super::Partition;
-use super::state::State;
+use super::state::{State, committable_offset};
 use super::waiters::Visibility;
 use crate::error::AppendError;
 
@@ -111,9 +111,17 @@ impl Following {
             offset: state.log.log_end_offset(),
             last_fetched_epoch: state.log.leader_epochs().latest().map_or(-1, |entry| entry.epoch),
             log_start_offset: state.log.log_start_offset(),
-            awaits_flush: state.log.awaits_flush(),
+            awaits_flush: self.awaits_flush(&state),
             needs_checkpoint: state.log.log_start_offset_to_checkpoint().is_some(),
         })
+    }
+
+    /// A reassignment may end with this follower's next fetch, and remove the only replica that has the
+    /// committed records on its disk. So a follower that has caught up flushes first.
+    fn awaits_flush(&self, state: &State) -> bool {
+        let may_end_reassignment = state.is_reassigning && self.partition.lag() == 0;
+        state.log.awaits_flush()
+            || (may_end_reassignment && committable_offset(&state.log) < state.log.log_end_offset())
     }
 
     /// Waits until the position awaits no flush, or is an error.
@@ -133,7 +141,7 @@ impl Following {
     /// after a restart or a change of `flush.messages`.
     fn request_flush(&self) -> bool {
         let Ok(mut state) = self.lock() else { return false };
-        if state.log.check_online().is_err() || !state.log.awaits_flush() {
+        if state.log.check_online().is_err() || !self.awaits_flush(&state) {
             return false;
         }
         state.flushing.want_records();
@@ -205,6 +213,9 @@ impl Following {
             if end >= fetched.high_watermark && self.partition.is_in_sync() {
                 state.note_arrivals(end, &fetched.records, now_ms);
             }
+        }
+        if state.log.log_end_offset() >= fetched.high_watermark {
+            state.checkpointed_end = None;
         }
         if std::mem::take(&mut state.is_placeholder) {
             self.partition.context.assign_directory(&self.partition, state.log.dir().id(), None);
@@ -280,6 +291,7 @@ impl Following {
             Cut::IntoRange(leader) => match state.offsets().out_of_range(*leader) {
                 OutOfRange::FetchFrom(_) => return Ok(()),
                 OutOfRange::TruncateTo(offset) => {
+                    state.log.lower_high_watermark(offset)?;
                     state.log.truncate_to_last_below(offset, now_ms)?
                 }
                 OutOfRange::StartOverAt(offset) => {
@@ -305,6 +317,7 @@ impl Following {
                 let first = batches(&fetched.records).next().and_then(Result::ok);
                 let first = first.map_or(end, |batch| batch.base_offset());
                 if state.log.log_start_offset() == end && first < end {
+                    state.log.lower_high_watermark(first)?;
                     state.log.truncate_fully_and_start_at(first, now_ms)?;
                 }
                 return self.append_to(state, fetched, now_ms).map(drop);

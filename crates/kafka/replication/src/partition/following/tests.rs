@@ -35,7 +35,7 @@ impl Pair {
                     replicas: vec![1, 2],
                     isr: vec![1, 2],
                 };
-                world.partition.assign(&assignment, &[]);
+                world.partition.assign(&assignment, &Default::default());
             }
         });
     }
