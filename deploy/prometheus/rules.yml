@@ -247,6 +247,14 @@ groups:
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="CertificateExpired"}), "broker", "$1", "subject", "([^/]*).*") or on (type) max by (type) (ottla_problems{type="CertificateExpired"}) > 0
         labels: {severity: critical}
         annotations: {summary: "A TLS certificate of broker {{ $labels.broker }} has expired", description: "New connections fail. Replace the keystore; it is reloaded without a restart."}
+      - alert: RecordsLost
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="RecordsLost"}), "topic", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="RecordsLost"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Topic {{ $labels.subject }} has lost acknowledged records", description: "Its broker stopped before they were on its disk: log.flush.before.ack is false, or the disk ignores flushes. Views, sinks and earlier backups may still have them. To accept the loss, run ottla risk dismiss lost/TOPIC."}
+      - alert: PartitionsAwaitReplicas
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsAwaitReplicas"}) or on (type) max by (type) (ottla_problems{type="PartitionsAwaitReplicas"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Partitions wait for all their replicas after an unclean shutdown", description: "A missing replica may have the only copy of acknowledged records, so start its broker. To go on without them, run ottla kafka-leader-election with --election-type unclean."}
       - alert: DirectoryAccountsUnchecked
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DirectoryAccountsUnchecked"}), "broker", "$1", "subject", "([^/]*).*") or on (type) max by (type) (ottla_problems{type="DirectoryAccountsUnchecked"}) > 0
         labels: {severity: warning}

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use env::{Env, Instant};
 use health::{
-    Certificate, Condition, ConditionRequest, DiskTrend, Kind, LeftAcls, RecentEvents, Usage,
+    Certificate, Condition, ConditionRequest, DiskTrend, Kind, LeftAcls, LostEnd, RecentEvents,
+    Usage,
 };
 use node::{BrokerView, MetricsPort, Vitals};
 use parking_lot::Mutex;
@@ -18,6 +19,8 @@ use crate::launch::logging::recent;
 
 /// A list in the report names so many topics.
 const TOPICS_MAX: usize = 100;
+/// And so many partitions that have lost records. The broker's log has all of them.
+const LOST_ENDS_MAX: usize = 1_000;
 /// And so many deleted users, and deleted connectors.
 pub(super) const LEFTOVERS_MAX: usize = 100;
 
@@ -56,6 +59,10 @@ impl State {
             self.corrupt_batches.note(Kind::CorruptBatches, vitals.corrupt_batches, now_ms);
         condition.panics = self.panics.note(Kind::RequestsPanic, vitals.panics, now_ms);
         condition.incomplete_replicas = vitals.incomplete_replicas as u64;
+        condition.lost_ends = recent_lost_ends(vitals, now_ms);
+        condition.topics_awaiting_replicas.clear();
+        let waiting = vitals.topics_awaiting_replicas.iter().take(TOPICS_MAX);
+        condition.topics_awaiting_replicas.extend(waiting.cloned());
         condition.unchecked_accounts =
             vitals.unchecked_accounts.as_ref().map(|it| (it.count as u64, it.reason.clone()));
         condition.uncleanable.clear();
@@ -63,6 +70,21 @@ impl State {
         condition.producer_ids =
             Usage { used: vitals.producer_ids as u64, limit: vitals.producer_id_limit as u64 };
     }
+}
+
+fn recent_lost_ends(vitals: &Vitals, now_ms: i64) -> BTreeMap<String, Vec<LostEnd>> {
+    let mut topics: BTreeMap<String, Vec<LostEnd>> = BTreeMap::new();
+    let all = vitals.lost_ends.iter();
+    let recent = all.filter(|it| now_ms - it.found_ms < Kind::RecordsLost.window_ms());
+    for lost in recent.take(LOST_ENDS_MAX) {
+        topics.entry(lost.topic.to_string()).or_default().push(LostEnd {
+            partition: lost.partition,
+            first_offset: lost.offsets.start,
+            count: lost.offsets.end.abs_diff(lost.offsets.start),
+            found_ms: lost.found_ms,
+        });
+    }
+    topics
 }
 
 impl Recorder {
@@ -138,6 +160,8 @@ impl Recorder {
         };
         let describes = |it: &String| sender.may_unlogged(Operation::Describe, Resource::Topic(it));
         condition.unclean_topics.retain(describes);
+        condition.lost_ends.retain(|topic, _| describes(topic));
+        condition.topics_awaiting_replicas.retain(describes);
         condition.uncleanable.retain(|topic, _| describes(topic));
         if request.is_under_replicated {
             let topics = self.port.topics_below_min_isr().into_iter().filter(describes);

@@ -35,6 +35,9 @@ pub struct Condition {
     pub corrupt_batches: u64,
     pub panics: u64,
     pub incomplete_replicas: u64,
+    /// The recent ones, by topic.
+    pub lost_ends: BTreeMap<String, Vec<LostEnd>>,
+    pub topics_awaiting_replicas: BTreeSet<String>,
     pub topics_below_min_isr: BTreeSet<String>,
     /// Why a log cannot be compacted, by topic.
     pub uncleanable: BTreeMap<String, String>,
@@ -52,6 +55,18 @@ pub struct Condition {
     pub ownerless: Vec<String>,
     /// What is wrong with its part in the cluster settings.
     pub settings: Vec<cluster_settings::Note>,
+}
+
+/// The committed records that a partition has lost at the end of its log.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LostEnd {
+    pub partition: i32,
+    pub first_offset: i64,
+    /// At least so many.
+    pub count: u64,
+    /// In ms since the Unix epoch.
+    pub found_ms: i64,
 }
 
 /// The ACLs that a deleted user has left, and that nobody has adopted.

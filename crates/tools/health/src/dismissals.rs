@@ -169,8 +169,9 @@ fn oldest_unused<'a>(known: &'a Dismissals, list: &ProblemList) -> Result<&'a Di
         unused.remove(used.id.as_str());
     }
     // An accepted loss is not listed any more, but would be again without its dismissal.
-    let loss = format!("{}/", Kind::RecordsSkipped.row().area);
-    unused.into_values().min_by_key(|it| (it.id.starts_with(&loss), it.time_ms)).ok_or_else(|| {
+    let losses = [Kind::RecordsSkipped, Kind::RecordsLost].map(|it| format!("{}/", it.row().area));
+    let is_loss = |id: &str| losses.iter().any(|prefix| id.starts_with(prefix));
+    unused.into_values().min_by_key(|it| (is_loss(&it.id), it.time_ms)).ok_or_else(|| {
         let text = format!("at most {DISMISSALS_MAX} risks can be dismissed; dismiss their type");
         refused(ErrorCode::PolicyViolation, &text)
     })

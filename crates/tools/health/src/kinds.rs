@@ -375,6 +375,18 @@ kinds! {
         is_advisory: true, window_seconds: 600,
         expression: "sum(increase(kafka_controller_controllerstats_uncleanleaderelections_total\
             [{window}])) > 0";
+    RecordsLost: Error in "lost" after 0, rules ["RecordsLost"] by "topic",
+        "Topic {} has lost acknowledged records",
+        "Its broker stopped before they were on its disk: log.flush.before.ack is false, or the disk \
+         ignores flushes. Views, sinks and earlier backups may still have them. To accept the loss, \
+         run ottla risk dismiss lost/TOPIC.",
+        impact: Affected, is_dismissible: true, is_advisory: true, window_seconds: 7 * DAY_SECONDS;
+    PartitionsAwaitReplicas: Error in "leader" after 60, rules ["PartitionsAwaitReplicas"] by "",
+        "Partitions wait for all their replicas after an unclean shutdown",
+        "A missing replica may have the only copy of acknowledged records, so start its broker. To \
+         go on without them, run ottla kafka-leader-election with --election-type \
+         unclean.",
+        impact: Affected, command: "ottla cluster";
     PartitionsBelowMinIsr: Error in "replica" after 60, rules ["UnderMinIsrPartitionCount"] by "",
         "Partitions are below min.insync.replicas",
         "They reject writes with acks=all until a follower has caught up. Check the brokers' disks \

@@ -32,7 +32,7 @@ mod visibility;
 pub mod words;
 
 pub use condition::{
-    Certificate, Condition, ConditionRequest, LeftAcls, LoggedFault, RecentEvents, Usage,
+    Certificate, Condition, ConditionRequest, LeftAcls, LoggedFault, LostEnd, RecentEvents, Usage,
 };
 pub use disk_trend::{DiskGrowth, DiskTrend};
 pub use dismissals::{DismissRequest, DismissResponse, Dismissal};

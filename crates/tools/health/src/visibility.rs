@@ -59,7 +59,7 @@ fn visible(problem: &Problem, viewer: &dyn Viewer) -> Option<Problem> {
         let local = shown.resource.label().unwrap_or_else(|| name.clone());
         shown.title = problem.title.replacen(&problem.display_subject(), &local, 1);
         shown.command = command(problem.kind, &name);
-        if problem.kind == Kind::RecordsSkipped {
+        if matches!(problem.kind, Kind::RecordsSkipped | Kind::RecordsLost) {
             // Its advice has the stored name.
             problem.kind.row().advice.clone_into(&mut shown.advice);
         }

@@ -147,6 +147,8 @@ impl Demo {
                 if cfg!(feature = "sql") { "ksql.listeners" } else { "console.sql.url" },
                 url(self.sql),
             ),
+            // The data is deleted on exit.
+            ("log.flush.before.ack", "false".to_owned()),
             // Retention deletes whole segments, also of the topics that SQL creates.
             ("log.roll.ms", "600000".to_owned()),
             ("iceberg.listeners", url(self.iceberg)),

@@ -16,6 +16,8 @@ use client_core::{
 };
 use env::{Env, Instant};
 use parking_lot::{RwLock, RwLockReadGuard};
+use system_topics::origin::has_room_for_gap;
+use system_topics::schema_ids::range_start;
 use tokio::sync::{Mutex, watch};
 use wire::Str;
 
@@ -417,6 +419,10 @@ impl Reader {
                     .dropped_id
                     .fetch_max(state.highest_id(), std::sync::atomic::Ordering::Relaxed);
                 *state = State::default();
+            }
+            // A broker continues after a gap if it finds that the log has lost its end.
+            if has_room_for_gap(next..record.offset) {
+                state.skip_lost_ids(range_start(record.timestamp));
             }
             next = record.offset + 1;
             let Some(bytes) = &record.key else { continue };

@@ -58,6 +58,7 @@ pub(super) fn look(env: &Env, configuration: &ServerConfig, cluster_id: Option<&
         let kept = kept.and_then(|bytes| bytes.parse().ok());
         room(env, dir, kept, &mut findings);
         let is_well = findings.all[before..].iter().all(|finding| finding.level == Level::Good);
+        super::flush::look(env, configuration, dir, &nearest(env, dir), &mut findings);
         match node {
             Some(Some(pid)) => findings.good(format!("{dir} is in use by process {pid}")),
             Some(None) => findings.good(format!("{dir} is in use by another process")),

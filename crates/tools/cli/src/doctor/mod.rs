@@ -5,6 +5,7 @@ mod access;
 mod bundle;
 mod certificates;
 mod disk;
+mod flush;
 mod limits;
 mod node;
 mod ports;

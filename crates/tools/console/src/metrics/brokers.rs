@@ -16,6 +16,8 @@ pub(super) struct Report {
     pub(super) produce: Histogram,
     pub(super) fetch: Histogram,
     pub(super) cold_read_bytes: Option<i64>,
+    pub(super) flush: Histogram,
+    pub(super) journal_bytes: Option<u64>,
     /// Bytes in and out by topic.
     pub(super) topics: HashMap<Str, [i64; 2]>,
     /// With this, the next report has only the topics that have changed. Earlier releases have none.
@@ -65,6 +67,8 @@ impl From<TrafficReport> for Report {
             produce: Histogram(report.produce.0),
             fetch: Histogram(report.fetch.0),
             cold_read_bytes: report.cold_read_bytes.map(|bytes| bytes as i64),
+            flush: Histogram(report.flush.0),
+            journal_bytes: report.journal_bytes,
             topics,
             cursor: report.cursor,
             is_partial: report.since.is_some(),

@@ -64,6 +64,10 @@ pub(crate) enum Metric {
     Errors,
     /// Old data that a broker reads from its disk.
     ColdReadBytes,
+    /// In milliseconds.
+    FlushP99,
+    /// The size of a broker's journals.
+    JournalBytes,
 }
 
 impl Metric {

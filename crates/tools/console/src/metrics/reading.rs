@@ -233,10 +233,7 @@ impl Reading {
                     sums.add_traffic(metric, (topic, id), increase(bytes[at], was) / seconds);
                 }
             }
-            if let Some((bytes, before)) = now.cold_read_bytes.zip(was.cold_read_bytes) {
-                let rate = increase(bytes, before) / seconds;
-                sums.add(Scope::Broker, Metric::ColdReadBytes, &broker_name(id), rate);
-            }
+            sums.add_disk_figures(&broker_name(id), now, was, seconds);
             let (mut produce, mut fetch) = (Histogram::default(), Histogram::default());
             for sum in [&mut produce, &mut all_produce] {
                 sum.add_since(&now.produce, &was.produce);
@@ -300,6 +297,20 @@ impl Sums {
         self.add(Scope::Cluster, metric, &Str::new(), rate);
         self.add(Scope::Broker, metric, &broker_name(broker), rate);
         self.add(Scope::Topic, metric, topic, rate);
+    }
+
+    fn add_disk_figures(&mut self, broker: &Str, now: &Report, was: &Report, seconds: f64) {
+        if let Some((bytes, before)) = now.cold_read_bytes.zip(was.cold_read_bytes) {
+            let rate = increase(bytes, before) / seconds;
+            self.add(Scope::Broker, Metric::ColdReadBytes, broker, rate);
+        }
+        if let Some(bytes) = now.journal_bytes {
+            self.add(Scope::Broker, Metric::JournalBytes, broker, bytes as f64);
+        }
+        let mut flushes = Histogram::default();
+        flushes.add_since(&now.flush, &was.flush);
+        let values = self.0.entry((Scope::Broker, Metric::FlushP99)).or_default();
+        values.by_subject.extend(flushes.quantile(0.99).map(|ms| (broker.clone(), ms)));
     }
 
     fn add_latencies(

@@ -41,6 +41,7 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations) {
     }
     ca(findings, seen);
     partitions(findings, seen);
+    super::power_loss::check(findings, seen);
 }
 
 fn new(findings: &Findings<'_>, kind: Kind, broker: i32, what: &str) -> Problem {

@@ -10,6 +10,7 @@ mod jobs;
 #[cfg(test)]
 mod lag_tests;
 mod leftovers;
+mod power_loss;
 mod reports;
 mod risks;
 mod transactions;

@@ -102,6 +102,8 @@ function ByBroker({ brokers }: { brokers: Broker[] }) {
       <Chart title="Bytes out" unit="bytes/s" metrics={useMetrics({ by: "broker", metric: "bytes_out" })} lines={lines} unavailable={unavailable} />
       <Chart title="Old data read from disk" unit="bytes/s" metrics={useMetrics({ by: "broker", metric: "cold_read_bytes" })} lines={lines} unavailable={unavailable} />
       <Chart title="Fetch latency (p99)" unit="ms" metrics={useMetrics({ by: "broker", metric: "fetch_p99" })} lines={lines} unavailable="No fetch requests were reported. Only Ottla brokers report latency." />
+      <Chart title="Flush time (p99)" unit="ms" metrics={useMetrics({ by: "broker", metric: "flush_p99" })} lines={lines} unavailable="No flushes were reported. Only Ottla brokers report them." />
+      <Chart title="Journal size" unit="bytes" metrics={useMetrics({ by: "broker", metric: "journal_bytes" })} lines={lines} unavailable={unavailable} />
     </div>
   );
 }
