@@ -58,9 +58,11 @@ def opened(
     is_previous: bool = False,
     backs_up: bool = False,
     without: Collection[type[Product]] = (),
+    file_system: str | None = None,
 ) -> Iterator[Shop]:
     with contextlib.ExitStack() as stack:
-        yield Shop(Site(root, stack, program, is_previous=is_previous, backs_up=backs_up), without=without)
+        site = Site(root, stack, program, is_previous=is_previous, backs_up=backs_up, file_system=file_system)
+        yield Shop(site, without=without)
 
 
 def undergo(shop: Shop, event: Event, dice: random.Random) -> Errors:

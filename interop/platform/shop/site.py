@@ -16,6 +16,7 @@ from typing import Any
 
 from harness.formation import Formation, HostCluster, start
 from harness.hosts import JSON, RUNNER, Fault, Host, run
+from harness.power import PowerDisk
 from harness.servers import Minio, Postgres
 from harness.waiting import Failure, succeed, until
 from shop.kafka import Client, Login
@@ -72,8 +73,16 @@ class Site:
     """Everything runs until `stack` is closed."""
 
     def __init__(
-        self, root: Path, stack: contextlib.ExitStack, program: str, *, is_previous: bool, backs_up: bool
+        self,
+        root: Path,
+        stack: contextlib.ExitStack,
+        program: str,
+        *,
+        is_previous: bool,
+        backs_up: bool,
+        file_system: str | None = None,
     ) -> None:
+        """With a `file_system`, each node has a disk of that kind, whose power can be cut."""
         #: Whether the nodes run `builds.PREVIOUS`, which lacks some features.
         self.is_previous = is_previous
         #: Whether the brokers back up continuously.
@@ -98,6 +107,10 @@ class Site:
         settings = SETTINGS | {"encryption.key.file": str(self.key_file)}
         self.cluster = HostCluster(root, Formation.SECURE, settings, with_outages=True)
         stack.callback(self.cluster.close)
+        self.disks: dict[Host, PowerDisk] = {}
+        if file_system:
+            for host in self.cluster.hosts:
+                self.disks[host] = PowerDisk(stack, file_system, root / f"{host.name}.img", self.cluster.directory(host))
         # The checker resolves the nodes' names as the client's host does.
         run(f"mount --bind {self.cluster.client.home}/etc/hosts /etc/hosts")
         stack.callback(run, "umount /etc/hosts")
