@@ -21,6 +21,7 @@ import compaction  # noqa: E402
 import connectors  # noqa: E402
 import direct_io  # noqa: E402
 import disk  # noqa: E402
+import durable  # noqa: E402
 import gaps  # noqa: E402
 import groups  # noqa: E402
 import http_load  # noqa: E402
@@ -96,6 +97,8 @@ def measure_part(part, options):
             return sustained.measure(servers, options.quick)
     if part == "production":
         return production.measure(options.production, options.quick, options.only, options.second)
+    if part == "durable":
+        return durable.measure(options.durable, options.quick)
     if part == "real":
         return real_configuration.measure(options.real, options.quick, options.only, options.second)
     if part == "old_data":
@@ -167,6 +170,7 @@ def main():
     arguments.add_argument("--connectors", choices=["all", *connectors.PARTS], nargs="?", const="all", help="files and programs, Ottla alone")
     arguments.add_argument("--direct", action="store_true", help="direct I/O beside the page cache, in the bare program")
     arguments.add_argument("--disk", choices=["all", *disk.PIECES], nargs="?", const="all", help="what the disk does to latency")
+    arguments.add_argument("--durable", nargs="?", const="all", choices=["all", *durable.PARTS], help="keyed traffic with and without a flush before each commit")
     arguments.add_argument("--gaps", action="store_true", help="for how long producers and groups wait while one of three nodes goes")
     arguments.add_argument("--gigabytes", type=float, default=20, help="what --disk restart writes")
     arguments.add_argument("--console", action="store_true", help="the console of Ottla in a browser only")
@@ -189,7 +193,7 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("real", "sustained", "clients", "direct", "tools", "amqp", "queues", "backup", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    parts = ("real", "durable", "sustained", "clients", "direct", "tools", "amqp", "queues", "backup", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
     if options.page is None and not options.render:
         part = options.workloads or next((part for part in parts if getattr(options, part)), "records")
         part = part if options.old_data is None else "old_data"
