@@ -26,7 +26,7 @@ const RATCHETS: &[Ratchet] = &[
         what: "tuple fields of a closure's parameter, such as `it.0`",
         instead: "name the fields in a pattern or a struct",
         count: numbered_fields,
-        allowed: 970,
+        allowed: 968,
     },
     Ratchet {
         what: "results with a `String` as error",

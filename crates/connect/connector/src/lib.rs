@@ -27,6 +27,7 @@ mod record;
 pub mod reporter;
 pub mod rule;
 mod schema;
+mod schema_map;
 mod setting;
 mod settings;
 mod table;
@@ -53,6 +54,7 @@ pub use record::{
     Data, Header, JsonObject, Original, Record, SinkRecord, SourceRecord, TopicId, TopicPartition,
 };
 pub use schema::{Field, Kind, Schema};
+pub use schema_map::SchemaMap;
 pub use setting::{Allowed, Default, Importance, Setting, SettingType, Width};
 pub use settings::{SettingError, Settings};
 pub use table::{FoundTable, SourceTable};

@@ -1,5 +1,7 @@
 //! Bytes as they are, text, and headers as text.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use connector::{Compat, Data, Kind, Schema, Setting, SettingError, Settings, Value};
 
@@ -12,7 +14,9 @@ pub(crate) const BYTES: ConverterPlugin = ConverterPlugin {
     class: "org.apache.kafka.connect.converters.ByteArrayConverter",
     settings: &[],
     compat: &[],
-    make: |_, _| Ok(Box::new(BytesConverter)),
+    make: |_, _| {
+        Ok(Box::new(BytesConverter { schema: Schema::new(Kind::Bytes).optional().into() }))
+    },
 };
 
 /// Writes any data as text.
@@ -40,7 +44,9 @@ const ENCODING: Setting = Setting::string(
 .default("UTF-8")
 .one_of(&["UTF-8", "UTF8"]);
 
-struct BytesConverter;
+struct BytesConverter {
+    schema: Arc<Schema>,
+}
 
 impl Converter for BytesConverter {
     fn write(&mut self, _: &str, data: &Data) -> Result<Option<Bytes>, Error> {
@@ -55,17 +61,19 @@ impl Converter for BytesConverter {
     }
 
     fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
-        let schema = Schema::new(Kind::Bytes).optional().into();
+        let schema = Arc::clone(&self.schema);
         Ok(Data::new(schema, bytes.map_or(Value::Null, |bytes| Value::Bytes(bytes.clone()))))
     }
 }
 
 fn string(settings: &Settings, _: Side) -> Result<Box<dyn Converter>, SettingError> {
     settings.text(&ENCODING)?;
-    Ok(Box::new(StringConverter))
+    Ok(Box::new(StringConverter { schema: Schema::new(Kind::String).optional().into() }))
 }
 
-struct StringConverter;
+struct StringConverter {
+    schema: Arc<Schema>,
+}
 
 impl Converter for StringConverter {
     fn write(&mut self, _: &str, data: &Data) -> Result<Option<Bytes>, Error> {
@@ -77,7 +85,7 @@ impl Converter for StringConverter {
     }
 
     fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
-        let schema = Schema::new(Kind::String).optional().into();
+        let schema = Arc::clone(&self.schema);
         let value = match bytes {
             None => Value::Null,
             Some(bytes) => Value::text(text_of(bytes)?),

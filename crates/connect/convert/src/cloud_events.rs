@@ -1,12 +1,15 @@
 //! Debezium's CloudEventsConverter: change events as structured CloudEvents 1.0, in JSON or Avro.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::debezium::{Adjustment, Envelope};
-use connector::{Compat, Data, Field, Kind, Schema, Setting, SettingError, Settings, Value};
+use connector::{
+    Compat, Data, Field, Kind, Schema, SchemaMap, Setting, SettingError, Settings, Value,
+};
 
-use crate::registered::Compiled;
+use crate::registered::remember;
 use crate::{Converter, ConverterPlugin, DateFormat, Error, SchemaResponse, Side, java_text};
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
@@ -63,9 +66,30 @@ struct CloudEvents {
     schema_name: Option<String>,
     adjustment: Adjustment,
     time: DateFormat,
-    /// The schemas of the data and of the event, by the change event's schema.
-    data_schemas: Compiled<Arc<Schema>>,
-    event_schemas: Compiled<Arc<Schema>>,
+    data_schemas: NamedSchemas,
+    event_schemas: NamedSchemas,
+}
+
+/// Schemas by the change event's schema and by their name, which comes from the event's values.
+#[derive(Default)]
+struct NamedSchemas {
+    all: SchemaMap<HashMap<String, Arc<Schema>>>,
+}
+
+impl NamedSchemas {
+    fn get(
+        &mut self,
+        change: &Arc<Schema>,
+        name: String,
+        make: impl FnOnce(&str) -> Schema,
+    ) -> Arc<Schema> {
+        let by_name = self.all.get_or_insert(change, HashMap::new);
+        by_name.get(&name).cloned().unwrap_or_else(|| {
+            let schema = Arc::new(make(&name));
+            remember(by_name, name, Arc::clone(&schema));
+            schema
+        })
+    }
 }
 
 enum DataFormat {
@@ -100,8 +124,8 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
         schema_name: settings.text(&SCHEMA_NAME)?.map(str::to_owned),
         adjustment: Adjustment::parse(settings.required(&ADJUSTMENT)?),
         time: time.map_err(|error| SettingError::new(FORMAT.name, error.to_string()))?,
-        data_schemas: Compiled::default(),
-        event_schemas: Compiled::default(),
+        data_schemas: NamedSchemas::default(),
+        event_schemas: NamedSchemas::default(),
     }))
 }
 
@@ -140,23 +164,18 @@ fn shown(source: &Data, name: &str) -> String {
 
 impl CloudEvents {
     /// The `data` attribute: the rows before and after.
-    fn data(
-        &mut self,
-        schema: &Arc<Schema>,
-        change: &Data,
-        connector: &str,
-    ) -> Result<Data, Error> {
+    fn data(&mut self, schema: &Arc<Schema>, change: &Data, connector: &str) -> Data {
         let is_data =
             |field: &&Field| matches!(&*field.name, "before" | "after" | "updateDescription");
-        let own = self.data_schemas.get(schema, || {
+        let name = format!("io.debezium.connector.{connector}.Data");
+        let own = self.data_schemas.get(schema, name, |name| {
             let fields = schema.fields().iter().filter(is_data).cloned().collect();
-            let name = format!("io.debezium.connector.{connector}.Data");
-            Ok(Arc::new(Schema::new(Kind::Struct(fields)).named(name)))
-        })?;
+            Schema::new(Kind::Struct(fields)).named(name)
+        });
         let value =
             |field: &Field| change.field(&field.name).map_or(Value::Null, |it| it.0.clone());
         let values = own.fields().iter().map(value).collect();
-        Ok(Data::new(own, Value::Struct(values)))
+        Data::new(own, Value::Struct(values))
     }
 
     fn context(&self, source: &Data, connector: &str) -> Result<Vec<Attribute>, Error> {
@@ -202,22 +221,17 @@ impl CloudEvents {
         attributes
     }
 
-    fn event(
-        &mut self,
-        change: &Arc<Schema>,
-        source: &Data,
-        attributes: Vec<Attribute>,
-    ) -> Result<Data, Error> {
-        let schema = self.event_schemas.get(change, || {
-            let name = self.schema_name.clone().unwrap_or_else(|| {
-                format!("{}.{}.CloudEvents.Envelope", shown(source, "name"), shown(source, "db"))
-            });
+    fn event(&mut self, change: &Arc<Schema>, source: &Data, attributes: Vec<Attribute>) -> Data {
+        let name = self.schema_name.clone().unwrap_or_else(|| {
+            format!("{}.{}.CloudEvents.Envelope", shown(source, "name"), shown(source, "db"))
+        });
+        let schema = self.event_schemas.get(change, name, |name| {
             let fields = attributes.iter().map(|(name, kind, optional, _)| {
                 (name.as_str(), Schema { optional: *optional, ..Schema::new(kind.clone()) })
             });
-            Ok(Arc::new(Schema::of_fields(fields).named(self.adjustment.schema_name(&name))))
-        })?;
-        Ok(Data::new(schema, Value::Struct(attributes.into_iter().map(|it| it.3).collect())))
+            Schema::of_fields(fields).named(self.adjustment.schema_name(name))
+        });
+        Data::new(schema, Value::Struct(attributes.into_iter().map(|it| it.3).collect()))
     }
 }
 
@@ -230,7 +244,7 @@ impl Converter for CloudEvents {
         };
         let source = envelope.source().ok_or_else(|| Error::data("the event has no source"))?;
         let connector = shown(&source, "connector");
-        let data = self.data(schema, change, &connector)?;
+        let data = self.data(schema, change, &connector);
         let mut attributes = self.context(&source, &connector)?;
         let mut json = Bytes::new();
         let mut binary = None;
@@ -252,7 +266,7 @@ impl Converter for CloudEvents {
             attributes.extend(Self::extensions(change, &source));
         }
         attributes.extend(binary);
-        let event = self.event(schema, &source, attributes)?;
+        let event = self.event(schema, &source, attributes);
         match (&mut self.event_json, &mut self.data) {
             (Some(converter), DataFormat::Json(_)) => {
                 let head = converter.write(topic, &event)?.unwrap_or_default();

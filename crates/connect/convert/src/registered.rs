@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ::schema::framing::{self, Frame};
 use bytes::{BufMut, BytesMut};
-use connector::{Importance, Schema, Setting, SettingError, Settings};
+use connector::{Importance, Schema, SchemaMap, Setting, SettingError, Settings};
 
 use crate::subject::Subjects;
 use crate::{Error, SchemaRequest, SchemaResponse, SchemaType, Side};
@@ -155,13 +155,12 @@ impl Registered {
 
 /// What was made of schemas.
 pub(crate) struct Compiled<T> {
-    /// By address. The schema is kept, so no other gets its address.
-    all: HashMap<usize, (Arc<Schema>, T)>,
+    all: SchemaMap<T>,
 }
 
 impl<T> Default for Compiled<T> {
     fn default() -> Self {
-        Compiled { all: HashMap::new() }
+        Compiled { all: SchemaMap::new(KEPT_MAX) }
     }
 }
 
@@ -171,13 +170,7 @@ impl<T: Clone> Compiled<T> {
         schema: &Arc<Schema>,
         make: impl FnOnce() -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let address = Arc::as_ptr(schema).addr();
-        if let Some((_, made)) = self.all.get(&address) {
-            return Ok(made.clone());
-        }
-        let made = make()?;
-        remember(&mut self.all, address, (Arc::clone(schema), made.clone()));
-        Ok(made)
+        self.all.get_or_try_insert(schema, make).cloned()
     }
 }
 

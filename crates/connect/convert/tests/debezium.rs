@@ -111,3 +111,16 @@ fn a_change_becomes_a_cloud_event() {
     );
     assert_eq!(cloud_event(&[], &read(KEY)), None);
 }
+
+#[test]
+fn cloud_events_of_one_schema_are_named_after_their_own_source() {
+    let plugin = ConverterPlugin::find("CloudEventsConverter").expect("built in");
+    let mut converter = (plugin.make)(&Settings::default(), Side::Value).expect("valid settings");
+    let mut codec = JsonCodec::new(true);
+    for connector in ["postgresql", "mysql"] {
+        let change = codec.read(&change().replace("postgresql", connector).into()).expect("valid");
+        let event = converter.write("t", &change).expect("an event").expect("a value");
+        let event = String::from_utf8_lossy(&event);
+        assert!(event.contains(&format!("io.debezium.connector.{connector}.Data\"")), "{event}");
+    }
+}

@@ -74,7 +74,7 @@ impl KeySchemas {
         let given = key.schema.as_ref().filter(|_| self.is_copy)?;
         let known = self.topics.get(topic);
         if let Some(known) =
-            known.filter(|it| it.given.as_ref().is_some_and(|it| Arc::ptr_eq(it, given)))
+            known.filter(|it| it.given.as_ref().is_some_and(|it| it.is_identical(given)))
         {
             return Some(Data::new(Arc::clone(&known.written), key.value.clone()));
         }

@@ -46,7 +46,7 @@ impl LastHeaders {
     pub(super) fn get(&self, at: usize, header: &Header) -> Option<&records::Header> {
         let (last, written) = self.written.get(at)?;
         let same_schema = match (&last.data.schema, &header.data.schema) {
-            (Some(last), Some(next)) => Arc::ptr_eq(last, next),
+            (Some(last), Some(next)) => last.is_identical(next),
             (None, None) => true,
             _ => false,
         };

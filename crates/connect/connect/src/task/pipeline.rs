@@ -463,10 +463,10 @@ impl Conversion {
                 Rules::Read(rule) => self.read_rules.add(topic, rule),
             }
             if let Some(versions) = &mut self.versions
-                && let convert::SchemaRequest::Schema { id, .. } = answer.request
+                && let convert::SchemaRequest::Schema { id, subject } = &answer.request
                 && let Some(version) = registry.version(&answer).await?
             {
-                versions.insert(topic, id, version);
+                versions.insert(subject.as_ref().map(|_| topic), *id, version);
             }
             Ok::<_, RequestError>(answer)
         };

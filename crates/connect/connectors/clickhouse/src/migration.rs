@@ -130,7 +130,7 @@ impl Replica {
         let event = &record.record.value;
         let row = event.field("after").and_then(|it| it.1).zip(event.schema.as_ref());
         let (row, envelope) = row.ok_or_else(|| needs("change events with a schema"))?;
-        let is_checked = |it: &Checked| Arc::ptr_eq(&it.key, key) && Arc::ptr_eq(&it.row, row);
+        let is_checked = |it: &Checked| it.key.is_identical(key) && it.row.is_identical(row);
         if !self.checked.as_ref().is_some_and(is_checked) {
             let projection = match self.check(key, row).map_err(|it| needs(&it.0))? {
                 Fit::Needs(statements) => return Ok(Plan::Alter(statements)),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use connector::debezium::{Envelope, Operation, is_unavailable};
 use connector::definition::{Definition, is_announcement};
 use connector::fidelity::{EXACT_VALUES, TYPE};
-use connector::{Data, Field, Kind, Refused, Schema, SinkRecord, Value};
+use connector::{Data, Field, Kind, Refused, Schema, SchemaMap, SinkRecord, Value};
 
 use crate::cell::is_vector;
 use crate::schemaless::Schemaless;
@@ -75,6 +75,7 @@ enum Origin {
 pub(crate) struct Reader {
     config: Arc<Config>,
     shapes: HashMap<ShapeKey, Arc<Shape>>,
+    schema_numbers: SchemaNumbers,
     /// Whether a table's name may come from an event's `source`.
     reads_source: bool,
     /// Makes a row of a string value.
@@ -90,24 +91,23 @@ pub(crate) struct Reader {
     sources: HashMap<Arc<str>, Data>,
 }
 
-/// The topic, the table if it depends on the record, and the schemas of key and row.
-type ShapeKey = (Arc<str>, Option<TableName>, Option<SchemaRef>, Option<SchemaRef>, Action);
+/// The topic, the table if it depends on the record, and the numbers of the schemas of key and row.
+type ShapeKey = (Arc<str>, Option<TableName>, Option<u64>, Option<u64>, Action);
 
-/// A schema that is compared by where it lies in memory.
-#[derive(Clone, Debug)]
-struct SchemaRef(Arc<Schema>);
-
-impl PartialEq for SchemaRef {
-    fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
-    }
+/// Gives identical schemas one number, and never gives it to another schema.
+#[derive(Debug, Default)]
+struct SchemaNumbers {
+    known: SchemaMap<u64>,
+    last: u64,
 }
 
-impl Eq for SchemaRef {}
-
-impl std::hash::Hash for SchemaRef {
-    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
-        Arc::as_ptr(&self.0).hash(state);
+impl SchemaNumbers {
+    fn of(&mut self, data: Option<&Data>) -> Option<u64> {
+        let next = || {
+            self.last += 1;
+            self.last
+        };
+        Some(*self.known.get_or_insert(data?.schema.as_ref()?, next))
     }
 }
 
@@ -126,6 +126,7 @@ impl Reader {
             reads_source,
             config,
             shapes: HashMap::new(),
+            schema_numbers: SchemaNumbers::default(),
             string_row,
             ignored_deletes: HashSet::new(),
             newly_ignored: HashSet::new(),
@@ -304,13 +305,13 @@ impl Reader {
         source: Option<&Data>,
     ) -> Result<Arc<Shape>, Refused> {
         let by_source = self.config.table.contains("${source");
-        let reference = |data: &Data| data.schema.clone().map(SchemaRef);
+        let record_key = (self.config.key == KeyMode::RecordKey).then_some(&record.record.key);
         let table = by_source.then(|| TableName::of(&self.config, &record.record.topic, source));
         let key = (
             Arc::clone(&record.record.topic),
             table.transpose()?,
-            reference(&record.record.key),
-            row.and_then(reference),
+            self.schema_numbers.of(record_key),
+            self.schema_numbers.of(row),
             action,
         );
         let known = self.shapes.get(&key);
@@ -319,7 +320,7 @@ impl Reader {
             return Ok(Arc::clone(known));
         }
         let made = self.make_shape(record, action, row, source)?;
-        if let Some(known) = known.filter(|known| ***known == made) {
+        if let Some(known) = known.filter(|known| known.is_identical(&made)) {
             return Ok(Arc::clone(known));
         }
         if self.shapes.len() >= SHAPES_MAX {
@@ -478,6 +479,20 @@ impl Reader {
 }
 
 impl Shape {
+    /// Whether both write the same columns of one table. The reader may make a shape more than once.
+    pub(crate) fn is_identical(&self, other: &Shape) -> bool {
+        let mut pairs = self.columns.iter().zip(&other.columns);
+        std::ptr::eq(self, other)
+            || (self.keys == other.keys
+                && self.origins == other.origins
+                && self.table == other.table
+                && self.definition == other.definition
+                && self.columns.len() == other.columns.len()
+                && pairs.all(|(own, other)| {
+                    own.name == other.name && own.schema.is_identical(&other.schema)
+                }))
+    }
+
     /// Whether both have a key of the same columns and values. Only a row tells all of their types.
     pub(crate) fn has_key_of(&self, other: &Shape) -> bool {
         let is_same = |own: &Column, other: &Column| {

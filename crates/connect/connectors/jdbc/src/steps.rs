@@ -54,7 +54,6 @@ pub(crate) fn steps<'a>(
 
 /// With upserts, deletions and rows mix as long as the rows have the same columns.
 fn in_one_stage(before: &Change, after: &Change, reduces: bool) -> bool {
-    let same_shape = Arc::ptr_eq(&before.shape, &after.shape);
     match (before.action, after.action) {
         // A row with a placeholder needs the value that the row before it writes.
         _ if before.unchanged != after.unchanged => false,
@@ -62,7 +61,7 @@ fn in_one_stage(before: &Change, after: &Change, reduces: bool) -> bool {
         (Action::Delete, Action::Write) | (Action::Write, Action::Delete) => {
             reduces && before.shape.has_key_of(&after.shape)
         }
-        _ => same_shape,
+        _ => before.shape.is_identical(&after.shape),
     }
 }
 
@@ -74,7 +73,7 @@ fn reduced<'a>(stage: &[&'a Change], steps: &mut Vec<Step<'a>>) {
     let mut shape: Option<&Arc<Shape>> = None;
     for change in stage {
         let is_other = change.action == Action::Write
-            && shape.is_some_and(|shape| !Arc::ptr_eq(shape, &change.shape));
+            && shape.is_some_and(|shape| !shape.is_identical(&change.shape));
         if runs.is_empty() || is_other {
             runs.push(Vec::new());
         }
@@ -218,7 +217,8 @@ mod tests {
 
     #[test]
     fn rows_with_other_columns_wait_for_those_before() {
-        let (old, new) = (shape("a"), shape("a"));
+        let old = shape("a");
+        let new = Arc::new(Shape::for_tests("a", &["id", "other"], 1));
         let changes = [
             change(&old, Action::Write, 1, 1),
             change(&new, Action::Write, 1, 2),

@@ -269,7 +269,7 @@ impl Task {
             });
             return Data::plain(Value::Map(pairs.collect()));
         };
-        let known = self.key.as_ref().filter(|(of, _)| Arc::ptr_eq(of, schema));
+        let known = self.key.as_ref().filter(|(of, _)| of.is_identical(schema));
         let own = match known {
             Some((_, own)) => Arc::clone(own),
             None => {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use ::schema::json::{Dialect, Json, read_at_most};
 use ::schema::limits::MAX_RECORD_BYTES;
 use bytes::Bytes;
-use connector::{Data, Importance, Schema, Setting, SettingError, Settings};
+use connector::{Data, Importance, Schema, SchemaMap, Setting, SettingError, Settings};
 
 pub use self::payload::JsonPayload;
 use crate::{Converter, ConverterPlugin, Error, Side};
@@ -76,8 +76,8 @@ struct JsonConverter {
     kept_max: usize,
     /// The schema of all records that are read.
     fixed: Option<Arc<Schema>>,
-    /// Schemas as text, by their address. The schema is kept, so no other gets its address.
-    written: HashMap<usize, (Arc<Schema>, Arc<str>)>,
+    /// Schemas as text.
+    written: SchemaMap<Arc<str>>,
     /// The prefixes of the records that were read, by their text.
     read: HashMap<Arc<str>, Arc<EnvelopePrefix>>,
     /// That of each topic's last record. Most records of a topic begin alike, and then only their
@@ -122,13 +122,14 @@ fn make(settings: &Settings, _: Side) -> Result<Box<dyn Converter>, SettingError
             schemas::read(&json(text).map_err(wrong)?, options).map_err(wrong)?
         }
     };
+    let kept_max = usize::try_from(settings.integer(&CACHE)?).unwrap_or(usize::MAX);
     Ok(Box::new(JsonConverter {
         has_schemas: settings.boolean(&SCHEMAS)?,
         buffer: String::new(),
         options,
-        kept_max: usize::try_from(settings.integer(&CACHE)?).unwrap_or(usize::MAX),
+        kept_max,
         fixed,
-        written: HashMap::new(),
+        written: SchemaMap::new(kept_max),
         read: HashMap::new(),
         last: HashMap::new(),
     }))
@@ -148,7 +149,7 @@ impl JsonCodec {
             options: Options::EXACT,
             kept_max: 1000,
             fixed: None,
-            written: HashMap::new(),
+            written: SchemaMap::default(),
             read: HashMap::new(),
             last: HashMap::new(),
         })
@@ -223,18 +224,12 @@ impl Converter for JsonConverter {
 
 impl JsonConverter {
     fn schema_text(&mut self, schema: &Arc<Schema>) -> Result<Arc<str>, Error> {
-        let address = Arc::as_ptr(schema).addr();
-        if let Some((_, text)) = self.written.get(&address) {
-            return Ok(Arc::clone(text));
-        }
-        let mut text = String::new();
-        schemas::write(&mut text, schema, None, self.options)?;
-        if self.written.len() >= self.kept_max {
-            self.written.clear();
-        }
-        let text: Arc<str> = text.into();
-        self.written.insert(address, (Arc::clone(schema), Arc::clone(&text)));
-        Ok(text)
+        let write = || {
+            let mut text = String::new();
+            schemas::write(&mut text, schema, None, self.options)?;
+            Ok(text.into())
+        };
+        self.written.get_or_try_insert(schema, write).cloned()
     }
 
     fn envelope(&mut self, topic: &str, text: &str) -> Result<(Option<Arc<Schema>>, Json), Error> {

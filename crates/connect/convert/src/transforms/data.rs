@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use connector::{Data, Field, Kind, Record, Schema, Value};
+use connector::{Data, Field, Kind, Record, Schema, SchemaMap, Value};
 
 use crate::{Part, TransformError};
 
-/// Schemas that are kept; a topic has few.
-const KEPT_MAX: usize = 64;
-
 /// Changed schemas by the original ones, so that a schema is not made anew for every record.
 #[derive(Debug, Default)]
-pub struct SchemaCache(Vec<(Arc<Schema>, Arc<Schema>)>);
+pub struct SchemaCache {
+    changed: SchemaMap<Arc<Schema>>,
+}
 
 impl SchemaCache {
-    /// Returns what `make` made of the schema, now or before.
+    /// Returns what `make` made of the schema, now or before. It must depend on nothing else of the
+    /// record.
     ///
     /// # Errors
     /// What `make` returns.
@@ -23,16 +23,7 @@ impl SchemaCache {
         schema: &Arc<Schema>,
         make: impl FnOnce(&Schema) -> Result<Schema, TransformError>,
     ) -> Result<Arc<Schema>, TransformError> {
-        let known = self.0.iter().find(|(known, _)| Arc::ptr_eq(known, schema));
-        if let Some((_, changed)) = known {
-            return Ok(Arc::clone(changed));
-        }
-        let changed = Arc::new(make(schema)?);
-        if self.0.len() >= KEPT_MAX {
-            self.0.remove(0);
-        }
-        self.0.push((Arc::clone(schema), Arc::clone(&changed)));
-        Ok(changed)
+        self.changed.get_or_try_insert(schema, || make(schema).map(Arc::new)).cloned()
     }
 }
 

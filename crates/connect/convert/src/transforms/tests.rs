@@ -221,3 +221,22 @@ fn wrong_settings_are_named() {
         "topic.field: or another field setting is required; there is no field to insert"
     );
 }
+
+#[test]
+fn a_transform_makes_one_schema_for_equal_schemas_at_other_addresses() {
+    for (class, given) in [
+        ("HoistField$Value", ("field", "all")),
+        ("ReplaceField$Value", ("exclude", "id")),
+        ("Flatten$Value", ("delimiter", "_")),
+    ] {
+        let class = format!("org.apache.kafka.connect.transforms.{class}");
+        let found = TRANSFORMS.iter().find_map(|plugin| Some((plugin, plugin.part_of(&class)?)));
+        let (plugin, part) = found.unwrap();
+        let mut transform = (plugin.make)(&settings(&[given]), part).unwrap();
+        let mut made = Vec::from_iter((0..100).map(|_| {
+            transform.apply(record(with_schema()), None).unwrap().unwrap().value.schema.unwrap()
+        }));
+        made.dedup_by(|one, other| std::sync::Arc::ptr_eq(one, other));
+        assert_eq!(made.len(), 1, "{class}");
+    }
+}

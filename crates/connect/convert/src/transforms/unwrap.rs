@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use connector::debezium::Envelope;
 use connector::{
-    Compat, Data, Field, Header, Kind, Record, Schema, Setting, SettingError, Settings, Value,
+    Compat, Data, Field, Header, Kind, Record, Schema, SchemaMap, Setting, SettingError, Settings,
+    Value,
 };
 
 use super::data::{SchemaCache, or_default, schema_like};
@@ -85,7 +86,8 @@ struct Unwrap {
     fields: Vec<Reference>,
     headers: Vec<Reference>,
     replace_null: bool,
-    schemas: SchemaCache,
+    /// By the envelope, which has the types of the added fields, and then by the row.
+    schemas: SchemaMap<SchemaCache>,
 }
 
 /// A part of a change under a new name.
@@ -102,7 +104,7 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
         fields: references(settings, &FIELDS, &FIELDS_PREFIX)?,
         headers: references(settings, &HEADERS, &HEADERS_PREFIX)?,
         replace_null: settings.boolean(&REPLACE_NULL)?,
-        schemas: SchemaCache::default(),
+        schemas: SchemaMap::default(),
     }))
 }
 
@@ -243,7 +245,9 @@ impl Unwrap {
                 added.into_iter().map(|(name, schema)| Field { name, schema: schema.into() });
             Ok(schema_like(schema, Kind::Struct(own.chain(added).collect())))
         };
-        Ok(Data::new(self.schemas.get(schema, make)?, Value::Struct(values)))
+        let envelope = change.schema.as_ref().ok_or_else(wrong)?;
+        let rows = self.schemas.get_or_insert(envelope, SchemaCache::default);
+        Ok(Data::new(rows.get(schema, make)?, Value::Struct(values)))
     }
 
     /// Routes by a column of the row, so that a tombstone follows the row that it deletes.
@@ -353,6 +357,26 @@ mod tests {
             (&*record.headers[0].name, &record.headers[0].data.value),
             ("__lsn", &Value::Int64(7))
         );
+    }
+
+    #[test]
+    fn an_added_field_follows_its_type_although_the_row_has_the_same_schema() {
+        let mut transform =
+            make(&Settings::from_iter([("add.fields", "lsn")]), Part::Whole).unwrap();
+        let row = Arc::new(Schema::of_fields([("id", Schema::new(Kind::Int32))]).optional());
+        for (kind, lsn) in [(Kind::Int64, Value::Int64(7)), (Kind::String, Value::text("0/7"))] {
+            let source = Arc::new(Schema::of_fields([("lsn", Schema::new(kind.clone()))]));
+            let fields = [("before", &row), ("after", &row), ("source", &source)];
+            let fields =
+                fields.map(|(name, it)| Field { name: name.into(), schema: Arc::clone(it) });
+            let schema = Schema::new(Kind::Struct(fields.into())).named("t.Envelope");
+            let after = Value::Struct(vec![Value::Int32(1)]);
+            let parts = vec![Value::Null, after, Value::Struct(vec![lsn])];
+            let value = Data::new(schema.into(), Value::Struct(parts));
+            let record = transform.apply(Record { value, ..change("c", None, None) }, None);
+            let schema = record.unwrap().unwrap().value.schema.unwrap();
+            assert_eq!(schema.fields()[1].schema.kind, kind);
+        }
     }
 
     #[test]

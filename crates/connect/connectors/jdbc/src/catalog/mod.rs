@@ -36,6 +36,14 @@ struct Known {
     expires: Instant,
 }
 
+impl Known {
+    fn checked(&self, shape: &Arc<Shape>) -> Option<&(Arc<Shape>, Option<Layout>)> {
+        // Most shapes are found by their address, without a comparison with the earlier ones.
+        let same = self.shapes.iter().find(|(known, _)| Arc::ptr_eq(known, shape));
+        same.or_else(|| self.shapes.iter().find(|(known, _)| known.is_identical(shape)))
+    }
+}
+
 impl Catalog {
     pub(crate) fn new(env: &Env, config: Arc<Config>) -> Self {
         let types = NativeTypes::new(env, Arc::clone(&config));
@@ -54,7 +62,7 @@ impl Catalog {
     /// Whether the shape's table is known to have its columns.
     pub(crate) fn has_checked(&self, shape: &Arc<Shape>) -> bool {
         let fresh = self.tables.get(&shape.table).filter(|known| self.env.now() < known.expires);
-        fresh.is_some_and(|known| known.shapes.iter().any(|it| Arc::ptr_eq(&it.0, shape)))
+        fresh.is_some_and(|known| known.checked(shape).is_some())
     }
 
     /// Makes sure that the table of a change has its columns. Returns `false` if the table or
@@ -171,9 +179,7 @@ impl Catalog {
     pub(crate) fn restated<'c>(&self, change: &'c Change) -> Cow<'c, Change> {
         let known =
             change.shape.definition.as_ref().and_then(|_| self.tables.get(&change.shape.table));
-        let checked = known
-            .and_then(|known| known.shapes.iter().find(|it| Arc::ptr_eq(&it.0, &change.shape)));
-        match checked {
+        match known.and_then(|known| known.checked(&change.shape)) {
             Some((_, Some(layout))) => Cow::Owned(layout.apply(change)),
             _ => Cow::Borrowed(change),
         }
@@ -246,3 +252,6 @@ pub(crate) fn find<'a>(
         similar.next().filter(|_| similar.next().is_none())
     })
 }
+
+#[cfg(test)]
+mod tests;
