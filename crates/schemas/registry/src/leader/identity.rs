@@ -29,6 +29,10 @@ impl Identity {
         Self { version: 1, host, port, master_eligibility: may_lead, scheme, leader: false }
     }
 
+    pub(super) fn ineligible(&self) -> Self {
+        Self { master_eligibility: false, ..self.clone() }
+    }
+
     pub(crate) fn url(&self) -> String {
         format!("{}://{}:{}", self.scheme, self.host, self.port)
     }
@@ -47,6 +51,13 @@ pub(super) struct Assignment {
     pub(super) master: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) master_identity: Option<Identity>,
+}
+
+impl Assignment {
+    /// The member that an encoded assignment elects.
+    pub(super) fn leader_in(bytes: &[u8]) -> Option<String> {
+        serde_json::from_slice::<Self>(bytes).ok()?.master
+    }
 }
 
 /// Chooses the member with the lowest address of those that may write; one that says it does so

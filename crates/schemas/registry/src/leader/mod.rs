@@ -1,5 +1,8 @@
 //! Which of several registries writes: the group protocol `sr`, in which Confluent's registry can
 //! be a member, too.
+//!
+//! A node's registry is eligible only while no registry of another product is. That one would forward
+//! its clients' writes to a leader with other settings, and which it may not be able to reach.
 
 mod identity;
 
@@ -8,14 +11,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client_core::{Cluster, Error, GroupConfig, GroupProtocol, JoinedMembers, Membership};
+use client_core::{
+    Admin, Cluster, Error, GroupConfig, GroupProtocol, JoinedMembers, Membership,
+    node_of_classic_member,
+};
 use env::Task;
 use sorting::CollectMap as _;
 use tokio::sync::{Mutex, Notify, RwLock, watch};
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 pub(crate) use identity::Identity;
 use identity::{Assignment, elect};
+
+use crate::relay;
 
 const PROTOCOL_TYPE: Str = Str::from_static("sr");
 const PROTOCOL: Str = Str::from_static("v0");
@@ -28,6 +36,7 @@ const HEARTBEAT: Duration = Duration::from_secs(3);
 const EMBEDDED_HEARTBEAT: Duration = Duration::from_millis(500);
 /// `kafkagroup.rebalance.timeout.ms`
 const REBALANCE: Duration = Duration::from_mins(5);
+const DESCRIBE_WAIT_MAX: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Who writes.
@@ -58,7 +67,7 @@ pub(crate) struct Candidate {
     /// Shared by its writes in flight.
     pub(crate) writes: Arc<RwLock<()>>,
     /// Called each time it becomes the leader.
-    pub(crate) elected: Box<dyn Fn() + Send>,
+    pub(crate) elected: Box<dyn Fn() + Send + Sync>,
 }
 
 /// The membership in the group; it ends when this is dropped.
@@ -102,12 +111,14 @@ impl Election {
         // A join waits for other members, and answers come in order: no other request may wait
         // behind it.
         let mut client = cluster.config().clone();
+        let product = client.node_id.map(|_| client.client_id.clone());
         client.client_id = relay_client_id.unwrap_or(client.client_id);
         let cluster = Cluster::new(cluster.env(), client);
         let member = Member {
             membership: Membership::new(&cluster, config),
             cluster: cluster.clone(),
             identity,
+            product,
             leader: sender,
             again: Arc::clone(&again),
             writes,
@@ -181,19 +192,21 @@ struct Member {
     cluster: Cluster,
     membership: Membership,
     identity: Identity,
+    /// In a node, the client ID that Ottla's standalone registries have too.
+    product: Option<String>,
     leader: watch::Sender<Leader>,
     again: Arc<Notify>,
     writes: Arc<RwLock<()>>,
-    elected: Box<dyn Fn() + Send>,
+    elected: Box<dyn Fn() + Send + Sync>,
     terms: u64,
 }
 
 impl Member {
     async fn run(mut self) {
         loop {
-            match self.membership.join(&self.identity).await {
+            match self.join().await {
                 Ok(assignment) => {
-                    let leader = self.leader_of(&assignment.bytes);
+                    let leader = self.leader_of(&assignment);
                     let writes = matches!(leader, Leader::This(_));
                     self.leader.send_replace(leader);
                     if writes {
@@ -216,6 +229,42 @@ impl Member {
                 }
             }
         }
+    }
+
+    /// Takes part in elections until one stands, and returns its result.
+    async fn join(&mut self) -> Result<Bytes, Error> {
+        // This only saves a round, so a coordinator that hangs must not delay a failover.
+        let before = tokio::time::timeout(DESCRIBE_WAIT_MAX, self.has_other_product()).await;
+        if !matches!(before, Ok(Ok(true))) {
+            let assignment = self.membership.join(&self.identity).await?.bytes;
+            // The other registry may have joined in the same round.
+            let is_elected = Assignment::leader_in(&assignment).as_deref()
+                == Some(self.membership.member_id().as_str());
+            if !is_elected || !self.has_other_product().await? {
+                return Ok(assignment);
+            }
+        }
+        let assignment = self.membership.join(&self.identity.ineligible()).await?.bytes;
+        if Assignment::leader_in(&assignment).is_some() {
+            return Ok(assignment);
+        }
+        // The others have left, or are not eligible themselves.
+        Ok(self.membership.join(&self.identity).await?.bytes)
+    }
+
+    /// Whether this registry is in a node, and its group has a member that is not Ottla's.
+    async fn has_other_product(&self) -> Result<bool, Error> {
+        let Some(product) = &self.product else { return Ok(false) };
+        let admin = Admin::new(&self.cluster);
+        let members = match admin.describe_classic_group(self.membership.group_id()).await {
+            Err(Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => return Ok(false),
+            described => described?.members,
+        };
+        Ok(members.iter().any(|member| {
+            node_of_classic_member(&member.member_id).is_none()
+                && !relay::is_used_by(&member.member_id)
+                && *member.client_id != **product
+        }))
     }
 
     fn leader_of(&mut self, assignment: &[u8]) -> Leader {
