@@ -7,6 +7,7 @@ mod certificates;
 mod disk;
 mod flush;
 mod limits;
+mod neighbours;
 mod node;
 mod ports;
 mod problems;

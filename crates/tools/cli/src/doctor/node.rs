@@ -12,7 +12,7 @@ use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::problems::Listing;
-use super::{Finding, Findings, access, tiered};
+use super::{Finding, Findings, access, neighbours, tiered};
 use crate::show::counted;
 use crate::{TIMEOUT, reach};
 
@@ -65,6 +65,7 @@ async fn look_at(
     if reached == cluster.brokers.len() as i64 {
         let count = counted(topics.len() as i64, "topic");
         findings.good(format!("{server} is reachable; {}, {count}", counted(reached, "broker")));
+        findings.all.extend(Box::pin(neighbours::look(&admin)).await);
         tiered::damage(&admin, &topics, findings).await;
         transactions(&admin, &topics, findings).await?;
     }
