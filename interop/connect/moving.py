@@ -20,8 +20,9 @@ def moving(bootstrap, folder, stack):
     theirs = started(stack, member("apache", bootstrap, "moving-theirs", folder))
     url = f"http://127.0.0.1:{theirs.port}"
     ours = started(stack, member("ottla", bootstrap, "moving-ours", folder, {"attached.workers": url}))
-    source = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "moving-lines"}
-    sink = {"connector.class": "FileStreamSink", "file": str(copy), "topics": "moving-lines"}
+    converters = {f"{part}.converter": "org.apache.kafka.connect.json.JsonConverter" for part in ("key", "value")}
+    source = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "moving-lines", **converters}
+    sink = {"connector.class": "FileStreamSink", "file": str(copy), "topics": "moving-lines", **converters}
     try:
         for name, config in [("mv-src", source), ("mv-snk", sink)]:
             assert theirs.ask("PUT", f"/connectors/{name}/config", config)[0] == 201

@@ -40,6 +40,7 @@ def test_a_moved_connector_keeps_its_defaults(stack, directory):
               "http.api.url": f"{first.url}/unused", "request.body.format": "json"}
     found = first.request("PUT", f"/connector-plugins/{config['connector.class']}/config/validate", config)
     assert [it.partition(":")[0] for it in found["warnings"]] == ["batch.json.as.array"]
+    config |= {f"{part}.converter": "org.apache.kafka.connect.json.JsonConverter" for part in ("key", "value")}
     for name, source, expected in (("migrated", original, "true"), ("ours", first, None)):
         source.create(name, config)
         source.wait_running(name)

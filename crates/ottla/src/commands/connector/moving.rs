@@ -104,6 +104,15 @@ pub(super) async fn move_connector(
     if to.ask(Method::GET, "", None).await.is_ok() {
         return Err(format!("{} already has a connector named {name}", to.worker.at.url()));
     }
+    let inherited = inherited_converters(&config);
+    if !inherited.is_empty() {
+        return Err(format!(
+            "{name} was not moved: it takes {} from its worker, and the destination may use another \
+             record format. Copy these settings, and those that begin with their names, from the \
+             worker's configuration into the connector's config, and repeat the command",
+            inherited.join(" and ")
+        ));
+    }
     let checked = check(&to, &config).await;
     let (validation, renamed) = match checked {
         Ok(validation) => (validation, String::new()),
@@ -144,14 +153,14 @@ pub(super) async fn move_connector(
              offsets, as a mirror's do, the sink skips records: reset its offsets\n",
         );
     }
-    let own = |setting: &&str| config.get(*setting).is_some();
-    if !["key.converter", "value.converter"].iter().all(own) {
-        text.push_str(
-            "the connector does not set both key.converter and value.converter: check that both \
-             clusters have the same defaults\n",
-        );
-    }
     Ok(text)
+}
+
+/// The converters that a connector leaves to its worker, which the REST API does not tell.
+fn inherited_converters(config: &Value) -> Vec<&'static str> {
+    let mut settings = vec!["key.converter", "value.converter"];
+    settings.retain(|name| config[*name].as_str().is_none_or(|it| it.trim().is_empty()));
+    settings
 }
 
 pub(super) async fn cluster_id(side: &Side<'_>) -> Option<Value> {
