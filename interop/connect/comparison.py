@@ -97,6 +97,7 @@ def stored(bootstrap, worker, folder):
             if kind == "configs" and "properties" in value:
                 value = json.dumps(json.loads(value), sort_keys=True)  # the order of settings says nothing
             value = re.sub(r'"ottla_origin":\d+,', "", value)  # COMPAT.md lists it.
+            value = value.replace(',"worker_kind":"standalone"', "")  # This too.
             value = re.sub(r'"generation":\d+', '"generation":N', value)
             value = re.sub(r'"discoverTimestamp":\d+', '"discoverTimestamp":N', value)
             lines.append(mask(f"{key} = {value}", worker, folder))

@@ -4,6 +4,7 @@
 //! them run, from what is stored in Kafka's topics or in this process. [`Api`] answers requests.
 //! Each task has a thread of its own: one that blocks or panics stops nothing else.
 
+mod adoption;
 mod api;
 mod attached;
 mod catalogue;
@@ -39,6 +40,7 @@ mod validate;
 mod verify;
 mod worker;
 
+pub use adoption::Adoption;
 pub use api::{Api, Caller};
 pub use attached::{Attached, Remote};
 pub use catalogue::Catalogue;

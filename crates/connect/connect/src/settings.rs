@@ -160,6 +160,8 @@ pub struct WorkerSettings {
     pub bootstrap_servers: String,
     /// How clients reach and log in to brokers, unless settings say so.
     pub way_to_brokers: Option<ClientConfig>,
+    /// Whether this is the worker of a node, or of one of its tenants.
+    pub is_in_node: bool,
     /// In a node: reaches the workers of other nodes, whose addresses are their worker IDs.
     pub nodes: Option<Arc<dyn web::Nodes>>,
     /// The `host:port` at which standalone workers reach this one, if that is not its ID.
@@ -245,6 +247,7 @@ impl WorkerSettings {
             exactly_once: has_group && exactly_once == "enabled",
             fences_leaders: has_group && exactly_once != "disabled",
             way_to_brokers: None,
+            is_in_node: false,
             nodes: None,
             advertised: None,
             attached,

@@ -18,7 +18,7 @@ use crate::meters::{Rules, WorkerMeter};
 use crate::original_defaults;
 use crate::providers::Providers;
 use crate::settings::{Mode, WorkerSettings};
-use crate::store::{ConfigStore, Log, OffsetStore, Producers, StatusStore};
+use crate::store::{ConfigStore, Log, OffsetStore, Producers, StatusStore, WorkerKind};
 
 /// How long storing a change in a topic may take.
 const STORE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -142,6 +142,10 @@ impl Worker {
 
     pub(crate) fn id(&self) -> &str {
         &self.0.id
+    }
+
+    pub(crate) fn kind(&self) -> WorkerKind {
+        if self.settings().is_in_node { WorkerKind::Node } else { WorkerKind::Standalone }
     }
 
     pub(crate) fn settings(&self) -> &WorkerSettings {

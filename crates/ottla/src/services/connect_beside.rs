@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use client_core::{ClientConfig, Cluster};
 use connect::{
-    Api, ApiError, Attached, Caller, Catalogue, Herder, Mode, Remote, Tenancy, Worker,
+    Adoption, Api, ApiError, Attached, Caller, Catalogue, Herder, Mode, Remote, Tenancy, Worker,
     WorkerSettings,
 };
 use connector_exec::Programs;
@@ -94,6 +94,8 @@ pub(crate) struct Beside {
     /// The topic that exists once there has been a connector.
     topic: Str,
     cluster: Cluster,
+    /// `None` for a tenant, whose group and topics have reserved names.
+    adoption: Option<Adoption>,
     plugins: Plugins,
     /// Answers until there is a connector.
     idle: Herder,
@@ -283,9 +285,12 @@ async fn look(beside: Arc<Beside>) {
     let mut backoff = Backoff::new(Duration::from_millis(500), POLL_INTERVAL);
     while beside.active.get().is_none() {
         let mut pause = POLL_INTERVAL;
-        if beside.has_connectors().await
-            && let Err(error) = beside.active().await
-        {
+        let started = match beside.has_connectors().await {
+            Ok(true) => beside.active().await.map(drop),
+            Ok(false) => Ok(()),
+            Err(error) => Err(error.message),
+        };
+        if let Err(error) = started {
             tracing::error!("Kafka Connect failed to start: {error}");
             pause = backoff.next(beside.env.random());
         }
@@ -315,6 +320,7 @@ impl Beside {
                 let fence = image.configs.of_cluster(system_topics::settings::RECOVERY_FENCE);
                 backup::FenceState::parse(fence).reinstated
             });
+            read.is_in_node = true;
             read.nodes.clone_from(&node.nodes);
             read.advertised = Some(node.advertised.clone());
             read.tenancy.clone_from(&tenancy);
@@ -326,6 +332,8 @@ impl Beside {
         let topic = Str::copy_from(config_topic(&settings)?);
         let idle = start_herder(env, (String::new(), alone), &plugins, loggers.clone()).await;
         let idle = idle.map_err(|error| error.message)?;
+        let adoption = tenancy.is_none().then(|| Adoption::new(&idle, &settings));
+        let adoption = adoption.transpose().map_err(|error| error.message)?;
         Ok(Arc::new(Beside {
             env: env.clone(),
             id: id.clone(),
@@ -334,6 +342,7 @@ impl Beside {
             loggers,
             topic,
             cluster: Cluster::new(env, client.clone()),
+            adoption,
             plugins,
             idle,
             active: OnceCell::new(),
@@ -358,9 +367,14 @@ impl Beside {
         Remote::add_metrics(&self.attached, self.herder(), page)
     }
 
-    async fn has_connectors(&self) -> bool {
+    /// The connectors of another Kafka Connect cluster do not count.
+    async fn has_connectors(&self) -> Result<bool, ApiError> {
         let found = self.cluster.metadata(Some(std::slice::from_ref(&self.topic))).await;
-        found.is_ok_and(|found| found.topics.iter().any(|topic| topic.error_code == 0))
+        let exists = found.is_ok_and(|found| found.topics.iter().any(|it| it.error_code == 0));
+        match &self.adoption {
+            Some(adoption) if exists => Box::pin(adoption.is_of_nodes()).await,
+            _ => Ok(exists),
+        }
     }
 
     pub(crate) async fn active(self: &Arc<Self>) -> Result<&Active, String> {
@@ -377,6 +391,9 @@ impl Beside {
 
     async fn activate(self: Arc<Self>) -> Result<(), String> {
         let start = async || {
+            if let Some(adoption) = &self.adoption {
+                Box::pin(adoption.check()).await.map_err(|error| error.message)?;
+            }
             let env = self.env.separate("connect").map_err(|error| error.to_string())?;
             let settings = (self.id.clone(), self.settings.clone());
             let (own, plugins, loggers) =
@@ -407,8 +424,12 @@ impl Beside {
         let reads = request.method == Method::GET || request.method == Method::HEAD;
         // A request that only a worker can sign starts nothing: it may come from anybody.
         let may_be_idle = reads || is_signed(&request.method, &request.path);
-        if self.active.get().is_none() && may_be_idle && !self.has_connectors().await {
-            return Api::new(&self.idle).for_caller(caller).answer(request).await;
+        if self.active.get().is_none() && may_be_idle {
+            match self.has_connectors().await {
+                Ok(true) => {}
+                Ok(false) => return Api::new(&self.idle).for_caller(caller).answer(request).await,
+                Err(error) => return failed_to_start(&error.message),
+            }
         }
         let is_change = STATEFUL_PATHS.iter().any(|it| request.path.starts_with(*it));
         if self.active.get().is_none() && !reads && !is_change {
@@ -421,7 +442,7 @@ impl Beside {
                     active.env.spawn("connect request", web::audit::inherit(answering)).await;
                 answered.unwrap_or_else(|error| Response::error(500, &error.to_string()))
             }
-            Err(error) => Response::error(500, &format!("Kafka Connect failed to start: {error}")),
+            Err(error) => failed_to_start(&error),
         }
     }
 
@@ -435,6 +456,10 @@ impl Beside {
         let answered = env.spawn("connect request", web::audit::inherit(answering)).await;
         answered.unwrap_or_else(|error| Response::error(500, &error.to_string()))
     }
+}
+
+fn failed_to_start(error: &str) -> Response {
+    Response::error(500, &format!("Kafka Connect failed to start: {error}"))
 }
 
 async fn start_herder(

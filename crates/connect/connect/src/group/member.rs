@@ -17,7 +17,7 @@ use super::protocol::{Assignment, PROTOCOLS, Unit, Units, WorkerState};
 use super::{Group, MemberStatus, Phase};
 use crate::herder::Herder;
 
-const PROTOCOL_TYPE: Str = Str::from_static("connect");
+pub(crate) const PROTOCOL_TYPE: Str = Str::from_static("connect");
 /// The pause after an error.
 const PAUSE: Duration = Duration::from_secs(1);
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 
-pub(crate) use member::{MemberSettings, take_part};
+pub(crate) use member::{MemberSettings, PROTOCOL_TYPE, take_part};
 pub(crate) use protocol::{Unit, Units};
 pub(crate) use session_key::{ALGORITHM, ALGORITHM_HEADER, SIGNATURE_HEADER, SessionKey};
 

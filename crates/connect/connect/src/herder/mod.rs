@@ -68,12 +68,15 @@ impl Herder {
     /// Begins to run what is stored; a worker of a group joins it.
     ///
     /// # Errors
-    /// A setting of the group is wrong.
+    /// A setting of the group is wrong, or a node cannot write to the config topic.
     pub async fn start(worker: &Worker) -> Result<Self, ApiError> {
         let group = match &worker.settings().mode {
             Mode::Standalone { .. } => None,
             Mode::Distributed(_) => Some(Group::new()),
         };
+        if group.is_some() && worker.settings().is_in_node && worker.settings().tenancy.is_none() {
+            Box::pin(worker.configs().put_nodes_mark()).await?;
+        }
         let (worker, running) = (worker.clone(), Mutex::default());
         let (leading, levels) = (Mutex::default(), Changed::default());
         let member_tasks = OnceLock::new();

@@ -213,6 +213,7 @@ impl Herder {
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             skipped: None,
             copy: None,
+            worker_kind: Some(self.worker().kind()),
         };
         if let Err(error) = self.worker().statuses().put_connector(name, &status).await {
             tracing::warn!("cannot store the status of connector {name}: {error}");

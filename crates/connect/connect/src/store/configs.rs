@@ -57,6 +57,7 @@ pub(crate) struct ConfigState {
     /// With which workers sign what they send each other.
     pub(crate) session_key: Option<SessionKey>,
     seal_key: Option<SealKey>,
+    has_nodes_mark: bool,
     /// Connectors that somebody wants restarted, since they were taken last.
     restarts: Vec<(String, Restart)>,
     /// Levels that somebody wants for loggers of all workers, since they were taken last.
@@ -117,6 +118,8 @@ impl ConfigState {
             self.levels.extend(level.map(|Level { level }| (name.to_owned(), level)));
         } else if key == SEAL_KEY {
             self.seal_key = value.and_then(|value| serde_json::from_slice(value).ok());
+        } else if key == NODES_MARK {
+            self.has_nodes_mark = value.is_some();
         } else if key == SESSION_KEY {
             self.session_key = value.and_then(|value| serde_json::from_slice(value).ok());
         } else if let Some(name) = key.strip_prefix("restart-connector-") {
@@ -145,6 +148,9 @@ impl ConnectorState {
 }
 
 const SESSION_KEY: &str = "session-key";
+/// The key of the record which says that nodes run these connectors. Apache Kafka's workers log it and
+/// skip it. By its prefix, mirror links know that it is not a connector.
+pub(crate) const NODES_MARK: &str = "session-key-ottla-nodes";
 
 /// What a restart includes besides the connector itself.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -160,6 +166,11 @@ struct Stored {
     properties: Properties,
     #[serde(rename = "ottla.distortions", default)]
     has_policy: bool,
+}
+
+/// The class in the record of a connector.
+pub(crate) fn class_of(record: &[u8]) -> Option<String> {
+    serde_json::from_slice::<Stored>(record).ok()?.properties.swap_remove("connector.class")
 }
 
 /// Settings as Kafka Connect stores them, in the order of its maps. It reads only `properties`.
@@ -330,6 +341,13 @@ impl ConfigStore {
         let commit = json(&Commit { tasks: count });
         records.push((format!("commit-{name}").into(), Some(commit)));
         self.write_as_leader(records, Claim::Again).await
+    }
+
+    pub(crate) async fn put_nodes_mark(&self) -> Result<(), ApiError> {
+        if self.state.lock().has_nodes_mark {
+            return Ok(());
+        }
+        self.write(vec![(NODES_MARK.into(), Some("{}".into()))]).await
     }
 
     /// Reads everything that others have stored.

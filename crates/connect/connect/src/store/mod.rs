@@ -11,12 +11,12 @@ mod statuses;
 mod topic;
 
 pub(crate) use configs::{
-    ConfigState, ConfigStore, Restart, Target, removal_records, target_record,
+    ConfigState, ConfigStore, NODES_MARK, Restart, Target, class_of, removal_records, target_record,
 };
 pub(crate) use history::{SEALED_CONFIG, SealKey, config_change, state_change};
 pub(crate) use log::{Apply, Entry, Log};
 pub(crate) use offsets::OffsetStore;
-pub(crate) use statuses::{State, Status, StatusStore};
+pub(crate) use statuses::{State, Status, StatusStore, WorkerKind};
 pub(crate) use topic::{Producers, create as create_topic};
 
 pub(crate) use connect_client::TaskId;

@@ -45,6 +45,17 @@ pub(crate) struct Status {
     /// The database copy that a task runs for. A source without it does not write that copy's commits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) copy: Option<String>,
+    /// Apache Kafka's workers do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) worker_kind: Option<WorkerKind>,
+}
+
+/// Where a worker runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum WorkerKind {
+    Node,
+    Standalone,
 }
 
 impl Status {

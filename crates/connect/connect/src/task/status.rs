@@ -45,6 +45,7 @@ impl TaskStatus {
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             skipped: Some(self.skipped()),
             copy: self.copy.clone(),
+            worker_kind: Some(self.worker.kind()),
         };
         if last.is_none() {
             self.worker.meter().tasks.count(state);

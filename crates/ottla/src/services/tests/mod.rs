@@ -1,6 +1,7 @@
 //! What a node serves over HTTP, to users of its broker.
 
 mod accidents;
+mod adoption;
 mod balancing;
 mod bearer;
 mod conditions;
