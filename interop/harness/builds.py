@@ -11,7 +11,7 @@ from harness import install
 from harness.nodes import CACHE, ROOT
 
 #: The release that the release gate upgrades from.
-LATEST = "4755aa65"
+LATEST = "1a5bf84d"
 #: A release before 0.1.0. Several tests rely on its older formats and behaviour.
 PREVIOUS = "4bb95915"
 #: Tests of Iceberg tables, views and backups rely on what this release has stored.

@@ -118,21 +118,17 @@ def growth(shop: Shop, _dice: random.Random) -> None:
         wait_until_whole(shop)
 
 
-def restart_each_with(shop: Shop, program: str) -> None:
+def rolling_upgrade(shop: Shop, _dice: random.Random) -> None:
+    """Each node restarts with the binary under test."""
     cluster = shop.site.cluster
-    cluster.program = program
+    cluster.program = "ottla"
     with shop.busy():
         for host in cluster.hosts:
             cluster.wait_until_restart_is_safe(host)
             host.stop()
-            host.usual_command = f"{program} {host.usual_command.partition(' ')[2]}"
+            host.usual_command = f"ottla {host.usual_command.partition(' ')[2]}"
             formation.start(host)
         wait_until_whole(shop)
-
-
-def rolling_upgrade(shop: Shop, _dice: random.Random) -> None:
-    """Each node restarts with the binary under test."""
-    restart_each_with(shop, "ottla")
     shop.site.is_previous = False
     succeed(lambda: shop[Cdc].configure(CONVERGENCE))
     shop.deploy()
