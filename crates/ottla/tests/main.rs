@@ -17,6 +17,7 @@ mod operating;
 #[path = "support/process.rs"]
 mod process;
 mod registry_cluster;
+mod releases;
 mod rest;
 mod schemas;
 mod secure;
