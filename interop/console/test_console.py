@@ -87,7 +87,7 @@ def start_ottla(stack: ExitStack, directory: Path) -> Shop:
         "share.coordinator.state.topic.min.isr": 1,
         "remote.log.storage.url": (directory / "tier").as_uri(), "remote.log.manager.task.interval.ms": 500,
         "remote.log.metadata.topic.num.partitions": 1, "backup.url": (directory / "backups").as_uri(),
-        "backup.passphrase": "a-long-passphrase",
+        "backup.passphrase": "a-long-passphrase", "authentication.method": "NONE",
     })
     logins = console.with_logins(node)
     start(stack, node, kill=False)

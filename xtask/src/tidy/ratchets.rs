@@ -20,7 +20,7 @@ const RATCHETS: &[Ratchet] = &[
         what: "statements of the form `let (a, b) = (x, y)`",
         instead: "write one statement for each value",
         count: joined_bindings,
-        allowed: 3634,
+        allowed: 3632,
     },
     Ratchet {
         what: "tuple fields of a closure's parameter, such as `it.0`",

@@ -8,7 +8,6 @@ use client_core::{ClientConfig, OwnBroker, Security, Str, UserLogins};
 use config::endpoint::{Endpoint, HostPort, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
-use node::http_address::resolve_any;
 use node::settings;
 use sorting::SharedSort as _;
 
@@ -124,46 +123,43 @@ impl Access {
         Ok(Self::Users { own, users, logins })
     }
 
-    /// Of a service in a broker's process, which listens at the URLs `http_listeners`.
+    /// Of a service in a broker's process. If any of the broker's listeners authenticates its
+    /// clients, so does the service, unless `authentication.method` is `NONE`.
     ///
     /// # Errors
-    /// The service can use none of the broker's listeners.
-    pub async fn beside_broker(
-        host: Host<'_>,
-        client_id: &str,
-        http_listeners: &[String],
-    ) -> Result<Self, String> {
+    /// The service cannot authenticate its users, or can use none of the broker's listeners.
+    pub async fn beside_broker(host: Host<'_>, client_id: &str) -> Result<Self, String> {
         let Host { env, config, addresses, .. } = host;
         let listeners = Listeners::of(env, config, addresses).await;
         let method = &*config.products.authentication_method;
-        let plain = listeners.find(|protocol| protocol == SecurityProtocol::Plaintext);
-        let with_login = listeners.for_users()?;
-        let wants_users = method == BASIC || method == BEARER;
-        let has_users = wants_users || (method.is_empty() && plain.is_none());
-        match (plain, with_login) {
-            (_, Some(listener)) if has_users => {
-                let own = listeners.own_client(client_id)?;
-                let loses_tls = has_tls(protocol(config, &listener))
-                    && !has_tls(protocol(config, &config.listeners.inter_broker));
-                let logins = UserLogins {
-                    protocol: protocol(config, &listener).name().to_owned(),
-                    tls: listeners.tls(&listener, true),
-                    mechanisms: mechanisms(config, &listener),
-                    subject_claim: (method == BEARER)
-                        .then(|| subject_claim(config, &listener))
-                        .transpose()?,
-                    node: Some(Arc::new(Relaying::new(host, &own, &listener, loses_tls))),
-                };
-                let users = listeners.client(&listener, client_id)?;
-                Ok(Self::Users { own, users, logins })
+        let listener = match (method, listeners.for_users()?) {
+            (NONE, _) => return listeners.without_login(client_id),
+            (_, Some(listener)) => listener,
+            (BASIC | BEARER, None) => {
+                return Err(format!(
+                    "authentication.method={method} needs a broker listener with SASL_SSL or \
+                     SASL_PLAINTEXT"
+                ));
             }
-            (_, None) if wants_users => Err(format!(
-                "authentication.method={method} needs a broker listener with SASL_SSL or \
-                 SASL_PLAINTEXT"
-            )),
-            (Some(listener), _) => Ok(Self::Open(listeners.client(&listener, client_id)?)),
-            (None, _) => listeners.without_login(env, client_id, http_listeners).await,
-        }
+            (_, None) => {
+                listeners.check_all_anonymous()?;
+                return listeners.without_login(client_id);
+            }
+        };
+        let own = listeners.own_client(client_id)?;
+        let loses_tls = has_tls(protocol(config, &listener))
+            && !has_tls(protocol(config, &config.listeners.inter_broker));
+        let logins = UserLogins {
+            protocol: protocol(config, &listener).name().to_owned(),
+            tls: listeners.tls(&listener, true),
+            mechanisms: mechanisms(config, &listener),
+            subject_claim: (method == BEARER)
+                .then(|| subject_claim(config, &listener))
+                .transpose()?,
+            node: Some(Arc::new(Relaying::new(host, &own, &listener, loses_tls))),
+        };
+        let users = listeners.client(&listener, client_id)?;
+        Ok(Self::Users { own, users, logins })
     }
 }
 
@@ -273,11 +269,6 @@ impl<'a> Listeners<'a> {
         }
     }
 
-    /// A listener for clients with such a protocol; best that of other brokers.
-    fn find(&self, fits: impl Fn(SecurityProtocol) -> bool) -> Option<String> {
-        self.all(fits).into_iter().next()
-    }
-
     /// All listeners for clients with such a protocol, the inter-broker listener first.
     fn all(&self, fits: impl Fn(SecurityProtocol) -> bool) -> Vec<String> {
         let listeners = &self.config.listeners;
@@ -341,26 +332,33 @@ impl<'a> Listeners<'a> {
         })
     }
 
-    /// For a broker without a `PLAINTEXT` listener. The client is anonymous at an `SSL` listener
-    /// that allows it, and otherwise presents the node's certificate if that is safe.
-    async fn without_login(
-        &self,
-        env: &Env,
-        client_id: &str,
-        http_listeners: &[String],
-    ) -> Result<Access, String> {
-        let wants_login = || {
-            "every broker listener requires authentication; set authentication.method=BASIC to \
-             authenticate HTTP users at a SASL listener"
-                .to_owned()
-        };
+    /// For a broker without SASL. A service cannot pass its clients' certificates on to the broker,
+    /// so it would be a way around a listener that requires them.
+    fn check_all_anonymous(&self) -> Result<(), String> {
+        let mut with_tls = self.all(has_tls).into_iter();
+        match with_tls.find(|listener| requires_certificate(self.config, listener)) {
+            Some(listener) => Err(format!(
+                "listener {listener} requires a client certificate, and this service would let \
+                 clients in without one; add a SASL listener to authenticate them, or set \
+                 authentication.method=NONE to allow this"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// The client is anonymous if a listener allows that, and otherwise presents the node's
+    /// certificate.
+    fn without_login(&self, client_id: &str) -> Result<Access, String> {
+        if let Some(plain) = self.all(|protocol| protocol == SecurityProtocol::Plaintext).first() {
+            return Ok(Access::Open(self.client(plain, client_id)?));
+        }
         let mut listeners = self.all(|protocol| protocol == SecurityProtocol::Ssl);
         listeners.shared_sort_by_key(|listener| requires_certificate(self.config, listener));
-        let listener = listeners.first().ok_or_else(wants_login)?;
+        let listener = listeners.first().ok_or(
+            "authentication.method=NONE needs a broker listener without SASL; remove the setting \
+             to authenticate the users of this service",
+        )?;
         let with_key = requires_certificate(self.config, listener);
-        if with_key {
-            check_node_identity(env, self.config, listener, http_listeners).await?;
-        }
         let mut client = self.client(listener, client_id)?;
         let security = Security::new("SSL", self.tls(listener, with_key), "", "", None);
         client.security = security.map_err(|error| error.to_string())?;
@@ -374,35 +372,4 @@ pub fn requires_certificate(config: &ServerConfig, listener: &str) -> bool {
     let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
     let mode = statics.get(&own).or_else(|| statics.get("ssl.client.auth"));
     mode.is_some_and(|mode| mode.trim().eq_ignore_ascii_case("required"))
-}
-
-/// Checks that a service may use the node's certificate, which gives every HTTP client the node's
-/// permissions: the operator has opted in, or there are no ACLs to bypass and no remote clients.
-async fn check_node_identity(
-    env: &Env,
-    config: &ServerConfig,
-    listener: &str,
-    http_listeners: &[String],
-) -> Result<(), String> {
-    if config.products.authentication_method == NONE {
-        return Ok(());
-    }
-    let refused = |exposure: &str| {
-        format!(
-            "listener {listener} requires a client certificate, and the node's own would give \
-             unauthenticated HTTP clients the node's permissions ({exposure}); add a SASL \
-             listener to authenticate them, or set authentication.method=NONE to allow this"
-        )
-    };
-    if !matches!(requests::authorizer(config), Ok(None)) {
-        return Err(refused("bypassing ACLs"));
-    }
-    for url in http_listeners {
-        let resolved = resolve_any(env, "HTTP listener", url).await;
-        let (address, _) = resolved.map_err(|error| error.to_string())?;
-        if !address.ip().is_loopback() {
-            return Err(refused(&format!("{url} is not a loopback address")));
-        }
-    }
-    Ok(())
 }

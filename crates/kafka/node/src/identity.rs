@@ -30,5 +30,6 @@ pub(crate) async fn start(
         directory = Some(Directory::start(env, settings, client).await);
     }
     let history = History::new(env, config, crate::settings::metadata_dir(config));
-    Ok((Identity { directory, audit, history, ..Identity::default() }, queue))
+    let process_login = crate::schema_checks::process_login(env, config);
+    Ok((Identity { directory, audit, history, process_login, ..Identity::default() }, queue))
 }

@@ -377,14 +377,14 @@ async fn put_broker_together(
         peers: Peers::new(env, node_id, outside.security, None, CONNECT_MAX),
         loggers: outside.loggers,
         telemetry: outside.telemetry,
-        identity: outside.identity,
+        identity: outside.identity.clone(),
         metadata_log_id: {
             let status = outside.status.clone();
             MetadataLogId(Box::new(move || status.borrow().log_id))
         },
         kraft_version: KRaftVersion(Box::new(move || outside.status.borrow().kraft_version)),
     });
-    match schema_checks::checks(env, &config.load()) {
+    match schema_checks::checks(env, &config.load(), &outside.identity) {
         Ok(checks) => checks.into_iter().for_each(|checks| broker.check_schemas_with(checks)),
         Err(error) => tracing::error!(
             "schema validation is unavailable, so records that require it will be rejected: \

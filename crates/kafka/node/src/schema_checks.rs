@@ -8,6 +8,7 @@ use bytes::Bytes;
 use config::ServerConfig;
 use config::endpoint::HostPort;
 use env::Env;
+use requests::Identity;
 use schema_client::{Expected, Part, RecordChecks, SchemaRegistry, SubjectNames};
 use security::LoginModule;
 use web::{Authorization, Credentials};
@@ -28,6 +29,7 @@ const FAULTS_MAX: usize = 100;
 pub(crate) fn checks(
     env: &Env,
     config: &ServerConfig,
+    identity: &Identity,
 ) -> Result<Option<Arc<dyn SchemaChecks>>, StartError> {
     let products = &config.products;
     let is_own = products.schema_registry_url.is_empty();
@@ -45,7 +47,7 @@ pub(crate) fn checks(
     // Without a host a listener is on every interface.
     let host = if host.is_empty() { "127.0.0.1".to_owned() } else { host };
     let tls = is_tls.then(|| own_connector(config, is_own));
-    let credentials = if is_own { own_credentials(config) } else { None };
+    let credentials = if is_own { registry_login(config, identity) } else { None };
     let server = SchemaRegistry { host, port, tls, credentials };
     Ok(Some(Arc::new(Checks(RecordChecks::new(env, server)))))
 }
@@ -141,4 +143,18 @@ pub fn own_credentials(config: &ServerConfig) -> Option<Authorization> {
     let module = LoginModule::parse(settings::own_login(config)?).ok()?;
     let name = module.option("username")?.to_owned();
     Some(Credentials { name, password: module.option("password")?.to_owned() }.into())
+}
+
+/// The login of the node's own jobs at its Schema Registry.
+pub fn registry_login(config: &ServerConfig, identity: &Identity) -> Option<Authorization> {
+    own_credentials(config).or_else(|| identity.process_login.clone().map(Authorization::from))
+}
+
+/// Makes [`Identity::process_login`], for a node whose users log in although it has no password.
+pub(crate) fn process_login(env: &Env, config: &ServerConfig) -> Option<Credentials> {
+    let has_users = config.listeners.bound.iter().any(|it| it.protocol.uses_sasl());
+    (has_users && own_credentials(config).is_none()).then(|| Credentials {
+        name: "ottla-process".to_owned(),
+        password: wire::Uuid(env.random().uuid()).to_string(),
+    })
 }

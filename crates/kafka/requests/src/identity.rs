@@ -23,6 +23,9 @@ pub struct Identity {
     /// Connections closed because their user, password or delegation token is no longer valid.
     pub revoked_sessions: Arc<Counter>,
     pub node_users: NodeUsers,
+    /// The login at the node's own Schema Registry, if the node has no password for the brokers. It
+    /// is random, lasts as long as the process, and is valid nowhere else.
+    pub process_login: Option<web::Credentials>,
 }
 
 impl Identity {

@@ -16,7 +16,7 @@ use service::{
 };
 use service_config::AmqpConfig;
 
-use super::{amqp_management, amqp_owners, amqp_tls};
+use super::{amqp_management, amqp_owners, amqp_passwords, amqp_tls};
 
 const CLIENT_ID: &str = "ottla-amqp";
 const LISTENERS: &str = system_topics::AMQP.listeners[0].setting;
@@ -76,6 +76,7 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         min_insync_replicas,
         record_locks_max: share.max_partition_max_record_locks,
         owner_check: None,
+        password_check: None,
     })
 }
 
@@ -87,16 +88,13 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let urls = host.listeners.iter().map(|listener| as_http(listener));
     let urls = urls.collect::<Result<Vec<_>, _>>()?;
     let mut server_config = server_config(env, config)?;
-    let mut access = amqp_tls::access(host, CLIENT_ID, &urls).await;
-    if matches!(access, Ok(Access::Open(_))) {
-        // Anonymous clients must be safe on the listeners of the management API too.
-        access = Access::beside_broker(host, CLIENT_ID, amqp_management::configured(host)).await;
-    }
-    if matches!(access, Ok(Access::Users { .. })) {
-        server_config.owner_check = Some(amqp_owners::check(view.clone()));
+    let access = amqp_tls::access(host, CLIENT_ID, &urls).await.map_err(start_error)?;
+    match access {
+        Access::Open(_) => server_config.password_check = Some(amqp_passwords::check(host)),
+        Access::Users { .. } => server_config.owner_check = Some(amqp_owners::check(view.clone())),
     }
     let evicted = |client| ClientConfig { node_id: Some(config.node.node_id), ..client };
-    let access = match access.map_err(start_error)? {
+    let access = match access {
         Access::Open(client) => amqp_server::Access::Open(evicted(client)),
         Access::Users { users, logins, .. } => amqp_server::Access::Users(evicted(users), logins),
     };

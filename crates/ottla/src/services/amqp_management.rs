@@ -11,12 +11,6 @@ use web::Handler;
 const LISTENERS: &str = system_topics::AMQP.listeners[1].setting;
 const AUTO: &str = "auto";
 
-/// The listeners that the setting names.
-pub(super) fn configured(host: Host<'_>) -> &[String] {
-    let listeners = &host.config.products.amqp_management_listeners;
-    if *listeners == [AUTO] { &[] } else { listeners }
-}
-
 /// Only the node that has RabbitMQ's AMQP port takes RabbitMQ's management port. Any other would
 /// take it from a RabbitMQ on the same host.
 fn automatic(amqp_url: &str) -> Option<String> {

@@ -58,7 +58,7 @@ pub(super) async fn access(
     client_id: &str,
     urls: &[String],
 ) -> Result<Access, String> {
-    let usual = Access::beside_broker(host, client_id, urls).await;
+    let usual = Access::beside_broker(host, client_id).await;
     if !has_logins(host.config) {
         return usual;
     }

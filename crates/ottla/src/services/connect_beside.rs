@@ -15,7 +15,7 @@ use connector_exec::Programs;
 use env::{Backoff, Env};
 use job_status::{JobStatus, Viewer};
 use node::StartError;
-use node::schema_checks::own_credentials;
+use node::schema_checks::registry_login;
 use schema_client::{LocalRegistry, SchemaRegistry};
 use service::{
     Access, ClusterInstance, ClusterService, Forwarding, Host, NodeHost, Running, Service,
@@ -115,7 +115,7 @@ pub(crate) struct Active {
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
     let Host { env, config, listeners, loggers, .. } = host;
     let schemas = host.needed(&system_topics::REGISTRY);
-    let access = Access::beside_broker(host, CLIENT_ID, listeners);
+    let access = Access::beside_broker(host, CLIENT_ID);
     let access = access.await.map_err(start_error)?.evicted_with(config);
     let mut values: BTreeMap<String, String> = DEFAULTS
         .iter()
@@ -128,7 +128,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     values.extend(own);
     // The node's registry knows the node's own user.
     let schema_registry = (!schemas.addresses.is_empty()).then(|| SchemaRegistry {
-        credentials: own_credentials(config),
+        credentials: registry_login(config, host.identity),
         ..schemas_here(config, schemas)
     });
     let local_registry = local_registry(host, schemas);

@@ -16,7 +16,7 @@ use env::Env;
 use health::Observer;
 use node::StartError;
 use node::http_address::address;
-use node::schema_checks::own_credentials;
+use node::schema_checks::{own_credentials, registry_login};
 use service::{
     Access, BEARER, Forwarding, Host, LoggedIn, REALM, RecoveryHold, Running, Service, own_client,
     start_error,
@@ -203,7 +203,7 @@ fn own_services(host: Host<'_>) -> OwnServices {
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, listeners, .. } = host;
     let schemas = host.needed(&system_topics::REGISTRY);
-    let access = Access::beside_broker(host, CLIENT_ID, listeners).await.map_err(start_error)?;
+    let access = Access::beside_broker(host, CLIENT_ID).await.map_err(start_error)?;
     let own = env.separate("console").map_err(start_error)?;
     let configured = ConsoleConfig::parse(config.static_config())?;
     let connect = server(CONNECT, &configured.connect_url)?;
@@ -217,7 +217,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let client_listener = Box::pin(Access::client_listener(host)).await;
     let open = |client: ClientConfig, login: Option<Authorization>| {
         let mut schema_registry = schemas_here(config, schemas);
-        schema_registry.credentials.clone_from(&login);
+        schema_registry.credentials = registry_login(config, host.identity);
         let settings = Settings {
             bootstrap_servers: client.bootstrap_servers,
             own_broker: client.own_broker,

@@ -84,7 +84,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     if !config.iceberg.catalog_uri.is_empty() {
         return Ok(());
     }
-    let access = Access::beside_broker(host, CLIENT_ID, listeners).await.map_err(start_error)?;
+    let access = Access::beside_broker(host, CLIENT_ID).await.map_err(start_error)?;
     let own = own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
     let warehouse = built_in_warehouse(env, config).map_err(start_error)?;
     let (thread, view) = (Arc::new(LazyThread::new(env, "catalog")), host.view.clone());

@@ -19,7 +19,7 @@ pub(crate) const SERVICE: Service = Service {
 
 async fn start(host: Host<'_>, running: &Running) -> Result<(), StartError> {
     let port = host.view.metrics.clone();
-    let access = Access::beside_broker(host, CLIENT_ID, &[]).await;
+    let access = Access::beside_broker(host, CLIENT_ID).await;
     // What needs a login at the ports of Connect and SQL is anonymous here only by choice.
     let is_chosen = host.config.static_config().get("metrics.anonymous.names").is_some();
     if !port.needs_logins() && (is_chosen || !matches!(access, Ok(Access::Users { .. }))) {

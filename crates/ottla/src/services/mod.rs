@@ -4,6 +4,7 @@
 pub(crate) mod amqp;
 mod amqp_management;
 mod amqp_owners;
+mod amqp_passwords;
 mod amqp_tls;
 pub(crate) mod backups;
 mod balancer;

@@ -155,7 +155,7 @@ pub(crate) fn is_here(host: &str) -> bool {
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, listeners, .. } = host;
     let schemas = host.needed(&system_topics::REGISTRY);
-    let access = Access::beside_broker(host, CLIENT_ID, listeners);
+    let access = Access::beside_broker(host, CLIENT_ID);
     let access = access.await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);

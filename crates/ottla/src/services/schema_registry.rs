@@ -10,6 +10,7 @@ use config::StaticConfig;
 use env::Env;
 use node::{BrokerView, StartError, settings};
 use registry::{ForwardedWrites, Registry, Settings};
+use requests::Identity;
 use service::{
     Access, Forwarding, Hold, Host, LoggedIn, REALM, RecoveryHold, Running, Service, start_error,
 };
@@ -83,7 +84,7 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
     let access = Access::alone(&statics, "kafkastore.", brokers, &config.authentication_method);
     let access = access.map_err(StartError::Unsupported)?;
     run_alone(|env| async move {
-        let (registry, handler) = open(&env, access, settings, &config.authentication_realm, false);
+        let (registry, handler) = open(&env, access, settings, &config.authentication_realm, None);
         let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
         let mut running = Running::with_tls(tls);
         let listeners = ("listeners", &*config.listeners);
@@ -100,8 +101,9 @@ fn open(
     access: Access,
     settings: Settings,
     realm: &str,
-    is_in_node: bool,
+    node: Option<&Identity>,
 ) -> (Registry, Arc<dyn Handler>) {
+    let is_in_node = node.is_some();
     match access {
         Access::Open(client) => {
             let registry = Registry::new(&Cluster::new(env, client), settings);
@@ -117,6 +119,10 @@ fn open(
                     None => shared.for_user(cluster),
                 }
             });
+            let users = match node.and_then(|node| node.process_login.clone()) {
+                Some(login) => users.with_own_login(login, own.config().clone()),
+                None => users,
+            };
             let users = if is_in_node { users.with_tenants() } else { users.of_same_tenant(&own) };
             (registry, Arc::new(LoggedIn::new(users, realm)))
         }
@@ -138,7 +144,7 @@ fn announce(registry: &Registry, running: &Running) {
 /// Starts the registry of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
     let Host { env, config, listeners, .. } = host;
-    let access = Access::beside_broker(host, CLIENT_ID, listeners);
+    let access = Access::beside_broker(host, CLIENT_ID);
     let access = access.await.map_err(start_error)?.evicted_with(config);
     let own = env.separate("schemas").map_err(start_error)?;
     let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;
@@ -156,7 +162,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let tls = settings::ssl_settings(config, "");
     settings.tls = Some(Arc::new(tls::Connector::new(tls)));
     let has_tenants = matches!(access, Access::Users { .. });
-    let (registry, handler) = open(&own, access, settings, REALM, true);
+    let (registry, handler) = open(&own, access, settings, REALM, Some(host.identity));
     let recovery = RecoveryHold::new(host);
     registry.hold_exporters(recovery.is_set());
     let mut running = Running::in_node(host);

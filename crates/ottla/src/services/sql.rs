@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use clap::Args;
 use client_core::ClientConfig;
-use config::{ServerConfig, StaticConfig};
+use config::StaticConfig;
 use env::{Env, OsOptions};
 use job_status::{Barrier, JobStatus, Viewer, Waiting};
 use node::StartError;
 use node::http_address::{any_address, resolve_any};
-use node::schema_checks::{own_connector, own_credentials};
+use node::schema_checks::{own_connector, registry_login};
 use schema_client::Client;
 use service::{
     Access, ClusterInstance, ClusterService, Forwarding, Host, NodeHost, REALM, Running, Service,
@@ -219,8 +219,9 @@ fn registry_at(config: &Config, statics: &StaticConfig) -> Option<MakeRegistry> 
 }
 
 /// The registry of this node, if it runs.
-fn registry_here(config: &ServerConfig, schemas: &Running) -> MakeRegistry {
-    let (registry, own) = (schemas.route(), own_credentials(config));
+fn registry_here(host: Host<'_>) -> MakeRegistry {
+    let registry = host.needed(&system_topics::REGISTRY).route();
+    let own = registry_login(host.config, host.identity);
     Arc::new(move |env, user| {
         let login = user.or(own.as_ref()).cloned();
         Ok(registry.as_ref().map(|it| Client::in_process(env, Arc::new(it.with_login(login)))))
@@ -342,7 +343,6 @@ impl ClusterService for OwnServer {
 /// Starts the server of a node, on a thread of its own with low priority.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config: node, listeners, .. } = host;
-    let schemas = host.needed(&system_topics::REGISTRY);
     let statics = node.static_config();
     let given =
         statics.iter().filter(|(name, _)| name.starts_with("ksql.") || name.starts_with("sql."));
@@ -359,7 +359,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
              ottla ksql-server-start"
         )));
     }
-    let access = Access::beside_broker(host, CLIENT_ID, listeners).await;
+    let access = Access::beside_broker(host, CLIENT_ID).await;
     let (client, logins) = clients(access.map_err(start_error)?.evicted_with(node));
     let own = env.separate("sql").map_err(start_error)?;
     let connect = match config.connect_url() {
@@ -375,7 +375,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         client,
         logins,
         realm: REALM.to_owned(),
-        registry: registry_at(&config, statics).unwrap_or_else(|| registry_here(node, schemas)),
+        registry: registry_at(&config, statics).unwrap_or_else(|| registry_here(host)),
         connect,
         peer_tls: listeners
             .first()
@@ -399,7 +399,7 @@ async fn serve_in_node(
     let Host { config: node, listeners, .. } = host;
     let (instance, tenants) = (ClusterInstance::default(), Tenants::default());
     let router = sql_tenants::router(instance.clone(), Arc::clone(&tenants));
-    let registry = registry_here(node, host.needed(&system_topics::REGISTRY));
+    let registry = registry_here(host);
     let server = SqlServer::routing(env, options.clone(), registry, router).map_err(start_error)?;
     let advertised = options.config.advertised_listener().map(str::to_owned);
     let of_brokers =
@@ -423,7 +423,8 @@ async fn serve_in_node(
         OwnServer { env: env.clone(), of_node: server.clone(), options, address: address.clone() };
     instance.run(host, (own, topic), running).await?;
     if let Some(options) = of_tenants.transpose()? {
-        let (of_node, credentials) = (server.clone(), own_credentials(node));
+        let of_node = server.clone();
+        let credentials = registry_login(node, host.identity);
         let client = options.client.clone();
         let service = SqlTenants {
             env: env.clone(),
@@ -511,7 +512,7 @@ fn options_of_tenants(host: Host<'_>, of_node: &Options) -> Result<Options, Star
         config: sql_tenants::config(given).map_err(start_error)?,
         logins: None,
         check_owner: None,
-        registry: registry_here(host.config, host.needed(&system_topics::REGISTRY)),
+        registry: registry_here(host),
         connect: connect_here(host),
         ..of_node.clone()
     })

@@ -38,4 +38,4 @@ pub use amqp_core::names;
 pub use amqp_core::topology::{OwnedRoute, Permission};
 pub use management::Management;
 pub use owners::OwnerCheck;
-pub use server::{Access, Config, RouteSelection, Server};
+pub use server::{Access, Config, PasswordCheck, RouteSelection, Server};

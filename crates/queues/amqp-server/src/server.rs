@@ -1,5 +1,6 @@
 //! Starts and stops the server, and accepts connections.
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use client_core::{ClientConfig, Cluster, UserLogins, Users};
 use env::{Backoff, Env, Listener, Task};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
+use web::Credentials;
 
 use crate::account::Account;
 use crate::dead_letters::DeadLetter;
@@ -55,13 +57,37 @@ pub struct Config {
     pub record_locks_max: i32,
     /// Without it, routes have no owners and are never suspended.
     pub owner_check: Option<OwnerCheck>,
+    /// Rejects logins with [`Access::Open`].
+    pub password_check: Option<PasswordCheck>,
+}
+
+impl Config {
+    /// Whether a server with [`Access::Open`] accepts a name and a password.
+    pub(crate) fn accepts(&self, given: &Credentials) -> bool {
+        self.password_check.as_ref().is_none_or(|PasswordCheck(accepts)| accepts(given))
+    }
+}
+
+/// Returns false for a wrong password of a user that exists.
+#[derive(Clone)]
+pub struct PasswordCheck(Arc<dyn Fn(&Credentials) -> bool + Send + Sync>);
+
+impl PasswordCheck {
+    pub fn new(accepts: impl Fn(&Credentials) -> bool + Send + Sync + 'static) -> Self {
+        Self(Arc::new(accepts))
+    }
+}
+
+impl fmt::Debug for PasswordCheck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PasswordCheck").finish_non_exhaustive()
+    }
 }
 
 /// How clients' operations reach the brokers.
 #[derive(Clone)]
 pub enum Access {
-    /// Any name and password are accepted, and all clients have the permissions of this Kafka
-    /// client.
+    /// Clients need no user, and all have the permissions of this Kafka client.
     Open(ClientConfig),
     /// Each client logs in to the brokers.
     Users(ClientConfig, UserLogins),

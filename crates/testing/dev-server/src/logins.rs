@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use config::endpoint::SecurityProtocol;
 use config::{Origin, StaticConfig};
 use metadata::Image;
 use node::Declared;
@@ -78,6 +79,11 @@ pub(crate) fn configure(
             chosen.set(name, value, Origin::CommandLine);
         }
     };
+    // The logins are for the Kafka client under test. Everything here is on loopback, and the
+    // internal listener and the control port have no login either.
+    if listeners.iter().any(|it| it.protocol != SecurityProtocol::Plaintext) {
+        add("authentication.method", "NONE");
+    }
     if let Some(files) = &options.tls {
         for listener in listeners {
             add(&listener.setting("ssl.keystore.type"), "PEM");

@@ -23,11 +23,12 @@ pub(super) const ROWS: &[Setting] = &[
          the port is free. If empty, the API is off.",
     ),
     string("authentication.method", "").one_of(&["", "NONE", "BASIC", "BEARER"]).own().works().doc(
-        "Authentication for this node's HTTP services. `BASIC`: the broker's users, whose ACLs \
-         apply. `BEARER`: the same, and also the tokens that the broker accepts by OAUTHBEARER. \
-         `NONE`: every request runs as `User:ANONYMOUS`, or as the node's principal if all \
-         broker listeners require a client certificate. The default is `BASIC` if all broker \
-         listeners require authentication.",
+        "Authentication for this node's HTTP services and AMQP. `BASIC`: the broker's users, whose \
+         ACLs apply. `BEARER`: the same, and also the tokens that the broker accepts by \
+         OAUTHBEARER. `NONE`: every request runs as `User:ANONYMOUS`, or as the node's principal \
+         if all broker listeners require a client certificate. The default is `BASIC` if any \
+         broker listener has SASL. Otherwise the services do not start if a listener requires a \
+         client certificate.",
     ),
     string("confluent.schema.registry.url", "").own().works().doc(
         "Schema Registry used by `confluent.value.schema.validation`, as `http://host:port`. If \

@@ -2,15 +2,23 @@
 
 use authentication::{Claims, Owner};
 use sorting::SharedSort as _;
+use subtle::ConstantTimeEq as _;
 use web::header::HeaderValue;
 use web::{Authorization, BearerToken, Credentials};
 use wire::Str;
 
-use super::{Accepted, Admitted, Grant, LoginError, UserLogin, UserLogins, Users};
+use super::{Accepted, Admitted, Grant, LoginError, OwnLogin, UserLogin, UserLogins, Users};
 use crate::admin::Admin;
 use crate::cluster::{ClientConfig, Cluster};
 use crate::impersonation;
 use crate::security::Security;
+
+impl OwnLogin {
+    fn accepts(&self, name: &str, password: &str) -> bool {
+        let own = &self.credentials;
+        own.name == name && own.password.as_bytes().ct_eq(password.as_bytes()).into()
+    }
+}
 
 impl<T> Users<T> {
     pub(super) async fn try_password(
@@ -22,6 +30,13 @@ impl<T> Users<T> {
         let mut mechanisms: Vec<&str> = self.logins.mechanisms.iter().map(String::as_str).collect();
         mechanisms.shared_sort_by_key(|mechanism| Some(*mechanism) != first);
         let (own_name, impersonated) = impersonation::split(&user.name);
+        if let Some(own) = self.own_login.as_ref().filter(|it| it.accepts(own_name, &user.password))
+        {
+            let security = own.client.security.clone().acting_as(impersonated);
+            let config = ClientConfig { security, ..own.client.clone() };
+            let (cluster, login) = self.identify(config, own_name, user.clone().into()).await?;
+            return Ok(Accepted { cluster, login, mechanism: "", grant: None });
+        }
         for mechanism in mechanisms {
             let line = login_line(mechanism, own_name, &user.password);
             let UserLogins { protocol, tls, .. } = &self.logins;
@@ -67,8 +82,7 @@ impl<T> Users<T> {
         Ok(Accepted { cluster, login, mechanism: "OAUTHBEARER", grant: Some(grant) })
     }
 
-    /// Every authentication passes here. `name` is used if the brokers do not report the principal,
-    /// as with Apache Kafka.
+    /// Connects a user's client, with the address of the user if there is a voucher.
     async fn connect(
         &self,
         security: Security,
@@ -85,6 +99,17 @@ impl<T> Users<T> {
                 config = route.apply(node, config, client);
             }
         }
+        self.identify(config, name, authorization).await
+    }
+
+    /// Every authentication passes here. `name` is used if the brokers do not report the principal,
+    /// as with Apache Kafka.
+    async fn identify(
+        &self,
+        config: ClientConfig,
+        name: &str,
+        authorization: Authorization,
+    ) -> Result<(Cluster, UserLogin), LoginError> {
         let cluster = self.open(config).await?;
         let name = cluster.known_principal().map_or(name, Str::as_str).to_owned();
         if name.is_empty() {

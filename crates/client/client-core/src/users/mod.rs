@@ -99,6 +99,13 @@ pub struct Users<T> {
     known: Mutex<HashMap<Key, User<T>>>,
     room: Semaphore,
     admitted: Admitted,
+    own_login: Option<OwnLogin>,
+}
+
+/// A password that only this process knows, and the client that it stands for.
+struct OwnLogin {
+    credentials: Credentials,
+    client: ClientConfig,
 }
 
 /// Whose users a program serves.
@@ -197,7 +204,15 @@ impl<T: Clone> Users<T> {
             known: Mutex::default(),
             room: Semaphore::new(LOGINS_MAX),
             admitted: Admitted::OfCluster,
+            own_login: None,
         }
+    }
+
+    /// Also accepts `credentials`, which no broker knows, and gives them the permissions of `client`.
+    /// They can [impersonate](crate::impersonating) users if that client can.
+    #[must_use]
+    pub fn with_own_login(self, credentials: Credentials, client: ClientConfig) -> Self {
+        Self { own_login: Some(OwnLogin { credentials, client }), ..self }
     }
 
     /// Also admits the users of tenants, who are rejected by default. `make` finds the tenant in

@@ -30,6 +30,25 @@ fn kafka() -> Value {
     })
 }
 
+#[test]
+fn services_need_no_login_only_if_no_listener_has_one() {
+    let is_open = |kafka: &Value| {
+        let mut world = world_of(kafka, &pool());
+        world.command("reconcile Kafka c");
+        let properties = world.command("show ConfigMap c-p-0 /data/server.properties");
+        assert!(properties.contains("console.listeners=http"), "{properties}");
+        properties.contains("authentication.method=NONE")
+    };
+    let mut kafka = kafka();
+    assert!(!is_open(&kafka));
+    kafka["kafka"]["listeners"][1]["authentication"] = Value::Null;
+    assert!(is_open(&kafka));
+
+    kafka["kafka"]["listeners"][1]["authentication"] = json!({"type": "tls"});
+    let conditions = world_of(&kafka, &pool()).command("quietly Kafka c");
+    assert!(conditions.contains("spec.ottla.console needs a listener with SCRAM"), "{conditions}");
+}
+
 fn pool() -> Value {
     let volume =
         json!({"id": 0, "type": "persistent-claim", "size": "1Gi", "selector": {"a": "b"}});

@@ -17,7 +17,7 @@ pub(super) mod zookeeper;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use config::{Mapping, Origin, Sources, StaticConfig};
+use config::{Mapping, Origin, ServerConfig, Sources, StaticConfig};
 use node::StartError;
 use system_topics::{DECLARATIONS, Declaration};
 
@@ -76,6 +76,8 @@ pub(super) fn run(
     if is_configured {
         confluent::read_properties(&root_of(called), &mut beginning.settings)?;
     }
+    // The listeners are final only now.
+    open_services(&mut beginning.settings, DECLARATIONS);
     if called.ends_with(confluent::LAUNCH) {
         confluent::prefer_formatted_id(&mut beginning);
     }
@@ -188,7 +190,7 @@ fn apply_conventions(
         }
         setup.settings.set("log.dirs", dir.to_string_lossy(), Origin::BuiltIn);
     }
-    complete(&mut setup.settings, DECLARATIONS)?;
+    complete(&mut setup.settings)?;
     if is_of_bitnami {
         bitnami::rename_listener_settings(setup);
     }
@@ -238,14 +240,12 @@ fn data_dir(root: &Path, is_of_bitnami: bool, is_configured: bool) -> PathBuf {
 }
 
 /// Adds the settings that the scripts of the images add.
-fn complete(settings: &mut StaticConfig, services: &[&Declaration]) -> Result<(), StartError> {
+fn complete(settings: &mut StaticConfig) -> Result<(), StartError> {
     let built_in = |settings: &mut StaticConfig, name: &str, value: &str| {
         if settings.get(name).is_none() {
             settings.set(name, value, Origin::BuiltIn);
         }
     };
-    // On all interfaces: a port of a container is only reachable from outside if it is published.
-    config::services::listen_on(settings, services, "");
     if is_alone(settings) {
         ALONE.iter().for_each(|(name, value)| built_in(settings, name, value));
         if let Some(advertised) = advertised_for(settings) {
@@ -263,6 +263,20 @@ fn complete(settings: &mut StaticConfig, services: &[&Declaration]) -> Result<()
         built_in(settings, "listeners", &listeners_for(&advertised));
     }
     Ok(())
+}
+
+/// Binds services to all interfaces, so that other containers and published ports reach them. With a
+/// login at any listener, only those in `services.enabled` are opened, and the others stay on loopback.
+fn open_services(settings: &mut StaticConfig, services: &[&Declaration]) {
+    let is_anonymous = |config: ServerConfig| {
+        config.listeners.bound.iter().all(|it| secure::guard::is_anonymous(&config, &it.listener))
+    };
+    // The start reports an invalid configuration.
+    if settings.get(config::services::ENABLED).is_some()
+        || ServerConfig::new(settings.clone()).is_ok_and(is_anonymous)
+    {
+        config::services::listen_on(settings, services, "");
+    }
 }
 
 /// Whether the node is a whole cluster: both roles, and no other voter.

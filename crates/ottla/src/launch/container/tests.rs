@@ -32,7 +32,8 @@ fn the_entry_point_is_known_by_its_path() {
 
 #[test]
 fn without_configuration_it_is_what_the_image_of_apache_kafka_is() {
-    let container = container("/etc/kafka/docker/run", &[], &[("KAFKA_MY_OWN", "6")]);
+    let mut container = container("/etc/kafka/docker/run", &[], &[("KAFKA_MY_OWN", "6")]);
+    open_services(&mut container.settings, DECLARATIONS);
     check(
         &container,
         &[
@@ -53,11 +54,36 @@ fn a_declared_listener_binds_all_interfaces() {
         listeners: &[system_topics::on_localhost!("visit-count", "visits.listeners", 8099)],
         ..Declaration::stateless("visits", "Visit counter")
     };
-    let mut settings = StaticConfig::new();
-    complete(&mut settings, &[&TOY, &system_topics::AMQP]).unwrap();
-    assert_eq!(Vec::from_iter(settings.iter()), [("visits.listeners", "http://:8099")]);
-    let named = container("/etc/kafka/docker/run", &["KAFKA_SERVICES_ENABLED=amqp"], &[]);
+    let mut node = in_root("", &[]).unwrap();
+    open_services(&mut node.settings, &[&TOY, &system_topics::AMQP]);
+    check(&node, &[("visits.listeners", Some("http://:8099")), ("amqp.listeners", None)]);
+    let mut named = in_root("SERVICES_ENABLED=amqp", &[]).unwrap();
+    open_services(&mut named.settings, DECLARATIONS);
     check(&named, &[("amqp.listeners", Some("amqp://:5672")), ("console.listeners", None)]);
+}
+
+#[test]
+fn a_container_with_a_login_opens_only_the_services_that_it_names() {
+    let opened = |variables: &str| {
+        let key = ("bitnami/kafka/config/certs/kafka.keystore.jks", "");
+        let mut node = in_root(variables, &[key]).unwrap();
+        open_services(&mut node.settings, DECLARATIONS);
+        let config = ServerConfig::new(node.settings).unwrap();
+        config::services::without_tls(config.static_config())
+    };
+    let sasl = "LISTENERS=PLAINTEXT://127.0.0.1:1,SASL_PLAINTEXT://:2 \
+        SASL_ENABLED_MECHANISMS=SCRAM-SHA-512";
+    // Bitnami's image requires client certificates by default.
+    let mutual_tls = "LISTENERS=PLAINTEXT://127.0.0.1:1,SSL://:2";
+    for login in [sasl, mutual_tls] {
+        assert_eq!(opened(login), [""; 0], "{login}");
+        for named in ["SERVICES_ENABLED=rest", "REST_PROXY_LISTENERS=http://:8082"] {
+            assert_eq!(opened(&format!("{login} {named}")), ["rest.proxy.listeners (port 8082)"]);
+        }
+    }
+    let without_login = opened(&format!("{mutual_tls} SSL_CLIENT_AUTH=none"));
+    assert!(without_login.contains(&"connect.listeners (port 8083)".to_owned()));
+    assert_eq!(without_login, opened(""));
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod job_list;
 mod job_records;
 mod lag_problems;
 mod listeners;
+mod logins;
 mod mirror_settings;
 mod namesakes;
 mod observer;
@@ -224,10 +225,14 @@ fn users_of_the_broker_log_in_and_have_their_own_rights() {
 /// A connector without an owner has the node's own permissions.
 #[test]
 fn who_may_alter_the_cluster_may_have_connectors() {
+    check_connectors(&OF_USERS);
+}
+
+fn check_connectors(settings: &[(&str, &str)]) {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
     sim.block_on(async {
-        let world = start(broker.start(), &OF_USERS, None).await;
+        let world = start(broker.start(), settings, None).await;
         let port = world.port("connect");
         let list = (Method::GET, "/connectors");
         let (alice, node) = (Some("alice:of alice"), Some("node:of node"));
@@ -345,7 +350,7 @@ fn services_reach_their_broker_whatever_it_advertises() {
 }
 
 #[test]
-fn with_mtls_only_services_use_the_node_certificate_if_that_is_safe_or_allowed() {
+fn no_service_is_a_way_around_client_certificates_unless_that_is_allowed() {
     let params = CertificateParams::new(vec!["broker".to_owned()]).expect("parameters");
     let key = KeyPair::generate().expect("a key");
     let certificate = params.self_signed(&key).expect("a certificate").pem();
@@ -354,15 +359,18 @@ fn with_mtls_only_services_use_the_node_certificate_if_that_is_safe_or_allowed()
     let per_listener = ("listener.name.clients.ssl.client.auth", "required");
     let acls = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     let allow = ("allow.everyone.if.no.acl.found", "true");
-    let remote = ("rest.proxy.listeners", "http://0.0.0.0:8082");
     let opt_in = ("authentication.method", "NONE");
-    let all = vec!["schemas", "rest", "connect"];
+    let beside_plaintext = vec![
+        required,
+        ("listeners", "CLIENTS://:9092,CONTROLLER://:9093,OPEN://127.0.0.1:9094"),
+        ("advertised.listeners", "CLIENTS://broker:9092,CONTROLLER://broker:9093,OPEN://a:9094"),
+        ("listener.security.protocol.map", "CLIENTS:SSL,CONTROLLER:PLAINTEXT,OPEN:PLAINTEXT"),
+    ];
     for (more, expected) in [
-        (vec![required], all.clone()),
-        (vec![per_listener], all.clone()),
-        (vec![required, remote], vec!["schemas", "connect"]),
-        (vec![per_listener, acls, allow], vec![]),
-        (vec![required, acls, allow, remote, opt_in], all),
+        (beside_plaintext, false),
+        (vec![required], false),
+        (vec![per_listener], false),
+        (vec![required, acls, allow, opt_in], true),
     ] {
         let sim = Sim::new(1);
         let broker = sim.node("broker");
@@ -379,7 +387,7 @@ fn with_mtls_only_services_use_the_node_certificate_if_that_is_safe_or_allowed()
                 [("schemas", "/subjects"), ("rest", "/topics"), ("connect", "/connectors")]
             {
                 let is_served = !world.urls(name).is_empty();
-                assert_eq!(is_served, expected.contains(&name), "{name} with {more:?}");
+                assert_eq!(is_served, expected, "{name} with {more:?}");
                 if is_served {
                     let asked = world.ask(world.port(name), None, (Method::GET, target), "").await;
                     assert_eq!(asked.0, 200, "{name} with {more:?}: {}", asked.1);

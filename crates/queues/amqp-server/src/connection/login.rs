@@ -81,6 +81,9 @@ impl Login {
     ) -> std::result::Result<Self, LoginError> {
         let name = given.name.clone();
         let (user, account, secret) = match &frontend.accounts {
+            Accounts::Open(_) if !frontend.node.config.accepts(&given) => {
+                return Err(LoginError::Refused);
+            }
             Accounts::Open(account) => (name, Arc::clone(account), given.into()),
             Accounts::Users(users) => {
                 let secret = users.authorization(given, client);

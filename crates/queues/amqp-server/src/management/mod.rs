@@ -121,9 +121,13 @@ impl<F: Fn() -> Server + Send + Sync + 'static> Handler for Management<F> {
 }
 
 async fn log_in(frontend: &Frontend, login: Option<web::Authorization>) -> Result<Caller> {
-    let given = login.as_ref().and_then(|it| it.password()).map(|it| it.name.clone());
+    let credentials = login.as_ref().and_then(|it| it.password());
+    let given = credentials.map(|it| it.name.clone());
     let refused = || Failure::denied("Login failed");
     let (proven, account) = match &frontend.accounts {
+        Accounts::Open(_) if credentials.is_some_and(|it| !frontend.node.config.accepts(it)) => {
+            return Err(refused());
+        }
         Accounts::Open(account) => ("guest".to_owned(), Arc::clone(account)),
         Accounts::Users(users) => {
             users.log_in(&login.ok_or_else(refused)?).await.map_err(|error| match error {

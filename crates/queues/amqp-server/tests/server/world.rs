@@ -208,6 +208,7 @@ async fn live(
         record_locks_max: 4_000,
         certificate_logins: false,
         owner_check: plan.has_users.then(|| owner_check(&node)),
+        password_check: None,
     };
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT));
     let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");

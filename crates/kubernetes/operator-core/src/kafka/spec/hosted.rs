@@ -97,8 +97,25 @@ fn backing<'a>(
     let anonymous = listeners.iter().find(|it| !it.is_sasl && !it.needs_certificate);
     match get(METHOD) {
         "BASIC" | "BEARER" => sasl,
-        "" => plain.or(sasl).or(anonymous),
+        "" if listeners.iter().any(authenticates) => sasl,
         _ => plain.or(anonymous),
+    }
+}
+
+fn authenticates(listener: &Listener) -> bool {
+    listener.is_sasl || listener.needs_certificate
+}
+
+/// Turns the services' authentication off if the spec has no listener with authentication. A node
+/// would not do that by itself, since the replication listener requires certificates.
+pub(super) fn follow_listeners(
+    services: &[Service],
+    listeners: &[Listener],
+    config: &mut BTreeMap<String, String>,
+) {
+    let is_unset = config.get(METHOD).is_none_or(|method| method.trim().is_empty());
+    if is_unset && !services.is_empty() && !listeners.iter().any(authenticates) {
+        config.insert(METHOD.to_owned(), "NONE".to_owned());
     }
 }
 
@@ -112,7 +129,10 @@ pub(super) fn read_all(
     let read = |service: Service| {
         let field = Some(ottla.get(&service.field)).filter(Field::is_set)?;
         match listener {
-            None => field.error("needs a listener with SCRAM or without authentication"),
+            None => field.error(format!(
+                "needs a listener with SCRAM for its users, or one without authentication and \
+                 {METHOD}=NONE in spec.kafka.config"
+            )),
             Some(it) if it.oauth.is_some() && !takes_tokens => field.error(format!(
                 "would check passwords at the OAuth listener {}; set {METHOD}=BEARER or \
                  authentication.listener.name in spec.kafka.config",

@@ -95,9 +95,12 @@ impl KafkaSpec {
         let mut config = settings::read(&kafka.get("config"));
         read_tiered_storage(&kafka.get("tieredStorage"), &mut config);
         let throttle = ottla.get("replicationThrottle").int(1_024..=i64::MAX);
+        let image = read_image(&kafka.get("image"));
+        let services = hosted::read_all(&ottla, &listeners, &config);
+        hosted::follow_listeners(&services, &listeners, &mut config);
         Self {
-            image: read_image(&kafka.get("image")),
-            services: hosted::read_all(&ottla, &listeners, &config),
+            image,
+            services,
             listeners,
             config,
             authorization: read_authorization(&kafka.get("authorization").strict()),
