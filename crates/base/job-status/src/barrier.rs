@@ -37,10 +37,4 @@ impl Barrier {
             decode(&ask(cluster, broker, BARRIER, body).await?.unwrap_or_default())
         })
     }
-
-    /// One service's part of the response. An invalid request stops no query.
-    pub fn respond(request: &[u8], set: &dyn Fn(Barrier) -> Vec<Waiting>) -> Vec<u8> {
-        let waiting = serde_json::from_slice::<Barrier>(request).map(set).unwrap_or_default();
-        serde_json::to_vec(&waiting).unwrap_or_default()
-    }
 }

@@ -12,11 +12,11 @@ use job_status::{END_OF_LIST, Endpoint, JobStatus};
 use jobs::{Halt, Open, Runner, Scheduler};
 use metadata::Image;
 use node::BrokerView;
+use node::commands::ListJobs;
 use requests::RequestContext;
 use security::{JobDenial, Operation, Owner, Resource};
 use system_topics::Declaration;
 use wire::Str;
-use wire::extension::tag::JOBS;
 
 use crate::changes::changed_topics;
 use crate::{Holds, Host, Running, own_client};
@@ -30,14 +30,10 @@ pub fn publish_jobs(
     view: &BrokerView,
     statuses: impl Fn(&RequestContext) -> Vec<JobStatus> + Send + Sync + 'static,
 ) {
-    view.add_command(
-        JOBS,
-        Box::new(move |sender, source| {
-            let response =
-                if source.is_empty() { encode(sender, statuses(sender)) } else { Vec::new() };
-            Box::pin(ready(response))
-        }),
-    );
+    view.add_command::<ListJobs>(Box::new(move |sender, source| {
+        let part = if source.is_none() { encode(sender, statuses(sender)) } else { Vec::new() };
+        Box::pin(ready(part))
+    }));
 }
 
 /// As [`publish_jobs`], for [`job_status::list_source`]. `statuses` gets the connector's name.
@@ -45,14 +41,10 @@ pub(crate) fn publish_sources(
     view: &BrokerView,
     statuses: impl Fn(&RequestContext, &str) -> Vec<JobStatus> + Send + Sync + 'static,
 ) {
-    view.add_command(
-        JOBS,
-        Box::new(move |sender, source| {
-            let name = std::str::from_utf8(source).ok().filter(|it| !it.is_empty());
-            let response = name.map(|it| encode(sender, statuses(sender, it)));
-            Box::pin(ready(response.unwrap_or_default()))
-        }),
-    );
+    view.add_command::<ListJobs>(Box::new(move |sender, source| {
+        let part = source.map(|name| encode(sender, statuses(sender, &name)));
+        Box::pin(ready(part.unwrap_or_default()))
+    }));
 }
 
 /// Marks the list as complete, once all services have started, and until the result is set to false.
@@ -61,7 +53,7 @@ pub(crate) fn end_list(view: &BrokerView) -> Arc<AtomicBool> {
     let shared = Arc::clone(&is_complete);
     let end =
         move || if shared.load(Ordering::Relaxed) { END_OF_LIST.to_vec() } else { Vec::new() };
-    view.add_command(JOBS, Box::new(move |_, _| Box::pin(ready(end()))));
+    view.add_command::<ListJobs>(Box::new(move |_, _| Box::pin(ready(end()))));
     is_complete
 }
 

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use job_status::{Barrier, CHECK_INTERVAL, Endpoint, History, JobStatus, Units, Viewer, Waiting};
 use node::BrokerView;
+use node::commands::{Command, Malformed, Rejection, Reply, Row, table};
 use parking_lot::Mutex;
 use requests::RequestContext;
 use security::{Operation, Owner, Resource};
 use tokio::sync::Notify;
-use wire::extension::tag::BARRIER;
+use wire::Bytes;
 
 use crate::{Host, Running, publish_jobs};
 
@@ -61,17 +62,32 @@ pub fn track_jobs(host: Host<'_>, running: &mut Running, statuses: Box<Statuses>
     }));
 }
 
-/// Whoever may hold the cluster's commits for a cut may also have its queries wait.
+/// Raises or lifts a barrier, and lists the queries that wait.
+struct MoveBarrier;
+
+impl Command for MoveBarrier {
+    type Request = Barrier;
+    type Response = Vec<Waiting>;
+
+    const ROW: &'static Row = table::BARRIER;
+
+    fn decode(bytes: &Bytes) -> Result<Barrier, Malformed> {
+        Ok(serde_json::from_slice(bytes)?)
+    }
+
+    fn encode(waiting: Vec<Waiting>) -> Reply {
+        serde_json::to_vec(&waiting).unwrap_or_default().into()
+    }
+
+    fn reject(_: Rejection) -> Reply {
+        Reply::empty()
+    }
+}
+
 pub(crate) fn serve_barriers(view: &BrokerView, set: Box<SetBarrier>) {
-    view.add_command(
-        BARRIER,
-        Box::new(move |sender, request| {
-            let is_allowed = sender.access.tenant().is_none()
-                && sender.may_unlogged(Operation::Alter, Resource::Cluster);
-            let response = if is_allowed { Barrier::respond(request, &*set) } else { Vec::new() };
-            Box::pin(std::future::ready(response))
-        }),
-    );
+    view.add_command::<MoveBarrier>(Box::new(move |_, barrier| {
+        Box::pin(std::future::ready(set(barrier)))
+    }));
 }
 
 fn observe(before: &Seen, jobs: &mut [JobStatus], now_ms: i64) -> Seen {

@@ -6,12 +6,12 @@ use client_core::BoxFuture;
 use job_status::{JobState, JobStatus, NewOwner, Owned, OwnedRequest};
 use metadata::{ConfigMap, Image, ResourceType, TenantState};
 use node::BrokerView;
+use node::commands::{Command, Malformed, Rejection, Reply, Row, table};
 use requests::RequestContext;
 use requests::queue_owner::{self, QueueEffects};
 use security::{Operation, OwnedKind, Ownership, Resource};
 use web::audit::{self, Outcome, Trail};
-use wire::Str;
-use wire::extension::tag::OWNED;
+use wire::{Bytes, Str};
 
 use crate::publish_jobs;
 
@@ -27,27 +27,71 @@ pub trait OwnedObjects: Send + Sync + 'static {
     fn adopt(&self, objects: Vec<Owned>, owner: Ownership) -> BoxFuture<'static, Vec<String>>;
 }
 
-/// Call it while the service starts. It checks the permissions of each request, and records
-/// adoptions in `trail`.
+/// Lists or adopts objects.
+struct OwnedCommand;
+
+/// One service's part of a response.
+enum OwnedResponse {
+    Objects(Vec<Owned>),
+    /// A sentence for each object that was not adopted.
+    Failures(Vec<String>),
+}
+
+impl Command for OwnedCommand {
+    type Request = OwnedRequest;
+    type Response = OwnedResponse;
+
+    const ROW: &'static Row = table::LIST_OWNED;
+
+    fn row(request: &OwnedRequest) -> &'static Row {
+        match request {
+            OwnedRequest::List | OwnedRequest::Ownerless => Self::ROW,
+            OwnedRequest::Adopt { .. } => table::ADOPT_OWNED,
+        }
+    }
+
+    fn decode(bytes: &Bytes) -> Result<OwnedRequest, Malformed> {
+        OwnedRequest::decode(bytes).ok_or_else(|| Malformed("the request is unknown".to_owned()))
+    }
+
+    fn encode(response: OwnedResponse) -> Reply {
+        match response {
+            OwnedResponse::Objects(objects) => OwnedRequest::response(&objects).into(),
+            OwnedResponse::Failures(failures) => OwnedRequest::response(&failures).into(),
+        }
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        let failure = match rejection {
+            Rejection::Malformed(Malformed(text)) => text,
+            Rejection::Denied(..) => {
+                "adopting AMQP routes requires Alter on the cluster".to_owned()
+            }
+        };
+        Self::encode(OwnedResponse::Failures(vec![failure]))
+    }
+}
+
+/// Call it while the service starts. It lists only what the sender may see, and records adoptions in
+/// `trail`.
 pub fn publish_owned(view: &BrokerView, trail: Trail, objects: impl OwnedObjects) {
     let own = view.clone();
-    let handler = move |sender: &RequestContext, bytes: &[u8]| -> BoxFuture<'static, Vec<u8>> {
-        let listed = match OwnedRequest::decode(bytes) {
-            Some(OwnedRequest::List) => visible(sender, objects.list(false)),
+    view.add_command::<OwnedCommand>(Box::new(move |sender, request| {
+        let listed = match request {
+            OwnedRequest::List => visible(sender, objects.list(false)),
             // Without ACLs, nothing could be revoked from an owner.
-            Some(OwnedRequest::Ownerless) if sender.access.has_authorizer() => {
+            OwnedRequest::Ownerless if !sender.access.has_authorizer() => Vec::new(),
+            OwnedRequest::Ownerless => {
                 let all = visible(sender, objects.list(true)).into_iter();
                 all.filter(|it| it.owner.is_none()).take(OWNERLESS_MAX).collect()
             }
-            Some(OwnedRequest::Adopt { objects: wanted, owner }) => {
+            OwnedRequest::Adopt { objects: wanted, owner } => {
                 let failures = adopt(&own, sender, &trail, &objects, wanted, &owner);
-                return Box::pin(async move { OwnedRequest::response(&failures.await) });
+                return Box::pin(async move { OwnedResponse::Failures(failures.await) });
             }
-            Some(OwnedRequest::Ownerless) | None => Vec::new(),
         };
-        Box::pin(ready(OwnedRequest::response(&listed)))
-    };
-    view.add_command(OWNED, Box::new(handler));
+        Box::pin(ready(OwnedResponse::Objects(listed)))
+    }));
 }
 
 fn visible(sender: &RequestContext, mut all: Vec<Owned>) -> Vec<Owned> {
@@ -69,17 +113,14 @@ fn adopt(
     wanted: Vec<Owned>,
     owner: &NewOwner,
 ) -> BoxFuture<'static, Vec<String>> {
-    let failed =
-        |text: &str| -> BoxFuture<'static, Vec<String>> { Box::pin(ready(vec![text.to_owned()])) };
-    if !sender.may_on_own_cluster(Operation::Alter) {
-        return failed("adopting AMQP routes requires Alter on the cluster");
-    }
     let owner = match owner {
         NewOwner::Sender => view.ownership(sender, None),
         NewOwner::User(name) => view.ownership(sender, Some(name)),
         NewOwner::System => Some(Ownership::System),
     };
-    let Some(owner) = owner else { return failed("the new owner does not exist") };
+    let Some(owner) = owner else {
+        return Box::pin(ready(vec!["the new owner does not exist".to_owned()]));
+    };
     let (wanted, principal) = (visible(sender, wanted), owner.principal().unwrap_or_default());
     let routes = Vec::from_iter(wanted.iter().map(|it| {
         let tenant = it.tenant.as_ref().map(|it| format!(" in tenant {it}")).unwrap_or_default();

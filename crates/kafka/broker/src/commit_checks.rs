@@ -10,12 +10,12 @@ use std::time::Duration;
 use env::{Backoff, Instant};
 use group::{CheckCommits, CheckedOffset, CommitStatus, GROUP_TOPIC};
 use peers::Purpose;
-use requests::{Operation, Resource};
 use wire::extension::Extension as _;
 use wire::extensions::{CheckCommitsRequest, CheckCommitsResponse, check_commits_request};
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{ErrorCode, Response, TaggedFields};
+use wire::messages::DescribeClusterRequest;
+use wire::{ErrorCode, Response};
 
+use crate::commands::Refused;
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::request::Request;
 use crate::state::Broker;
@@ -163,17 +163,11 @@ impl Broker {
     }
 }
 
-/// Adds the result of another broker's check, if `tags` has one.
-pub(crate) async fn answer(
+/// Runs another broker's check.
+pub(crate) async fn handle(
     request: &Request,
-    tags: &TaggedFields,
-    response: &mut DescribeClusterResponse,
-) {
-    let Some(Ok(mut message)) = CheckCommitsRequest::from_tags(tags) else { return };
-    if !request.may(Operation::ClusterAction, Resource::Cluster) {
-        response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        return;
-    }
+    mut message: CheckCommitsRequest,
+) -> Result<CheckCommitsResponse, Refused> {
     let (broker, topics) = (&request.broker, &request.image.topics);
     let offsets = message.offsets.iter().map(|it| CheckedOffset {
         topic: topics.by_id(it.topic_id).map(|topic| topic.name.clone()).unwrap_or_default(),
@@ -192,8 +186,5 @@ pub(crate) async fn answer(
         let is_current = is_known && !checked.topic.is_empty();
         (if is_current { status } else { CommitStatus::Unknown }) as i8
     });
-    let message = CheckCommitsResponse { results: results.collect(), ..Default::default() };
-    for (tag, value) in message.to_tags().unwrap_or_default().as_slice() {
-        response.unknown_tagged_fields.push(*tag, value.clone());
-    }
+    Ok(CheckCommitsResponse { results: results.collect(), ..Default::default() })
 }

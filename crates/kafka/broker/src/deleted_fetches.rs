@@ -18,11 +18,11 @@ use bytes::Bytes;
 use group::CommitOffsets;
 use parking_lot::Mutex;
 use peers::Purpose;
-use requests::{Operation, Resource};
 use wire::extension::tag::DELETED_FETCHES;
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{DecodeError, ErrorCode, Reader, Response, TaggedFields, Uuid, Writer};
+use wire::messages::DescribeClusterRequest;
+use wire::{Reader, Response, Uuid, Writer};
 
+use crate::commands::{Command, Malformed, Refused, Rejection, Reply, Row, table};
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::request::Request;
 use crate::state::Broker;
@@ -145,41 +145,44 @@ pub(crate) fn attach(request: &Request, commit: &mut CommitOffsets, is_transacti
     }
 }
 
-/// Takes the fetches of another broker, if `tags` has any.
-pub(crate) fn answer(
-    request: &Request,
-    tags: &TaggedFields,
-    response: &mut DescribeClusterResponse,
-) {
-    let Some((_, bytes)) = tags.as_slice().iter().find(|it| it.0 == DELETED_FETCHES) else {
-        return;
-    };
-    if !request.may(Operation::ClusterAction, Resource::Cluster) {
-        response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        return;
-    }
-    let Ok(fetches) = decode(bytes) else {
-        response.error_code = ErrorCode::InvalidRequest.code();
-        return;
-    };
+/// Takes the fetches of another broker.
+pub(crate) async fn handle(request: &Request, fetches: Vec<DeletedFetch>) {
     let now_ms = request.broker.env.clock().wall_ms();
     for fetch in fetches.iter().filter(|it| (0..it.offsets.end).contains(&it.offsets.start)) {
         request.broker.deleted_fetches.add(fetch, now_ms);
     }
 }
 
-fn decode(bytes: &Bytes) -> Result<Vec<DeletedFetch>, DecodeError> {
-    let mut reader = Reader::new(bytes.clone());
-    let mut fetches = Vec::new();
-    for _ in 0..reader.i32()? {
-        fetches.push(DeletedFetch {
-            topic_id: reader.uuid()?,
-            partition: reader.i32()?,
-            offsets: reader.i64()?..reader.i64()?,
-            client: reader.i64()?,
-        });
+/// Tells a broker of fetches. Its reply is empty.
+pub(crate) struct AnnounceFetches;
+
+impl Command for AnnounceFetches {
+    type Request = Vec<DeletedFetch>;
+    type Response = ();
+
+    const ROW: &'static Row = table::DELETED_FETCHES;
+
+    fn decode(bytes: &Bytes) -> Result<Vec<DeletedFetch>, Malformed> {
+        let mut reader = Reader::new(bytes.clone());
+        let mut fetches = Vec::new();
+        for _ in 0..reader.i32()? {
+            fetches.push(DeletedFetch {
+                topic_id: reader.uuid()?,
+                partition: reader.i32()?,
+                offsets: reader.i64()?..reader.i64()?,
+                client: reader.i64()?,
+            });
+        }
+        Ok(fetches)
     }
-    Ok(fetches)
+
+    fn encode(_: ()) -> Reply {
+        Reply::default()
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        Refused::from(rejection).into()
+    }
 }
 
 impl RemoteRequest for DeletedFetch {

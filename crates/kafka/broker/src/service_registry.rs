@@ -1,13 +1,11 @@
 //! The one place where the services in a broker's process attach to the broker.
 
-use std::pin::Pin;
-
 use metadata::Update;
 use metrics::Text;
 use parking_lot::RwLock;
-use requests::RequestContext;
 use tokio::sync::watch;
-use wire::TaggedFields;
+
+use crate::commands::{Command, Handler, ServiceCommands};
 
 /// The names and values of a report.
 pub type Entries = Vec<(String, String)>;
@@ -24,10 +22,6 @@ pub enum StatusProvider {
 
 type StateOwner = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
-/// Runs a service's command, given its sender and its bytes. It checks the sender's permissions.
-pub type CommandHandler = Box<dyn Fn(&RequestContext, &[u8]) -> CommandResult + Send + Sync>;
-type CommandResult = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
-
 /// Tells whether a change of the metadata concerns a service. It delays the broker's next change, so
 /// it must not block, and must look only at what has changed.
 type ChangeFilter = Box<dyn Fn(&Update) -> bool + Send + Sync>;
@@ -38,7 +32,7 @@ pub struct ServiceRegistry {
     pub changes: watch::Sender<()>,
     filtered: RwLock<Vec<(ChangeFilter, watch::Sender<()>)>>,
     providers: RwLock<Vec<StatusProvider>>,
-    commands: RwLock<Vec<(u32, CommandHandler)>>,
+    pub(crate) commands: ServiceCommands,
 }
 
 impl ServiceRegistry {
@@ -65,31 +59,8 @@ impl ServiceRegistry {
         self.providers.write().push(provider);
     }
 
-    pub fn add_command(&self, tag: u32, handler: CommandHandler) {
-        self.commands.write().push((tag, handler));
-    }
-
-    /// Starts the command in `tags`, if there is one, and returns its tag and result. The results
-    /// of several handlers are concatenated, in the order in which they were added.
-    pub fn command(
-        &self,
-        sender: &RequestContext,
-        tags: &TaggedFields,
-    ) -> Option<(u32, CommandResult)> {
-        let commands = self.commands.read();
-        let handlers = |tag: u32| commands.iter().filter(move |it| it.0 == tag);
-        let (tag, bytes) = tags.as_slice().iter().find(|it| handlers(it.0).next().is_some())?;
-        let parts: Vec<_> =
-            handlers(*tag).map(|(_, handler)| handler(sender, &bytes[..])).collect();
-        let result: CommandResult = Box::pin(async move {
-            let mut all = Vec::new();
-            for part in parts {
-                let bytes = part.await;
-                all.extend(bytes);
-            }
-            all
-        });
-        Some((*tag, result))
+    pub fn add_command<C: Command>(&self, handler: Handler<C>) {
+        self.commands.add::<C>(handler);
     }
 
     pub fn write_metrics(&self, text: &mut Text) {

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
-use broker::{Broker, CommandHandler, Entries, StatusProvider};
+use broker::commands::{Command, Handler};
+use broker::{Broker, Entries, StatusProvider};
 use config::ServerConfig;
 use metadata::{Image, Update};
 use security::{JobDenial, Operation, Owner, Resource};
 use system_topics::MirrorCut;
 use tokio::sync::watch;
-use wire::Uuid;
+use wire::{Bytes, Uuid};
 
 /// It does not keep the broker alive. Once that has stopped, nothing is known.
 #[derive(Clone)]
@@ -120,20 +121,17 @@ impl BrokerView {
         self.add(StatusProvider::StateOwner(Box::new(find)));
     }
 
-    /// Serves the DescribeCluster requests with a tag of `wire::extension::tag` from now on.
-    pub fn add_command(&self, tag: u32, handler: CommandHandler) {
+    /// Serves a command from now on.
+    pub fn add_command<C: Command>(&self, handler: Handler<C>) {
         if let Some(broker) = self.broker.upgrade() {
-            broker.services.add_command(tag, handler);
+            broker.services.add_command::<C>(handler);
         }
     }
 
     /// Runs an empty command of this node's services for a sender. Without a handler, the result is empty.
     pub async fn command(&self, sender: &requests::RequestContext, tag: u32) -> Vec<u8> {
-        let mut tags = wire::TaggedFields::new();
-        tags.push(tag, Default::default());
-        let started = self.broker.upgrade().and_then(|it| it.services.command(sender, &tags));
-        let Some((_, result)) = started else { return Vec::new() };
-        result.await
+        let Some(broker) = self.broker.upgrade() else { return Vec::new() };
+        broker.run_service_command(sender, tag, &Bytes::new()).await.unwrap_or_default()
     }
 
     fn add(&self, provider: StatusProvider) {

@@ -35,7 +35,7 @@ pub mod settings;
 mod symptoms;
 pub mod tiered;
 
-pub use broker::Loggers;
+pub use broker::{Loggers, commands};
 pub use broker_view::BrokerView;
 pub use declared::{Declared, DeclaredTopic, InvalidTopic};
 pub use error::StartError;

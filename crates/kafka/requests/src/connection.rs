@@ -269,12 +269,12 @@ impl ClientConnection {
         }
     }
 
-    /// Runs all further requests as another user.
+    /// Runs all further requests as another user. The sender must have ClusterAction.
     ///
     /// # Errors
-    /// The sender is not authorized, or the user does not exist.
-    pub fn act_as(&self, context: &RequestContext, asked: &ActAs) -> Result<(), String> {
-        let address = self.asserted_address(context, &asked.address)?;
+    /// The user does not exist.
+    pub fn act_as(&self, asked: &ActAs) -> Result<(), String> {
+        let address = self.asserted_address(&asked.address)?;
         let user = Impersonated::new(&self.principals, &asked.name, &asked.identity)?;
         let registration = self.register(&user.principal.name, user.source, Some(address));
         let acting = Acting {
@@ -287,16 +287,17 @@ impl ClientConnection {
     }
 
     /// Hands the connection to a client of one of the sender's services, which then has to log in.
+    /// The sender must have ClusterAction.
     ///
     /// # Errors
-    /// The sender is not authorized, or the listener does not use SASL.
+    /// The listener does not use SASL.
     pub fn relay(
         &self,
         context: &RequestContext,
         logins: &Logins,
         asked: &Relay,
     ) -> Result<(), String> {
-        let address = self.asserted_address(context, &asked.address)?;
+        let address = self.asserted_address(&asked.address)?;
         if self.is_relayed || self.acting.get().is_some() {
             return Err(TAKEN.to_owned());
         }
@@ -310,15 +311,7 @@ impl ClientConnection {
         self.relayed.set(Box::new(client)).map_err(|_| TAKEN.to_owned())
     }
 
-    /// Speaking for another client takes the permission with which brokers forward its requests.
-    fn asserted_address(
-        &self,
-        context: &RequestContext,
-        address: &str,
-    ) -> Result<SocketAddr, String> {
-        if !context.may(Operation::ClusterAction, Resource::Cluster) {
-            return Err("acting as another user requires the ClusterAction permission".to_owned());
-        }
+    fn asserted_address(&self, address: &str) -> Result<SocketAddr, String> {
         if address.is_empty() {
             return Ok(self.address);
         }

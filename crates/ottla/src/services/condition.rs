@@ -146,12 +146,12 @@ impl Recorder {
         }
     }
 
-    /// `None` if the sender may not read it.
-    pub(super) fn report(&self, sender: &RequestContext, request: &[u8]) -> Option<Condition> {
-        if !sender.may_unlogged(Operation::DescribeConfigs, Resource::Cluster) {
-            return None;
-        }
-        let request: ConditionRequest = serde_json::from_slice(request).unwrap_or_default();
+    /// Leaves out the topics that the sender may not describe. `None` once the node has stopped.
+    pub(super) fn report(
+        &self,
+        sender: &RequestContext,
+        request: &ConditionRequest,
+    ) -> Option<Condition> {
         let vitals = self.port.vitals()?;
         let mut condition = {
             let mut state = self.state.lock();

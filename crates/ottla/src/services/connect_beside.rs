@@ -180,20 +180,16 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
 
 /// Names the deleted connectors with offsets, for the list of problems.
 fn serve_deleted_connectors(host: Host<'_>, worker: ClusterInstance<Arc<Beside>>) {
-    host.view.add_command(
-        wire::extension::tag::DELETED_CONNECTORS,
-        Box::new(move |sender, _| {
-            let mut names = Vec::new();
-            if sender.may_unlogged(security::Operation::Describe, security::Resource::Cluster)
-                && let Ok(beside) = worker.current()
-                && let Some(herder) = beside.herder()
-            {
-                names = herder.deleted_with_offsets();
-                names.truncate(super::condition::LEFTOVERS_MAX);
-            }
-            Box::pin(std::future::ready(serde_json::to_vec(&names).unwrap_or_default()))
-        }),
-    );
+    host.view.add_command::<super::commands::ListDeletedConnectors>(Box::new(move |_, ()| {
+        let mut names = Vec::new();
+        if let Ok(beside) = worker.current()
+            && let Some(herder) = beside.herder()
+        {
+            names = herder.deleted_with_offsets();
+            names.truncate(super::condition::LEFTOVERS_MAX);
+        }
+        Box::pin(std::future::ready(names))
+    }));
 }
 
 /// Lists only hosts at which the registry listens: at others, the port may be another registry's.

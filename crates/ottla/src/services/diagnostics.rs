@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use diagnostics::{NodeReport, ReportRequest};
 use node::{BrokerView, VisibleNames};
-use security::{Operation, Resource};
 use service::{Host, Running};
 use web::{Body, LazyThread};
-use wire::extension::tag::DIAGNOSTICS;
 
+use super::commands::Diagnose;
 use crate::launch::logging::recent;
 
 struct Reporter {
@@ -23,24 +22,12 @@ pub(super) fn serve(host: Host<'_>, running: &mut Running) {
     // The broker keeps its handlers, but the thread ends with the service.
     let served = Arc::downgrade(&reporter);
     running.on_stop(|| async move { drop(reporter) });
-    host.view.add_command(
-        DIAGNOSTICS,
-        Box::new(move |sender, request| {
-            if !sender.may(Operation::Alter, Resource::Cluster) {
-                let denial = encode(&NodeReport::denied());
-                return Box::pin(async { denial });
-            }
-            let request = serde_json::from_slice(request).unwrap_or_default();
-            let Some(reporter) = served.upgrade() else { return Box::pin(async { Vec::new() }) };
-            let reporting = report(reporter.view.clone(), request);
-            let task = reporter.thread.env().spawn("diagnostics", reporting);
-            Box::pin(async move { task.await.ok().flatten().unwrap_or_default() })
-        }),
-    );
-}
-
-fn encode(report: &NodeReport) -> Vec<u8> {
-    serde_json::to_vec(report).unwrap_or_default()
+    host.view.add_command::<Diagnose>(Box::new(move |_, request| {
+        let Some(reporter) = served.upgrade() else { return Box::pin(async { None }) };
+        let reporting = report(reporter.view.clone(), request);
+        let task = reporter.thread.env().spawn("diagnostics", reporting);
+        Box::pin(async move { task.await.ok().flatten() })
+    }));
 }
 
 /// `None` once the node has stopped.
@@ -61,5 +48,5 @@ async fn report(view: BrokerView, request: ReportRequest) -> Option<Vec<u8>> {
             }
         }
     }
-    Some(encode(&NodeReport::new(request, log, &String::from_utf8_lossy(&page), is_cut)))
+    serde_json::to_vec(&NodeReport::new(request, log, &String::from_utf8_lossy(&page), is_cut)).ok()
 }

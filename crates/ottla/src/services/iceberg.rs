@@ -17,6 +17,7 @@ use service::{Host, Running, Service, publish_jobs, run_jobs};
 use web::Handler;
 use web::header::{HeaderName, HeaderValue};
 
+use super::commands::ManageTables;
 use super::schema_registry::TENANT_HEADER;
 
 const CLIENT_ID: &str = "ottla-iceberg";
@@ -68,10 +69,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         }
     });
     view.add_metrics(move |text| lakehouse::write_metrics(&scheduler, text));
-    view.add_command(
-        wire::extension::tag::TABLES,
-        Box::new(move |sender, json| commands.clone().run(sender, json)),
-    );
+    view.add_command::<ManageTables>(Box::new(move |sender, it| commands.clone().run(sender, it)));
     Ok(())
 }
 

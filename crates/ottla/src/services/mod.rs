@@ -8,6 +8,7 @@ mod amqp_passwords;
 mod amqp_tls;
 pub(crate) mod backups;
 mod balancer;
+mod commands;
 mod condition;
 #[cfg(feature = "connect")]
 pub(crate) mod connect_beside;

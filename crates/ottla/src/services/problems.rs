@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use client_core::{BoxFuture, Cluster, Error, ErrorCode};
+use client_core::{BoxFuture, Cluster, Error};
 use env::Env;
 use health::{
-    Absence, Absences, Condition, DismissRequest, DismissResponse, Evaluator, Kind, ListVersions,
-    Monitor, Observer, Problem, ProblemList, Query, Viewer,
+    Absence, Absences, Condition, DismissRequest, Evaluator, Kind, ListVersions, Monitor, Observer,
+    Problem, ProblemList, Query, Viewer,
 };
 use job_status::{Endpoint, JobStatus};
 use metadata::Image;
@@ -20,8 +20,10 @@ use security::{Operation, Resource};
 use service::{Host, Running, Service, own_client};
 use sorting::SharedSort as _;
 use tokio::sync::OnceCell;
-use wire::extension::tag::{CONDITION, DISMISS, JOBS, PROBLEMS};
+use wire::Bytes;
+use wire::extension::tag::JOBS;
 
+use super::commands::{DescribeCondition, Dismiss, ListProblems};
 use super::condition::{Recorder, add_leftovers};
 
 const CLIENT_ID: &str = "ottla-health";
@@ -78,13 +80,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     });
     running.shared = Some(Arc::<SharedObserver>::clone(&problems.observer));
     let [served, scraped] = [(); 2].map(|()| Arc::downgrade(&problems));
-    host.view.add_command(
-        PROBLEMS,
-        Box::new(move |sender, request| {
-            let responding = respond(served.clone(), sender.clone(), request.to_vec());
-            Box::pin(async move { responding.await.unwrap_or_default() })
-        }),
-    );
+    host.view.add_command::<ListProblems>(Box::new(move |sender, request| {
+        Box::pin(respond(served.clone(), sender.clone(), request))
+    }));
     host.view.metrics.add_source(move || {
         let scraping = scrape(scraped.clone());
         let page = Box::pin(async move {
@@ -94,13 +92,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     });
     super::diagnostics::serve(host, running);
     let dismissing = Arc::downgrade(&problems);
-    host.view.add_command(
-        DISMISS,
-        Box::new(move |sender, request| {
-            let responding = dismiss(dismissing.clone(), sender.clone(), request.to_vec());
-            Box::pin(async move { responding.await.unwrap_or_default() })
-        }),
-    );
+    host.view.add_command::<Dismiss>(Box::new(move |sender, request| {
+        Box::pin(dismiss(dismissing.clone(), request, sender.principal.to_string()))
+    }));
     serve_condition(host, running, Arc::downgrade(&problems.observer));
     let mut changes = host.view.changes.clone();
     running.also(host.env.spawn("fenced brokers", async move {
@@ -113,21 +107,18 @@ fn serve_condition(host: Host<'_>, running: &mut Running, observer: Weak<SharedO
     let recorder = Arc::new(Recorder::new(host.env, host.view.metrics.clone()));
     let reporting = Arc::downgrade(&recorder);
     let view = host.view.clone();
-    host.view.add_command(
-        CONDITION,
-        Box::new(move |sender, request| {
-            let has_console = observer.upgrade().is_some_and(|it| it.get().is_some());
-            let report = reporting.upgrade().and_then(|it| it.report(sender, request));
-            let (view, sender) = (view.clone(), sender.clone());
-            Box::pin(async move {
-                let Some(report) = report else { return Vec::new() };
-                let mut condition =
-                    Condition { has_console, settings: view.settings_notes(), ..report };
-                add_leftovers(&mut condition, &view, &sender).await;
-                serde_json::to_vec(&condition).unwrap_or_default()
-            })
-        }),
-    );
+    host.view.add_command::<DescribeCondition>(Box::new(move |sender, request| {
+        let has_console = observer.upgrade().is_some_and(|it| it.get().is_some());
+        let report = reporting.upgrade().and_then(|it| it.report(sender, &request));
+        let view = view.clone();
+        let sender = sender.clone();
+        Box::pin(async move {
+            let mut condition =
+                Condition { has_console, settings: view.settings_notes(), ..report? };
+            add_leftovers(&mut condition, &view, &sender).await;
+            Some(condition)
+        })
+    }));
     running.also(host.env.spawn("condition", async move { recorder.keep_sampling().await }));
 }
 
@@ -149,7 +140,7 @@ async fn scrape(problems: Weak<Problems>) -> Option<Arc<ProblemList>> {
 async fn respond(
     problems: Weak<Problems>,
     sender: RequestContext,
-    request: Vec<u8>,
+    request: Bytes,
 ) -> Option<Vec<u8>> {
     let problems = problems.upgrade()?;
     let task = problems.thread.env().spawn("problems", Arc::clone(&problems).list(Duration::ZERO));
@@ -173,24 +164,12 @@ async fn respond(
 
 async fn dismiss(
     problems: Weak<Problems>,
-    sender: RequestContext,
-    request: Vec<u8>,
-) -> Option<Vec<u8>> {
+    request: DismissRequest,
+    by: String,
+) -> Option<Result<(), Error>> {
     let problems = problems.upgrade()?;
-    // As for a silence.
-    let result = if !sender.may(Operation::AlterConfigs, Resource::Cluster) {
-        Err(Error::refused(ErrorCode::ClusterAuthorizationFailed.code(), None))
-    } else if let Ok(request) = serde_json::from_slice(&request) {
-        let storing =
-            Box::pin(Arc::clone(&problems).dismiss(request, sender.principal.to_string()));
-        let Ok(Some(result)) = problems.thread.env().spawn("dismissal", storing).await else {
-            return None;
-        };
-        result
-    } else {
-        Err(Error::refused(ErrorCode::InvalidRequest.code(), None))
-    };
-    serde_json::to_vec(&DismissResponse::from(result)).ok()
+    let storing = Box::pin(Arc::clone(&problems).dismiss(request, by));
+    problems.thread.env().spawn("dismissal", storing).await.ok()?
 }
 
 impl Problems {

@@ -99,10 +99,9 @@ async fn serve(
     let [reported, published] = [(); 2].map(|()| Arc::clone(&scheduler));
     service::publish_jobs(&view, move |sender| published.statuses(sender));
     service::publish_queues(&view);
-    view.add_command(
-        wire::extension::tag::JOBS,
-        Box::new(|_, _| Box::pin(async { job_status::END_OF_LIST.to_vec() })),
-    );
+    view.add_command::<node::commands::ListJobs>(Box::new(|_, _| {
+        Box::pin(async { job_status::END_OF_LIST.to_vec() })
+    }));
     view.add_report(wire::extension::report::PUSH, move |group| push::report(&reported, group));
     scheduler.run(view.changes).await;
 }

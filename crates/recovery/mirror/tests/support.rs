@@ -120,16 +120,13 @@ async fn serve(env: Env, options: NodeOptions, address: String, jobs: Jobs, stor
     let node =
         Box::pin(Node::start_with_store(&env, options, store)).await.expect("the node starts");
     let mut view = node.broker_view().expect("a broker");
-    view.add_command(
-        wire::extension::tag::JOBS,
-        Box::new(move |_, _| {
-            let mut list = job_status::encode(&jobs.lock());
-            if jobs.lock().iter().all(|it| it.name != "incomplete") {
-                list.extend_from_slice(job_status::END_OF_LIST);
-            }
-            Box::pin(std::future::ready(list))
-        }),
-    );
+    view.add_command::<node::commands::ListJobs>(Box::new(move |_, _| {
+        let mut list = job_status::encode(&jobs.lock());
+        if jobs.lock().iter().all(|it| it.name != "incomplete") {
+            list.extend_from_slice(job_status::END_OF_LIST);
+        }
+        Box::pin(std::future::ready(list))
+    }));
     let service = Arc::new(OnceLock::<Service>::new());
     let asked = Arc::downgrade(&service);
     view.set_mirror_cuts(move |topic, partition| {

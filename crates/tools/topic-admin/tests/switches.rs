@@ -7,7 +7,6 @@ use client_core::Partitioner;
 use job_status::{END_OF_LIST, Endpoint, JobStatus};
 use records::{BatchBuilder, Producer};
 use topic_admin::Report;
-use wire::extension::tag::JOBS;
 use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::topic_change::KEY_GUARD_MS;
@@ -79,13 +78,10 @@ fn list_jobs_later(world: &World<'_>, list: Vec<u8>) -> Arc<AtomicBool> {
     let flag = Arc::new(AtomicBool::new(false));
     let is_set = Arc::clone(&flag);
     let view = world.nodes[0].as_ref().and_then(node::Node::broker_view).expect("a broker");
-    view.add_command(
-        JOBS,
-        Box::new(move |_, _| {
-            let list = if is_set.load(Ordering::Relaxed) { &list[..] } else { END_OF_LIST };
-            Box::pin(std::future::ready(list.to_vec()))
-        }),
-    );
+    view.add_command::<node::commands::ListJobs>(Box::new(move |_, _| {
+        let list = if is_set.load(Ordering::Relaxed) { &list[..] } else { END_OF_LIST };
+        Box::pin(std::future::ready(list.to_vec()))
+    }));
     flag
 }
 

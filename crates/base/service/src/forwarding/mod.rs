@@ -10,14 +10,12 @@ use std::sync::Arc;
 use client_core::UserLogins;
 use config::endpoint::{SecurityProtocol, is_loopback};
 use env::Env;
-use security::{Operation, Resource};
+use node::commands::{Command, Malformed, Rejection, Reply, Row, table};
 use web::client::ClientRequest;
 use web::header::{HeaderName, HeaderValue};
 use web::{Handler, HeaderMap, Nodes, Route};
-use wire::extension::Extension as _;
-use wire::extension::tag::SERVICE;
 use wire::extensions::{ServiceRequest, ServiceResponse};
-use wire::{Str, TaggedFields};
+use wire::{Bytes, Reader, Str};
 
 pub use self::nodes::OtherNodes;
 use crate::{Host, Running};
@@ -95,20 +93,16 @@ impl Forwarding<'_> {
         let (env, handler) = (env.clone(), Arc::downgrade(handler));
         let (name, paths) = (host.service.declaration.name, self.paths);
         let address = Str::copy_from(self.address);
-        host.view.add_command(
-            SERVICE,
-            Box::new(move |sender, bytes| {
-                let is_admitted =
-                    is_for(name, bytes) && sender.may(Operation::ClusterAction, Resource::Cluster);
-                let request = if is_admitted { decode(bytes) } else { None };
-                let request = request.filter(|it| {
-                    it.method.is_empty() || paths.iter().any(|path| it.target.starts_with(*path))
-                });
-                let route = Route::local(env.clone(), handler.clone(), sender.client_address);
-                let address = address.clone();
-                Box::pin(async move { serve(request, route, address).await.unwrap_or_default() })
-            }),
-        );
+        host.view.add_command::<Forward>(Box::new(move |sender, request| {
+            let is_served = request.service == name
+                && (request.method.is_empty()
+                    || paths.iter().any(|path| request.target.starts_with(*path)));
+            if !is_served {
+                return Box::pin(std::future::ready(None));
+            }
+            let route = Route::local(env.clone(), handler.clone(), sender.client_address);
+            Box::pin(serve(request, route, address.clone()))
+        }));
         Some(others)
     }
 
@@ -122,28 +116,35 @@ impl Forwarding<'_> {
     }
 }
 
-/// Reads only the first field of a request, since every service is asked. A name is so short that
-/// its length, plus one, takes one byte.
-fn is_for(service: &str, request: &[u8]) -> bool {
-    request.split_first().is_some_and(|(length, rest)| {
-        usize::from(*length) == service.len() + 1 && rest.starts_with(service.as_bytes())
-    })
+/// An HTTP request to one of the node's services. All of them get it, and the others have no response.
+struct Forward;
+
+impl Command for Forward {
+    type Request = ServiceRequest;
+    type Response = Option<ServiceResponse>;
+
+    const ROW: &'static Row = table::SERVICE;
+
+    fn decode(bytes: &Bytes) -> Result<ServiceRequest, Malformed> {
+        Ok(ServiceRequest::decode(&mut Reader::new(bytes.clone()), 0)?)
+    }
+
+    fn encode(response: Option<ServiceResponse>) -> Reply {
+        response.map_or_else(Reply::empty, |response| Reply::message(&response))
+    }
+
+    fn reject(_: Rejection) -> Reply {
+        Reply::empty()
+    }
 }
 
-fn decode(bytes: &[u8]) -> Option<ServiceRequest> {
-    let mut tags = TaggedFields::new();
-    tags.push(SERVICE, bytes.to_vec().into());
-    ServiceRequest::from_tags(&tags)?.ok()
-}
-
-async fn serve(request: Option<ServiceRequest>, route: Route, address: Str) -> Option<Vec<u8>> {
-    let request = request?;
+async fn serve(request: ServiceRequest, route: Route, address: Str) -> Option<ServiceResponse> {
     let mut response = ServiceResponse { address, ..ServiceResponse::default() };
     if !request.method.is_empty() {
         let reply = route.exchange(from_wire(request)?).await.ok()?;
         (response.status, response.body) = (reply.status.into(), reply.body);
     }
-    Some(response.to_tags().ok()?.as_slice().first()?.1.to_vec())
+    Some(response)
 }
 
 fn to_wire(request: ClientRequest) -> ServiceRequest {

@@ -1,5 +1,5 @@
-//! Ottla's extensions of the protocol (`wire::extension`): one row per command here, and one per
-//! report in `reports`.
+//! Ottla's extensions of the protocol (`wire::extension`): the handler of each of the broker's own
+//! [commands](crate::commands) here, and one row per report in `reports`.
 
 mod arrivals;
 mod branch;
@@ -12,82 +12,106 @@ mod tier;
 mod truncate;
 mod verify;
 
-use requests::{Operation, Resource};
-use wire::extension::{Extension, ExtensionRequest};
-use wire::extensions::{
-    ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
-    DigestRequest, DigestResponse, ExportCredentialsRequest, ExportCredentialsResponse,
-    HoldRequest, HoldResponse, ImportRequest, ImportResponse, RefetchRequest, RefetchResponse,
-    ShareHandoverRequest, ShareHandoverResponse, StageBranchRequest, StageBranchResponse,
-    TruncateRequest, TruncateResponse,
-};
-use wire::{ErrorCode, Str, TaggedFields};
+use requests::RequestContext;
+use wire::extensions::*;
+use wire::{ApiKey, Bytes, TaggedFields};
 
 pub(crate) use self::hold::Holds;
 pub(crate) use self::reports::report;
-use crate::error_map;
+use crate::commands::{Command, Refused, Reply, Responding, admit};
+use crate::deleted_fetches::{self, AnnounceFetches};
+use crate::handlers::principals::{self, Principal};
+use crate::handlers::topic_change::{self, TopicStatus};
+use crate::handlers::{list_trash, trashed_records};
+use crate::history::{self, ListChanges, StoreChanges};
 use crate::request::Request;
+use crate::{Broker, commit_checks, feed};
 
-/// The error code and message of a failed extension request.
-struct Refused(ErrorCode, Option<String>);
-
-impl From<ErrorCode> for Refused {
-    fn from(code: ErrorCode) -> Self {
-        Refused(code, None)
+/// Runs the commands among the tagged fields of a request of `api`, and adds their replies to `replies`.
+/// Returns the error for the whole response, after which no command runs.
+pub(crate) async fn answer(
+    request: &Request,
+    api: ApiKey,
+    tags: &TaggedFields,
+    replies: &mut TaggedFields,
+) -> Option<Refused> {
+    for (tag, bytes) in tags.as_slice() {
+        let reply = match start(request, api, *tag, bytes) {
+            Some(running) => running.await,
+            None if api == ApiKey::DescribeCluster => {
+                let value = request.broker.run_service_command(request, *tag, bytes).await;
+                value.map(Reply::from).unwrap_or_default()
+            }
+            None => continue,
+        };
+        if let Some(value) = reply.value {
+            replies.push(*tag, value);
+        }
+        if reply.error.is_some() {
+            return reply.error;
+        }
     }
+    None
 }
 
-impl From<replication::AppendError> for Refused {
-    fn from(error: replication::AppendError) -> Self {
-        Refused(error_map::extension(&error), Some(error.to_string()))
-    }
-}
-
-/// Handles the extension request in `tags`. Returns no fields if there is none.
-pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFields {
+/// `None` if the tag is not that of one of the broker's own commands.
+fn start<'a>(
+    request: &'a Request,
+    api: ApiKey,
+    tag: u32,
+    bytes: &'a Bytes,
+) -> Option<Responding<'a, Reply>> {
     macro_rules! serve {
-        ($($message:ident => $response:ident, $handle:path, [$($operation:ident),+];)*) => {$(
-            if let Some(message) = authorized::<$message>(request, tags, &[$(Operation::$operation),+]) {
-                let result = match message {
-                    Ok(message) => $handle(request, message).await,
-                    Err(refused) => Err(refused),
-                };
-                let response = result.unwrap_or_else(|Refused(code, text)| $response {
-                    error_code: code.code(),
-                    error_message: text.map(Str::from),
-                    ..$response::default()
-                });
-                return response.to_tags().unwrap_or_default();
+        ($($command:ident => $handle:path;)*) => {$(
+            if api == $command::ROW.api && tag == $command::ROW.tag {
+                return Some(Box::pin(async move {
+                    match admit::<$command>(&request.broker.identity.audit, request, bytes).await {
+                        Ok(message) => <$command as Command>::encode($handle(request, message).await),
+                        Err(reply) => reply,
+                    }
+                }));
             }
         )*};
     }
-    // Each command with the permissions that it needs on the cluster, which no tenant's user has. A
-    // handler checks those on its topics.
     serve! {
-        ImportRequest => ImportResponse, import::handle, [Alter];
-        HoldRequest => HoldResponse, hold::handle, [Alter];
-        StageBranchRequest => StageBranchResponse, branch::handle, [Alter];
-        TruncateRequest => TruncateResponse, truncate::handle, [Alter];
-        ArrivalsRequest => ArrivalsResponse, arrivals::handle, [Alter];
-        CheckRemoteLogRequest => CheckRemoteLogResponse, tier::handle, [DescribeConfigs];
-        DigestRequest => DigestResponse, verify::digest, [DescribeConfigs];
-        RefetchRequest => RefetchResponse, verify::refetch, [Alter];
-        ShareHandoverRequest => ShareHandoverResponse, handover::handle, [ClusterAction];
-        // Reading credentials from the metadata log needs ClusterAction too.
-        ExportCredentialsRequest => ExportCredentialsResponse, export::handle, [Alter, ClusterAction];
+        ImportRequest => import::handle;
+        HoldRequest => hold::handle;
+        StageBranchRequest => branch::handle;
+        ExportCredentialsRequest => export::handle;
+        CheckRemoteLogRequest => tier::handle;
+        TruncateRequest => truncate::handle;
+        ArrivalsRequest => arrivals::handle;
+        DigestRequest => verify::digest;
+        RefetchRequest => verify::refetch;
+        ShareHandoverRequest => handover::handle;
+        Principal => principals::principal;
+        Relay => principals::relay;
+        ActAs => principals::act_as;
+        DescribePrincipalsRequest => principals::describe;
+        PermissionsRequest => principals::permissions;
+        UserAccessRequest => principals::access;
+        ListChanges => history::list_changes;
+        StoreChanges => history::store_changes;
+        ListTrashRequest => list_trash::handle;
+        TrashedRecordsRequest => trashed_records::handle;
+        CheckCommitsRequest => commit_checks::handle;
+        AnnounceFetches => deleted_fetches::handle;
+        TopicStatus => topic_change::status;
+        MetadataFeedRequest => feed::read_metadata;
+        ReplicaFeedRequest => feed::read_replicas;
+        GroupFeedRequest => feed::read_groups;
     }
-    TaggedFields::new()
+    None
 }
 
-fn authorized<R: ExtensionRequest>(
-    request: &Request,
-    tags: &TaggedFields,
-    operations: &[Operation],
-) -> Option<Result<R, Refused>> {
-    let message = R::from_tags(tags)?;
-    if let Some(operation) = operations.iter().find(|it| !request.may(**it, Resource::Cluster)) {
-        let text = format!("this needs the permission {operation:?} on the cluster");
-        return Some(Err(Refused(ErrorCode::ClusterAuthorizationFailed, Some(text))));
+impl Broker {
+    /// Runs a command of the node's services. `None` if none of them serves the tag.
+    pub async fn run_service_command(
+        &self,
+        sender: &RequestContext,
+        tag: u32,
+        bytes: &Bytes,
+    ) -> Option<Vec<u8>> {
+        self.services.commands.run(&self.identity.audit, sender, tag, bytes).await
     }
-    Some(message.map_err(|error| Refused(ErrorCode::InvalidRequest, Some(error.to_string()))))
 }

@@ -13,12 +13,15 @@ mod permissions;
 mod replicas;
 
 use requests::{Operation, Resource};
-use wire::extension::{Extension, ExtensionRequest};
-use wire::extensions::{GroupFeedRequest, MetadataFeedRequest, ReplicaFeedRequest};
-use wire::messages::DescribeClusterResponse;
-use wire::{ErrorCode, Str, TaggedFields};
+use wire::extension::tag::{GROUP_FEED, METADATA_FEED, REPLICA_FEED};
+use wire::extensions::{
+    GroupFeedRequest, GroupFeedResponse, MetadataFeedRequest, MetadataFeedResponse,
+    ReplicaFeedRequest, ReplicaFeedResponse,
+};
+use wire::{Str, TaggedFields};
 
 pub(crate) use self::metadata::MetadataFeed;
+use crate::commands::Refused;
 use crate::request::Request;
 
 /// Differs after the permissions of the request's sender have changed.
@@ -26,42 +29,31 @@ pub(crate) fn permission_stamp(request: &Request) -> i64 {
     request.broker.metadata_feed.permissions.stamp(request).0
 }
 
-/// Returns the response if the request is for the feed. It lists no brokers: a reader asks all of
-/// them, and would get the square of their number.
-pub(crate) async fn answer(
+/// The response to such a request lists no brokers: a reader asks all of them, and would get the
+/// square of their number.
+pub(crate) fn is_requested(tags: &TaggedFields) -> bool {
+    [METADATA_FEED, REPLICA_FEED, GROUP_FEED].into_iter().any(|tag| tags.has(tag))
+}
+
+pub(crate) async fn read_metadata(
     request: &Request,
-    tags: &TaggedFields,
-) -> Option<DescribeClusterResponse> {
-    let encoded = if let Some(message) = decode::<MetadataFeedRequest>(tags) {
-        message.and_then(|it| encode(&metadata::read(request, &it)))
-    } else if let Some(message) = decode::<ReplicaFeedRequest>(tags) {
-        match message {
-            Ok(message) => encode(&replicas::read(request, &message).await),
-            Err(error) => Err(error),
-        }
-    } else {
-        match decode::<GroupFeedRequest>(tags)? {
-            Ok(message) => encode(&groups::read(request, &message).await),
-            Err(error) => Err(error),
-        }
-    };
-    let mut response = DescribeClusterResponse {
-        cluster_id: request.broker.cluster_id.clone(),
-        ..DescribeClusterResponse::default()
-    };
-    match encoded {
-        Ok(tags) => response.unknown_tagged_fields = tags,
-        Err(error) => response.error_code = error.code(),
-    }
-    Some(response)
+    message: MetadataFeedRequest,
+) -> Result<MetadataFeedResponse, Refused> {
+    Ok(metadata::read(request, &message))
 }
 
-fn decode<R: ExtensionRequest>(tags: &TaggedFields) -> Option<Result<R, ErrorCode>> {
-    Some(R::from_tags(tags)?.map_err(|_| ErrorCode::InvalidRequest))
+pub(crate) async fn read_replicas(
+    request: &Request,
+    message: ReplicaFeedRequest,
+) -> Result<ReplicaFeedResponse, Refused> {
+    Ok(replicas::read(request, &message).await)
 }
 
-fn encode(response: &impl Extension) -> Result<TaggedFields, ErrorCode> {
-    response.to_tags().map_err(|_| ErrorCode::UnknownServerError)
+pub(crate) async fn read_groups(
+    request: &Request,
+    message: GroupFeedRequest,
+) -> Result<GroupFeedResponse, Refused> {
+    Ok(groups::read(request, &message).await)
 }
 
 /// The name by which the sender knows a topic, if it may describe the topic.

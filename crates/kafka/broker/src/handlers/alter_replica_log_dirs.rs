@@ -12,7 +12,7 @@ use wire::messages::{
         AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
     },
 };
-use wire::{ErrorCode, Str};
+use wire::{ApiKey, ErrorCode, Str};
 
 use crate::error_map;
 use crate::extensions;
@@ -27,9 +27,11 @@ pub(crate) async fn handle(
     message: AlterReplicaLogDirsRequest,
 ) -> AlterReplicaLogDirsResponse {
     if message.dirs.is_empty() && !message.unknown_tagged_fields.is_empty() {
-        let unknown_tagged_fields =
-            Box::pin(extensions::answer(&request, &message.unknown_tagged_fields)).await;
-        return AlterReplicaLogDirsResponse { unknown_tagged_fields, ..Default::default() };
+        let mut response = AlterReplicaLogDirsResponse::default();
+        let replies = &mut response.unknown_tagged_fields;
+        let tags = &message.unknown_tagged_fields;
+        Box::pin(extensions::answer(&request, ApiKey::AlterReplicaLogDirs, tags, replies)).await;
+        return response;
     }
     let wanted = from_wire(message);
     if !request.may(Operation::Alter, Resource::Cluster) {

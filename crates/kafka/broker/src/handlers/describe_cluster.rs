@@ -2,25 +2,22 @@
 //! 241).
 
 use requests::Resource;
-use wire::extension::Extension as _;
 use wire::extension::tag::TENANT;
-use wire::extensions::{ListTrashRequest, PermissionsRequest};
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse,
     describe_cluster_response::DescribeClusterBroker,
 };
-use wire::{ErrorCode, Str};
+use wire::{ApiKey, ErrorCode, Str};
 
 use super::metadata::cluster_operations;
-use crate::address;
+use crate::commands::Refused;
 use crate::request::Request;
+use crate::{address, extensions, feed};
 
 /// `EndpointType`: brokers.
 const BROKERS: i8 = 1;
 /// `EndpointType`: controllers.
 const CONTROLLERS: i8 = 2;
-/// The most resources in one [`PermissionsRequest`].
-const PERMISSIONS_MAX: usize = 1_000;
 
 pub(crate) async fn handle(
     request: Request,
@@ -33,18 +30,30 @@ pub(crate) async fn handle(
             ..DescribeClusterResponse::default()
         };
     }
-    if let Some(feed) =
-        Box::pin(crate::feed::answer(&request, &message.unknown_tagged_fields)).await
-    {
-        return feed;
+    let tags = &message.unknown_tagged_fields;
+    let mut response = if feed::is_requested(tags) {
+        let cluster_id = request.broker.cluster_id.clone();
+        DescribeClusterResponse { cluster_id, ..DescribeClusterResponse::default() }
+    } else {
+        describe(&request, &message)
+    };
+    let replies = &mut response.unknown_tagged_fields;
+    let answering = Box::pin(extensions::answer(&request, ApiKey::DescribeCluster, tags, replies));
+    if let Some(Refused(code, text)) = answering.await {
+        response.error_code = code.code();
+        response.error_message = text.map(Str::from);
     }
+    response
+}
+
+fn describe(request: &Request, message: &DescribeClusterRequest) -> DescribeClusterResponse {
     let cluster = &request.image.cluster;
     let brokers: Vec<_> = cluster
         .brokers
         .values()
         .filter(|broker| message.include_fenced_brokers || !broker.fenced)
         .filter_map(|broker| {
-            let (host, port) = address::of(broker, &request)?;
+            let (host, port) = address::of(broker, request)?;
             Some(DescribeClusterBroker {
                 broker_id: broker.id,
                 host,
@@ -55,39 +64,20 @@ pub(crate) async fn handle(
             })
         })
         .collect();
-    let controller_id = any_live_broker(&request);
+    let controller_id = any_live_broker(request);
     let mut response = DescribeClusterResponse {
         endpoint_type: BROKERS,
         cluster_id: request.broker.cluster_id.clone(),
         controller_id,
         brokers,
         cluster_authorized_operations: if message.include_cluster_authorized_operations {
-            cluster_operations(&request)
+            cluster_operations(request)
         } else {
             i32::MIN
         },
         ..DescribeClusterResponse::default()
     };
-    add_tenant(&request, &message, &mut response);
-    if let Err((error, reason)) = super::principals::add(&request, &message, &mut response) {
-        response.error_code = error.code();
-        response.error_message = Some(Str::from(reason));
-    }
-    add_permissions(&request, &message, &mut response);
-    Box::pin(super::topic_change::add_status(&request, &message, &mut response)).await;
-    let tags = &message.unknown_tagged_fields;
-    if let Some(Ok(list)) = ListTrashRequest::from_tags(tags) {
-        Box::pin(super::list_trash::add(&request, list, &mut response)).await;
-    }
-    Box::pin(crate::history::answer(&request, tags, &mut response)).await;
-    Box::pin(super::trashed_records::add(&request, tags, &mut response)).await;
-    crate::deleted_fetches::answer(&request, tags, &mut response);
-    Box::pin(crate::commit_checks::answer(&request, tags, &mut response)).await;
-    let command = request.broker.services.command(&request, tags);
-    if let Some((tag, result)) = command {
-        let bytes = result.await;
-        response.unknown_tagged_fields.push(tag, bytes.into());
-    }
+    add_tenant(request, message, &mut response);
     response
 }
 
@@ -100,11 +90,6 @@ fn any_live_broker(request: &Request) -> i32 {
     }
 }
 
-pub(super) fn tagged(message: &DescribeClusterRequest, tag: u32) -> Option<&[u8]> {
-    let mut tags = message.unknown_tagged_fields.as_slice().iter();
-    tags.find(|(asked, _)| *asked == tag).map(|(_, value)| &value[..])
-}
-
 /// Only a client that requests its tenant gets its tenant-scoped authorized operations. Other
 /// clients would mistake them for cluster-wide operations.
 fn add_tenant(
@@ -112,7 +97,7 @@ fn add_tenant(
     message: &DescribeClusterRequest,
     response: &mut DescribeClusterResponse,
 ) {
-    let asks = tagged(message, TENANT).is_some();
+    let asks = message.unknown_tagged_fields.has(TENANT);
     let Some(tenant) = request.access.tenant().filter(|_| asks) else { return };
     response.unknown_tagged_fields.push(TENANT, tenant.name.clone().into_bytes());
     if message.include_cluster_authorized_operations {
@@ -120,22 +105,6 @@ fn add_tenant(
         let allowed = operations.filter(|it| request.may_on_own_cluster_unlogged(**it));
         response.cluster_authorized_operations =
             allowed.fold(0, |bits, it| bits | (1 << it.code()));
-    }
-}
-
-fn add_permissions(
-    request: &Request,
-    message: &DescribeClusterRequest,
-    response: &mut DescribeClusterResponse,
-) {
-    let Some(asked) = PermissionsRequest::from_tags(&message.unknown_tagged_fields) else { return };
-    let asked = asked.ok().filter(|it| it.names.len() <= PERMISSIONS_MAX);
-    match asked.and_then(|it| request.permissions(&it.names).to_tags().ok()) {
-        Some(tags) => tags
-            .as_slice()
-            .iter()
-            .for_each(|(tag, value)| response.unknown_tagged_fields.push(*tag, value.clone())),
-        None => response.error_code = ErrorCode::InvalidRequest.code(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The extension of DescribeCluster that lists deleted topics, with this broker's copies of them.
+//! The command that lists deleted topics, with this broker's copies of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,22 +6,20 @@ use std::sync::Arc;
 use metadata::controller::TRASH_PARTITIONS_MAX;
 use metadata::{Topic, TrashState, TrashedTopic};
 use requests::{Operation, Resource};
-use wire::extension::Extension as _;
 use wire::extensions::list_trash_response::TrashEntry;
 use wire::extensions::{ListTrashRequest, ListTrashResponse};
-use wire::messages::DescribeClusterResponse;
 use wire::{Str, Uuid};
 
+use crate::commands::Refused;
 use crate::request::Request;
 
 /// The most topics whose sizes one request checks.
 const CHECKED_MAX: usize = 10_000;
 
-pub(super) async fn add(
+pub(crate) async fn handle(
     request: &Request,
     message: ListTrashRequest,
-    response: &mut DescribeClusterResponse,
-) {
+) -> Result<ListTrashResponse, Refused> {
     let is_supported = request.image.broker_without_trash().is_none();
     let retention_ms = request.broker.config().log_manager.trash_retention_ms;
     let mut list = ListTrashResponse {
@@ -35,9 +33,7 @@ pub(super) async fn add(
         add_forecast(request, &topics, &mut list);
         list = check_space(request, topics, list).await;
     }
-    for (tag, value) in list.to_tags().unwrap_or_default().as_slice() {
-        response.unknown_tagged_fields.push(*tag, value.clone());
-    }
+    Ok(list)
 }
 
 fn entries(request: &Request) -> Vec<TrashEntry> {

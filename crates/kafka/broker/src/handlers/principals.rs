@@ -1,84 +1,109 @@
-//! The extensions of DescribeCluster that describe users, and those that change a connection's user.
+//! The commands that describe users, and those that change a connection's user.
 
-use wire::extension::Extension;
-use wire::extension::tag::PRINCIPAL;
 use wire::extensions::{
-    ActAs, DescribePrincipalsRequest, DescribePrincipalsResponse, Relay, UserAccessRequest,
+    ActAs, DescribePrincipalsRequest, DescribePrincipalsResponse, PermissionsRequest,
+    PermissionsResponse, Relay, UserAccessRequest, UserAccessResponse,
 };
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{ErrorCode, Str};
+use wire::{Bytes, ErrorCode, Str};
 
-use super::describe_cluster::tagged;
+use crate::commands::{Command, Malformed, Refused, Rejection, Reply, Row, acting_denied, table};
 use crate::connection::ConnectionState;
 use crate::request::Request;
 
-type Refusal = (ErrorCode, String);
+/// The most resources in one [`PermissionsRequest`].
+const PERMISSIONS_MAX: usize = 1_000;
 
-/// Handles the extensions in the order of their tags.
-pub(super) fn add(
+/// Returns the name of the connection's user. With the stored name of a tenant's user, the
+/// connection first becomes that user's.
+pub(crate) struct Principal;
+
+impl Command for Principal {
+    type Request = Option<Str>;
+    type Response = Result<Str, Refused>;
+
+    const ROW: &'static Row = table::OWN_PRINCIPAL;
+
+    fn row(wanted: &Option<Str>) -> &'static Row {
+        if wanted.is_some() { table::ACT_IN_TENANT } else { Self::ROW }
+    }
+
+    fn decode(bytes: &Bytes) -> Result<Option<Str>, Malformed> {
+        let name = str::from_utf8(bytes)?;
+        Ok((!name.is_empty()).then(|| Str::copy_from(name)))
+    }
+
+    fn encode(response: Result<Str, Refused>) -> Reply {
+        response.map_or_else(Reply::from, |name| name.into_bytes().to_vec().into())
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        acting_denied(rejection).into()
+    }
+}
+
+pub(crate) async fn principal(request: &Request, wanted: Option<Str>) -> Result<Str, Refused> {
+    let Some(name) = wanted else { return Ok(request.principal.name.clone()) };
+    if request.image.tenants.of_user(&name).is_none() {
+        return Err(denied(format!("{name} is not a user of an active tenant")));
+    }
+    let asked = ActAs { name: name.clone(), ..ActAs::default() };
+    state(request)?.client.current().act_as(&asked).map_err(denied)?;
+    Ok(name)
+}
+
+pub(crate) async fn relay(request: &Request, asked: Relay) -> Result<Relay, Refused> {
+    let client = state(request)?.client.current();
+    client.relay(request, &request.broker.logins, &asked).map_err(denied)?;
+    Ok(asked)
+}
+
+pub(crate) async fn act_as(request: &Request, asked: ActAs) -> Result<ActAs, Refused> {
+    let client = state(request)?.client.current();
+    client.act_as(&asked).map_err(denied)?;
+    // A job retries after this error, and logs its reason.
+    client.check_acting().map_err(|why| Refused(ErrorCode::NetworkException, Some(why)))?;
+    Ok(asked)
+}
+
+pub(crate) async fn describe(
     request: &Request,
-    message: &DescribeClusterRequest,
-    response: &mut DescribeClusterResponse,
-) -> Result<(), Refusal> {
-    let Some(state) = request.connection.state::<ConnectionState>() else { return Ok(()) };
-    let (client, logins) = (state.client.current(), &request.broker.logins);
-    if let Some(wanted) = tagged(message, PRINCIPAL) {
-        let mut name = request.principal.name.clone();
-        if !wanted.is_empty() {
-            name = Str::copy_from(str::from_utf8(wanted).map_err(invalid)?);
-            if request.image.tenants.of_user(&name).is_none() {
-                return Err(denied(format!("{name} is not a user of an active tenant")));
-            }
-            let asked = ActAs { name: name.clone(), ..ActAs::default() };
-            client.act_as(request, &asked).map_err(denied)?;
-        }
-        response.unknown_tagged_fields.push(PRINCIPAL, name.into_bytes());
-    }
-    if let Some(DescribePrincipalsRequest { users, .. }) = read(message)? {
-        let principals = if users.is_empty() {
-            let mut own = logins.principals().describe_sender(&request.image, request);
-            own.mechanism = Str::from_static(client.mechanism().map_or("", |it| it.name()));
-            vec![own]
-        } else {
-            let described = logins.principals().describe_users(&request.image, request, &users);
-            described.map_err(|error| (error, error.text().to_owned()))?
-        };
-        write(response, &DescribePrincipalsResponse { principals, ..Default::default() })?;
-    }
-    if let Some(UserAccessRequest { user, .. }) = read(message)? {
-        let described = logins.principals().describe_access(&request.image, request, &user);
-        write(response, &described.map_err(|error| (error, error.text().to_owned()))?)?;
-    }
-    if let Some(asked) = read::<Relay>(message)? {
-        client.relay(request, logins, &asked).map_err(denied)?;
-        write(response, &asked)?;
-    } else if let Some(asked) = read::<ActAs>(message)? {
-        client.act_as(request, &asked).map_err(denied)?;
-        // A job retries after this error, and logs its reason.
-        client.check_acting().map_err(|why| (ErrorCode::NetworkException, why))?;
-        write(response, &asked)?;
-    }
-    Ok(())
+    DescribePrincipalsRequest { users, .. }: DescribePrincipalsRequest,
+) -> Result<DescribePrincipalsResponse, Refused> {
+    let known = request.broker.logins.principals();
+    let principals = if users.is_empty() {
+        let mechanism = state(request)?.client.current().mechanism();
+        let mut own = known.describe_sender(&request.image, request);
+        own.mechanism = Str::from_static(mechanism.map_or("", |it| it.name()));
+        vec![own]
+    } else {
+        let described = known.describe_users(&request.image, request, &users);
+        described.map_err(|error| Refused(error, Some(error.text().to_owned())))?
+    };
+    Ok(DescribePrincipalsResponse { principals, ..Default::default() })
 }
 
-fn read<E: Extension>(message: &DescribeClusterRequest) -> Result<Option<E>, Refusal> {
-    E::from_tags(&message.unknown_tagged_fields).transpose().map_err(invalid)
-}
-
-fn write(
-    response: &mut DescribeClusterResponse,
-    extension: &impl Extension,
-) -> Result<(), Refusal> {
-    for (tag, value) in extension.to_tags().map_err(invalid)?.as_slice() {
-        response.unknown_tagged_fields.push(*tag, value.clone());
+pub(crate) async fn permissions(
+    request: &Request,
+    message: PermissionsRequest,
+) -> Result<PermissionsResponse, Refused> {
+    if message.names.len() > PERMISSIONS_MAX {
+        return Err(ErrorCode::InvalidRequest.into());
     }
-    Ok(())
+    Ok(request.permissions(&message.names))
 }
 
-fn invalid(error: impl std::fmt::Display) -> Refusal {
-    (ErrorCode::InvalidRequest, error.to_string())
+pub(crate) async fn access(
+    request: &Request,
+    message: UserAccessRequest,
+) -> Result<UserAccessResponse, Refused> {
+    Ok(request.broker.logins.principals().describe_access(&request.image, request, &message.user))
 }
 
-fn denied(reason: String) -> Refusal {
-    (ErrorCode::SaslAuthenticationFailed, reason)
+/// The broker gives each connection its state before the first request.
+fn state(request: &Request) -> Result<&ConnectionState, Refused> {
+    request.connection.state().ok_or_else(|| ErrorCode::UnknownServerError.into())
+}
+
+fn denied(reason: String) -> Refused {
+    Refused(ErrorCode::SaslAuthenticationFailed, Some(reason))
 }

@@ -14,7 +14,7 @@ use wire::messages::{
         BatchIndexAndErrorMessage, LeaderIdAndEpoch, PartitionProduceResponse, TopicProduceResponse,
     },
 };
-use wire::{Bytes, ErrorCode, Records, Str, Uuid};
+use wire::{ApiKey, Bytes, ErrorCode, Records, Str, Uuid};
 
 use super::topic_change;
 use crate::error_map;
@@ -130,9 +130,10 @@ async fn verify_and_append(
     message: ProduceRequest,
 ) -> Handled<ProduceResponse, Unacknowledged> {
     if message.topic_data.is_empty() && message.acks != NONE {
-        let unknown_tagged_fields =
-            Box::pin(extensions::answer(request, &message.unknown_tagged_fields)).await;
-        let response = ProduceResponse { unknown_tagged_fields, ..ProduceResponse::default() };
+        let mut response = ProduceResponse::default();
+        let replies = &mut response.unknown_tagged_fields;
+        let tags = &message.unknown_tagged_fields;
+        Box::pin(extensions::answer(request, ApiKey::Produce, tags, replies)).await;
         return Handled::Done(Reply::Send(response));
     }
     let verification = match transaction(request, &message) {

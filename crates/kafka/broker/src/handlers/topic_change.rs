@@ -7,30 +7,56 @@ use metadata::Topic;
 use records::{BatchView, StampedBatch};
 use replication::Partition;
 use requests::{Operation, Resource};
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::topic_change::{
     HiddenGroups, KEY_GUARD_MS, KeyHash, LAST_BATCHES_MAX, Replaced, Status, tag,
 };
 use wire::{Bytes, ErrorCode, Str, TaggedFields, Uuid};
 
-use super::describe_cluster::tagged;
+use crate::commands::{Command, Malformed, Refused, Rejection, Reply, Row, table};
 use crate::error_map;
 use crate::request::Request;
 use crate::transactions::producing::BatchError;
 
-/// Adds the status of a topic, if the request asks for it. That of an unknown topic is empty.
-pub(super) async fn add_status(
-    request: &Request,
-    message: &DescribeClusterRequest,
-    response: &mut DescribeClusterResponse,
-) {
-    let Some((id, rest)) = tagged(message, tag::STATUS).and_then(|it| it.split_first_chunk())
-    else {
-        return;
-    };
-    let kept_partitions = rest.first_chunk().map_or(0, |it| u32::from_be_bytes(*it) as usize);
+/// Asks for the [`Status`] of a topic.
+pub(crate) struct TopicStatus {
+    id: Uuid,
+    /// For so many partitions, the status has the last batches.
+    kept_partitions: usize,
+    counts_hidden_groups: bool,
+}
+
+impl Command for TopicStatus {
+    type Request = Self;
+    /// With an error, the status lacks the hidden groups.
+    type Response = (Status, Option<ErrorCode>);
+
+    const ROW: &'static Row = table::TOPIC_STATUS;
+
+    fn decode(bytes: &Bytes) -> Result<Self, Malformed> {
+        let missing = || Malformed("the topic ID is missing".to_owned());
+        let (id, rest) = bytes.split_first_chunk().ok_or_else(missing)?;
+        Ok(Self {
+            id: Uuid(*id),
+            kept_partitions: rest.first_chunk().map_or(0, |it| u32::from_be_bytes(*it) as usize),
+            counts_hidden_groups: rest.get(size_of::<u32>()) == Some(&1),
+        })
+    }
+
+    fn encode(response: Self::Response) -> Reply {
+        let (status, error) = response;
+        Reply { value: Some(status.encode().into()), error: error.map(Refused::from) }
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        Refused::from(rejection).into()
+    }
+}
+
+/// The status of an unknown topic is empty.
+pub(crate) async fn status(request: &Request, asked: TopicStatus) -> (Status, Option<ErrorCode>) {
+    let TopicStatus { id, kept_partitions, counts_hidden_groups } = asked;
     let mut status = Status::default();
-    if let Some(topic) = request.image.topics.by_id(Uuid(*id))
+    if let Some(topic) = request.image.topics.by_id(id)
         && request.may_unlogged(Operation::Describe, Resource::Topic(&topic.name))
     {
         // The group coordinators get an image before requests do, so they know of this seal too.
@@ -52,16 +78,16 @@ pub(super) async fn add_status(
             status.last_batches.0.extend(request.broker.env.blocking(read).await);
         }
         // The controller rejects either change without this permission.
-        if rest.get(size_of::<u32>()) == Some(&1)
+        if counts_hidden_groups
             && request.may_unlogged(Operation::Delete, Resource::Topic(&topic.name))
         {
             match count_hidden_groups(request, topic).await {
                 Ok(hidden) => status.hidden_groups = hidden,
-                Err(error) => response.error_code = error.code(),
+                Err(error) => return (status, Some(error)),
             }
         }
     }
-    response.unknown_tagged_fields.push(tag::STATUS, Bytes::from(status.encode()));
+    (status, None)
 }
 
 /// Fails if a group cannot be read, since the client would take a lower count for permission to switch.

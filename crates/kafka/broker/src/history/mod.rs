@@ -30,7 +30,7 @@ pub(crate) use self::offsets::{
     share_deletions,
 };
 use self::protocol::RemoteEntry;
-pub(crate) use self::protocol::answer;
+pub(crate) use self::protocol::{ListChanges, StoreChanges, list_changes, store_changes};
 use self::skips::Skips;
 use crate::other_brokers::Waiting;
 use crate::state::Broker;

@@ -1,4 +1,4 @@
-//! The history's two extensions of DescribeCluster: a client's listing, and another broker's copies.
+//! The history's two commands: a client's listing, and another broker's copies.
 
 use std::io;
 
@@ -6,16 +6,17 @@ use bytes::Bytes;
 use change_history::Entry;
 use env::Files;
 use peers::Purpose;
+use requests::RequestContext;
 use requests::history::visible;
-use requests::{Operation, RequestContext, Resource};
 use sorting::SharedSort as _;
 use tokio::sync::mpsc;
-use wire::extension::tag::{LIST_CHANGES, STORE_CHANGES};
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{ErrorCode, Response, TaggedFields};
+use wire::extension::tag::STORE_CHANGES;
+use wire::messages::DescribeClusterRequest;
+use wire::{ErrorCode, Response};
 
 use super::exists;
 use super::files::HistoryLog;
+use crate::commands::{Command, Malformed, Refused, Rejection, Reply, Row, table};
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::request::Request;
 use crate::state::Broker;
@@ -26,10 +27,6 @@ const BATCH_BYTES_MAX: usize = 256 << 10;
 
 /// An encoded entry for another broker to store.
 pub(super) struct RemoteEntry(pub(super) Bytes);
-
-fn tagged(tags: &TaggedFields, tag: u32) -> Option<&Bytes> {
-    tags.as_slice().iter().find(|it| it.0 == tag).map(|it| &it.1)
-}
 
 impl RemoteRequest for RemoteEntry {
     type Answer = ();
@@ -54,35 +51,66 @@ impl RemoteRequest for RemoteEntry {
 
     fn answers(entries: &[Self], response: Response) -> Vec<Option<()>> {
         let Response::DescribeCluster(response) = response else { return Vec::new() };
-        vec![tagged(&response.unknown_tagged_fields, STORE_CHANGES).map(|_| ()); entries.len()]
+        vec![response.unknown_tagged_fields.has(STORE_CHANGES).then_some(()); entries.len()]
     }
 }
 
-/// Adds the result of either extension, if `tags` has one.
-pub(crate) async fn answer(
-    request: &Request,
-    tags: &TaggedFields,
-    response: &mut DescribeClusterResponse,
-) {
+/// Lists the entries that the sender may see. A broker without a history does not reply.
+pub(crate) struct ListChanges;
+
+impl Command for ListChanges {
+    type Request = ();
+    type Response = Result<Option<Vec<u8>>, Refused>;
+
+    const ROW: &'static Row = table::LIST_CHANGES;
+
+    fn decode(_: &Bytes) -> Result<(), Malformed> {
+        Ok(())
+    }
+
+    fn encode(response: Self::Response) -> Reply {
+        response.map_or_else(Reply::from, |lines| lines.map(Reply::from).unwrap_or_default())
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        Refused::from(rejection).into()
+    }
+}
+
+/// Stores the entries of another broker. The reply confirms that all are stored.
+pub(crate) struct StoreChanges;
+
+impl Command for StoreChanges {
+    type Request = Bytes;
+    type Response = bool;
+
+    const ROW: &'static Row = table::STORE_CHANGES;
+
+    fn decode(lines: &Bytes) -> Result<Bytes, Malformed> {
+        Ok(lines.clone())
+    }
+
+    fn encode(is_stored: bool) -> Reply {
+        if is_stored { Reply::empty() } else { Reply::default() }
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        Refused::from(rejection).into()
+    }
+}
+
+pub(crate) async fn list_changes(request: &Request, _: ()) -> Result<Option<Vec<u8>>, Refused> {
     if !request.broker.identity.history.is_enabled() {
-        return;
+        return Ok(None);
     }
-    if let Some(lines) = tagged(tags, STORE_CHANGES) {
-        // An undo executes what an entry says, so only nodes may write them.
-        if !request.may(Operation::ClusterAction, Resource::Cluster) {
-            response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        } else if store(&request.broker, lines).await {
-            response.unknown_tagged_fields.push(STORE_CHANGES, Bytes::new());
-        }
-    } else if tagged(tags, LIST_CHANGES).is_some() {
-        match list(request).await {
-            Ok(lines) => response.unknown_tagged_fields.push(LIST_CHANGES, lines.into()),
-            Err(error) => {
-                tracing::warn!("cannot read the change history: {error}");
-                response.error_code = ErrorCode::KafkaStorageError.code();
-            }
-        }
-    }
+    list(request).await.map(Some).map_err(|error| {
+        tracing::warn!("cannot read the change history: {error}");
+        ErrorCode::KafkaStorageError.into()
+    })
+}
+
+pub(crate) async fn store_changes(request: &Request, lines: Bytes) -> bool {
+    request.broker.identity.history.is_enabled() && store(&request.broker, &lines).await
 }
 
 async fn store(broker: &Broker, lines: &[u8]) -> bool {

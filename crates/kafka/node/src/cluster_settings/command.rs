@@ -3,57 +3,81 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::CommandHandler;
+use broker::commands::{Command, Handler, Malformed, Need, Rejection, Reply, Row, table};
 use cluster_settings::{Alteration, Edits, Holdings, Response, STORES, Stored};
 use metadata::Image;
-use requests::{Operation, RequestContext, Resource};
+use requests::RequestContext;
 use system_topics::jobs::ICEBERG_TABLE;
 use web::audit::{self, Outcome, Trail};
-use wire::ErrorCode;
+use wire::{Bytes, ErrorCode};
 
 use super::{ClusterSettings, probes};
 
 /// The response waits this long for the brokers to say what a change means for them.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl ClusterSettings {
-    pub(super) fn handler(self: Arc<Self>, trail: Trail) -> CommandHandler {
-        Box::new(move |sender, request| {
-            let (this, sender) = (Arc::clone(&self), sender.clone());
+/// Describes the cluster settings, after the alteration if that is not empty.
+pub(super) struct Settings;
+
+impl Command for Settings {
+    type Request = Alteration;
+    type Response = Response;
+
+    const ROW: &'static Row = table::DESCRIBE_SETTINGS;
+
+    fn row(alteration: &Alteration) -> &'static Row {
+        if alteration.is_empty() { Self::ROW } else { table::ALTER_SETTINGS }
+    }
+
+    fn decode(bytes: &Bytes) -> Result<Alteration, Malformed> {
+        Ok(serde_json::from_slice(bytes)?)
+    }
+
+    fn encode(response: Response) -> Reply {
+        serde_json::to_vec(&response).unwrap_or_default().into()
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        let denied = |text: &str| Response::error(ErrorCode::ClusterAuthorizationFailed, text);
+        Self::encode(match rejection {
             // The error would quote the request, which may have a secret.
-            let alteration = serde_json::from_slice::<Alteration>(request).ok();
-            Box::pin(trail.scope(sender.client_address.ip(), async move {
-                let response = match alteration {
-                    Some(alteration) if alteration.is_empty() => {
-                        this.respond(&sender, &alteration).await
-                    }
-                    Some(alteration) => {
-                        begin_action(&sender, &alteration);
-                        let response = this.respond(&sender, &alteration).await;
-                        audit::finish(outcome(&response));
-                        response
-                    }
-                    None => Response::error(ErrorCode::InvalidRequest, "the request is not valid"),
-                };
-                serde_json::to_vec(&response).unwrap_or_default()
-            }))
+            Rejection::Malformed(_) => {
+                Response::error(ErrorCode::InvalidRequest, "the request is not valid")
+            }
+            Rejection::Denied(_, Need::SuperUserIfAuthorizer) => {
+                denied("only a super user may change the cluster settings")
+            }
+            Rejection::Denied(..) => {
+                denied("the cluster settings require DescribeConfigs on the cluster")
+            }
         })
     }
 
-    async fn respond(&self, sender: &RequestContext, alteration: &Alteration) -> Response {
-        let denied = |text: &str| Response::error(ErrorCode::ClusterAuthorizationFailed, text);
-        if !sender.may(Operation::DescribeConfigs, Resource::Cluster) {
-            return denied("the cluster settings require DescribeConfigs on the cluster");
-        }
+    fn audit_denial(sender: &RequestContext, alteration: &Alteration) {
         if !alteration.is_empty() {
-            if !sender.may_change_cluster_settings() {
-                return denied("only a super user may change the cluster settings");
-            }
-            if let Err(response) = self.alter(sender, alteration).await {
-                return response;
-            }
+            begin_action(sender, alteration);
+            audit::finish(Outcome::Denied(ErrorCode::ClusterAuthorizationFailed.name().to_owned()));
         }
-        Response::Settings(self.stored().describe())
+    }
+}
+
+impl ClusterSettings {
+    pub(super) fn handler(self: Arc<Self>, trail: Trail) -> Handler<Settings> {
+        Box::new(move |sender, alteration| {
+            let this = Arc::clone(&self);
+            let sender = sender.clone();
+            Box::pin(trail.scope(sender.client_address.ip(), async move {
+                let describe = |()| Response::Settings(this.stored().describe());
+                if alteration.is_empty() {
+                    return describe(());
+                }
+                begin_action(&sender, &alteration);
+                let response =
+                    this.alter(&sender, &alteration).await.map_or_else(|it| it, describe);
+                audit::finish(outcome(&response));
+                response
+            }))
+        })
     }
 
     async fn alter(

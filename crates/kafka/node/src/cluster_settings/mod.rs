@@ -25,7 +25,6 @@ use metadata::{Image, ResourceType};
 use parking_lot::Mutex;
 use requests::{RequestContext, ToController};
 use tokio::sync::watch;
-use wire::extension::tag::CLUSTER_SETTINGS;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::{ApiKey, ErrorCode, Response, Str};
@@ -268,7 +267,7 @@ impl Publisher {
     /// Serves the command, and returns the task that follows the metadata.
     pub(crate) fn attach(self, broker: &Broker) -> Task<()> {
         let handler = Arc::clone(&self.settings).handler(broker.identity.audit.trail("kafka"));
-        broker.services.add_command(CLUSTER_SETTINGS, handler);
+        broker.services.add_command::<command::Settings>(handler);
         let changes = broker.services.changes_where(Box::new(|update| {
             update.changes.cluster_settings || !update.changes.brokers.is_empty()
         }));

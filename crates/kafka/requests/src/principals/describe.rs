@@ -21,20 +21,12 @@ const CONNECTIONS_MAX: usize = 1_000;
 impl Principals {
     /// Lists the connections of a user, by the name that the sender knows it by. For an empty name, it
     /// lists the disabled users instead.
-    ///
-    /// # Errors
-    /// The sender may not describe the cluster.
     pub fn describe_access(
         &self,
         image: &Image,
         sender: &RequestContext,
         user: &Str,
-    ) -> Result<UserAccessResponse, ErrorCode> {
-        if !sender.may_unlogged(Operation::ClusterAction, Resource::Cluster)
-            && !sender.may_on_own_cluster(Operation::Describe)
-        {
-            return Err(ErrorCode::ClusterAuthorizationFailed);
-        }
+    ) -> UserAccessResponse {
         let tenant = sender.access.tenant();
         if user.is_empty() {
             let visible = image.scram.disabled.iter().filter_map(|(stored, since_ms)| {
@@ -42,18 +34,18 @@ impl Principals {
                 Some(DisabledUser { name: Str::copy_from(name), since_ms, ..Default::default() })
             });
             let disabled_users = visible.collect();
-            return Ok(UserAccessResponse { disabled_users, ..Default::default() });
+            return UserAccessResponse { disabled_users, ..Default::default() };
         }
         let name = tenant.map_or_else(|| user.clone(), |it| it.stored_user(user));
         let (revocation, disabled_ms) = Revocation::to_fields(self.known_revocation(image, &name));
         let (count, sessions) = self.open_sessions(&name, CONNECTIONS_MAX);
-        Ok(UserAccessResponse {
+        UserAccessResponse {
             revocation,
             disabled_ms,
             connection_count: i32::try_from(count).unwrap_or(i32::MAX),
             connections: sessions.iter().map(connection).collect(),
             ..Default::default()
-        })
+        }
     }
 
     /// Describes the sender of a request.

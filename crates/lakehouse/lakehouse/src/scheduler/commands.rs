@@ -1,4 +1,5 @@
-//! Runs the commands of `ottla table` and the console, with their sender's permissions.
+//! Runs the commands of `ottla table` and the console, with their sender's permissions on topics. The
+//! broker's table of commands has those on the cluster.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -28,30 +29,27 @@ const START_POLL: Duration = Duration::from_millis(50);
 pub struct Commands(pub Arc<Scheduler<Tables>>, pub PathBuf);
 
 impl Commands {
-    /// Runs a [`Command`] and returns its [`Reply`], both as JSON.
-    pub fn run(self, sender: &RequestContext, json: &[u8]) -> BoxFuture<'static, Vec<u8>> {
-        let (sender, command) = (sender.clone(), serde_json::from_slice(json));
+    /// Runs a command, and returns its result as JSON. For most, that is a [`Reply`].
+    pub fn run(self, sender: &RequestContext, command: Command) -> BoxFuture<'static, Vec<u8>> {
+        let sender = sender.clone();
         Box::pin(async move {
             let reply = match command {
-                Ok(Command::List { with_detached }) => self.list(&sender, with_detached).await,
-                Ok(Command::Restart { topic, request }) => {
-                    self.restart(&sender, &topic, request).await
-                }
-                Ok(Command::Drop { table }) => self.drop_table(&sender, &table).await,
-                Ok(Command::Move { from }) => self.move_tables(&sender, from).await,
-                Ok(Command::Scan { topic, scan }) => {
+                Command::List { with_detached } => self.list(&sender, with_detached).await,
+                Command::Restart { topic, request } => self.restart(&sender, &topic, request).await,
+                Command::Drop { table } => self.drop_table(&sender, &table).await,
+                Command::Move { from } => self.move_tables(&sender, from).await,
+                Command::Scan { topic, scan } => {
                     return serde_json::to_vec(&self.scan(&sender, &topic, scan).await)
                         .unwrap_or_default();
                 }
-                Ok(Command::Adopt { sink, execute }) => {
+                Command::Adopt { sink, execute } => {
                     return serde_json::to_vec(&self.adopt(&sender, sink, execute).await)
                         .unwrap_or_default();
                 }
-                Ok(Command::Offsets { topic }) => {
+                Command::Offsets { topic } => {
                     return serde_json::to_vec(&self.offsets(&sender, &topic).await)
                         .unwrap_or_default();
                 }
-                Err(error) => Err(rejected(format!("invalid command: {error}"))),
             };
             serde_json::to_vec(&reply).unwrap_or_default()
         })
@@ -118,9 +116,6 @@ impl Commands {
         if request.rebuild || request.cancel_rebuild || request.roll_back {
             require(sender, Operation::Delete, &topic)?;
         }
-        if request.take_over && !sender.may(Operation::Alter, Resource::Cluster) {
-            return Err(needs_administrator("taking over a table"));
-        }
         // A setting that was changed just before must not end the new writer.
         self.0.settle().await;
         let Job { plan, halt, .. } = self.0.job(&topic).ok_or_else(changed)?;
@@ -152,9 +147,6 @@ impl Commands {
     }
 
     async fn move_tables(&self, sender: &RequestContext, from: Option<String>) -> Reply {
-        if sender.access.tenant().is_some() || !sender.may(Operation::Alter, Resource::Cluster) {
-            return Err(needs_administrator("moving a warehouse"));
-        }
         let config = self.0.host.state().ok_or_else(changed)?.1;
         if !config.iceberg.catalog_uri.is_empty() {
             return Err(rejected("only the tables of the built-in catalog can be moved"));
@@ -169,16 +161,12 @@ impl Commands {
         shared.env.spawn("table move", moving).await.map_err(rejected)?
     }
 
-    /// The brokers' login to the catalog may reach any table, so this is for administrators.
     async fn adopt(
         &self,
         sender: &RequestContext,
         sink: Sink,
         execute: bool,
     ) -> Result<String, Refusal> {
-        if sender.access.tenant().is_some() || !sender.may(Operation::Alter, Resource::Cluster) {
-            return Err(needs_administrator("adopting a sink's table"));
-        }
         require(sender, Operation::AlterConfigs, &sink.topic)?;
         require(sender, Operation::Read, &sink.topic)?;
         let image = self.image()?;

@@ -8,7 +8,7 @@ mod client_file;
 mod cluster_file;
 pub(crate) mod guard;
 mod preflight;
-mod rotation;
+pub(crate) mod rotation;
 
 use std::io;
 use std::path::{Path, PathBuf};

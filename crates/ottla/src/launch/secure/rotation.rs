@@ -1,7 +1,6 @@
 //! Serves the requests of `cluster_identity`: rotates the generated keys of all nodes, or replaces
 //! them with those of a backup.
 
-use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,17 +10,16 @@ use client_core::{Admin, BoxFuture, Cluster};
 use cluster_identity::{AdminCredential, Error, Identity, Keys, Request, Response, Status};
 use config::{Origin, StaticConfig};
 use env::Env;
+use node::commands::{Command, Malformed, Need, Rejection, Reply, Row, table};
 use node::{BrokerView, Node};
 use requests::RequestContext;
-use security::{Operation, Resource};
 use tokio::sync::Semaphore;
 use web::audit::{self, Outcome, Trail};
-use wire::Str;
-use wire::extension::tag::IDENTITY;
 use wire::extensions::export_credentials_response::ExportedCredential;
+use wire::{Bytes, Str};
 
 use super::admin::ADMIN;
-use super::{KEYSTORE, LOGINS, NODE, Secure, TRUSTED, authority};
+use super::{KEYSTORE, LOGINS, Secure, TRUSTED, authority};
 
 const CLIENT_ID: &str = "ottla-rotation";
 /// Before each step, for the logins and handshakes that began with the previous keys.
@@ -49,37 +47,52 @@ pub(super) fn serve(env: &Env, node: &Node, secure: &Arc<Secure>) {
         changing: Semaphore::new(1),
     });
     view.metrics.report_rotation(rotation.status().step());
-    view.add_command(IDENTITY, Box::new(move |sender, bytes| rotation.respond(sender, bytes)));
+    view.add_command::<ManageKeys>(Box::new(move |sender, it| rotation.respond(sender, it)));
 }
 
-fn encode(result: Result<Status, Error>) -> Vec<u8> {
-    let response =
-        result.map_or_else(|error| Response::Rejected(error.to_string()), Response::Done);
-    serde_json::to_vec(&response).unwrap_or_default()
+pub(crate) struct ManageKeys;
+
+impl Command for ManageKeys {
+    type Request = Request;
+    /// `None` if the node is stopping.
+    type Response = Option<Result<Status, Error>>;
+
+    const ROW: &'static Row = table::DESCRIBE_KEYS;
+
+    fn row(request: &Request) -> &'static Row {
+        match request {
+            Request::Describe => Self::ROW,
+            Request::Check | Request::Rotate | Request::DropOldCa | Request::Adopt(_) => {
+                table::CHANGE_KEYS
+            }
+            Request::Store { .. } => table::STORE_KEYS,
+        }
+    }
+
+    fn decode(bytes: &Bytes) -> Result<Request, Malformed> {
+        Ok(serde_json::from_slice(bytes)?)
+    }
+
+    fn encode(result: Self::Response) -> Reply {
+        let Some(result) = result else { return Reply::empty() };
+        let response =
+            result.map_or_else(|error| Response::Rejected(error.to_string()), Response::Done);
+        serde_json::to_vec(&response).unwrap_or_default().into()
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        Self::encode(Some(Err(rejected(match rejection {
+            // The parser's message could quote a secret.
+            Rejection::Malformed(_) => "the request is invalid",
+            Rejection::Denied(_, Need::SuperUser) => "the keys of the cluster need a super user",
+            Rejection::Denied(_, Need::NodeUser) => "only a node can send keys",
+            Rejection::Denied(..) => "the status of the keys needs DescribeConfigs on the cluster",
+        }))))
+    }
 }
 
 fn rejected(reason: impl std::fmt::Display) -> Error {
     Error::Rejected(reason.to_string())
-}
-
-fn authorize(sender: &RequestContext, request: &Request) -> Result<(), Error> {
-    // A status has nothing secret.
-    if matches!(request, Request::Describe) && sender.access.tenant().is_none() {
-        let is_allowed = sender.may(Operation::DescribeConfigs, Resource::Cluster);
-        let denied = || rejected("the status of the keys needs DescribeConfigs on the cluster");
-        return is_allowed.then_some(()).ok_or_else(denied);
-    }
-    // The check of the permission is what the audit log records of a denial.
-    let is_allowed = sender.may(Operation::Alter, Resource::Cluster)
-        && sender.access.tenant().is_none()
-        && sender.is_super_user();
-    match request {
-        _ if !is_allowed => Err(rejected("the keys of the cluster need a super user")),
-        Request::Store { .. } if *sender.principal.name != *NODE => {
-            Err(rejected("only a node can send keys"))
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Names a setting that would keep the old password or the old CA.
@@ -99,14 +112,8 @@ impl Rotation {
     fn respond(
         self: &Arc<Self>,
         sender: &RequestContext,
-        bytes: &[u8],
-    ) -> BoxFuture<'static, Vec<u8>> {
-        // The parser's message could quote a secret.
-        let request = serde_json::from_slice(bytes).map_err(|_| rejected("the request is invalid"));
-        let request = match request.and_then(|it| authorize(sender, &it).map(|()| it)) {
-            Ok(request) => request,
-            Err(error) => return Box::pin(ready(encode(Err(error)))),
-        };
+        request: Request,
+    ) -> BoxFuture<'static, Option<Result<Status, Error>>> {
         let action = match request {
             Request::Rotate => Some("RotateKeys"),
             Request::DropOldCa => Some("DropOldCa"),
@@ -129,7 +136,7 @@ impl Rotation {
         });
         // A change goes on if its client hangs up.
         let task = self.env.spawn("rotation", running);
-        Box::pin(async move { task.await.map(encode).unwrap_or_default() })
+        Box::pin(async move { task.await.ok() })
     }
 
     async fn run(&self, request: Request) -> Result<Status, Error> {

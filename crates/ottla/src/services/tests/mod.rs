@@ -4,6 +4,7 @@ mod accidents;
 mod adoption;
 mod balancing;
 mod bearer;
+mod commands;
 mod conditions;
 mod declarations;
 mod dependents;
@@ -84,6 +85,12 @@ async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> 
 }
 
 async fn start_node(env: &Env, more: &[(&str, &str)]) -> (ServerConfig, Node) {
+    let options = node_options(more);
+    let config = options.config.clone();
+    (config, Box::pin(Node::start(env, options)).await.expect("the node starts"))
+}
+
+fn node_options(more: &[(&str, &str)]) -> NodeOptions {
     let mut settings = StaticConfig::new();
     for (name, value) in [
         ("process.roles", "broker,controller"),
@@ -104,13 +111,7 @@ async fn start_node(env: &Env, more: &[(&str, &str)]) -> (ServerConfig, Node) {
     }
     service_config::join();
     let config = ServerConfig::new(settings).expect("a configuration");
-    let options = NodeOptions {
-        config: config.clone(),
-        cluster_id: None,
-        data_threads: 1,
-        loggers: Loggers::none(),
-    };
-    (config, Box::pin(Node::start(env, options)).await.expect("the node starts"))
+    NodeOptions { config, cluster_id: None, data_threads: 1, loggers: Loggers::none() }
 }
 
 impl World {

@@ -1,4 +1,4 @@
-//! The extension of DescribeCluster that lists, restores and erases the removed records in the trash.
+//! The command that lists, restores and erases the removed records in the trash.
 
 mod notes;
 mod routine;
@@ -15,11 +15,12 @@ use wire::extension::trashed_records::{ERASE, LIST, RESTORE};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
-use wire::messages::{DeleteTopicsRequest, DescribeClusterResponse};
-use wire::{ErrorCode, Response, Str, TaggedFields, Uuid};
+use wire::messages::DeleteTopicsRequest;
+use wire::{ErrorCode, Response, Str, Uuid};
 
 pub(crate) use self::notes::delete_records;
 pub(crate) use self::routine::{RoutineDeletions, find_routine};
+use crate::commands::Refused;
 use crate::request::Request;
 use crate::share::sole_queues;
 use crate::state::Broker;
@@ -36,8 +37,10 @@ impl From<ErrorCode> for Rejection {
     }
 }
 
-pub(super) async fn add(request: &Request, tags: &TaggedFields, to: &mut DescribeClusterResponse) {
-    let Some(Ok(message)) = TrashedRecordsRequest::from_tags(tags) else { return };
+pub(crate) async fn handle(
+    request: &Request,
+    message: TrashedRecordsRequest,
+) -> Result<TrashedRecordsResponse, Refused> {
     let mut response = TrashedRecordsResponse::default();
     let result = match (message.action, message.partitions.as_slice()) {
         (LIST, []) => {
@@ -48,12 +51,8 @@ pub(super) async fn add(request: &Request, tags: &TaggedFields, to: &mut Describ
         (ERASE, [action]) => erase(request, action.clone()).await,
         _ => Err(ErrorCode::InvalidRequest.into()),
     };
-    if let Err(Rejection(code, text)) = result {
-        (response.error_code, response.error_message) = (code.code(), text);
-    }
-    for (tag, value) in response.to_tags().unwrap_or_default().as_slice() {
-        to.unknown_tagged_fields.push(*tag, value.clone());
-    }
+    result.map_err(|Rejection(code, text)| Refused(code, text.map(|it| it.to_string())))?;
+    Ok(response)
 }
 
 /// Describes this broker's replicas of a topic, or of all if `topic` is empty.
