@@ -9,6 +9,7 @@ use config::cluster::{
     self, CATALOG_URI, CATALOG_WAREHOUSE, TIERED_PREFIX, TIERED_URL, WAREHOUSE_URL,
 };
 use env::Random;
+use system_topics::hidden::SETTING_PREFIX;
 
 use crate::alteration::{Holdings, has_password};
 use crate::description::{NodeState, OwnSetting};
@@ -81,6 +82,6 @@ impl Adoption {
 
     /// Forgets the values that these edits have stored, which the broker's image may not show yet.
     pub fn note_stored(&mut self, edits: &Edits) {
-        self.0.retain(|name, _| !edits.contains_key(&format!("{}{name}", cluster::SETTING_PREFIX)));
+        self.0.retain(|name, _| !edits.contains_key(&format!("{SETTING_PREFIX}{name}")));
     }
 }

@@ -6,9 +6,10 @@ use aws_lc_rs::digest::{Context, SHA256};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use config::ServerConfig;
-use config::cluster::{LACKS_PREFIX, NODE_PREFIX, SECRET_PREFIX, SETTING_PREFIX, is_secret};
+use config::cluster::is_secret;
 use env::Random;
 use metadata::Image;
+use system_topics::hidden::{LACKS_PREFIX, NODE_PREFIX, SECRET_PREFIX, SETTING_PREFIX};
 use wire::Uuid;
 
 use crate::description::{Description, Node, NodeState};

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use system_topics::DECLARATIONS;
+use system_topics::hidden::{self, Writer};
 
 use crate::endpoint::{is_loopback, parse_host_port};
 use crate::error::Error;
@@ -13,16 +14,6 @@ use crate::services::{ENABLED, EXPOSE};
 use crate::setting::Kind;
 use crate::static_config::{Origin, StaticConfig};
 use crate::table;
-
-/// Followed by the name of a setting. The value of a secret is only its version.
-pub const SETTING_PREFIX: &str = "cluster.setting.";
-/// Followed by a broker's ID: what it says about its own settings.
-pub const NODE_PREFIX: &str = "cluster.node.";
-/// Followed by a broker's ID: its incarnation ID and the [needs](need) that it lacks, with spaces
-/// between them.
-pub const LACKS_PREFIX: &str = "cluster.lacks.";
-/// Followed by a broker's ID, a dot and the name of a secret, which is encrypted for that broker.
-pub const SECRET_PREFIX: &str = "cluster.secret.";
 
 pub const BACKUP_URL: &str = "backup.url";
 pub const BACKUP_PASSPHRASE: &str = "backup.passphrase";
@@ -85,9 +76,7 @@ pub fn is_listener(name: &str) -> bool {
 
 /// Whether a stored name belongs to the cluster settings, so that no client may write it.
 pub fn is_reserved(stored: &str) -> bool {
-    [SETTING_PREFIX, NODE_PREFIX, LACKS_PREFIX, SECRET_PREFIX]
-        .iter()
-        .any(|prefix| stored.starts_with(prefix))
+    hidden::writer(stored) == Some(Writer::ClusterSettings)
 }
 
 /// The hosts and ports of a listener setting; `None` for an item that is not an address.

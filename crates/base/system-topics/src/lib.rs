@@ -6,6 +6,7 @@
 pub mod appending;
 pub mod commit_metadata;
 mod declaration;
+pub mod hidden;
 pub mod jobs;
 mod listener;
 mod lookup;

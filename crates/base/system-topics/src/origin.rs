@@ -11,8 +11,6 @@ use std::ops::Range;
 /// The reserved key by which IncrementalAlterConfigs sets a topic's origin, and DescribeConfigs reads
 /// it. It is no setting of the topic, because older controllers reject topics with unknown ones.
 pub const KEY: &str = "ottla.origin";
-/// Followed by a topic's ID: the cluster-wide broker setting in which the origin is stored.
-pub const MARK_PREFIX: &str = "topic.origin.";
 /// A restore skips at least this many offsets.
 pub const SMALLEST_GAP: i64 = 600_000_000;
 /// The limit of a stored setting.

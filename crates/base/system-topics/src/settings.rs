@@ -1,6 +1,6 @@
 //! The settings that the cluster itself puts on topics, groups and brokers.
 //!
-//! User IDs and demotions are stored as settings too, but the metadata image keeps them apart.
+//! DescribeConfigs lists these. [`hidden`](crate::hidden) has those that it does not.
 
 pub const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled.replicas";
 pub const FOLLOWER_THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";

@@ -28,21 +28,6 @@ pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 /// is restored under that name. The client repeats the request after REQUEST_TIMED_OUT.
 pub const RESTORE_TOPIC_ID: &str = "ottla.restore.topic.id";
 
-/// Followed by the name of a SCRAM user: the cluster-wide broker setting with that user's ID.
-/// DescribeConfigs does not list it.
-pub const USER_ID_PREFIX: &str = "user.id.";
-
-/// Followed by the name of any user: the cluster-wide broker setting that disables that user. Its value
-/// is since when, in ms since the Unix epoch. DescribeConfigs does not list it.
-pub const DISABLED_USER_PREFIX: &str = "user.disabled.";
-
-/// Followed by a broker ID: the cluster-wide broker setting that demotes that broker by hand. Its
-/// value is the reason. DescribeConfigs does not list it.
-pub const DEMOTED_PREFIX: &str = "broker.demoted.";
-
-/// Like [`DEMOTED_PREFIX`], for a broker that the controller found degraded.
-pub const DEGRADED_PREFIX: &str = "broker.degraded.";
-
 /// Followed by the name of a local user: the resource of type User on which Read allows running jobs
 /// as that user.
 pub const SERVICE_ACCOUNT_PREFIX: &str = "ServiceAccount:";
@@ -268,8 +253,7 @@ pub mod report {
     /// An entry of [`SERVICES`]: an ID that a cluster does not keep when it is rebuilt with the same
     /// cluster ID. It is empty if the broker knows none.
     pub const HISTORY: &str = "history";
-    /// Of a broker: the settings of all [demoted](super::DEMOTED_PREFIX) and
-    /// [degraded](super::DEGRADED_PREFIX) brokers.
+    /// Of a broker: the hidden settings of all demoted and degraded brokers.
     pub const HEALTH: &str = "ottla.health";
     /// An entry of [`HEALTH`]: how far the broker has applied the metadata log.
     pub const METADATA_OFFSET: &str = "metadata.offset";

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use config::{Change, Operation, RequestError, ServerConfig, check_changes};
 use metadata::{Image, ResourceType};
 use requests::Resource;
-use wire::extension::DISABLED_USER_PREFIX;
+use system_topics::hidden::DISABLED_USER_PREFIX;
 use wire::messages::incremental_alter_configs_request::AlterConfigsResource;
 use wire::{ErrorCode, Str, queue};
 

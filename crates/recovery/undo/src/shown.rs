@@ -3,8 +3,8 @@
 use change_history::{Change, Entry, Target};
 use security::{Acl, RoleAssignment, RoleBinding, RoleMember};
 use serde::Serialize;
+use system_topics::hidden::DISABLED_USER_PREFIX;
 use wire::Str;
-use wire::extension::DISABLED_USER_PREFIX;
 
 #[derive(Debug, Serialize)]
 pub struct ShownEntry {

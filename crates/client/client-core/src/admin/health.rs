@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use system_topics::hidden::{DEGRADED_PREFIX, DEMOTED_PREFIX};
 use tokio::sync::mpsc;
 use wire::Str;
-use wire::extension::{DEGRADED_PREFIX, DEMOTED_PREFIX, report};
+use wire::extension::report;
 
 use super::Admin;
 use crate::report::{Entries, InvalidEntry, Report};

@@ -1,6 +1,7 @@
 //! The sources, lifetimes and groups of users, as the brokers know them.
 
-use wire::extension::{DESCRIBED_PRINCIPALS_MAX, Extension as _, USER_ID_PREFIX};
+use system_topics::hidden::USER_ID_PREFIX;
+use wire::extension::{DESCRIBED_PRINCIPALS_MAX, Extension as _};
 use wire::extensions::describe_principals_request::NamedUser;
 use wire::extensions::describe_principals_response::DescribedPrincipal;
 use wire::extensions::{DescribePrincipalsRequest, DescribePrincipalsResponse};

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use authentication::Owner;
-use wire::extension::{DISABLED_USER_PREFIX, Extension as _};
+use system_topics::hidden::DISABLED_USER_PREFIX;
+use wire::extension::Extension as _;
 pub use wire::extensions::user_access_response::{DisabledUser, UserConnection};
 use wire::extensions::{UserAccessRequest, UserAccessResponse};
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};

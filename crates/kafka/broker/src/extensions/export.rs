@@ -2,8 +2,8 @@
 //! disabled users.
 
 use metadata::{Image, ResourceType};
+use system_topics::hidden::DISABLED_USER_PREFIX;
 use wire::Str;
-use wire::extension::DISABLED_USER_PREFIX;
 use wire::extensions::export_credentials_response::{ExportedCredential, ExportedSetting};
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 

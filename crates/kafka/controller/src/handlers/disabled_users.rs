@@ -3,8 +3,8 @@
 use metadata::controller::{AlterConfigsResult, ConfigOp, Error, NewConfigs, OpKind, Reason};
 use metadata::{ConfigResource, Image, ResourceType};
 use requests::{NodeUsers, RequestContext};
+use system_topics::hidden::DISABLED_USER_PREFIX;
 use wire::Str;
-use wire::extension::DISABLED_USER_PREFIX;
 use wire::messages::incremental_alter_configs_request::AlterConfigsResource;
 
 /// Leaves room for a certificate's distinguished name.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use wire::stored::metadata::{ConfigRecord, MetadataRecord};
+use wire::stored::metadata::MetadataRecord;
 use wire::{Str, Uuid};
 
 use super::error::{Error, Reason, Result};
@@ -242,16 +242,4 @@ impl Controller {
 pub(super) fn state_record(entry: &TrashedTopic, state: TrashState, now_ms: i64) -> MetadataRecord {
     let leader_epoch = entry.leader_epoch.saturating_add(i32::from(state == TrashState::Restoring));
     TrashImage::record(entry.id, STATE_FIELD, Some(state.encode(now_ms, leader_epoch).into()))
-}
-
-/// A client that could alter an entry could rename it to a topic that it may read.
-pub(super) fn check_setting(record: &ConfigRecord) -> Result<()> {
-    if TrashImage::field_of(record).is_none()
-        && crate::TrashedRecordsImage::key_of(record).is_none()
-        && crate::MarksImage::changed_topic_of(record).is_none()
-        && !crate::MarksImage::is_origin(record)
-    {
-        return Ok(());
-    }
-    Err(Error::new(Reason::InvalidConfig, format!("Only the controller sets {}.", record.name)))
 }

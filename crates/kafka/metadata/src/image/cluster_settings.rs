@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use config::ENCRYPTION_KEY;
-use config::cluster::{LACKS_PREFIX, NODE_PREFIX, SECRET_PREFIX, SETTING_PREFIX, need};
+use config::cluster::need;
+use system_topics::hidden::{LACKS_PREFIX, NODE_PREFIX, SECRET_PREFIX, SETTING_PREFIX};
 use wire::Str;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 

@@ -3,8 +3,8 @@
 //! Both states are stored as cluster-wide broker settings, which Apache Kafka and older releases keep
 //! and ignore. DescribeConfigs does not list them, and replacing all settings does not remove them.
 
+use system_topics::hidden::{DEGRADED_PREFIX, DEMOTED_PREFIX};
 use wire::Str;
-use wire::extension::{DEGRADED_PREFIX, DEMOTED_PREFIX};
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 
 use super::{ClusterImage, ResourceType};

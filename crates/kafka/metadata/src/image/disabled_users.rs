@@ -3,8 +3,8 @@
 //! A mark is a cluster-wide broker setting, which Apache Kafka and older releases keep and ignore. It
 //! applies to a name, as an ACL does, because most users exist only in another system.
 
+use system_topics::hidden::DISABLED_USER_PREFIX;
 use wire::Str;
-use wire::extension::DISABLED_USER_PREFIX;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 
 use super::ResourceType;

@@ -5,7 +5,11 @@
 
 use std::sync::Arc;
 
-use system_topics::origin::{MARK_PREFIX as ORIGIN_PREFIX, TopicOrigin};
+use system_topics::hidden::{
+    LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, ORDINARY_TOPIC_PREFIX, ORIGIN_PREFIX,
+    TOPIC_CHANGE_PREFIX,
+};
+use system_topics::origin::TopicOrigin;
 use wire::extension::SERVICE_ACCOUNT_PREFIX;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::topic_change::{LastBatches, TopicMark};
@@ -14,14 +18,6 @@ use wire::{Str, Uuid};
 use super::{Acl, ConfigResource, Image, Replayed, ResourceType};
 use crate::shared_tree::SharedTree;
 
-/// Followed by a user's name. The value has the IDs of ACLs, separated by commas.
-const LEFT_ACLS_PREFIX: &str = "user.left.acls.";
-/// Followed by a topic's ID.
-const ORDINARY_TOPIC_PREFIX: &str = "topic.ordinary.";
-/// Followed by a topic's ID. The value is a [`TopicMark`].
-const TOPIC_CHANGE_PREFIX: &str = "topic.change.";
-/// Followed by a topic's ID. The value has the [`LastBatches`] of the topic that it has replaced.
-const LAST_BATCHES_PREFIX: &str = "topic.last.batches.";
 const USER_RESOURCE: i8 = 7;
 const LITERAL: i8 = 3;
 
@@ -73,12 +69,8 @@ impl MarksImage {
         record(format!("{ORIGIN_PREFIX}{id}"), origin.map(Str::to_string))
     }
 
-    pub(crate) fn is_origin(record: &ConfigRecord) -> bool {
-        record.name.starts_with(ORIGIN_PREFIX)
-    }
-
     /// The ID of the topic whose [`TopicMark`] or [`LastBatches`] a record sets or removes.
-    pub fn changed_topic_of(record: &ConfigRecord) -> Option<Uuid> {
+    fn changed_topic_of(record: &ConfigRecord) -> Option<Uuid> {
         if record.resource_type != ResourceType::Broker.code() || !record.resource_name.is_empty() {
             return None;
         }

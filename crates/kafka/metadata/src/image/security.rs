@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use wire::extension::USER_ID_PREFIX;
+use system_topics::hidden::USER_ID_PREFIX;
 use wire::extension::tag::TOKEN_OWNER_SOURCE;
 use wire::stored::metadata::{ConfigRecord, DelegationTokenRecord, UserScramCredentialRecord};
 use wire::{Bytes, Str, TaggedFields, Uuid};

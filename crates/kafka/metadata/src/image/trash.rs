@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use system_topics::hidden::TRASHED_TOPIC_PREFIX;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
 use super::trashed_topic::NAMESAKE_FIELD;
 use super::{ConfigMap, Image, ResourceType, TransactionOutcome, TrashState, TrashedTopic};
 
-const PREFIX: &str = "trash.topic.";
 /// The most transaction outcomes of one topic.
 const OUTCOMES_MAX: usize = 1_000;
 /// The only field of a tombstone: the brokers that were down when the topic was erased.
@@ -89,14 +89,14 @@ impl TrashImage {
         if record.resource_type != ResourceType::Broker.code() || !record.resource_name.is_empty() {
             return None;
         }
-        let (id, field) = record.name.strip_prefix(PREFIX)?.split_once('.')?;
+        let (id, field) = record.name.strip_prefix(TRASHED_TOPIC_PREFIX)?.split_once('.')?;
         Some((id.parse().ok()?, field))
     }
 
     pub(crate) fn record(id: Uuid, field: &str, value: Option<Str>) -> MetadataRecord {
         MetadataRecord::Config(ConfigRecord {
             resource_type: ResourceType::Broker.code(),
-            name: Str::from(format!("{PREFIX}{id}.{field}")),
+            name: Str::from(format!("{TRASHED_TOPIC_PREFIX}{id}.{field}")),
             value,
             ..ConfigRecord::default()
         })

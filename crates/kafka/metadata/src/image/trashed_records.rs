@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use system_topics::hidden::TRASHED_RECORDS_PREFIX;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
 use super::ResourceType;
 
-const PREFIX: &str = "trash.records.";
 const OF_TOPIC: i32 = -1;
 
 /// The retention settings that a topic had until a change. `None` stands for the broker's static
@@ -150,7 +150,7 @@ impl TrashedRecords {
     pub(crate) fn record(&self, id: Uuid, index: i32) -> MetadataRecord {
         MetadataRecord::Config(ConfigRecord {
             resource_type: ResourceType::Broker.code(),
-            name: Str::from(format!("{PREFIX}{id}.{index}")),
+            name: Str::from(format!("{TRASHED_RECORDS_PREFIX}{id}.{index}")),
             value: self.encode(),
             ..ConfigRecord::default()
         })
@@ -193,7 +193,7 @@ impl TrashedRecordsImage {
         if record.resource_type != ResourceType::Broker.code() || !record.resource_name.is_empty() {
             return None;
         }
-        let (id, index) = record.name.strip_prefix(PREFIX)?.split_once('.')?;
+        let (id, index) = record.name.strip_prefix(TRASHED_RECORDS_PREFIX)?.split_once('.')?;
         Some((id.parse().ok()?, index.parse().ok()?))
     }
 

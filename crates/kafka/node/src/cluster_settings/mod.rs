@@ -18,12 +18,13 @@ use cluster_settings::{
     Adoption, Edits, Findings, Inherited, LocalNode, NodeKey, NodeState, Stored,
 };
 use config::ServerConfig;
-use config::cluster::{SETTING_PREFIX, is_live};
+use config::cluster::is_live;
 use controller::Metadata;
 use env::{Backoff, Env, Task};
 use metadata::{Image, ResourceType};
 use parking_lot::Mutex;
 use requests::{RequestContext, ToController};
+use system_topics::hidden::SETTING_PREFIX;
 use tokio::sync::watch;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};

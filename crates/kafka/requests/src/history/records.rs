@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use change_history::{Acl, Change, HIDDEN, Target, Topic};
-use config::cluster::{self, SETTING_PREFIX};
+use config::cluster;
 use metadata::{ClusterSettingsImage, DisabledUsers, Image, QuotaEntity, ResourceType};
 use sorting::CollectMap as _;
-use wire::extension::DEMOTED_PREFIX;
+use system_topics::hidden::{DEMOTED_PREFIX, SETTING_PREFIX};
 use wire::stored::metadata::{ClientQuotaRecord, ConfigRecord, MetadataRecord};
 use wire::{ApiKey, Uuid};
 

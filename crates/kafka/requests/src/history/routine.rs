@@ -3,8 +3,8 @@
 //! A client chooses its ID, so an ID can make a change automatic, but does not leave it out.
 
 use change_history::{Change, Target};
+use system_topics::hidden::{self, History};
 use system_topics::{appending, jobs, settings};
-use wire::extension::{DEGRADED_PREFIX, USER_ID_PREFIX};
 
 /// The node's own clients that never act on a person's request, without their prefix.
 const BACKGROUND: [&str; 8] =
@@ -43,14 +43,8 @@ pub(super) fn is_bookkeeping(change: &Change) -> bool {
             .iter()
             .any(|it| appending::is_temporary(it) && appending::restored_name(it).is_none()),
         Target::TopicSetting { key, .. } | Target::Setting { key, .. } => {
-            [
-                USER_ID_PREFIX,
-                DEGRADED_PREFIX,
-                settings::BALANCER_JOURNAL,
-                system_topics::origin::MARK_PREFIX,
-            ]
-            .iter()
-            .any(|prefix| key.starts_with(*prefix))
+            hidden::find(key).is_some_and(|row| row.history == History::LeftOut)
+                || key.starts_with(settings::BALANCER_JOURNAL)
                 || jobs::kinds().any(|kind| kind.owner.contains(&key.as_str()))
                 || wire::queue::OWNER.contains(&key.as_str())
         }

@@ -4,7 +4,7 @@ use config::table;
 use metadata::controller::{Error, Reason};
 use metadata::{ResourceType, Tenant};
 use security::{Operation, Resource};
-use wire::extension::DISABLED_USER_PREFIX;
+use system_topics::hidden::{self, Writer};
 
 use crate::context::RequestContext;
 
@@ -18,6 +18,7 @@ pub fn check_setting(
     resource_type: ResourceType,
     name: &str,
 ) -> Result<(), Error> {
+    let writer = hidden::writer(name);
     let areas = match resource_type {
         ResourceType::Topic => table::TOPIC,
         ResourceType::Group => table::GROUP,
@@ -27,13 +28,13 @@ pub fn check_setting(
             let text = "Changing a tenant requires the Alter permission on the cluster.";
             return Err(Error::new(Reason::ClusterAuthorizationFailed, text));
         }
-        _ if name.starts_with(DISABLED_USER_PREFIX)
+        _ if writer == Some(Writer::Administrator)
             && !context.may_on_own_cluster(Operation::Alter) =>
         {
             let text = "Disabling or enabling a user requires the Alter permission on the cluster.";
             return Err(Error::new(Reason::ClusterAuthorizationFailed, text));
         }
-        _ if config::cluster::is_reserved(name)
+        _ if writer == Some(Writer::ClusterSettings)
             && !context.may_change_cluster_settings()
             && !context.may_unlogged(Operation::ClusterAction, Resource::Cluster) =>
         {

@@ -204,7 +204,7 @@ fn cases() -> Vec<Case> {
     all
 }
 
-fn log_in(env: &Env, user: &str) -> Cluster {
+pub(super) fn log_in(env: &Env, user: &str) -> Cluster {
     let mut config = ClientConfig::new("broker:9092", "test").unwrap();
     let line = format!("{PLAIN} username=\"{user}\" password=pw;");
     let tls = tls::Settings::default();
@@ -289,7 +289,7 @@ async fn start_with_users(env: Env) -> World {
     world
 }
 
-fn with_users(test: impl AsyncFnOnce(World)) {
+pub(super) fn with_users(test: impl AsyncFnOnce(World)) {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
     sim.block_on(async { test(start_with_users(broker.start()).await).await });

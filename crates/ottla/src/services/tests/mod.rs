@@ -9,6 +9,7 @@ mod conditions;
 mod declarations;
 mod dependents;
 mod forwarding;
+mod hidden_settings;
 mod history;
 mod hosting;
 mod java_plugins;

@@ -3,7 +3,8 @@
 use client_core::{Admin, Cluster, QuotaEntity, check};
 use feed::AclKey;
 use sorting::SharedSort as _;
-use wire::extension::{DISABLED_USER_PREFIX, Extension as _};
+use system_topics::hidden::DISABLED_USER_PREFIX;
+use wire::extension::Extension as _;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 use wire::messages::describe_client_quotas_request::ComponentData;
 use wire::messages::{

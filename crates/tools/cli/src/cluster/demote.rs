@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use client_core::{Admin, ClusterHealth, check};
 use kafka_tools::error::Error;
+use system_topics::hidden::{DEGRADED_PREFIX, DEMOTED_PREFIX};
 use wire::Str;
-use wire::extension::{DEGRADED_PREFIX, DEMOTED_PREFIX};
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::{IncrementalAlterConfigsRequest, MetadataRequest};
 

@@ -6,6 +6,7 @@ use config::cluster::TIERED_URL;
 use config::table::{self, Area};
 use config::{Kind, Operation, Value};
 use sorting::CollectMap as _;
+use system_topics::hidden::{self, Writer};
 use system_topics::settings::{MIRROR_LINK, inherited, is_local, restore_gate, when_omitted};
 use wire::Str;
 use wire::extension::LINK_FENCED;
@@ -243,7 +244,7 @@ impl Controller {
         for record in altered.iter().chain(omitted) {
             self.check_min_isr_change(record)?;
             users::check_id(record)?;
-            crate::controller::trash::check_setting(record)?;
+            check_writer(record, existing)?;
             crate::controller::topic_policy::check_setting(record)?;
             self.check_demotion(record)?;
             if !target.is_new && existing.get(&record.name) != record.value.as_ref() {
@@ -392,4 +393,15 @@ fn areas(resource_type: ResourceType) -> &'static [Area] {
         ResourceType::Broker => table::broker(),
         ResourceType::ClientMetrics | ResourceType::Group | ResourceType::BrokerLogger => &[],
     }
+}
+
+/// Rejects a change of a hidden setting that only the controller writes. A name among the ordinary
+/// settings is none, whatever it begins with, and can be removed.
+fn check_writer(record: &ConfigRecord, ordinary: &ConfigMap) -> Result<()> {
+    let is_removal = record.value.is_none() && ordinary.contains_key(&record.name);
+    if hidden::writer(&record.name) == Some(Writer::Controller) && !is_removal {
+        let text = format!("Only the controller sets {}.", record.name);
+        return Err(Error::new(Reason::InvalidConfig, text));
+    }
+    Ok(())
 }
