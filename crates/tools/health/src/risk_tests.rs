@@ -95,6 +95,23 @@ fn a_certificate_is_a_risk_then_a_warning_and_then_an_error() {
 }
 
 #[test]
+fn lost_records_are_a_problem_until_a_later_dismissal() {
+    let mut site = Site::new();
+    let lose = |site: &mut Site, partition, found_ms| {
+        let end = crate::LostEnd { partition, first_offset: 5, count: 100, found_ms };
+        site.broker(partition).lost_ends.insert("t".into(), vec![end]);
+    };
+    lose(&mut site, 2, 0);
+    assert_eq!(site.at(0), ["RecordsLost lost/t"]);
+    let cause = site.list.problems[0].cause.as_deref();
+    assert_eq!(cause, Some("partition 2 lacks at least 100 records from offset 5"));
+    site.dismiss("lost/t", None);
+    assert_eq!(site.at(10), NONE);
+    lose(&mut site, 3, 20_000);
+    assert_eq!(site.at(20), ["RecordsLost lost/t"]);
+}
+
+#[test]
 fn a_short_lived_certificate_alerts_only_if_its_renewal_is_late() {
     let mut site = Site::new();
     site.broker(1).certificates = vec![certificate(false, 0, 3_600)];
