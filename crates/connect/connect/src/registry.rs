@@ -56,10 +56,10 @@ impl Registry {
         let is_of_node =
             worker.tenancy.is_some() || urls.next().is_none_or(|url| url.trim().is_empty());
         let has_owner = owner.is_some();
-        if let Some(owner) = owner.filter(|_| is_of_node) {
+        if let Some(owner) = owner.as_ref().filter(|_| is_of_node) {
             let at = worker.schema_registry.clone().ok_or("the node runs no Schema Registry")?;
             let login =
-                at.credentials.as_ref().and_then(|own| client_core::impersonating(own, &owner));
+                at.credentials.as_ref().and_then(|own| client_core::impersonating(own, owner));
             let login = login.ok_or("the node has no password for its Schema Registry")?;
             return Ok(Registry::of(Client::new(
                 env,
@@ -86,8 +86,15 @@ impl Registry {
             (None, None) => "http://localhost:8081",
             (Some(urls), _) => urls,
         };
-        let client = Client::from_settings(env, url, get)?;
-        let registry = Registry::of(client.with_local(worker.local_registry.clone()));
+        // The URL of the node's own registry gets the same login as no URL.
+        let of_node = worker.schema_registry.as_ref().and_then(|at| at.credentials.as_ref());
+        let login = match &owner {
+            Some(owner) => of_node.and_then(|own| client_core::impersonating(own, owner)),
+            None => of_node.cloned(),
+        };
+        let client =
+            Client::from_settings(env, url, get)?.with_local(worker.local_registry.clone());
+        let registry = Registry::of(client.with_local_credentials(login.as_ref()));
         Ok(Registry { is_configured: get(SCHEMA_REGISTRY.name).is_some(), ..registry })
     }
 

@@ -147,7 +147,10 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let routed = Tenants::default();
     let handler = match users.clone() {
         None => served.for_caller(None),
-        Some(users) => with_login(env, users, served, &routed),
+        Some(users) => {
+            let of_process = host.identity.process_login.clone().map(|it| (it, client.clone()));
+            with_login(env, users, of_process, served, &routed)
+        }
     };
     running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await?;
     let port = running.addresses.first().map(SocketAddr::port).unwrap_or_default();

@@ -8,7 +8,7 @@ use client_core::{ClientConfig, Cluster, UserLogin, UserLogins, Users};
 use connect::{Caller, TENANT_HEADER};
 use env::Env;
 use service::{LoggedIn, REALM, TenantInstances};
-use web::{Answering, Handler, Method, Request, Response};
+use web::{Answering, Credentials, Handler, Method, Request, Response};
 
 use crate::services::connect_beside::Served;
 use crate::services::connect_tenants::{ConnectTenants, SAFE};
@@ -30,6 +30,7 @@ struct ForUser {
 pub(crate) fn with_login(
     env: &Env,
     (client, logins): (ClientConfig, UserLogins),
+    of_process: Option<(Credentials, ClientConfig)>,
     served: Served,
     tenants: &Tenants,
 ) -> Arc<dyn Handler> {
@@ -38,7 +39,12 @@ pub(crate) fn with_login(
         let (served, tenants) = of_users.clone();
         ForUser { cluster: cluster.clone(), login: login.clone(), served, tenants }
     };
-    let users = LoggedIn::new(Users::new(env, client, logins, make).with_tenants(), REALM);
+    let mut users = Users::new(env, client, logins, make).with_tenants();
+    // The node's console logs in with it.
+    if let Some((login, own)) = of_process {
+        users = users.with_own_login(login, own);
+    }
+    let users = LoggedIn::new(users, REALM);
     Arc::new(WorkersOrUsers { users, served, tenants: Arc::clone(tenants) })
 }
 

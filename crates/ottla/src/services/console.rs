@@ -199,6 +199,14 @@ fn own_services(host: Host<'_>) -> OwnServices {
     }
 }
 
+/// The login of this process is for its own worker only.
+fn connect_login(host: Host<'_>) -> Option<Authorization> {
+    match own_services(host).connect {
+        Some(_) => registry_login(host.config, host.identity),
+        None => own_credentials(host.config),
+    }
+}
+
 /// Starts the console of a node, on a thread of its own.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, listeners, .. } = host;
@@ -247,7 +255,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             (console, handler)
         }
         Access::Users { own: client, users, logins } => {
-            let console = open(client, own_credentials(config));
+            let console = open(client, connect_login(host));
             console.use_login_listener(users.bootstrap_servers.clone());
             let shared = console.clone();
             let make = move |cluster: &Cluster, login: &UserLogin| {

@@ -225,6 +225,17 @@ impl Client {
         Self { local, ..self }
     }
 
+    /// Sets the credentials for the [local](Self::with_local) servers that have none.
+    #[must_use]
+    pub fn with_local_credentials(mut self, credentials: Option<&web::Authorization>) -> Self {
+        for (server, _) in &mut self.servers {
+            if self.local.as_ref().is_some_and(|local| local.is_at(&server.host, server.port)) {
+                server.credentials = server.credentials.take().or_else(|| credentials.cloned());
+            }
+        }
+        self
+    }
+
     /// Adds a header to every request.
     #[must_use]
     pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> Self {

@@ -91,7 +91,8 @@ fn every_service_authenticates_if_one_listener_does() {
 
 #[test]
 fn a_connector_uses_the_registry_of_a_node_without_a_password() {
-    check_connectors(&MIXED);
+    check_connectors(&MIXED, "");
+    check_connectors(&MIXED, "http://localhost:8081");
 }
 
 #[test]

@@ -227,10 +227,10 @@ fn users_of_the_broker_log_in_and_have_their_own_rights() {
 /// A connector without an owner has the node's own permissions.
 #[test]
 fn who_may_alter_the_cluster_may_have_connectors() {
-    check_connectors(&OF_USERS);
+    check_connectors(&OF_USERS, "");
 }
 
-fn check_connectors(settings: &[(&str, &str)]) {
+fn check_connectors(settings: &[(&str, &str)], registry_url: &str) {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
     sim.block_on(async {
@@ -243,7 +243,9 @@ fn check_connectors(settings: &[(&str, &str)]) {
         assert_eq!(world.ask(port, node, list.clone(), "").await, (200, "[]".to_owned()));
         world.env.files().write_atomically("/in", b"one\n").expect("a file");
         let source = r#"{"name":"src","config":{"connector.class":"FileStreamSource","file":"/in",
-            "topic":"lines","value.converter":"io.confluent.connect.avro.AvroConverter"}}"#;
+            "topic":"lines","value.converter":"io.confluent.connect.avro.AvroConverter",
+            "value.converter.schema.registry.url":"URL"}}"#;
+        let source = &source.replace("URL", registry_url);
         let create = (Method::POST, "/connectors");
         assert_eq!(world.ask(port, alice, create.clone(), source).await.0, 403);
         let created = world.ask(port, node, create, source).await;

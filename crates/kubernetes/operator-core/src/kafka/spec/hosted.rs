@@ -114,7 +114,8 @@ pub(super) fn follow_listeners(
     config: &mut BTreeMap<String, String>,
 ) {
     let is_unset = config.get(METHOD).is_none_or(|method| method.trim().is_empty());
-    if is_unset && !services.is_empty() && !listeners.iter().any(authenticates) {
+    let has_services = !services.is_empty() || config.contains_key("amqp.listeners");
+    if is_unset && has_services && !listeners.iter().any(authenticates) {
         config.insert(METHOD.to_owned(), "NONE".to_owned());
     }
 }
