@@ -42,11 +42,14 @@ class Column:
         """Adds the figures of `production.sample`, and the end-to-end latency."""
         address, rate = self.topic.server.address, self.topic.traffic.rate
         percentiles: list[float] = []
+
+        def send_timed(count: int) -> None:
+            percentiles.extend(clients.ask("time", address, count, rate))
+
         self.configure()
         with clients.connected(self.topic) as send:
             send(rate)
-            figures = production.sample(self.topic, lambda it: percentiles.extend(clients.ask("time", address, it, rate)),
-                                        rate * SAMPLE_SECONDS)
+            figures = production.sample(self.topic, send_timed, rate * SAMPLE_SECONDS)
         p50, p99 = percentiles
         self.samples.append(figures | {"p50": p50, "p99": p99})
         print(f"{time.strftime('%X')} {self.name}: {figures['cpu']:.3g} µs, p99 {p99:.1f} ms", file=sys.stderr)

@@ -110,7 +110,8 @@ class Site:
         self.disks: dict[Host, PowerDisk] = {}
         if file_system:
             for host in self.cluster.hosts:
-                self.disks[host] = PowerDisk(stack, file_system, root / f"{host.name}.img", self.cluster.directory(host))
+                image = root / f"{host.name}.img"
+                self.disks[host] = PowerDisk(stack, file_system, image, self.cluster.directory(host))
         # The checker resolves the nodes' names as the client's host does.
         run(f"mount --bind {self.cluster.client.home}/etc/hosts /etc/hosts")
         stack.callback(run, "umount /etc/hosts")

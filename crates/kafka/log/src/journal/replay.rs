@@ -43,7 +43,7 @@ enum Fit {
 pub(crate) fn replay(dir: &LogDir) -> Result<(), Error> {
     dir.check_online()?;
     let listing = dir.checked(dir.path(), dir.files().read_dir(dir.path()))?;
-    let (replicas, files): (Vec<_>, Vec<_>) = listing.into_iter().partition(|it| it.is_dir);
+    let (replicas, files) = listing.into_iter().partition::<Vec<_>, _>(|it| it.is_dir);
     let files = files.iter().filter(|file| file.name.starts_with(NAME_PREFIX));
     let paths = Vec::from_iter(files.map(|file| dir.path().join(&file.name)));
     if paths.is_empty() {

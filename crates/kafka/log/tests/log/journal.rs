@@ -14,7 +14,7 @@ const SEEDS: u64 = 20;
 /// Syncs logs as a broker does. Returns how many went through the journal.
 pub(crate) fn sync<'a>(logs: impl IntoIterator<Item = &'a mut Log>) -> usize {
     let with_job = |log: &'a mut Log| log.sync(NOW).map(|job| (log, job));
-    let (logs, mut jobs): (Vec<_>, Vec<_>) = logs.into_iter().filter_map(with_job).unzip();
+    let (logs, mut jobs) = logs.into_iter().filter_map(with_job).unzip::<_, _, Vec<_>, Vec<_>>();
     if let Some(log) = logs.first() {
         log.dir().write_journal(&mut Vec::from_iter(&mut jobs));
     }
