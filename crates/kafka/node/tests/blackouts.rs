@@ -50,9 +50,11 @@ fn a_partition_waits_for_the_replica_that_has_flushed_its_records() {
             let sent = write(user, &[3, 1, 2]).await;
             hosts.iter().for_each(SimNode::power_loss);
 
-            let _nodes = start_nodes(&hosts[..2], &[]).await;
+            let nodes = start_nodes(&hosts[..2], &[]).await;
             sleep(Duration::from_secs(90)).await;
             assert_eq!(leader(user).await, -1, "seed {seed}");
+            let (broker, _) = nodes[0].broker_and_cleaner().expect("a broker");
+            assert_eq!(Vec::from_iter(broker.replicas().leaderless_topics()), ["t"]);
             let _node = start_voter(&hosts[2].start(), 3, &[]).await;
             assert_eq!(read_from_leader(user).await, sent, "seed {seed}");
         });

@@ -382,7 +382,7 @@ kinds! {
          run ottla risk dismiss lost/TOPIC.",
         impact: Affected, is_dismissible: true, is_advisory: true, window_seconds: 7 * DAY_SECONDS;
     PartitionsAwaitReplicas: Error in "leader" after 60, rules ["PartitionsAwaitReplicas"] by "",
-        "Partitions wait for all their replicas after an unclean shutdown",
+        "Partitions are offline until a missing replica returns",
         "A missing replica may have the only copy of acknowledged records, so start its broker. To \
          go on without them, run ottla kafka-leader-election with --election-type \
          unclean.",

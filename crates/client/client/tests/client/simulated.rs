@@ -25,6 +25,8 @@ async fn start(host: &SimNode) -> Node {
         ("controller.listener.names", "CONTROLLER"),
         ("controller.quorum.bootstrap.servers", "broker:9093"),
         ("log.dirs", "/data"),
+        // As in Apache Kafka, a power loss then takes records that consumers have read.
+        ("log.flush.before.ack", "false"),
         ("transaction.state.log.num.partitions", "1"),
         ("transaction.state.log.replication.factor", "1"),
         ("transaction.state.log.min.isr", "1"),

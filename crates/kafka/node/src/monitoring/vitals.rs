@@ -17,7 +17,7 @@ pub struct Vitals {
     pub panics: u64,
     pub incomplete_replicas: usize,
     pub lost_ends: Vec<replication::LostEnd>,
-    /// The topics with a partition that waits for its other replicas after an unclean shutdown of all.
+    /// The topics with a partition that has a replica here, and waits for another one.
     pub topics_awaiting_replicas: BTreeSet<String>,
     pub producer_ids: usize,
     pub producer_id_limit: usize,
@@ -41,15 +41,9 @@ impl MetricsPort {
         let uncleanable = replicas.uncleanable().into_iter();
         let dirs = replicas.dirs().dirs().iter().filter(|dir| !dir.is_offline());
         let directory = parts.broker.identity.directory.as_ref();
-        let image = parts.broker.image();
-        let mut topics_awaiting_replicas = BTreeSet::new();
-        for report in replicas.log_reports() {
-            let topic = image.topics.by_id(report.topic_id);
-            topics_awaiting_replicas.extend(topic.map(|topic| topic.name.to_string()));
-        }
         Some(Vitals {
             lost_ends: replicas.lost_ends(),
-            topics_awaiting_replicas,
+            topics_awaiting_replicas: replicas.leaderless_topics(),
             unchecked_accounts: directory.and_then(|it| it.unchecked_accounts()),
             unclean_topics: control.metadata.statistics.take_unclean_topics(),
             corrupt_batches: parts.care.scrubber.figures().rotten_batches,

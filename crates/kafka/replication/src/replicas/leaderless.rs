@@ -1,6 +1,6 @@
 //! The replicas whose partitions have no leader, for the controller's unclean recovery.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::{LOG_REPORTS_MAX, LogEnd, LogReport, Topic};
 use parking_lot::{Mutex, MutexGuard};
@@ -39,6 +39,16 @@ pub(super) fn log_end(log: &log::Log) -> LogEnd {
 }
 
 impl Replicas {
+    /// The topics with a partition that has no leader although this broker has a replica of it.
+    pub fn leaderless_topics(&self) -> BTreeSet<String> {
+        let image = self.image();
+        let leaderless = self.leaderless.lock();
+        let topics = leaderless.keys().filter_map(|(topic_id, _)| image.topics.by_id(*topic_id));
+        let mut names = BTreeSet::new();
+        names.extend(topics.map(|topic| topic.name.to_string()));
+        names
+    }
+
     /// Returns the ends of the logs whose partitions need an unclean recovery.
     pub fn log_reports(&self) -> Vec<LogReport> {
         let (image, leaderless) = (self.image(), self.leaderless.lock().clone());
