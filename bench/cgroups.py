@@ -1,4 +1,4 @@
-"""Control groups, v1 or v2, that limit a process's disk reads and its page cache. Nothing else on the host changes."""
+"""Control groups, v1 or v2, that limit a process's disk I/O and its page cache. Nothing else on the host changes."""
 
 import abc
 import contextlib
@@ -6,13 +6,16 @@ import os
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Literal
+
+Direction = Literal["read", "write"]
 
 
 class Unavailable(SystemExit):
     """The host cannot limit a process. This ends the program with the reason, and without a traceback."""
 
     def __init__(self, reason: str) -> None:
-        super().__init__(f"cannot limit a broker's disk reads and memory with a cgroup: {reason}")
+        super().__init__(f"cannot limit a broker's disk I/O and memory with a cgroup: {reason}")
 
 
 def disk_of(directory: Path) -> str:
@@ -60,7 +63,7 @@ class Group(abc.ABC):
             (directory / "cgroup.procs").write_text(str(pid))
 
     @abc.abstractmethod
-    def limit_reads(self, bytes_per_second: int, requests_per_second: int) -> None: ...
+    def limit_io(self, direction: Direction, bytes_per_second: int, requests_per_second: int) -> None: ...
 
     @abc.abstractmethod
     def read_bytes(self) -> int:
@@ -83,9 +86,9 @@ class Group(abc.ABC):
 
 
 class GroupV1(Group):
-    def limit_reads(self, bytes_per_second: int, requests_per_second: int) -> None:
-        (self.io / "blkio.throttle.read_bps_device").write_text(f"{self.disk} {bytes_per_second}")
-        (self.io / "blkio.throttle.read_iops_device").write_text(f"{self.disk} {requests_per_second}")
+    def limit_io(self, direction: Direction, bytes_per_second: int, requests_per_second: int) -> None:
+        (self.io / f"blkio.throttle.{direction}_bps_device").write_text(f"{self.disk} {bytes_per_second}")
+        (self.io / f"blkio.throttle.{direction}_iops_device").write_text(f"{self.disk} {requests_per_second}")
 
     def read_bytes(self) -> int:
         return counter(self.io / "blkio.throttle.io_service_bytes", f"{self.disk} Read ")
@@ -98,8 +101,9 @@ class GroupV1(Group):
 
 
 class GroupV2(Group):
-    def limit_reads(self, bytes_per_second: int, requests_per_second: int) -> None:
-        (self.io / "io.max").write_text(f"{self.disk} rbps={bytes_per_second} riops={requests_per_second}")
+    def limit_io(self, direction: Direction, bytes_per_second: int, requests_per_second: int) -> None:
+        limits = f"{direction[0]}bps={bytes_per_second} {direction[0]}iops={requests_per_second}"
+        (self.io / "io.max").write_text(f"{self.disk} {limits}")
 
     def read_bytes(self) -> int:
         return counter(self.io / "io.stat", f"{self.disk} rbytes=")
@@ -128,8 +132,8 @@ def planned(name: str, disk: str) -> Group:
 
 
 @contextlib.contextmanager
-def created(directory: Path, bytes_per_second: int, requests_per_second: int) -> Iterator[Group]:
-    """A new group with these limits on reads from the directory's disk. Its processes must end before the block."""
+def created(directory: Path, direction: Direction, bytes_per_second: int, requests_per_second: int) -> Iterator[Group]:
+    """A new group with these limits on the directory's disk. Its processes must end before the block."""
     if os.geteuid() != 0:
         raise Unavailable("this benchmark needs root")
     group = planned(f"ottla-bench-{os.getpid()}-{time.monotonic_ns()}", disk_of(directory))
@@ -138,7 +142,7 @@ def created(directory: Path, bytes_per_second: int, requests_per_second: int) ->
             for path in group.directories:
                 path.mkdir()
                 stack.callback(path.rmdir)
-            group.limit_reads(bytes_per_second, requests_per_second)
+            group.limit_io(direction, bytes_per_second, requests_per_second)
         except OSError as error:
             raise Unavailable(f"{error}; it needs writable cgroups, and a kernel with I/O throttling") from error
         yield group

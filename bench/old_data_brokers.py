@@ -122,7 +122,7 @@ def started(kind: type[nodes.Node], quick: bool) -> Iterator[Broker]:
         folder = nodes.CACHE / "bench" / f"{kind.__name__}-old-data-{os.getpid()}"
         folder.mkdir(parents=True)
         stack.callback(nodes.fresh, folder)
-        group = stack.enter_context(cgroups.created(folder, DISK_BYTES_PER_SECOND, DISK_IOPS))
+        group = stack.enter_context(cgroups.created(folder, "read", DISK_BYTES_PER_SECOND, DISK_IOPS))
         cluster = LocalCluster(kind, folder, 1, load.SETTINGS)
         node = cluster.nodes[0]
         tls = load.add_tls(node)

@@ -50,7 +50,7 @@ def summary(pairs: Pairs) -> str:
             width = max(1, longest * value / max(ours, theirs))
             shapes.append(text(left - 8, row, name, "end") + box(kind, left, row, width, 14)
                           + text(left + width + 6, row, cell(value)))
-    return chart("Ottla and Apache Kafka (lower is better; range of samples in parentheses)",
+    return chart("Default settings: Ottla flushes, Apache Kafka does not (lower is better; ranges in parentheses)",
                  max(len(pairs) * step - 1.4, 0), {}, shapes)
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 import amqp_load
 import changes
+import durable
 import gaps
 import mirroring
 import old_data
@@ -87,6 +88,7 @@ PARTS = {
     "startup": Part(lambda _, quick: startup.measure(BROKERS, quick), 80),
     "real": Part(lambda _, quick: real_configuration.measure("all", quick), 360),
     "production": Part(lambda _, quick: production.measure([], quick), 350),
+    "durable": Part(lambda _, quick: durable.measure("all", quick), 360, program=programs.generator),
     "old_data": Part(lambda _, quick: old_data.measure([], quick), 360, program=programs.generator),
     "sustained": Part(sustained.measure, 135, 1, programs.generator),
     "batches": generated(75, replace(LARGE, backlogs=("consume",)), SMALL, workloads.PACED),

@@ -24,6 +24,7 @@ FORMS: dict[str, Callable[[Values], list[str]]] = {
     "median": lambda it: [cell(it[0] and float(it[0]))],
     "pair": lambda it: [*map(cell, it[:2]), ratio(it[0], it[1])],
     "bare": lambda it: [*FORMS["pair"](it), ratio(it[0], it[2])],
+    "flushes": lambda it: [*FORMS["pair"](it), cell(it[3]), ratio(it[0], it[3]), cell(it[2]), ratio(it[2], it[1])],
     "each": lambda it: [*map(cell, it)],
 }
 #: The chart in the project's README.
@@ -36,6 +37,8 @@ SUMMARY = {
     "Produce p99 beside readers of old data, ms": ("old_data", "readers: produce p99, ms"),
     "Failover after kill -9, Java producer, ms": ("failover", "kill -9: Java producer, ms"),
 }
+#: Its further rows: the two columns of the part `durable` that each compares.
+KEYED = {"Broker CPU per keyed record, µs": (0, 1), "The same if both flush": (0, 3), "If neither does": (2, 1)}
 SHARES = {
     "Real configuration, three nodes": ("real", f"fixed rate: {CPU}"),
     "librdkafka, keyed, LZ4": ("production", f"100 partitions, librdkafka: {CPU}"),
@@ -84,8 +87,11 @@ def write(measured: dict[str, Measured], build: str, folder: Path) -> Path:
     text = string.Template(Path(__file__).with_name("template.txt").read_text()).substitute(facts(measured, build))
     text = re.sub(r"{{(\w+) (\w+): (.*?)}}", lambda it: " | ".join(FORMS[it[1]](values(it[2], it[3]))), text)
     latencies = {name: ("sustained", f"end-to-end {name}, ms") for name in sustained.PERCENTILES.values()}
+    cpu = values("durable", f"one node: {CPU}")
+    compared = {label: (cpu[ours], cpu[theirs]) for label, (ours, theirs) in KEYED.items()}
+    keyed = {label: (ours, theirs) for label, (ours, theirs) in compared.items() if ours and theirs}
     (folder / "images").mkdir(exist_ok=True)
-    (folder / "images" / "benchmark-summary.svg").write_text(charts.summary(pairs(SUMMARY)))
+    (folder / "images" / "benchmark-summary.svg").write_text(charts.summary(pairs(SUMMARY) | keyed))
     (folder / "images" / "benchmark-cpu.svg").write_text(charts.shares(pairs(SHARES)))
     (folder / "images" / "benchmark-latency.svg").write_text(charts.latencies(pairs(latencies)))
     (folder / "benchmarks.md").write_text(text)

@@ -122,7 +122,7 @@ pub fn check(name: &str, value: &str) -> Result<(), Error> {
     }
     let Some(row) = row.filter(|_| is_setting(name)) else {
         let advice = match row {
-            Some(_) => "set it in each node's file, or with `ottla config set broker`",
+            Some(_) => "set it in each node's file, or with `ottla config set broker all`",
             None => "list them with `ottla config show cluster --all`",
         };
         return Err(Error::rejected(format!("{name} is not a cluster setting; {advice}")));

@@ -61,6 +61,27 @@ fn a_partition_waits_for_the_replica_that_has_flushed_its_records() {
     }
 }
 
+#[test]
+fn the_election_after_a_blackout_is_clean_if_commits_were_flushed() {
+    const METRICS: (&str, &str) = ("metrics.listeners", "http://0.0.0.0:9404");
+    const NO_FLUSH: Settings = &[METRICS, ("log.flush.before.ack", "false")];
+    for (settings, is_clean) in [(&[METRICS][..], true), (NO_FLUSH, false)] {
+        on_three_hosts(1, async |hosts, user| {
+            let _nodes = start_nodes(hosts, settings).await;
+            write(user, &[3, 1, 2]).await;
+            hosts.iter().for_each(SimNode::power_loss);
+
+            let _nodes = start_nodes(hosts, settings).await;
+            read_from_leader(user).await;
+            let env = user.start();
+            let address = (hosts[0].address(), 9404).into();
+            let (_, page) = http::get(&env, address, "/metrics").await;
+            let count = "kafka_controller_controllerstats_uncleanleaderelections_total 0\n";
+            assert_eq!(page.contains(count), is_clean, "{page}");
+        });
+    }
+}
+
 /// Node 3 fails, and the others before they have committed a record. Returns the leader without node 3.
 async fn leader_after_two_cuts(hosts: &[SimNode], user: &SimNode, settings: Settings) -> i32 {
     let _nodes = start_nodes(hosts, settings).await;

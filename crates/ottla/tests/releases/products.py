@@ -327,8 +327,7 @@ def copies(session: Session) -> Iterator[None]:
     session.read("sql 'SELECT * FROM towns'", "Graz")
 
 
-# SQL infers columns from a topic's last offsets, which a recovery leaves empty until the next record.
-@product("Inferred columns of a copy's table", "0.2.0", is_in_backups=False)
+@product("Inferred columns of a copy's table", "0.2.0")
 def inferred_columns(session: Session) -> Iterator[None]:
     yield
     session.read("""sql 'SELECT id, city, total::text FROM "shop.public.sales"'""", "Graz")

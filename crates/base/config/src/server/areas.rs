@@ -473,15 +473,21 @@ pub enum FlushBeforeAck {
     InSyncReplicas,
 }
 
-impl Typed for FlushBeforeAck {
-    const KIND: Kind = Kind::String;
-
-    fn take(value: Option<&Value>) -> Option<Self> {
-        match String::take(value)?.to_ascii_lowercase().as_str() {
+impl FlushBeforeAck {
+    pub fn parse(text: &str) -> Option<Self> {
+        match text.trim().to_ascii_lowercase().as_str() {
             "false" => Some(Self::NoReplica),
             "leader" => Some(Self::Leader),
             "true" => Some(Self::InSyncReplicas),
             _ => None,
         }
+    }
+}
+
+impl Typed for FlushBeforeAck {
+    const KIND: Kind = Kind::String;
+
+    fn take(value: Option<&Value>) -> Option<Self> {
+        Self::parse(&String::take(value)?)
     }
 }

@@ -1,6 +1,7 @@
 //! Log recovery restores a log's state from its files: quickly after a clean shutdown, and
 //! otherwise by scanning everything that was not flushed (kafka-storage §4).
 
+use std::fmt;
 use std::sync::Arc;
 
 use records::BatchView;
@@ -47,6 +48,21 @@ pub(crate) struct Known {
 impl Known {
     pub(crate) fn is_or_was_compacted(&self) -> bool {
         self.settings.compact || self.cleaned_up_to.is_some()
+    }
+
+    /// A power loss tears what was not flushed. If that was committed, the replica reports it later.
+    fn may_be_torn_at(&self, offset: i64) -> bool {
+        !self.clean && offset >= self.recovery_point
+    }
+
+    fn report_truncation(&self, segment: &Arc<Segment>, end_offset: i64) {
+        let path = segment.log().path();
+        let log = path.display();
+        if self.may_be_torn_at(end_offset) {
+            tracing::info!(%log, "truncating the log's torn end at offset {end_offset}");
+        } else {
+            tracing::warn!(%log, "truncating the log to offset {end_offset} and removing all later segments");
+        }
     }
 
     pub(crate) fn new_active(&self, base_offset: i64) -> Active {
@@ -194,10 +210,7 @@ impl<'a> Recovery<'a> {
             end = Some((active, end_offset));
             if !whole || gap {
                 self.damaged = true;
-                tracing::warn!(
-                    log = %recovered.log().path().display(),
-                    "truncating the log to offset {end_offset} and removing all later segments"
-                );
+                self.known.report_truncation(&recovered, end_offset);
                 for segment in segments.drain(index + 1..) {
                     self.remove(&segment)?;
                 }
@@ -457,17 +470,27 @@ impl<'a> Pass<'a> {
                 Ok(Some((_, batch))) => batch,
                 Ok(None) => return Ok(true),
                 Err(error @ Error::Corrupt { .. }) => {
-                    tracing::warn!("{error}");
+                    self.report(state.known, &error);
                     return Ok(false);
                 }
                 Err(error) => return Err(error),
             };
             if let Err(reason) = self.check(&batch) {
                 let path = self.old.log().path();
-                tracing::warn!("{} is corrupt at byte {}: {reason}", path.display(), self.position);
+                let error =
+                    format!("{} is corrupt at byte {}: {reason}", path.display(), self.position);
+                self.report(state.known, &error);
                 return Ok(false);
             }
             self.take_in(&batch, state)?;
+        }
+    }
+
+    fn report(&self, known: &Known, error: &dyn fmt::Display) {
+        if known.may_be_torn_at(self.next_offset) {
+            tracing::debug!("{error}");
+        } else {
+            tracing::warn!("{error}");
         }
     }
 

@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 
 use config::{FlushBeforeAck, Value};
 use wire::Uuid;
-use wire::stored::metadata::MetadataRecord;
+use wire::stored::metadata::{MetadataRecord, PartitionChangeRecord};
 
 use super::leadership::BrokerChange;
 use super::partition_change::Election;
 use super::{Controller, Millis};
+use crate::ids::BrokerIds;
 use crate::image::{BrokerRegistration, Partition, ResourceType, Topic, TrashedTopic};
 use crate::{CopyReport, LogEnd, LogReport};
 
@@ -110,13 +111,56 @@ impl Controller {
             }
             return records;
         };
-        let elect = |(topic_id, index): &(Uuid, i32)| {
-            let topic = self.image.topics.by_id(*topic_id)?;
-            let partition = topic.partition(*index)?;
-            self.is_ready_to_recover(topic, *index, partition, now)
-                .then(|| self.election_record(topic, *index, partition, Election::Unclean))?
+        let mut records = Vec::new();
+        for (topic_id, index) in reports.keys() {
+            if let Some(topic) = self.image.topics.by_id(*topic_id)
+                && let Some(partition) = topic.partition(*index)
+                && self.is_ready_to_recover(topic, *index, partition, now)
+            {
+                self.recover(topic, *index, partition, &mut records);
+            }
+        }
+        records
+    }
+
+    /// A log that has every committed record becomes eligible first, so that its election is clean.
+    fn recover(
+        &self,
+        topic: &Topic,
+        index: i32,
+        partition: &Partition,
+        records: &mut Vec<MetadataRecord>,
+    ) {
+        let Some(leader) = self.complete_log(topic, index, partition) else {
+            return records.extend(self.election_record(
+                topic,
+                index,
+                partition,
+                Election::Unclean,
+            ));
         };
-        reports.keys().filter_map(elect).collect()
+        records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
+            topic_id: topic.id,
+            partition_id: index,
+            eligible_leader_replicas: Some(vec![leader]),
+            ..PartitionChangeRecord::default()
+        }));
+        let mut eligible = partition.clone();
+        eligible.eligible_leader_replicas = BrokerIds::from([leader]);
+        records.extend(self.election_record(topic, index, &eligible, Election::Online));
+    }
+
+    /// The longest log, if committed records were flushed and no replica is missing from the comparison.
+    fn complete_log(&self, topic: &Topic, index: i32, partition: &Partition) -> Option<i32> {
+        let end = |id: &i32| Some(self.log_reports.of(*id, topic, index, partition)?.end);
+        let longest = self.longest_log(topic, index, partition)?;
+        let best = end(&longest)?;
+        // An empty log of the last leader may be on a new disk.
+        let has_kept_disk = |id| end(id).is_some_and(|it| it.offset > 0 || best.offset == 0);
+        let is_complete = self.flush_before_ack(&topic.name) != FlushBeforeAck::NoReplica
+            && partition.replicas.iter().all(|id| end(id).is_some_and(|it| it <= best))
+            && partition.last_known_elr.first().is_some_and(has_kept_disk);
+        is_complete.then_some(longest)
     }
 
     fn is_ready_to_recover(
@@ -154,18 +198,22 @@ impl Controller {
     }
 
     /// Whether a committed record may be on a single disk, and the user has set no limit on the wait for
-    /// it. The brokers are taken to have this node's `log.flush.before.ack`.
+    /// it.
     fn waits_for_flushed_records(&self, topic: &str) -> bool {
-        let server = &self.settings.server;
+        self.flush_before_ack(topic) == FlushBeforeAck::Leader
+            && self.settings.server.static_config().get("unclean.recovery.timeout.ms").is_none()
+    }
+
+    /// Who flushes a topic's records. The brokers are taken to have this node's `log.flush.before.ack`.
+    fn flush_before_ack(&self, topic: &str) -> FlushBeforeAck {
+        if topic == system_topics::REMOTE_LOG_METADATA
+            || self.system_topic_names().holds_definitions(topic)
+            || self.topic_config(topic, "flush.messages") == Some(Value::Long(1))
+        {
+            return FlushBeforeAck::InSyncReplicas;
+        }
         let dynamic = self.image.configs.of(ResourceType::Broker, "");
-        let is_on_leader_only = match dynamic.and_then(|it| it.get(FLUSH_BEFORE_ACK)) {
-            Some(value) => value.trim().eq_ignore_ascii_case("leader"),
-            None => server.log_manager.flush_before_ack == FlushBeforeAck::Leader,
-        };
-        is_on_leader_only
-            && topic != system_topics::REMOTE_LOG_METADATA
-            && !self.system_topic_names().holds_definitions(topic)
-            && self.topic_config(topic, "flush.messages") != Some(Value::Long(1))
-            && server.static_config().get("unclean.recovery.timeout.ms").is_none()
+        let value = dynamic.and_then(|it| FlushBeforeAck::parse(it.get(FLUSH_BEFORE_ACK)?));
+        value.unwrap_or(self.settings.server.log_manager.flush_before_ack)
     }
 }

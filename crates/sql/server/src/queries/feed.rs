@@ -529,18 +529,25 @@ pub(crate) async fn offsets(
     Ok(cluster.retrying(list).await?)
 }
 
-/// Returns some of the newest records of a topic.
+/// Returns some of the newest records of a topic, or else of the oldest: its last offsets may be those of
+/// a restore's gap, or of aborted records.
 pub(crate) async fn sample(cluster: &Cluster, topic: &str) -> Result<Vec<InputRecord>> {
-    let start = [(topic, Start::Last(SAMPLE_RECORDS as i64))];
-    let mut feed: Feed = Feed::open(cluster, &start, (true, Isolation::ReadCommitted)).await?;
     let mut records = VecDeque::new();
-    while !feed.is_caught_up() {
-        match feed.pop() {
-            Some(record) => records.push_back(record),
-            None => feed.fill(Duration::from_secs(1)).await?,
+    for start in [Start::Last(SAMPLE_RECORDS as i64), Start::Beginning] {
+        let is_from_beginning = matches!(start, Start::Beginning);
+        let start = [(topic, start)];
+        let mut feed: Feed = Feed::open(cluster, &start, (true, Isolation::ReadCommitted)).await?;
+        while !(feed.is_caught_up() || is_from_beginning && records.len() == SAMPLE_RECORDS) {
+            match feed.pop() {
+                Some(record) => records.push_back(record),
+                None => feed.fill(Duration::from_secs(1)).await?,
+            }
+            if records.len() > SAMPLE_RECORDS {
+                records.pop_front();
+            }
         }
-        if records.len() > SAMPLE_RECORDS {
-            records.pop_front();
+        if !records.is_empty() {
+            break;
         }
     }
     Ok(records.into())
