@@ -11,23 +11,22 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
-
 import cgroups
 import load
 import production
 import results
 import workloads
-from harness import nodes
+from harness import local_cluster, nodes
 from load import Figures
 from old_data_brokers import DISK_BYTES_PER_SECOND, DISK_IOPS
-from production_clients import TIMEOUT_SECONDS, JavaClients, Topic, Traffic, java_clients
+from production_clients import JavaClients, Topic, Traffic, java_clients
 from runs import use_memory
-from workloads import CPU, LARGE
+from workloads import CPU
 
 #: The replicas, which is also the number of nodes.
 PARTS = {"node": 1, "cluster": 3}
 SAMPLE_SECONDS = 3
+LARGE = workloads.Workload("large batches", partitions=6, batch_bytes=1_000_000)
 
 
 @dataclasses.dataclass
@@ -40,11 +39,8 @@ class Column:
 
     def configure(self) -> None:
         if self.flush_before_ack:
-            entry = ConfigEntry("log.flush.before.ack", self.flush_before_ack,
-                                incremental_operation=AlterConfigOpType.SET)
-            brokers = [ConfigResource(ConfigResource.Type.BROKER, "", incremental_configs=[entry])]
-            for changed in self.topic.admin.incremental_alter_configs(brokers).values():
-                changed.result(TIMEOUT_SECONDS)
+            setting = f"log.flush.before.ack={self.flush_before_ack}"
+            local_cluster.ottla("config", "set", "broker", "all", setting, "--server", self.topic.server.address)
 
     def sample(self, clients: JavaClients) -> Figures:
         """The figures of `production.sample`, and the end-to-end latency."""
@@ -71,7 +67,7 @@ def rows(samples: list[Figures]) -> Figures:
 
 def synchronous_mb_per_second(folder: Path) -> float:
     """What the disk takes from as many writers as `LARGE` has partitions, each of which flushes every append."""
-    block, count = os.urandom(1 << 20), workloads.VOLUME // LARGE.partitions >> 20
+    block, count = os.urandom(LARGE.batch_bytes), LARGE.requests(1) // LARGE.partitions
 
     def write(_: int) -> None:
         with tempfile.TemporaryFile(dir=folder, buffering=0) as file:
