@@ -8,7 +8,7 @@ use sorting::SharedSort as _;
 
 use super::Partition;
 use super::log_view::{ReadAsk, ReadOutcome};
-use super::state::State;
+use super::state::{State, committable_offset};
 use crate::error::ReadError;
 
 /// How long tombstones and transaction markers wait for a replica that is out of sync: 7 days.
@@ -30,6 +30,8 @@ impl Partition {
             // The log was truncated after this fetch was checked for divergence.
             return Err(Refusal::NotLeaderOrFollower.into());
         }
+        // A flush may have ended since, and nothing else would advance the high watermark.
+        let offsets = LogOffsets { committable_offset: committable_offset(&state.log), ..offsets };
         let start_of = |state: &State| {
             let mut followers = state.replica.remote_replicas().iter();
             let follower = followers.find(|remote| remote.broker_id == fetch.replica_id);
@@ -216,5 +218,43 @@ impl Partition {
         }
         self.context.propose(self, outcome.proposal);
         (before, after)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use log::{FlushPolicy, LogSettings};
+    use replica::{Assignment, FollowerFetch};
+
+    use crate::partition::waiters::Visibility;
+    use crate::testing::World;
+
+    #[test]
+    fn a_flush_that_ends_during_a_followers_fetch_counts() {
+        let world = World::new();
+        let partition = &world.partition;
+        let settings = LogSettings { flush_policy: FlushPolicy::Leader, ..LogSettings::default() };
+        partition.lock().log.set_settings(Arc::new(settings));
+        world.append();
+        let before_the_read = partition.lock().offsets();
+        let assignment = Assignment {
+            leader: 1,
+            leader_epoch: 1,
+            partition_epoch: 1,
+            replicas: vec![1, 2],
+            isr: vec![1, 2],
+        };
+        world.sim.block_on(async { partition.assign(&assignment, &Default::default()) });
+        world.run_for(Duration::from_millis(10));
+        assert_eq!((world.synced(), partition.high_watermark()), (1, 0));
+
+        let fetch =
+            FollowerFetch { replica_id: 2, fetch_offset: 1, log_start_offset: 0, broker_epoch: -1 };
+        let mut read = partition.view.nothing(Visibility::LogEnd);
+        partition.on_follower_fetch(&fetch, before_the_read, &mut read).unwrap();
+        assert_eq!(partition.high_watermark(), 1);
     }
 }
