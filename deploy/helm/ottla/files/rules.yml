@@ -254,7 +254,7 @@ groups:
       - alert: PartitionsAwaitReplicas
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsAwaitReplicas"}) or on (type) max by (type) (ottla_problems{type="PartitionsAwaitReplicas"}) > 0
         labels: {severity: critical}
-        annotations: {summary: "Partitions wait for all their replicas after an unclean shutdown", description: "A missing replica may have the only copy of acknowledged records, so start its broker. To go on without them, run ottla kafka-leader-election with --election-type unclean."}
+        annotations: {summary: "Partitions are offline until a missing replica returns", description: "A missing replica may have the only copy of acknowledged records, so start its broker. To go on without them, run ottla kafka-leader-election with --election-type unclean."}
       - alert: DirectoryAccountsUnchecked
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DirectoryAccountsUnchecked"}), "broker", "$1", "subject", "([^/]*).*") or on (type) max by (type) (ottla_problems{type="DirectoryAccountsUnchecked"}) > 0
         labels: {severity: warning}
