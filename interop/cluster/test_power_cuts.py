@@ -11,6 +11,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import threading
 import time
 import urllib.request
@@ -29,6 +30,7 @@ from harness.waiting import TIMEOUT_SECONDS, until
 pytestmark = [pytest.mark.requires(*power.REQUIREMENTS), pytest.mark.parametrize("file_system", power.FILE_SYSTEMS)]
 
 PARTITIONS = 6
+LOST = "has lost acknowledged records"
 INTERNAL_TOPICS = ("offsets.topic", "transaction.state.log")
 
 
@@ -92,7 +94,9 @@ class Site:
         return [it[: it.index(last)] for it in values]
 
     def status(self):
-        return self.cluster.ottla("status", "--format", "json")
+        """What `ottla status` prints, whatever its exit code."""
+        command = [Ottla.binary(), "status", "--server", self.cluster.bootstrap]
+        return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False).stdout
 
     def files_with(self, marker):
         files = (path for disk in self.disks.values() for path in disk.path.rglob("*") if path.is_file())
@@ -164,7 +168,8 @@ class Load:
         debits = self.transfers("debit")
         assert debits == self.transfers("credit") and len(set(debits)) == len(debits)
         assert not set(self.committed) - set(debits)
-        assert "RecordsLost" not in self.site.status()
+        status = self.site.status()
+        assert LOST not in status and "unclean leader election" not in status, status
 
 
 def register(port, subject, kind):
@@ -254,7 +259,7 @@ def test_partitions_wait_for_the_leader_that_alone_has_their_records(directory, 
     site.write("orders", values)
     site.cut()
     site.start(site.nodes[1:])
-    retry("a problem says why", lambda: "PartitionsAwaitReplicas" in site.status())
+    retry("a problem says why", lambda: "until a missing replica returns" in site.status())
     assert site.admin.list_topics("orders", TIMEOUT_SECONDS).topics["orders"].partitions[0].leader == -1
     site.start(site.nodes[:1])
     assert site.read("orders", 1) == [values]
@@ -316,7 +321,7 @@ def test_an_erased_topic_is_in_no_file_and_a_deleted_one_is_restored_whole(direc
     site.cut()
     site.start()
     assert not site.files_with(b"a marked secret")
-    retry("the restore", lambda: site.cluster.ottla("trash", "restore", "orders"))
+    site.cluster.ottla("trash", "restore", "orders")
     assert site.read("orders", 1) == [values * 2]
 
 
@@ -326,6 +331,9 @@ def test_without_the_flush_a_loss_is_reported_and_no_group_skips_records(directo
     site = Site(directory, stack, file_system, 1, settings)
     data = site.nodes[0].folder / "data"
     site.create("orders", 1)
+    # A new log is flushed once in the background, which would save the records.
+    site.nodes[0].stop()
+    site.start()
     site.write("orders", [b"lost"] * 100)
     with group(site) as consumer:
         consumer.commit(offsets=[TopicPartition("orders", 0, 100)], asynchronous=False)
@@ -353,7 +361,7 @@ def test_without_the_flush_a_loss_is_reported_and_no_group_skips_records(directo
     assert found == later
     retry("the problem", lambda: "partition 0 lacks at least 100 records from offset 0" in site.status())
     site.cluster.ottla("risk", "dismiss", "lost/orders", "--reason", "they were test records")
-    assert "RecordsLost" not in site.status()
+    assert LOST not in site.status()
 
 
 def test_a_schema_id_that_a_lying_disk_has_lost_is_not_assigned_again(directory, stack, file_system):
