@@ -168,8 +168,7 @@ class Load:
         debits = self.transfers("debit")
         assert debits == self.transfers("credit") and len(set(debits)) == len(debits)
         assert not set(self.committed) - set(debits)
-        status = self.site.status()
-        assert LOST not in status and "unclean leader election" not in status, status
+        assert LOST not in self.site.status()
 
 
 def register(port, subject, kind):
@@ -231,10 +230,13 @@ def test_one_of_three_and_then_all(directory, stack, file_system, seed):
     load = Load(site)
     for nodes in ([dice.choice(site.nodes)], site.nodes, site.nodes):
         with load.running():
+            # A log that comes back empty may be on a new disk, which would make its election unclean.
+            os.sync()
             time.sleep(dice.random())
             site.cut(nodes)
         site.start(nodes)
         load.check()
+    assert "unclean leader election" not in site.status()
     retry("the replicas are equal", lambda: site.cluster.ottla("cluster", "verify", "orders"))
 
 

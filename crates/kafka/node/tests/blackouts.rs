@@ -69,6 +69,12 @@ fn the_election_after_a_blackout_is_clean_if_commits_were_flushed() {
         on_three_hosts(1, async |hosts, user| {
             let _nodes = start_nodes(hosts, settings).await;
             write(user, &[3, 1, 2]).await;
+            // Each replica has some records on its disk, as it has half a minute after a topic's first.
+            let cluster = client_of(user, 3);
+            set_config(&cluster, 2, &TOPIC, "flush.ms", "100").await;
+            sleep(Duration::from_secs(1)).await;
+            produce(&cluster, "more").await;
+            sleep(Duration::from_secs(1)).await;
             hosts.iter().for_each(SimNode::power_loss);
 
             let _nodes = start_nodes(hosts, settings).await;

@@ -155,11 +155,10 @@ impl Controller {
         let end = |id: &i32| Some(self.log_reports.of(*id, topic, index, partition)?.end);
         let longest = self.longest_log(topic, index, partition)?;
         let best = end(&longest)?;
-        // An empty log of the last leader may be on a new disk.
-        let has_kept_disk = |id| end(id).is_some_and(|it| it.offset > 0 || best.offset == 0);
+        // An empty log may be on a new disk, in place of the one that had the last records.
+        let is_compared = |it: LogEnd| it <= best && (it.offset > 0 || best.offset == 0);
         let is_complete = self.flush_before_ack(&topic.name) != FlushBeforeAck::NoReplica
-            && partition.replicas.iter().all(|id| end(id).is_some_and(|it| it <= best))
-            && partition.last_known_elr.first().is_some_and(has_kept_disk);
+            && partition.replicas.iter().all(|id| end(id).is_some_and(is_compared));
         is_complete.then_some(longest)
     }
 
