@@ -238,7 +238,7 @@ def poison(server: Server) -> None:
 
 
 def cycles(server: Server) -> None:
-    """Messages that go round without a consumer's rejection are dropped, also if they multiply on the way."""
+    """Messages that go round without a consumer's rejection are parked, also if they multiply on the way."""
     with Wire(server.amqp_port).open(1) as wire:
         wire.ask(1, spec.Exchange.Declare(0, "cycle", "fanout"))
         limits = [{"x-message-ttl": 1}, {"x-message-ttl": 0}, {"x-max-length": 0}]

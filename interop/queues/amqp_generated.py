@@ -9,6 +9,7 @@ differs from its recording.
 """
 
 import collections
+import copy
 import dataclasses
 import datetime
 import decimal
@@ -96,6 +97,7 @@ class Session:
 
     def __init__(self, cluster: Sequence[Server], seed: int) -> None:
         self.ports, self.names = [cluster[0].amqp_port, cluster[-1].amqp_port], Names(seed)
+        self.retries_dead_letters = cluster[0].name != "RabbitMQ"
         self.wires: dict[int, Wire] = {}
         self.seen: Observation = {}
         self.unacked: dict[Slot, list[int]] = collections.defaultdict(list)
@@ -138,6 +140,10 @@ class Session:
         (connection, channel), method = operation.slot, operation.method
         wire, self.seen = self.wires[connection], {}
         channel = 0 if isinstance(method, spec.Connection.Close) else channel
+        if self.retries_dead_letters and isinstance(method, spec.Queue.Declare):
+            # A dead letter that RabbitMQ drops must be parked, and not arrive in a later step.
+            method = copy.copy(method)
+            method.arguments = (method.arguments or {}) | {"x-dead-letter-strategy": "at-most-once"}
         is_publish = isinstance(method, spec.Basic.Publish)
         content = content_frames(channel, operation.body, **operation.properties) if is_publish else b""
         wire.write(method_frame(channel, method) + content)
@@ -322,7 +328,10 @@ class Generator:
         exclusive = any(name == queue for _, name, _ in self.session.consumers.values()) or self.chance(0.1)
         return spec.Basic.Consume(0, queue, f"c{self.count}", False, self.chance(0.2), exclusive)
 
-    def prefetch(self, _: Slot) -> Any:
+    def prefetch(self, slot: Slot) -> Any:
+        # Unlike in RabbitMQ, a limit would reach a running consumer.
+        if slot in self.session.consumers:
+            return self.get(slot)
         return spec.Basic.Qos(0, self.pick([1, 1, 2, 3, 0]))
 
     def acknowledge(self, slot: Slot) -> Any:

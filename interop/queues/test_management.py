@@ -87,6 +87,9 @@ def rabbit(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Api, int]
 
 def differences(ours: Any, theirs: Any, place: str = "") -> Iterator[str]:
     """Each of Ottla's fields must have RabbitMQ's value. RabbitMQ has more, but leaves out what is zero or empty."""
+    if place.endswith(".arguments") and isinstance(theirs, dict) and "x-queue-type" not in ours:
+        # RabbitMQ 4 adds it to the declared arguments.
+        theirs = {name: value for name, value in theirs.items() if name != "x-queue-type"}
     if isinstance(ours, dict) and ours and isinstance(theirs, dict):
         for name in ours.keys() - VARYING - OWN:
             if name in theirs or ours[name] not in (None, 0, {"rate": 0}):

@@ -103,6 +103,30 @@ pub fn is_of_amqp(name: &str) -> bool {
         })
 }
 
+/// The topic in which AMQP parks the messages of the queue that has this topic and group.
+pub fn amqp_dead_letter_topic(queue: &str) -> Option<String> {
+    match queue.split_once('.')? {
+        _ if is_amqp_queue(queue) => Some(format!("dlq.{queue}")),
+        (tenant, local) => local.starts_with("amqp.").then(|| format!("{tenant}.dlq.{local}")),
+    }
+}
+
+/// The inverse of [`amqp_dead_letter_topic`].
+pub fn amqp_queue_of_dead_letters(topic: &str) -> Option<String> {
+    match topic.split_once('.')? {
+        ("dlq", queue) => is_amqp_queue(queue).then(|| queue.to_owned()),
+        (tenant, local) => {
+            let queue = local.strip_prefix("dlq.").filter(|it| it.starts_with("amqp."))?;
+            Some(format!("{tenant}.{queue}"))
+        }
+    }
+}
+
+/// Whether this is a queue's topic outside a tenant, or as its tenant names it.
+fn is_amqp_queue(name: &str) -> bool {
+    name.split_once('.').is_some_and(|(first, _)| first == "amqp" || first.starts_with("amqp-"))
+}
+
 /// The SQL server that has a topic or group of this name.
 pub fn of_query(name: &str) -> Option<Instance<'_>> {
     by_prefix(name, SQL_PREFIX, SQL.title)

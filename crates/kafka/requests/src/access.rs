@@ -259,6 +259,14 @@ impl Access {
         };
         let decision = decide(asked);
         let Resource::Topic(topic) = asked.resource else { return decision };
+        // A parked AMQP message is readable only by those who could read it in its queue.
+        if asked.operation == Operation::Read
+            && decision.is_allowed()
+            && let Some(queue) = system_topics::jobs::amqp_queue_of_dead_letters(topic)
+            && !self.allows_read(rules, acls, asked, &queue)
+        {
+            return Decision::NotAllowed;
+        }
         // No ACL lets a user forge or delete audit events.
         let is_trusted = match asked.operation {
             _ if rules.audit.topic() != Some(topic) || !decision.is_allowed() => true,
@@ -270,6 +278,10 @@ impl Access {
             _ => true,
         };
         if is_trusted { decision } else { Decision::NotAllowed }
+    }
+
+    fn allows_read(&self, rules: &Rules, acls: &Ordered, asked: &Asked<'_>, topic: &str) -> bool {
+        self.decide(rules, acls, &Asked { resource: Resource::Topic(topic), ..*asked }).is_allowed()
     }
 
     fn is_super(&self, decision: Decision<'_>) -> bool {

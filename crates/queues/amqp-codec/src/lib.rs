@@ -7,6 +7,7 @@ mod frame;
 mod method;
 mod primitives;
 mod properties;
+mod routing_key;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ pub use frame::{
 pub use method::{Method, MethodId, id};
 pub use primitives::{Malformed, Reader, SHORT_BYTES_MAX, put_long, put_short};
 pub use properties::Properties;
+pub use routing_key::RoutingKey;
 pub use table::{DEPTH_MAX, Table, Value};
 
 /// Decodes a stream of frames and returns how many there were. For fuzzing.

@@ -3,6 +3,7 @@
 use bytes::BufMut;
 
 use crate::primitives::{Malformed, Reader, put_long, put_short};
+use crate::routing_key::RoutingKey;
 use crate::table::Table;
 
 /// The class and the number of a method.
@@ -62,7 +63,12 @@ argument!(u32, Reader::u32, |out, number| out.put_u32(*number));
 argument!(u64, Reader::u64, |out, number| out.put_u64(*number));
 argument!(&'a str, Reader::text, |out, text| put_short(out, text));
 argument!(&'a [u8], Reader::long, |out, bytes| put_long(out, |out| out.put_slice(bytes)));
+argument!(RoutingKey<'a>, routing_key, |out, key| put_short(out, key.0));
 argument!(Table, Table::read, |out, table| table.write(out));
+
+fn routing_key<'a>(reader: &mut Reader<'a>) -> Result<RoutingKey<'a>, Malformed> {
+    reader.short().map(RoutingKey)
+}
 
 impl Argument<'_> for bool {
     fn read(input: &mut Input<'_>) -> Result<Self, Malformed> {
@@ -182,12 +188,12 @@ methods! {
     };
     EXCHANGE_DELETE_OK = (40, 21) ExchangeDeleteOk;
     EXCHANGE_BIND = (40, 30) [u16] ExchangeBind {
-        destination: &'a str, source: &'a str, routing_key: &'a str, no_wait: bool,
+        destination: &'a str, source: &'a str, routing_key: RoutingKey<'a>, no_wait: bool,
         arguments: Table
     };
     EXCHANGE_BIND_OK = (40, 31) ExchangeBindOk;
     EXCHANGE_UNBIND = (40, 40) [u16] ExchangeUnbind {
-        destination: &'a str, source: &'a str, routing_key: &'a str, no_wait: bool,
+        destination: &'a str, source: &'a str, routing_key: RoutingKey<'a>, no_wait: bool,
         arguments: Table
     };
     EXCHANGE_UNBIND_OK = (40, 51) ExchangeUnbindOk;
@@ -198,7 +204,8 @@ methods! {
     };
     QUEUE_DECLARE_OK = (50, 11) QueueDeclareOk { queue: &'a str, messages: u32, consumers: u32 };
     QUEUE_BIND = (50, 20) [u16] QueueBind {
-        queue: &'a str, exchange: &'a str, routing_key: &'a str, no_wait: bool, arguments: Table
+        queue: &'a str, exchange: &'a str, routing_key: RoutingKey<'a>, no_wait: bool,
+        arguments: Table
     };
     QUEUE_BIND_OK = (50, 21) QueueBindOk;
     QUEUE_PURGE = (50, 30) [u16] QueuePurge { queue: &'a str, no_wait: bool };
@@ -208,7 +215,7 @@ methods! {
     };
     QUEUE_DELETE_OK = (50, 41) QueueDeleteOk { messages: u32 };
     QUEUE_UNBIND = (50, 50) [u16] QueueUnbind {
-        queue: &'a str, exchange: &'a str, routing_key: &'a str, arguments: Table
+        queue: &'a str, exchange: &'a str, routing_key: RoutingKey<'a>, arguments: Table
     };
     QUEUE_UNBIND_OK = (50, 51) QueueUnbindOk;
 
@@ -222,18 +229,18 @@ methods! {
     BASIC_CANCEL = (60, 30) BasicCancel { consumer_tag: &'a str, no_wait: bool };
     BASIC_CANCEL_OK = (60, 31) BasicCancelOk { consumer_tag: &'a str };
     BASIC_PUBLISH = (60, 40) [u16] BasicPublish {
-        exchange: &'a str, routing_key: &'a str, mandatory: bool, immediate: bool
+        exchange: &'a str, routing_key: RoutingKey<'a>, mandatory: bool, immediate: bool
     };
     BASIC_RETURN = (60, 50) BasicReturn {
-        code: u16, text: &'a str, exchange: &'a str, routing_key: &'a str
+        code: u16, text: &'a str, exchange: &'a str, routing_key: RoutingKey<'a>
     };
     BASIC_DELIVER = (60, 60) BasicDeliver {
         consumer_tag: &'a str, delivery_tag: u64, redelivered: bool, exchange: &'a str,
-        routing_key: &'a str
+        routing_key: RoutingKey<'a>
     };
     BASIC_GET = (60, 70) [u16] BasicGet { queue: &'a str, no_ack: bool };
     BASIC_GET_OK = (60, 71) BasicGetOk {
-        delivery_tag: u64, redelivered: bool, exchange: &'a str, routing_key: &'a str,
+        delivery_tag: u64, redelivered: bool, exchange: &'a str, routing_key: RoutingKey<'a>,
         messages: u32
     };
     BASIC_GET_EMPTY = (60, 72) [&'a str] BasicGetEmpty;

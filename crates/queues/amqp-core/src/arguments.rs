@@ -13,7 +13,8 @@ const OWN_LEVEL_MAX: u8 = 10;
 /// A quorum queue has two priorities, as in RabbitMQ 4.2. This is the highest value of the lower one.
 const QUORUM_NORMAL_MAX: u8 = 4;
 const STRATEGY: &str = "x-dead-letter-strategy";
-const STRATEGIES: [(&str, bool); 2] = [("at-most-once", false), ("at-least-once", true)];
+const STRATEGIES: [(&str, Retries); 2] =
+    [("at-most-once", Retries::None), ("at-least-once", Retries::Endless)];
 /// The default of `x-delivery-limit` for quorum queues, as in RabbitMQ 4.
 const QUORUM_DELIVERY_LIMIT: i64 = 20;
 
@@ -45,6 +46,15 @@ pub enum Overflow {
     RejectPublishDlx,
 }
 
+/// How long a dead letter whose target is missing or full is routed again, before it is parked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Retries {
+    None,
+    #[default]
+    Limited,
+    Endless,
+}
+
 /// A queue's arguments, checked.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
@@ -54,8 +64,7 @@ pub struct Settings {
     pub expires_ms: Option<i64>,
     pub dead_letter_exchange: Option<Str>,
     pub dead_letter_routing_key: Option<Str>,
-    /// A dead letter is kept until its targets exist and have taken it.
-    pub keeps_dead_letters: bool,
+    pub dead_letter_retries: Retries,
     /// Limits on the messages that wait for a consumer, and on their bodies.
     pub max_length: Option<i64>,
     pub max_length_bytes: Option<i64>,
@@ -67,6 +76,8 @@ pub struct Settings {
     pub consumer_timeout_ms: Option<i64>,
     /// How often a message may be requeued.
     pub delivery_limit: Option<i64>,
+    /// Neither an argument nor a policy has set that limit.
+    pub has_default_limit: bool,
     /// The first and the longest delay of a requeued message.
     pub retry_delay_ms: Option<(i64, i64)>,
 }
@@ -152,13 +163,15 @@ impl Settings {
         let name = |argument| source.text(argument).map(|text| text.map(Str::copy_from));
         let strategy =
             arguments.get(STRATEGY).or_else(|| policy.get(STRATEGY).filter(|_| is_quorum));
+        let strategy = strategy.and_then(Value::as_text);
+        let strategy = STRATEGIES.into_iter().find(|(name, _)| Some(*name) == strategy);
         let settings = Self {
             is_quorum,
             message_ttl_ms: source.integer("x-message-ttl", 0, DURATION_MS_MAX)?,
             expires_ms: source.integer("x-expires", 1, DURATION_MS_MAX)?,
             dead_letter_exchange: name("x-dead-letter-exchange")?,
             dead_letter_routing_key: name("x-dead-letter-routing-key")?,
-            keeps_dead_letters: strategy.and_then(Value::as_text) == Some("at-least-once"),
+            dead_letter_retries: strategy.map(|(_, retries)| retries).unwrap_or_default(),
             max_length: source.integer("x-max-length", 0, i64::MAX)?,
             max_length_bytes: source.integer("x-max-length-bytes", 0, i64::MAX)?,
             overflow: source.choice("x-overflow", &overflows)?.unwrap_or_default(),
@@ -168,6 +181,7 @@ impl Settings {
             delivery_limit: limit
                 .or(Some(QUORUM_DELIVERY_LIMIT))
                 .filter(|it| is_quorum && *it >= 0),
+            has_default_limit: is_quorum && limit.is_none(),
             retry_delay_ms: source.retry_delay_ms()?.filter(|_| is_quorum),
         };
         if settings.dead_letter_routing_key.is_some() && settings.dead_letter_exchange.is_none() {
@@ -189,6 +203,25 @@ impl Settings {
             Some(name) => Err((name, "it needs x-queue-type=quorum".to_owned())),
             None => Ok(()),
         }
+    }
+
+    /// Whether a message that reaches the delivery limit is parked. The server then applies the
+    /// limit, since the share group would drop the message.
+    pub fn parks_at_limit(&self) -> bool {
+        self.has_default_limit && self.dead_letter_exchange.is_none()
+    }
+
+    /// Whether a message with this many earlier deliveries is parked instead of delivered.
+    pub fn parks_after(&self, deliveries: u32) -> bool {
+        self.parks_at_limit() && self.delivery_limit.is_some_and(|it| i64::from(deliveries) > it)
+    }
+
+    /// A message with at least this many earlier deliveries is delivered alone: its last attempt,
+    /// and a tenth of the limit before it. A message that crashes its consumer fails all that were
+    /// prefetched with it, which would otherwise reach the limit too.
+    pub fn alone_from(&self) -> u32 {
+        let limit = self.delivery_limit.filter(|limit| *limit >= 2);
+        limit.and_then(|it| u32::try_from(it - it / 10).ok()).unwrap_or(u32::MAX)
     }
 
     pub fn has_length_limit(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use amqp_codec::{Properties, Table, Value};
 use bytes::Bytes;
+use wire::Str;
 
 use crate::Message;
 use crate::topology::Queue;
@@ -42,7 +43,7 @@ pub fn dead_letter(
     let routing_key = queue.settings.dead_letter_routing_key.clone();
     let properties = message.properties();
     let mut headers = properties.header_table().unwrap_or_default();
-    let mut keys = vec![Value::text(&message.routing_key)];
+    let mut keys = vec![Value::Text(message.routing_key.to_vec())];
     if let Some(Value::Array(copies)) = message.as_routed().properties().header("CC") {
         keys.extend(copies);
     }
@@ -67,7 +68,7 @@ pub fn dead_letter(
     let properties = Properties { headers: Some(&fields), expiration: None, ..properties };
     Some(Message {
         exchange,
-        routing_key: routing_key.unwrap_or_else(|| message.routing_key.clone()),
+        routing_key: routing_key.map_or_else(|| message.routing_key.clone(), Str::into_bytes),
         properties: properties.to_bytes().into(),
         body: message.body.clone(),
         routing,
@@ -108,7 +109,7 @@ fn entries(header: Option<Value>) -> Vec<Table> {
 }
 
 /// Whether a dead letter has already left `target`, and no consumer has rejected it since. It would
-/// then circle for ever, so it is dropped. Entries that came from the publisher do not count.
+/// then circle for ever. Entries that came from the publisher do not count.
 pub fn is_cycle(message: &Message, target: &str) -> bool {
     for death in entries(message.properties().header(DEATHS)).iter().take(message.deaths) {
         let text = |field| death.get(field).and_then(Value::as_text);

@@ -14,6 +14,7 @@ pub mod definitions;
 mod exception;
 mod message;
 pub mod names;
+pub mod permissions;
 pub mod policy;
 pub mod queue;
 mod record;

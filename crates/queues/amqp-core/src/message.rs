@@ -1,6 +1,6 @@
 //! A message, and what decides when it is delivered.
 
-use amqp_codec::{Properties, Table, Value};
+use amqp_codec::{Properties, RoutingKey, Table, Value};
 use bytes::Bytes;
 use wire::Str;
 
@@ -16,7 +16,7 @@ pub(crate) const DURATION_MS_MAX: i64 = 315_360_000_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     pub exchange: Str,
-    pub routing_key: Str,
+    pub routing_key: Bytes,
     /// Valid input for [`Properties::read`].
     pub properties: Bytes,
     pub body: Bytes,
@@ -79,6 +79,10 @@ impl Message {
         Properties::read(&self.properties).unwrap_or_default()
     }
 
+    pub fn key(&self) -> RoutingKey<'_> {
+        RoutingKey(&self.routing_key)
+    }
+
     /// The memory of its parts.
     pub fn size(&self) -> usize {
         let names = self.exchange.len() + self.routing_key.len();
@@ -93,7 +97,7 @@ impl Message {
     pub fn detach(&self) -> Self {
         Self {
             exchange: self.exchange.detach(),
-            routing_key: self.routing_key.detach(),
+            routing_key: Bytes::copy_from_slice(&self.routing_key),
             properties: Bytes::copy_from_slice(&self.properties),
             body: Bytes::copy_from_slice(&self.body),
             routing: self.routing.as_deref().map(Bytes::copy_from_slice),

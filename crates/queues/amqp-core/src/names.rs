@@ -32,12 +32,22 @@ pub fn resource_with_hash(vhost: &str, name: &str) -> Str {
 }
 
 fn qualified(vhost: &str, name: &str, with_hash: bool) -> Str {
-    let name = escaped(name, "-._", NAME_CHARS_MAX, with_hash);
+    format!("{}{}", prefix(vhost), escaped(name, "-._", NAME_CHARS_MAX, with_hash)).into()
+}
+
+/// What each [`resource`] of a virtual host begins with.
+pub fn prefix(vhost: &str) -> Str {
     match (vhost, tenant_of(vhost)) {
-        ("/", _) => format!("amqp.{name}").into(),
-        (_, Some(tenant)) => format!("{tenant}.amqp.{name}").into(),
-        _ => format!("amqp-{}.{name}", escaped(vhost, "-", VHOST_CHARS_MAX, false)).into(),
+        ("/", _) => Str::from_static("amqp."),
+        (_, Some(tenant)) => format!("{tenant}.amqp.").into(),
+        _ => format!("amqp-{}.", escaped(vhost, "-", VHOST_CHARS_MAX, false)).into(),
     }
+}
+
+/// The name of a virtual host's topic inside its tenant, if it has one.
+pub fn local<'a>(vhost: &str, topic: &'a str) -> &'a str {
+    let inside = |tenant| topic.strip_prefix(tenant)?.strip_prefix('.');
+    tenant_of(vhost).and_then(inside).unwrap_or(topic)
 }
 
 /// The virtual host of a tenant. Its topics are inside the tenant, where they have the names that
@@ -123,7 +133,7 @@ mod tests {
         for vhost in ["/", "a", "a.a", "a-a", "/a", "tenant:a", "tenant:a.a", "tenant:", &long] {
             for name in names {
                 let topic = resource(vhost, name);
-                assert!(topic.len() <= 249, "{topic}");
+                assert!("dlq.".len() + topic.len() <= 249, "{topic}");
                 assert!(topic.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c)));
                 assert!(seen.insert(topic), "{vhost} {name}");
             }

@@ -73,7 +73,7 @@ impl Message {
         }
         headers.extend(self.routing.map(|fields| header(ROUTING, fields)));
         headers.extend((self.deaths > 0).then(|| header(DEATHS, self.deaths.to_string())));
-        (self.routing_key.into_bytes(), self.body, headers)
+        (self.routing_key, self.body, headers)
     }
 
     /// The record for a topic that is not a queue's. [`KEY_HEADER`] replaces the routing key.
@@ -92,18 +92,17 @@ impl Message {
         value: Option<Bytes>,
         headers: &[Header],
     ) -> Self {
-        let name = |bytes: Option<Bytes>| {
-            Str::from_utf8(bytes.filter(|bytes| bytes.len() <= SHORT_BYTES_MAX)?).ok()
-        };
+        let short = |bytes: Option<Bytes>| bytes.filter(|bytes| bytes.len() <= SHORT_BYTES_MAX);
+        let name = |bytes| Str::from_utf8(short(bytes)?).ok();
         let own = find(headers, PROPERTIES).filter(|bytes| Properties::read(bytes).is_ok());
         let (properties, routing_key) = match own {
-            Some(properties) => (properties.clone(), name(key)),
+            Some(properties) => (properties.clone(), short(key)),
             None => (foreign_properties(key, headers), None),
         };
         let deaths = find(headers, DEATHS).and_then(|it| str::from_utf8(it).ok()?.parse().ok());
         Self {
             exchange: name(find(headers, EXCHANGE).cloned()).unwrap_or_default(),
-            routing_key: routing_key.unwrap_or_else(|| queue.clone()),
+            routing_key: routing_key.unwrap_or_else(|| queue.clone().into_bytes()),
             properties,
             body: value.unwrap_or_default(),
             routing: find(headers, ROUTING).cloned(),
@@ -153,7 +152,7 @@ mod tests {
         };
         let message = Message {
             exchange: "shop".into(),
-            routing_key: Str::new(),
+            routing_key: Bytes::new(),
             properties: properties.to_bytes().into(),
             body: "body".into(),
             routing: Some(Bytes::new()),
@@ -175,7 +174,7 @@ mod tests {
         let headers = [header(PROPERTIES, &b"\x08\0\x04"[..])];
         let message = Message::from_record(&"q".into(), Some("key".into()), None, &headers);
         assert_eq!(
-            (&*message.routing_key, message.properties().priority, message.deaths),
+            (&*message.key().text(), message.properties().priority, message.deaths),
             ("key", Some(4), 0)
         );
     }
@@ -184,7 +183,7 @@ mod tests {
     fn a_record_of_a_kafka_producer_becomes_a_message() {
         let headers = [header("trace", "7"), header("amqp.content_type", "text/csv")];
         let message = Message::from_record(&"q".into(), Some("customer".into()), None, &headers);
-        assert_eq!((&*message.exchange, &*message.routing_key), ("", "q"));
+        assert_eq!((&*message.exchange, &*message.key().text()), ("", "q"));
         assert_eq!(message.properties().header("trace"), Some(Value::text("7")));
         assert_eq!(message.properties().content_type, Some(&b"text/csv"[..]));
         assert_eq!(message.into_topic_record().0, "customer");

@@ -70,7 +70,7 @@ impl Node {
         dead_letters::open(self, &dead_letters::transit_topic(vhost)).await
     }
 
-    async fn own_settings(
+    pub(crate) async fn own_settings(
         &self,
         resource: i8,
         name: &Str,

@@ -210,14 +210,19 @@ pub(crate) fn pass_on(
     mut again: Entry,
 ) {
     let Some(message) = again.message.clone() else { return again.ticket.finish(Outcome::Stored) };
-    // Publishing to a queue by name needs a permission, for which the publisher was not checked.
-    let refused = route.queues.extract_if(.., |queue| route.named.contains(&queue.id)).count();
-    if refused > 0 || relay::leads_nowhere(&route) {
+    if relay::leads_nowhere(&route) {
         lost(node, Loss::Unroutable, vhost, exchange);
     }
+    // Publishing to a queue by name needs a permission, for which the publisher was not checked.
+    // So the message is parked, and whoever has that permission can redrive it.
+    let named = std::mem::take(&mut route.named);
     let is_held = held::edge_of(record).is_some();
     let pause_ms = if is_held { next_pause_ms(stay_ms(record)) } else { RETRY_MS };
     let send = |part: &Route, ticket: Ticket| {
+        if let Some(queue) = part.queues.iter().find(|it| named.contains(&it.id)) {
+            let cause = dead_letters::Cause::UncheckedPublisher;
+            return dead_letters::park(node, Arc::clone(queue), message.clone(), cause, ticket);
+        }
         let has_dead_letter =
             part.queues.iter().any(|it| it.settings.overflow == Overflow::RejectPublishDlx);
         let ticket = if is_held && !has_dead_letter {

@@ -79,7 +79,7 @@ impl Grants {
         }
         match self.check_exchange(client, &message.exchange, now).await {
             Err(error) if route.is_empty() && error.code == Code::AccessRefused => {
-                Box::pin(client.check_queue(Operation::Write, &message.routing_key)).await
+                Box::pin(client.check_queue(Operation::Write, &message.key().text())).await
             }
             result => result,
         }
@@ -143,7 +143,7 @@ impl Client {
             let label = exchange.label("exchange");
             return Err(Code::AccessRefused.because(format!("cannot publish to internal {label}")));
         }
-        topology.route(vhost, exchange, &message.routing_key, properties)
+        topology.route(vhost, exchange, &message.key().text(), properties)
     }
 
     /// Publishes without a channel, and waits for the confirm. Returns whether the message was routed.

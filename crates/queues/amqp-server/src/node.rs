@@ -19,7 +19,7 @@ use crate::account::Account;
 use crate::bridge::Bridges;
 use crate::catalog::Catalog;
 use crate::certificates::Certificates;
-use crate::dead_letters::{DeadLetter, Origins};
+use crate::dead_letters::{DeadLetter, Origins, Parked};
 use crate::delayed::{self, Delayed};
 use crate::inbox::{self, Inboxes};
 use crate::janitor::PendingCleanup;
@@ -53,6 +53,8 @@ pub(crate) struct Node {
     pub(crate) transits: Transits,
     /// Bounded by the budget and the record locks, which its messages hold on to.
     pub(crate) dead_letters: mpsc::UnboundedSender<DeadLetter>,
+    /// Bounded in the same way.
+    pub(crate) parked: mpsc::UnboundedSender<Parked>,
     /// Why the server is on standby, if it is.
     pub(crate) standby: Mutex<Option<String>>,
     /// Lock it before the catalog, never after.
@@ -69,6 +71,7 @@ impl Node {
         system: &Cluster,
         config: Config,
         dead_letters: mpsc::UnboundedSender<DeadLetter>,
+        parked: mpsc::UnboundedSender<Parked>,
     ) -> Self {
         let env = system.env().clone();
         Self {
@@ -87,6 +90,7 @@ impl Node {
             cleanup: PendingCleanup::default(),
             transits: Transits::default(),
             dead_letters,
+            parked,
             standby: Mutex::default(),
             locals: Mutex::default(),
             service_accounts: Mutex::default(),

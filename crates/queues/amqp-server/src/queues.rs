@@ -16,7 +16,7 @@ use crate::error::{OrException, Result, is_code, not_found};
 use crate::local::Local;
 use crate::node::Node;
 use crate::statistics::Loss;
-use crate::topics;
+use crate::{dead_letters, topics};
 
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -125,6 +125,7 @@ impl Client {
             && self.node.catalog.read().default_queue_type(&self.vhost) == Some("quorum")
         {
             declaration.arguments.set("x-queue-type", Value::text("quorum"));
+            declaration.has_default_type = true;
         }
     }
 
@@ -283,6 +284,7 @@ impl Node {
                 Box::pin(topics::delete(&account.admin, id)).await.or_exception()?;
                 self.statistics.dropped(Loss::QueueDeleted, waiting);
                 self.cleanup.retire(self, topic);
+                Box::pin(dead_letters::delete_topic(self, topic)).await;
             }
             None => self.close_local(queue.id),
         }

@@ -109,7 +109,7 @@ pub(crate) fn route_along(
     let (topology, message) = (node.catalog.reviewed(), message.as_routed());
     let Some(exchange) = topology.exchange(vhost, exchange) else { return Route::default() };
     let route = |message: &Message| {
-        topology.route_along(vhost, exchange, edge, &message.routing_key, &message.properties())
+        topology.route_along(vhost, exchange, edge, &message.key().text(), &message.properties())
     };
     // A Kafka producer can write a header `CC` that is not a list of keys.
     let without_keys =

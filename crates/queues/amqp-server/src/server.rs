@@ -147,7 +147,9 @@ impl Server {
     /// node's own principal.
     pub fn start(system: &Cluster, access: Access, config: Config) -> Self {
         let (sender, letters) = mpsc::unbounded_channel();
-        let server = Self::new(system, (access, config), sender, Phase::Starting);
+        let (parked, to_park) = mpsc::unbounded_channel();
+        let server = Self::new(system, (access, config), sender, parked, Phase::Starting);
+        server.spawn("amqp parking", dead_letters::store_all(Arc::clone(&server.0.node), to_park));
         server.spawn(
             "amqp dead letters",
             dead_letters::route_all(Arc::clone(&server.0.node), letters),
@@ -159,7 +161,9 @@ impl Server {
     /// A server that loads and runs nothing. It closes each connection after the login, with the
     /// reason of [`hold`](Self::hold).
     pub fn standby(system: &Cluster, access: Access, config: Config) -> Self {
-        Self::new(system, (access, config), mpsc::unbounded_channel().0, Phase::Stopping)
+        let letters = mpsc::unbounded_channel().0;
+        let parked = mpsc::unbounded_channel().0;
+        Self::new(system, (access, config), letters, parked, Phase::Stopping)
     }
 
     /// Lists bindings, and the ways to alternate and dead-letter exchanges, with their owners.
@@ -206,6 +210,7 @@ impl Server {
         system: &Cluster,
         (access, config): (Access, Config),
         sender: mpsc::UnboundedSender<DeadLetter>,
+        parked: mpsc::UnboundedSender<dead_letters::Parked>,
         phase: Phase,
     ) -> Self {
         let env = system.env();
@@ -221,7 +226,7 @@ impl Server {
         };
         let room = Arc::new(Semaphore::new(config.connections_max as usize));
         let system = Cluster::new(env, bounded(system.config().clone()));
-        let node = Arc::new(Node::new(&system, config, sender));
+        let node = Arc::new(Node::new(&system, config, sender, parked));
         let phase = watch::Sender::new(phase);
         let (start_error, tasks) = Default::default();
         Self(Arc::new(Frontend { node, accounts, phase, start_error, room, tasks }))

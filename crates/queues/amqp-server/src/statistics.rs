@@ -77,6 +77,7 @@ pub(crate) struct Statistics {
     pub(crate) rejected: Counter,
     pub(crate) delayed: Counter,
     pub(crate) postponed: Counter,
+    pub(crate) parked: Counter,
     dropped: Mutex<BTreeMap<&'static str, u64>>,
     /// When the log may next tell of each kind of loss.
     warnings: Mutex<BTreeMap<&'static str, i64>>,
@@ -144,6 +145,7 @@ pub(crate) fn write(node: &Node, text: &mut Text) {
         ("delayed", &all.delayed),
         ("dead_letter_postponed", &all.postponed),
         ("held", &all.held),
+        ("parked", &all.parked),
     ] {
         family.sample([event], tally.get());
     }

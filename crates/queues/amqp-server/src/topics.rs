@@ -75,6 +75,7 @@ pub(crate) fn group_settings(
 ) -> Vec<(&'static str, Option<String>)> {
     let text = |text: &str| Some(text.to_owned());
     let has_exchange = of.dead_letter_exchange.is_some();
+    let delivery_limit = of.delivery_limit.filter(|_| !of.parks_at_limit());
     let priority = if of.max_priority > 0 {
         text("partition")
     } else {
@@ -88,7 +89,7 @@ pub(crate) fn group_settings(
         (queue::TOPICS, text(topic)),
         (queue::TRIM, text("true")),
         ("queue.headers.enable", text("true")),
-        ("queue.delivery.limit", Some(of.delivery_limit.map_or(0, |it| it + 1).to_string())),
+        ("queue.delivery.limit", Some(delivery_limit.map_or(0, |it| it + 1).to_string())),
         ("queue.ttl.ms", of.message_ttl_ms.map(|ms| ms.max(TTL_MS_MIN).to_string())),
         ("queue.backoff.ms", of.retry_delay_ms.map(|(first, _)| first.to_string())),
         ("queue.backoff.max.ms", of.retry_delay_ms.map(|(_, longest)| longest.to_string())),
@@ -97,7 +98,8 @@ pub(crate) fn group_settings(
             queue::DEAD_LETTER_TOPIC,
             text(&dead_letters::transit_topic(vhost)).filter(|_| has_exchange),
         ),
-        (queue::DEAD_LETTER_COPY, text("true").filter(|_| has_exchange)),
+        // A redrive of parked messages needs it too.
+        (queue::DEAD_LETTER_COPY, text("true")),
     ]
 }
 

@@ -12,15 +12,15 @@ metrics! {
     /// Queues in the cluster by kind (`stored`, `temporary`).
     QUEUES: Gauge "ottla_amqp_queues" in "queues" ["kind"];
     /// Messages by event (`published`, `unroutable`, `refused`, `delivered`, `redelivered`,
-    /// `acknowledged`, `requeued`, `rejected`, `delayed`, `dead_letter_postponed`, and `held` for a
-    /// suspended route).
+    /// `acknowledged`, `requeued`, `rejected`, `delayed`, `dead_letter_postponed`, `parked`, and `held`
+    /// for a suspended route).
     MESSAGES: Counter "ottla_amqp_messages_total" in "messages" ["event"];
     /// Messages that this node routed to a dead-letter exchange, by reason (`rejected`, `expired`,
     /// `maxlen`, `delivery_limit`).
     DEAD_LETTERS: Counter "ottla_amqp_dead_letters_total" in "messages" ["reason"];
     /// Messages that this node dropped, by reason: `rejected`, `expired`, `maxlen` and
     /// `delivery_limit` without a dead-letter exchange; `unroutable`, `cycle` and `target_full` for
-    /// dead letters and delayed messages; `purged`; `queue_deleted`.
+    /// delayed messages and the dead letters of exclusive queues; `purged`; `queue_deleted`.
     DROPPED: Counter "ottla_amqp_dropped_total" in "messages" ["reason"];
     /// Messages between exchanges and Kafka topics by event (`read`, `written`, `skipped` by a blocked
     /// exchange, and `looped` back to a topic that they came from).

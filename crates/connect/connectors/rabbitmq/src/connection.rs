@@ -224,6 +224,7 @@ impl Connection {
                 format!("the message headers exceed RabbitMQ's frame_max of {frame_max} bytes");
             return Err(Refused(text));
         }
+        let routing_key = routing_key.into();
         let method =
             Method::BasicPublish { exchange, routing_key, mandatory: true, immediate: false };
         amqp_codec::put_method(&mut self.output, CHANNEL, &method);

@@ -102,6 +102,7 @@ impl<'a> Object<'a> {
             durable: self.flag("durable", durable)?,
             auto_delete: self.flag("auto_delete", false)?,
             arguments: self.table("arguments")?,
+            has_default_type: false,
         })
     }
 

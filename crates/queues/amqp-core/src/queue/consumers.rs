@@ -27,11 +27,14 @@ pub struct Consumer<S> {
 struct Entry<S> {
     consumer: Consumer<S>,
     unacked: usize,
+    /// Its latest delivery must stay its only one until that is settled.
+    is_reserved: bool,
 }
 
 impl<S: Sink> Entry<S> {
     fn credit(&self) -> usize {
         match usize::from(self.consumer.prefetch) {
+            _ if self.is_reserved && self.unacked > 0 => 0,
             0 => self.consumer.sink.room(),
             prefetch => match prefetch.saturating_sub(self.unacked) {
                 0 => 0,
@@ -60,11 +63,17 @@ impl<S: Sink> Consumers<S> {
 
     pub fn add(&mut self, consumer: Consumer<S>) {
         let at = self.entries.partition_point(|it| it.consumer.priority >= consumer.priority);
-        self.entries.insert(at, Entry { consumer, unacked: 0 });
+        self.entries.insert(at, Entry { consumer, unacked: 0, is_reserved: false });
     }
 
     pub fn remove(&mut self, id: ConsumerId) {
         self.entries.retain(|entry| entry.consumer.id != id);
+    }
+
+    pub fn set_prefetch(&mut self, id: ConsumerId, prefetch: u16) {
+        if let Some(entry) = self.entries.iter_mut().find(|it| it.consumer.id == id) {
+            entry.consumer.prefetch = prefetch;
+        }
     }
 
     /// Removes all consumers, and returns their sinks.
@@ -104,14 +113,17 @@ impl<S: Sink> Consumers<S> {
         }
     }
 
-    /// Returns the consumer that must get the next message, and counts the delivery.
-    pub(super) fn choose(&mut self) -> Option<&Consumer<S>> {
-        let at = self.entries.iter().position(|it| self.is_active(it) && it.credit() > 0)?;
+    /// Returns the consumer that must get the next message, and counts the delivery. A message
+    /// that goes alone needs a consumer that has no other.
+    pub(super) fn choose(&mut self, is_alone: bool) -> Option<&Consumer<S>> {
+        let is_free = |it: &Entry<S>| it.credit() > 0 && (!is_alone || it.unacked == 0);
+        let at = self.entries.iter().position(|it| self.is_active(it) && is_free(it))?;
         let priority = self.entries[at].consumer.priority;
         let end = self.entries.partition_point(|it| it.consumer.priority >= priority);
         self.entries[at..end].rotate_left(1);
         let entry = &mut self.entries[end - 1];
         entry.unacked += usize::from(!entry.consumer.no_ack);
+        entry.is_reserved = is_alone;
         Some(&entry.consumer)
     }
 }

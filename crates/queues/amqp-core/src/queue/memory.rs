@@ -178,7 +178,7 @@ impl<S: Sink> MemoryQueue<S> {
         // A message with a TTL of 0 is still delivered if a consumer is waiting.
         self.expire(now_ms);
         while let Some(head) = self.ready.first_entry()
-            && let Some(consumer) = self.consumers.choose()
+            && let Some(consumer) = self.consumers.choose(false)
         {
             let item = head.remove();
             self.body_bytes -= item.message.body.len();

@@ -37,6 +37,8 @@ pub struct Window<S> {
     pub consumers: Consumers<S>,
     /// Reading ahead would let low priorities overtake, and hide messages from a length limit.
     may_read_ahead: bool,
+    /// See [`Settings::alone_from`]. The messages behind such a one wait until a consumer is free.
+    alone_from: u32,
     /// By urgency first.
     ready: BTreeMap<(Reverse<u8>, Position), Item>,
     ready_since_ms: i64,
@@ -85,6 +87,7 @@ impl<S: Sink> Window<S> {
         Self {
             consumers: Consumers::new(settings.single_active_consumer),
             may_read_ahead: may_read_ahead(settings),
+            alone_from: settings.alone_from(),
             ready: BTreeMap::new(),
             ready_since_ms: 0,
             locked: BTreeSet::new(),
@@ -99,6 +102,7 @@ impl<S: Sink> Window<S> {
     /// Applies a changed policy.
     pub fn reconfigure(&mut self, settings: &Settings) {
         self.may_read_ahead = may_read_ahead(settings);
+        self.alone_from = settings.alone_from();
     }
 
     /// Whether it has neither consumers nor messages.
@@ -208,7 +212,7 @@ impl<S: Sink> Window<S> {
         let is_paused = self.pending_requeues().is_some();
         while !is_paused
             && let Some(head) = self.ready.first_entry()
-            && let Some(consumer) = self.consumers.choose()
+            && let Some(consumer) = self.consumers.choose(head.get().deliveries >= self.alone_from)
         {
             let ((_, position), item) = head.remove_entry();
             if consumer.no_ack {

@@ -48,6 +48,8 @@ pub struct Declaration {
     pub durable: bool,
     pub auto_delete: bool,
     pub arguments: Table,
+    /// The server has added `x-queue-type` to a queue's arguments, as its virtual host's default.
+    pub has_default_type: bool,
 }
 
 impl Declaration {

@@ -134,6 +134,9 @@ impl Change {
         let mut value = declared(queue, &queue.policy);
         value.set("vhost", Value::text(&queue.vhost));
         value.set("name", Value::text(&queue.name));
+        if queue.has_default_type {
+            value.set("default_type", Value::Bool(true));
+        }
         match &queue.home {
             Home::Topic(topic) => value.set("topic", Value::text(topic)),
             Home::Memory { owner, connection } => {
@@ -235,6 +238,7 @@ fn declaration(names: &Fields, value: &Fields) -> Result<Declaration, Unreadable
         durable: value.flag("durable")?,
         auto_delete: value.flag("auto_delete")?,
         arguments: value.table("arguments")?,
+        has_default_type: value.flag("default_type") == Ok(true),
     })
 }
 

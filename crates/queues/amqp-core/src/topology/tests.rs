@@ -21,7 +21,8 @@ pub(crate) fn queue(name: &'static str, arguments: Table) -> Queue {
 
 fn exchange(name: &'static str, kind: &str, auto_delete: bool, arguments: Table) -> Change {
     let (vhost, name) = ("/".into(), name.into());
-    let declaration = Declaration { vhost, name, durable: true, auto_delete, arguments };
+    let declaration =
+        Declaration { vhost, name, durable: true, auto_delete, arguments, has_default_type: false };
     Change::exchange(
         &Exchange::new(declaration, kind, false, Table::default(), Ownership::Missing).unwrap(),
     )

@@ -152,7 +152,7 @@ fn route(worker: &Worker, record: ConsumedRecord, all: &mut Vec<Transfer>) -> Re
     let (Worker { node, bridge, .. }, ConsumedRecord { key, value, mut headers, .. }) =
         (worker, record);
     let via = Via::take(&bridge.topic, &mut headers);
-    let routing_key = bridge.routing_key_of(key.as_ref(), &headers);
+    let routing_key = bridge.routing_key_of(key.as_ref(), &headers).into_bytes();
     let message = Message::from_record(&bridge.topic, key, value, &headers);
     let message =
         Message { exchange: bridge.exchange.clone(), routing_key, routing: None, ..message };
@@ -163,7 +163,7 @@ fn route(worker: &Worker, record: ConsumedRecord, all: &mut Vec<Transfer>) -> Re
     let exchange =
         exchange.ok_or_else(|| not_found("exchange", &bridge.vhost, &bridge.exchange))?;
     let find =
-        |it: &Message| topology.route(&bridge.vhost, exchange, &it.routing_key, &it.properties());
+        |it: &Message| topology.route(&bridge.vhost, exchange, &it.key().text(), &it.properties());
     // A Kafka header that happens to be named `CC` is not a list of routing keys.
     let without_keys =
         || Message { routing: Some(bytes::Bytes::new()), ..message.clone() }.as_routed();

@@ -46,7 +46,7 @@ pub(super) fn begin(vhost: &str, last_queue: Option<&str>, method: &M<'_>) {
     }
     if let Some((exchange, routing_key)) = binding {
         audit::detail("exchange", exchange);
-        audit::detail("routing_key", routing_key);
+        audit::detail("routing_key", &*routing_key.text());
     }
 }
 

@@ -13,6 +13,7 @@ use client_core::Str;
 use super::Connection;
 use super::consuming::{Held, Subscription};
 use super::mailbox::SharedPrefetch;
+use super::prefetch::Prefetch;
 use crate::error::Result;
 
 #[derive(Default)]
@@ -24,8 +25,7 @@ pub(super) struct Channel {
     pub(super) in_flight: usize,
     pub(super) unacked: Unacked<Held>,
     pub(super) consumers: BTreeMap<ConsumerId, Subscription>,
-    /// For each new consumer.
-    pub(super) prefetch: u16,
+    pub(super) prefetch: Prefetch,
     pub(super) shared_prefetch: Arc<SharedPrefetch>,
     /// What an empty queue name stands for.
     pub(super) last_queue: Option<Str>,
@@ -171,7 +171,7 @@ impl Connection {
                 };
                 let message = Message {
                     exchange: name(exchange),
-                    routing_key: name(routing_key),
+                    routing_key: arguments.slice_ref(routing_key.0),
                     ..Message::default()
                 };
                 channel.assembler.begin(Publish { message, mandatory });

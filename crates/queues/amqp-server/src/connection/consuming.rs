@@ -11,8 +11,9 @@ use client_core::Str;
 use wire::Uuid;
 
 use super::Connection;
-use super::channel::{Mode, find, unexpected};
+use super::channel::{Channel, Mode, find, unexpected};
 use super::mailbox::{Event, Outlet, SharedPrefetch};
+use super::prefetch::Prefetch;
 use super::read_check::ReadCheck;
 use crate::account::Operation;
 use crate::error::Result;
@@ -35,11 +36,7 @@ pub(super) struct Subscription {
 impl Subscription {
     /// Tells whether closing `channel` deletes this subscription's queue, and the queue drops its head
     /// when it is full.
-    pub(super) fn ends_limited_queue(
-        &self,
-        channel: &super::channel::Channel,
-        node: &Node,
-    ) -> bool {
+    pub(super) fn ends_limited_queue(&self, channel: &Channel, node: &Node) -> bool {
         let queue = self.local.queue();
         let own = channel.consumers.values().filter(|it| it.local.queue().id == queue.id);
         queue.auto_delete
@@ -65,6 +62,17 @@ impl Subscription {
     }
 }
 
+impl Channel {
+    fn limit_running_consumers(&mut self) {
+        let prefetch = self.prefetch.count();
+        for (id, subscription) in &mut self.consumers {
+            subscription.prefetch = prefetch;
+            subscription.source.set_prefetch(*id, prefetch);
+            subscription.source.advance();
+        }
+    }
+}
+
 /// An unacknowledged delivery.
 pub(super) struct Held {
     source: Source,
@@ -85,15 +93,7 @@ impl Connection {
     pub(super) async fn basic_method(&mut self, number: u16, method: Method<'_>) -> Result<()> {
         match method {
             Method::BasicQos { prefetch_size: 0, prefetch_count, global } => {
-                let is_shared = global || self.terms.has_standard_qos;
-                let channel = self.channel(number)?;
-                // As in RabbitMQ, each kind of limit replaces the other.
-                channel.prefetch = if is_shared { 0 } else { prefetch_count };
-                let shared = if is_shared { prefetch_count } else { 0 };
-                // Only a shared limit holds up the consumers that exist already.
-                if channel.shared_prefetch.limit.swap(shared.into(), Relaxed) > 0 || shared > 0 {
-                    channel.consumers.values().for_each(|it| it.source.advance());
-                }
+                self.set_prefetch(number, prefetch_count, global)?;
                 self.output.method(number, &Method::BasicQosOk);
             }
             Method::BasicQos { prefetch_size, .. } => {
@@ -141,6 +141,32 @@ impl Connection {
         Ok(())
     }
 
+    /// As in RabbitMQ, each kind of limit replaces the other.
+    fn set_prefetch(&mut self, number: u16, count: u16, is_shared: bool) -> Result<()> {
+        let now_ms = self.client.node.now_ms();
+        let channel = self.channel(number)?;
+        let shared = if is_shared { count } else { 0 };
+        let had_shared = channel.shared_prefetch.limit.swap(shared.into(), Relaxed) > 0;
+        if is_shared {
+            channel.prefetch = Prefetch::default();
+        } else if channel.prefetch.set(count, !channel.consumers.is_empty(), now_ms) {
+            channel.limit_running_consumers();
+        }
+        if had_shared || shared > 0 {
+            channel.consumers.values().for_each(|it| it.source.advance());
+        }
+        Ok(())
+    }
+
+    pub(super) fn apply_due_prefetches(&mut self) {
+        let now_ms = self.client.node.now_ms();
+        for channel in self.channels.values_mut() {
+            if channel.prefetch.becomes_due(now_ms) {
+                channel.limit_running_consumers();
+            }
+        }
+    }
+
     fn consumer_tag(&mut self, number: u16, wanted: &str) -> Result<Str> {
         let random = Uuid(self.client.node.env.random().uuid());
         let consumers = &self.channel(number)?.consumers;
@@ -185,18 +211,14 @@ impl Connection {
         node.subscribe(&local, Member { id, priority, source: source.clone() }, exclusive).await?;
         node.statistics.consumers.up();
         let channel = find(&mut self.channels, number)?;
-        // In RabbitMQ a full channel also stops consumers that do not acknowledge. A client with
-        // standard QoS would not have asked RabbitMQ for a limit on the channel.
-        let is_limited = !(no_ack && self.terms.has_standard_qos);
-        let shared = is_limited.then(|| Arc::clone(&channel.shared_prefetch));
         let sink = Outlet {
             mailbox: Arc::clone(&self.mailbox),
             channel: number,
             consumer: id,
-            prefetch: shared,
+            prefetch: Arc::clone(&channel.shared_prefetch),
             no_ack,
         };
-        let prefetch = channel.prefetch;
+        let prefetch = channel.prefetch.for_new_consumer();
         let is_exclusive_queue = matches!(local, Local::Memory(_)) && &*name != names::REPLY_TO;
         let _read_check = is_exclusive_queue
             .then(|| ReadCheck::start(&self.client, local.queue().name.clone(), &sink));
@@ -281,7 +303,7 @@ impl Connection {
         };
         let unacked = &mut find(&mut self.channels, number)?.unacked;
         let (delivery_tag, redelivered) = (unacked.next_tag(), item.redelivered);
-        let (exchange, routing_key) = (&*item.message.exchange, &*item.message.routing_key);
+        let (exchange, routing_key) = (&*item.message.exchange, item.message.key());
         let messages = u32::try_from(left).unwrap_or(u32::MAX);
         let method =
             Method::BasicGetOk { delivery_tag, redelivered, exchange, routing_key, messages };
@@ -318,8 +340,7 @@ impl Connection {
                 Event::Delivery(item) => {
                     let (delivery_tag, redelivered) =
                         (channel.unacked.next_tag(), item.redelivered);
-                    let (exchange, routing_key) =
-                        (&*item.message.exchange, &*item.message.routing_key);
+                    let (exchange, routing_key) = (&*item.message.exchange, item.message.key());
                     let method = Method::BasicDeliver {
                         consumer_tag: tag,
                         delivery_tag,
@@ -397,7 +418,7 @@ impl Connection {
 
     /// With a shared prefetch limit, a settled delivery makes room for all the channel's consumers.
     pub(super) fn offer_shared_room(&mut self, number: u16) {
-        let is_shared = |it: &&super::Channel| it.shared_prefetch.limit.load(Relaxed) > 0;
+        let is_shared = |it: &&Channel| it.shared_prefetch.limit.load(Relaxed) > 0;
         if let Some(channel) = self.channels.get(&number).filter(is_shared) {
             advance_in_turn(channel.consumers.values(), &mut self.turn);
         }

@@ -43,7 +43,7 @@ impl Connection {
         arguments: Table,
     ) -> Declaration {
         let (vhost, name) = (self.client.vhost.clone(), self.stripped(name));
-        Declaration { vhost, name, durable, auto_delete, arguments }
+        Declaration { vhost, name, durable, auto_delete, arguments, has_default_type: false }
     }
 
     pub(super) async fn topology_method(
@@ -87,20 +87,16 @@ impl Connection {
                 client.delete_exchange(&self.stripped(exchange), if_unused).await?;
                 (Method::ExchangeDeleteOk, no_wait)
             }
-            Method::ExchangeBind { destination, source, routing_key: key, no_wait, arguments } => {
+            Method::ExchangeBind { destination, source, routing_key, no_wait, arguments } => {
+                let key = &routing_key.text();
                 let (source, destination) = (&self.stripped(source), &self.stripped(destination));
                 client
                     .bind(Link { source, target: Target::Exchange(destination), key, arguments })
                     .await?;
                 (Method::ExchangeBindOk, no_wait)
             }
-            Method::ExchangeUnbind {
-                destination,
-                source,
-                routing_key: key,
-                no_wait,
-                arguments,
-            } => {
+            Method::ExchangeUnbind { destination, source, routing_key, no_wait, arguments } => {
+                let key = &routing_key.text();
                 let (source, destination) = (&self.stripped(source), &self.stripped(destination));
                 client
                     .unbind(Link { source, target: Target::Exchange(destination), key, arguments })
@@ -144,8 +140,8 @@ impl Connection {
             }
             Method::QueueBind { queue, exchange: source, routing_key, no_wait, arguments } => {
                 let name = self.queue_name(number, queue)?;
-                let key =
-                    if queue.is_empty() && routing_key.is_empty() { &name } else { routing_key };
+                let given = routing_key.text();
+                let key = if queue.is_empty() && given.is_empty() { &*name } else { &*given };
                 let source = &self.stripped(source);
                 self.client
                     .bind(Link { source, target: Target::Queue(&name), key, arguments })
@@ -154,8 +150,8 @@ impl Connection {
             }
             Method::QueueUnbind { queue, exchange: source, routing_key, arguments } => {
                 let name = self.queue_name(number, queue)?;
-                let key =
-                    if queue.is_empty() && routing_key.is_empty() { &name } else { routing_key };
+                let given = routing_key.text();
+                let key = if queue.is_empty() && given.is_empty() { &*name } else { &*given };
                 let source = &self.stripped(source);
                 self.client
                     .unbind(Link { source, target: Target::Queue(&name), key, arguments })

@@ -46,9 +46,6 @@ pub(super) struct Terms {
     pub(super) heartbeat: Option<Duration>,
     /// The client understands a `basic.cancel` from the server.
     pub(super) takes_cancels: bool,
-    /// Every `basic.qos` limits the whole channel at once, as the specification has it. Celery
-    /// expects that of a server that is not named RabbitMQ, and relies on it for delayed tasks.
-    pub(super) has_standard_qos: bool,
 }
 
 pub(super) struct Handshake<'a> {
@@ -98,8 +95,6 @@ impl Handshake<'_> {
             }
             _ => false,
         };
-        let has_standard_qos =
-            properties.get("product").and_then(Value::as_text) == Some("py-amqp");
         let terms = Terms {
             user: login.user.clone(),
             peer: self.peer,
@@ -109,7 +104,6 @@ impl Handshake<'_> {
             channel_max,
             heartbeat,
             takes_cancels,
-            has_standard_qos,
         };
         Ok((client, terms, login))
     }

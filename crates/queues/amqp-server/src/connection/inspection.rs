@@ -53,7 +53,7 @@ impl Connection {
                 "confirm": confirm,
                 "transactional": matches!(channel.mode, Mode::Transaction(_)),
                 "consumer_count": channel.consumers.len(),
-                "prefetch_count": channel.prefetch,
+                "prefetch_count": channel.prefetch.count(),
                 "global_prefetch_count": channel.shared_prefetch.limit.load(Relaxed),
                 "messages_unacknowledged": channel.unacked.values().count(),
                 "messages_unconfirmed": if confirm { channel.in_flight } else { 0 },

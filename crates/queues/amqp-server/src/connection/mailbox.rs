@@ -92,9 +92,8 @@ pub(crate) struct Outlet {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) channel: u16,
     pub(super) consumer: ConsumerId,
-    /// `None` for a consumer that the limit does not stop.
-    pub(super) prefetch: Option<Arc<SharedPrefetch>>,
-    /// Its deliveries do not count towards the limit.
+    pub(super) prefetch: Arc<SharedPrefetch>,
+    /// Its deliveries do not count towards the limit. As in RabbitMQ, a full channel still stops them.
     pub(super) no_ack: bool,
 }
 
@@ -106,17 +105,16 @@ impl Outlet {
 
 impl Sink for Outlet {
     fn room(&self) -> usize {
-        let shared =
-            self.prefetch.as_ref().map(|it| (it.limit.load(Relaxed), it.unacked.load(Relaxed)));
-        match shared {
-            Some((limit @ 1.., unacked)) => self.mailbox.room().min(limit.saturating_sub(unacked)),
-            _ => self.mailbox.room(),
+        let room = self.mailbox.room();
+        match self.prefetch.limit.load(Relaxed) {
+            0 => room,
+            limit => room.min(limit.saturating_sub(self.prefetch.unacked.load(Relaxed))),
         }
     }
 
     fn deliver(&self, item: Item) {
-        if let Some(prefetch) = self.prefetch.as_ref().filter(|_| !self.no_ack) {
-            prefetch.unacked.fetch_add(1, Relaxed);
+        if !self.no_ack {
+            self.prefetch.unacked.fetch_add(1, Relaxed);
         }
         self.mailbox.deliveries.fetch_add(1, Relaxed);
         self.mailbox.delivery_bytes.fetch_add(item.message.size(), Relaxed);

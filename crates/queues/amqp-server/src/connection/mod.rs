@@ -11,6 +11,7 @@ mod handshake;
 mod inspection;
 mod login;
 mod mailbox;
+mod prefetch;
 mod publishing;
 mod read_check;
 mod socket;
@@ -202,33 +203,34 @@ impl Connection {
             }
             let may_read = self.may_read();
             tokio::select! {
-                biased;
-                reason = &mut self.guard.task => break reason.map_or(Ending::Lost, Ending::from),
-                inquiry = listing.next() => if let Err(error) = self.answer(inquiry) {
-                    break error.into();
-                },
-                () = &mut tick => {
-                    tick.set(env.sleep(TICK));
-                    // Silence means nothing while the server itself holds the client back.
-                    heard = if self.publisher.is_saturated() { env.now() } else { heard };
-                    if self.is_dead(heard, may_read).await {
-                        break Ending::Lost;
-                    }
-                    self.check_consumer_timeouts();
-                    self.unflushed.retain(|_, (_, is_recent)| std::mem::take(is_recent));
-                }
-                () = self.mailbox.wake.notified() => {}
-                is_open = self.input.fill(), if may_read => {
-                    if !is_open {
-                        break Ending::Lost;
-                    }
-                    heard = env.now();
-                    self.publisher.begin_batch(heard);
-                    if self.input.is_busy() {
-                        tokio::task::yield_now().await;
-                    }
-                }
-            }
+                            biased;
+                            reason = &mut self.guard.task => break reason.map_or(Ending::Lost, Ending::from),
+                            inquiry = listing.next() => if let Err(error) = self.answer(inquiry) {
+                                break error.into();
+                            },
+                            () = &mut tick => {
+                                tick.set(env.sleep(TICK));
+                                // Silence means nothing while the server itself holds the client back.
+                                heard = if self.publisher.is_saturated() { env.now() } else { heard };
+                                if self.is_dead(heard, may_read).await {
+                                    break Ending::Lost;
+                                }
+                                self.check_consumer_timeouts();
+            self.apply_due_prefetches();
+                                self.unflushed.retain(|_, (_, is_recent)| std::mem::take(is_recent));
+                            }
+                            () = self.mailbox.wake.notified() => {}
+                            is_open = self.input.fill(), if may_read => {
+                                if !is_open {
+                                    break Ending::Lost;
+                                }
+                                heard = env.now();
+                                self.publisher.begin_batch(heard);
+                                if self.input.is_busy() {
+                                    tokio::task::yield_now().await;
+                                }
+                            }
+                        }
         }
     }
 

@@ -99,7 +99,7 @@ impl Connection {
     fn send(&mut self, number: u16, routed: &Routed, mandatory: bool, ticket: Ticket) {
         let Routed { message, schedule, route } = routed;
         if mandatory && route.is_empty() {
-            let (exchange, routing_key) = (&*message.exchange, &*message.routing_key);
+            let (exchange, routing_key) = (&*message.exchange, message.key());
             let method =
                 Method::BasicReturn { code: NO_ROUTE, text: "NO_ROUTE", exchange, routing_key };
             self.output.content(number, &method, message);

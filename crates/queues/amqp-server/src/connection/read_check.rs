@@ -23,7 +23,11 @@ impl ReadCheck {
         let env = client.node.env.clone();
         let account = Arc::clone(&client.account);
         let vhost = client.vhost.clone();
-        let outlet = Outlet { mailbox: Arc::clone(&consumer.mailbox), prefetch: None, ..*consumer };
+        let outlet = Outlet {
+            mailbox: Arc::clone(&consumer.mailbox),
+            prefetch: Arc::default(),
+            ..*consumer
+        };
         let check = async move {
             loop {
                 env.sleep(INTERVAL).await;

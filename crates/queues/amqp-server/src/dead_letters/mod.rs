@@ -1,18 +1,22 @@
 //! Routes messages to their queue's dead-letter exchange.
 //!
 //! A node routes what it rejects or drops itself. What the brokers give up, they write to a transit
-//! topic. Either way a message is accepted only after its dead letter is stored or counted as dropped.
+//! topic. Either way a message is accepted only after its dead letter is stored: in its targets, among
+//! those that wait for another attempt, or parked.
 
+mod parking;
 mod retry;
 mod transit;
 
 use std::sync::Arc;
 
 use amqp_core::Message;
+use amqp_core::arguments::Retries;
 use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
 use amqp_core::topology::{Queue, Route};
 use tokio::sync::mpsc;
 
+pub(crate) use parking::{Cause, Parked, delete_topic, park, store_all};
 pub(crate) use retry::{resume, source};
 pub(crate) use transit::{Origins, TOPIC, open, read_transit, transit_topic};
 
@@ -51,18 +55,22 @@ impl DeadLetter {
             node.statistics.dead_letter(self.reason);
         }
         let cycles = route.queues.extract_if(.., |it| is_cycle(message, &it.name)).count();
-        let (vhost, exchange) = (self.queue.vhost.clone(), message.exchange.clone());
-        let is_kept = self.queue.settings.keeps_dead_letters;
-        if is_kept || !self.progress.is_first() {
-            return retry::attempt(node, self, route, message);
+        // Unlike a missing target, a cycle is not expected to pass.
+        let is_retried = self.queue.settings.dead_letter_retries == Retries::Endless;
+        if cycles > 0 && relay::leads_nowhere(&route) && !is_retried {
+            return self.park(node, Loss::Cycle);
         }
-        if cycles > 0 {
-            lost(node, Loss::Cycle, &vhost, &exchange);
-        } else if relay::leads_nowhere(&route) {
-            lost(node, Loss::Unroutable, &vhost, &exchange);
+        retry::attempt(node, self, route, message);
+    }
+
+    /// `loss` is for an exclusive queue, which cannot park.
+    fn park(self, node: &Node, loss: Loss) {
+        if self.queue.topic().is_some() {
+            return park(node, self.queue, self.message, Cause::NoDeadLetterTarget, self.ticket);
         }
-        let ticket = relay::counting(node, vhost, exchange, self.ticket);
-        relay::send(node, &node.system, &route, message, ticket);
+        let exchange = self.queue.settings.dead_letter_exchange.as_deref().unwrap_or_default();
+        lost(node, loss, &self.queue.vhost, exchange);
+        self.ticket.finish(Outcome::Stored);
     }
 }
 

@@ -1,10 +1,10 @@
-//! `x-dead-letter-strategy=at-least-once`: a dead letter that has no route, or that a target does not
-//! take, waits among the delayed messages and is routed again. So does any dead letter while its
-//! route is suspended.
+//! A dead letter that has no route, or that a target does not take, waits among the delayed messages
+//! and is routed again, until it is parked. Any dead letter waits while its route is suspended.
 
 use std::sync::Arc;
 
 use amqp_core::Message;
+use amqp_core::arguments::{Overflow, Retries};
 use amqp_core::dead_letter::Reason;
 use amqp_core::topology::{Queue, Route};
 use client_core::ConsumedRecord;
@@ -22,6 +22,8 @@ const QUEUE: &str = "amqp.dead.queue";
 const REASON: &str = "amqp.dead.reason";
 /// Present if it has only waited for its suspended route so far.
 const UNTRIED: &str = "amqp.dead.untried";
+/// A dead letter is parked if its attempt after this pause fails, about four minutes after the first.
+const LAST_PAUSE_MS: i64 = 128_000;
 
 #[derive(Default)]
 pub(super) struct Progress {
@@ -41,18 +43,36 @@ impl Progress {
 /// Sends `message` to the destinations that do not have it yet.
 pub(super) fn attempt(node: &Arc<Node>, mut letter: DeadLetter, route: Route, message: &Message) {
     let (own, served) = (Arc::clone(node), letter.progress.served.clone());
-    if route.is_empty() && served.is_empty() {
-        return postpone(node, letter);
+    if relay::leads_nowhere(&route) && served.is_empty() {
+        return postpone(node, letter, Loss::Unroutable);
     }
-    let send = |part: &Route, ticket| relay::send(node, &node.system, part, message, ticket);
+    let vhost = letter.queue.vhost.clone();
+    let send = |part: &Route, mut ticket| {
+        // Such a queue would make a dead letter of its own from each attempt.
+        if part.queues.iter().any(|it| it.settings.overflow == Overflow::RejectPublishDlx) {
+            ticket = relay::counting(node, vhost.clone(), message.exchange.clone(), ticket);
+        }
+        relay::send(node, &node.system, part, message, ticket);
+    };
     relay::send_to_each(route, served, send, move |partly| {
         let Some(served) = partly else { return letter.ticket.finish(Outcome::Stored) };
         letter.progress.served = served;
-        postpone(&own, letter);
+        postpone(&own, letter, Loss::TargetFull);
     });
 }
 
-fn postpone(node: &Arc<Node>, mut letter: DeadLetter) {
+fn postpone(node: &Arc<Node>, mut letter: DeadLetter, loss: Loss) {
+    let is_over = match letter.queue.settings.dead_letter_retries {
+        Retries::None => true,
+        // The dead letters of an exclusive queue wait for as long as it exists.
+        Retries::Limited => {
+            letter.progress.pause_ms >= LAST_PAUSE_MS && letter.queue.topic().is_some()
+        }
+        Retries::Endless => false,
+    };
+    if is_over {
+        return letter.park(node, loss);
+    }
     node.statistics.postponed.add(1);
     if node.statistics.may_warn("postponed", node.now_ms()) {
         let label = letter.queue.label("queue");
@@ -80,10 +100,11 @@ fn wait(node: &Node, DeadLetter { queue, message, reason, progress, ticket }: De
     delayed::write(node, &queue.vhost, pause_ms, entry);
 }
 
-/// The queue that a postponed dead letter has left, unless that is deleted.
+/// The queue that a postponed dead letter has left, unless that was deleted long ago.
 pub(crate) fn source(node: &Node, vhost: &str, record: &ConsumedRecord) -> Option<Arc<Queue>> {
     let id = relay::ids(record, QUEUE).pop()?;
-    node.catalog.read().queue_by_id(id).filter(|queue| queue.vhost == *vhost).cloned()
+    let present = node.catalog.read().queue_by_id(id).cloned();
+    present.or_else(|| node.origins.by_id(id)).filter(|queue| queue.vhost == *vhost)
 }
 
 /// Takes up a postponed dead letter with the queue's current policy.

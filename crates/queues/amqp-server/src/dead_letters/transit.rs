@@ -8,6 +8,7 @@ use amqp_core::dead_letter::Reason;
 use amqp_core::topology::Queue;
 use client_core::{ConsumedRecord, Str};
 use parking_lot::Mutex;
+use wire::Uuid;
 use wire::queue::{self, header};
 
 use super::DeadLetter;
@@ -39,6 +40,10 @@ impl Origins {
                 .lock()
                 .insert(topic.clone(), Origin { queue: Arc::clone(queue), deleted_ms: None });
         }
+    }
+
+    pub(super) fn by_id(&self, id: Uuid) -> Option<Arc<Queue>> {
+        self.0.lock().values().find(|it| it.queue.id == id).map(|it| Arc::clone(&it.queue))
     }
 
     pub(crate) fn forget_old(&self, node: &Node) {

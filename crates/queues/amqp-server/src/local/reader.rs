@@ -20,7 +20,7 @@ use super::writer::is_set;
 use super::{Current, Local, Stored};
 use crate::account::Account;
 use crate::connection::Outlet;
-use crate::dead_letters::DeadLetter;
+use crate::dead_letters::{Cause, DeadLetter, park};
 use crate::error::{OrException, Result, from_kafka};
 use crate::node::Node;
 use crate::statistics::Loss;
@@ -161,9 +161,26 @@ impl Reader {
         }
     }
 
-    fn items(&self, records: Vec<ConsumedRecord>) -> impl Iterator<Item = Item> {
+    /// Returns the messages to deliver, and parks those that have had all their attempts.
+    fn items(self: &Arc<Self>, records: Vec<ConsumedRecord>) -> Vec<Item> {
         let is_redelivered = self.handle.redelivery_test();
-        records.into_iter().map(move |record| self.item(is_redelivered(&record), record))
+        let items = records.into_iter().map(|record| self.item(is_redelivered(&record), record));
+        let mut items: Vec<Item> = items.collect();
+        let queue = self.queue.get();
+        for item in items.extract_if(.., |it| queue.settings.parks_after(it.deliveries)) {
+            let is_new = self.state.lock().window.hold(item.position);
+            if is_new {
+                let cause = Cause::DeliveryLimit { deliveries: item.deliveries };
+                park(
+                    &self.node,
+                    Arc::clone(&queue),
+                    item.message,
+                    cause,
+                    self.leaving(item.position),
+                );
+            }
+        }
+        items
     }
 
     fn item(&self, redelivered: bool, record: ConsumedRecord) -> Item {
@@ -180,16 +197,17 @@ impl Reader {
         item
     }
 
-    fn take_event(&self, event: ShareEvent) {
-        let (state, now_ms) = (&mut *self.state.lock(), self.node.now_ms());
+    fn take_event(self: &Arc<Self>, event: ShareEvent) {
         match event {
             ShareEvent::Records(records) => {
-                for item in self.items(records) {
-                    state.window.arrived(item, now_ms);
-                }
+                let items = self.items(records);
+                let now_ms = self.node.now_ms();
+                let window = &mut self.state.lock().window;
+                items.into_iter().for_each(|item| window.arrived(item, now_ms));
             }
             ShareEvent::Lost { records, .. } => {
-                records.into_iter().for_each(|id| state.window.lost(position(id)));
+                let window = &mut self.state.lock().window;
+                records.into_iter().for_each(|id| window.lost(position(id)));
             }
         }
     }
@@ -239,7 +257,7 @@ impl Reader {
     }
 
     /// Acquires up to `count` messages that the caller must settle, without waiting for new ones.
-    pub(super) async fn take(&self, count: usize) -> Result<Vec<Item>> {
+    pub(super) async fn take(self: &Arc<Self>, count: usize) -> Result<Vec<Item>> {
         loop {
             let records = self.handle.fetch_once(count.min(FETCH_RECORDS_MAX)).await;
             if records.is_empty() {
@@ -247,7 +265,7 @@ impl Reader {
                 tokio::task::yield_now().await;
                 return self.state.lock().end.clone().flatten().map_or(Ok(Vec::new()), Err);
             }
-            let mut items: Vec<Item> = self.items(records).collect();
+            let mut items = self.items(records);
             items.retain(|item| self.state.lock().window.hold(item.position));
             self.advance();
             if !items.is_empty() {
@@ -283,16 +301,21 @@ impl Reader {
         }
     }
 
-    /// The record is accepted once its dead letter is stored, and otherwise delivered again.
-    pub(super) fn dead_letter(self: &Arc<Self>, item: Item, reason: Reason) {
-        let (reader, Item { position, message, .. }) = (Arc::clone(self), item);
-        let ticket = Ticket::new(move |outcome| {
+    /// The ticket of a record's copy. The record is accepted once that is stored, and otherwise
+    /// delivered again.
+    fn leaving(self: &Arc<Self>, position: Position) -> Ticket {
+        let reader = Arc::clone(self);
+        Ticket::new(move |outcome| {
             let has_failed = matches!(outcome, Outcome::Failed(_));
             let verdict = if has_failed { Verdict::Requeue } else { Verdict::Accept };
             reader.state.lock().window.settle(position, verdict);
             reader.advance();
-        });
-        DeadLetter::new(self.queue.get(), message, reason, ticket).send(&self.node);
+        })
+    }
+
+    pub(super) fn dead_letter(self: &Arc<Self>, item: Item, reason: Reason) {
+        let ticket = self.leaving(item.position);
+        DeadLetter::new(self.queue.get(), item.message, reason, ticket).send(&self.node);
     }
 
     pub(super) fn put_back(&self) {

@@ -10,9 +10,6 @@ use crate::account::Account;
 use crate::error::{OrException, Result};
 use crate::statistics::Loss;
 
-/// A longer queue is purged by deleting its records, unless that would take held ones too.
-const PURGE_EXACT_MAX: u64 = 20_000;
-
 impl Depth {
     /// Whether a message can be among the first `count` that were waiting. Consumers and other nodes
     /// take from the head at the same time, so removing by number alone would remove too many.
@@ -31,12 +28,19 @@ impl Depth {
 }
 
 impl Stored {
+    /// Deleted records go to the trash. A log deletes only from its start, which would take held
+    /// messages too, so beside those the waiting ones are accepted instead.
     pub(super) async fn purge(&self, account: &Arc<Account>) -> Result<u64> {
         self.flush().await;
         let depth = Box::pin(self.depth()).await?;
-        if depth.ready <= PURGE_EXACT_MAX || depth.held > 0 {
+        if depth.ready == 0 || depth.held > 0 {
             return self.remove(account, &depth, depth.ready, None).await;
         }
+        // The node deletes with its own permissions, so the user proves to be a possible consumer.
+        let reader = self.reader(account)?;
+        reader.take(1).await?.iter().for_each(|item| reader.give_back(item));
+        reader.advance();
+        reader.flush().await;
         let ends =
             (0..).zip(depth.levels).map(|(index, (_, it))| ((self.topic.clone(), index), it.end));
         let deleted = self.node.system.admin.delete_records(ends.collect()).await.or_exception()?;

@@ -60,6 +60,10 @@ impl Source {
         self.with_consumers(|all| all.remove(id));
     }
 
+    pub(crate) fn set_prefetch(&self, id: ConsumerId, prefetch: u16) {
+        self.with_consumers(|all| all.set_prefetch(id, prefetch));
+    }
+
     pub(super) fn with_consumers<T: Default>(
         &self,
         change: impl FnOnce(&mut Consumers<Outlet>) -> T,

@@ -12,7 +12,6 @@ use client_core::{QueueStats, Str};
 use env::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use wire::queue::header;
 
 use super::limits::Limits;
 use super::reader::Reader;
@@ -22,7 +21,6 @@ use crate::account::Account;
 use crate::error::{OrException, Result, not_found};
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
-use crate::topics::TTL_MS_MIN;
 
 /// How the state of a new queue's share group is waited for.
 const STATE_POLL: Duration = Duration::from_millis(5);
@@ -72,19 +70,10 @@ impl Stored {
         self: &Arc<Self>,
         account: &Arc<Account>,
         message: Message,
-        Schedule { priority, ttl_ms, .. }: Schedule,
+        schedule: Schedule,
         ticket: Ticket,
     ) {
-        let queue = self.queue.get();
-        // As in RabbitMQ, a message keeps the TTL that the policy had when it arrived.
-        let of_policy = queue.policy.get("x-message-ttl").and(queue.settings.message_ttl_ms);
-        let ttl_ms = ttl_ms.into_iter().chain(of_policy).min();
-        let ttl = ttl_ms.map(|ms| Entry::header(header::TTL_MS, ms.max(TTL_MS_MIN)));
-        let urgency = queue.settings.urgency(priority);
-        let urgency = (urgency > 0).then(|| Entry::header(header::PRIORITY, urgency));
-        let (partition, headers) =
-            (queue.settings.level(priority).into(), ttl.into_iter().chain(urgency).collect());
-        self.write(account, Entry { message: Some(message), partition, headers, ticket });
+        self.write(account, Entry::for_queue(&self.queue.get(), message, schedule, ticket));
     }
 
     fn write(self: &Arc<Self>, account: &Account, entry: Entry) {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::arguments::Settings;
-use amqp_core::{Exception, Message};
+use amqp_core::topology::Queue;
+use amqp_core::{Exception, Message, Schedule};
 use client_core::{
     BoxFuture, Cluster, Delivered, Delivery, Error, Header, Producer, ProducerConfig,
     ProducerRecord, Str,
@@ -18,6 +19,7 @@ use crate::error::from_kafka;
 use crate::node::Node;
 use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
+use crate::topics::TTL_MS_MIN;
 
 /// A consumer that acquires one record reads its whole batch, so batches stay small.
 const BATCH_BYTES: usize = 64 << 10;
@@ -38,6 +40,24 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    pub(crate) fn for_queue(
+        queue: &Queue,
+        message: Message,
+        schedule: Schedule,
+        ticket: Ticket,
+    ) -> Self {
+        let Schedule { priority, ttl_ms, .. } = schedule;
+        // As in RabbitMQ, a message keeps the TTL that the policy had when it arrived.
+        let of_policy = queue.policy.get("x-message-ttl").and(queue.settings.message_ttl_ms);
+        let ttl_ms = ttl_ms.into_iter().chain(of_policy).min();
+        let ttl = ttl_ms.map(|ms| Self::header(header::TTL_MS, ms.max(TTL_MS_MIN)));
+        let urgency = queue.settings.urgency(priority);
+        let urgency = (urgency > 0).then(|| Self::header(header::PRIORITY, urgency));
+        let partition = queue.settings.level(priority).into();
+        let headers = ttl.into_iter().chain(urgency).collect();
+        Self { message: Some(message), partition, headers, ticket }
+    }
+
     pub(super) fn barrier(ticket: Ticket) -> Self {
         Self { message: None, partition: 0, headers: Vec::new(), ticket }
     }

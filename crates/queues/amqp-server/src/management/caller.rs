@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use amqp_core::names;
 use client_core::Str;
@@ -14,6 +15,9 @@ use crate::queues::Client;
 use crate::tenants;
 
 const NAMES_PER_REQUEST: usize = 1_000;
+/// How a broker is polled for a change that the controller has made.
+const CHANGE_POLL: Duration = Duration::from_millis(20);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What stands for RabbitMQ's user tags: an operation on the cluster, or on a tenant's own, with its
 /// bit in the authorized operations.
@@ -29,6 +33,8 @@ pub(super) struct Caller {
     pub(super) node: Arc<Node>,
     pub(super) account: Arc<Account>,
     pub(super) user: String,
+    /// Otherwise all clients of this node share one account.
+    pub(super) has_login: bool,
 }
 
 impl web::api::Context for Caller {
@@ -46,6 +52,19 @@ impl Caller {
     pub(super) async fn require(&self, privilege: Privilege) -> Result<()> {
         let denied = || Failure::denied(format!("it needs the ACL {privilege:?} on the cluster"));
         self.has(privilege).await?.then_some(()).ok_or_else(denied)
+    }
+
+    /// Waits until a broker shows a change, since tools read it back at once. The change is made
+    /// whether or not that happens in time.
+    pub(super) async fn await_change<F>(&self, is_shown: impl Fn() -> F)
+    where
+        F: Future<Output = Result<bool>>,
+    {
+        let env = &self.node.env;
+        let deadline = env.now() + CHANGE_TIMEOUT;
+        while env.now() < deadline && is_shown().await.is_ok_and(|is_shown| !is_shown) {
+            env.sleep(CHANGE_POLL).await;
+        }
     }
 
     /// Returns the stored name of a virtual host.

@@ -45,17 +45,20 @@ impl Failure {
         Self::new(405, "method_not_allowed", format!("this path supports {}", others.join(", ")))
     }
 
-    /// Tools take 404 for "deleted already", which would be wrong for a user or a permission.
-    pub(super) fn unknown_path(section: Option<&String>) -> Self {
-        let unsupported = |reason| Self::new(501, "not_implemented", reason);
-        match section.map_or("", String::as_str) {
-            "users" | "permissions" | "topic-permissions" => {
-                unsupported("users and permissions are the brokers'; see `ottla user`")
+    /// What cannot be created does not exist, so reading or deleting it finds nothing.
+    pub(super) fn unknown_path(method: &str, section: Option<&String>) -> Self {
+        let reason = match section.map_or("", String::as_str) {
+            "topic-permissions" => "topic permissions are not supported",
+            "parameters" | "global-parameters" => {
+                "shovels, federation and parameters are not supported"
             }
-            "parameters" | "operator-policies" | "vhost-limits" | "user-limits" => {
-                unsupported("shovels, federation, limits and operator policies are not supported")
-            }
-            _ => Self::new(404, "Object Not Found", "no such path; see /api/openapi.json"),
+            "operator-policies" => "operator policies are not supported",
+            "vhost-limits" | "user-limits" => "limits are not supported; see `ottla tenant`",
+            _ => return Self::new(404, "Object Not Found", "no such path; see /api/openapi.json"),
+        };
+        match method {
+            "PUT" | "POST" => Self::new(501, "not_implemented", reason),
+            _ => Self::missing(),
         }
     }
 

@@ -115,3 +115,8 @@ pub(super) fn list(call: &Call, rows: Vec<Json>) -> Result<Response> {
 pub(super) fn one(call: &Call, row: Option<Json>) -> Result<Response> {
     ok(&columns(call, row.ok_or_else(Failure::missing)?))
 }
+
+/// The list of something that this server does not have.
+pub(super) async fn nothing(call: Call) -> Result<Response> {
+    list(&call, Vec::new())
+}

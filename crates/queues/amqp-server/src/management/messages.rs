@@ -98,7 +98,7 @@ pub(super) async fn publish(call: Call) -> Result<Response> {
     given.table("properties")?;
     let message = Message {
         exchange: given.name("exchange", None)?,
-        routing_key: given.name("routing_key", None)?,
+        routing_key: given.name("routing_key", None)?.into_bytes(),
         properties: read_properties(&json["properties"], &call.user)?,
         body: body.into(),
         ..Message::default()
@@ -114,7 +114,7 @@ fn row(message: &Message, bytes_max: usize, may_be_text: bool) -> Json {
     };
     json!({
         "exchange": &*message.exchange,
-        "routing_key": &*message.routing_key,
+        "routing_key": message.key().text(),
         "properties": write_properties(message.properties()),
         "payload_bytes": message.body.len(),
         "payload": payload,

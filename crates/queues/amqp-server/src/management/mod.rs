@@ -19,10 +19,12 @@ mod lists;
 mod messages;
 mod overview;
 mod peers;
+mod permissions;
 mod policies;
 mod queues;
 mod rates;
 mod routes;
+mod users;
 mod waiting;
 
 use std::sync::Arc;
@@ -111,7 +113,7 @@ impl<F: Fn() -> Server + Send + Sync + 'static> Handler for Management<F> {
                 Ok(caller) => caller,
                 Err(failure) => return failure.challenge(),
             };
-            let user = matches!(frontend.accounts, Accounts::Users(_)).then(|| caller.user.clone());
+            let user = caller.has_login.then(|| caller.user.clone());
             let mut response =
                 serve(&frontend, caller, request).await.unwrap_or_else(Response::from);
             user.inspect(|user| response.set_user(user));
@@ -137,7 +139,13 @@ async fn log_in(frontend: &Frontend, login: Option<web::Authorization>) -> Resul
             })?
         }
     };
-    Ok(Caller { node: Arc::clone(&frontend.node), account, user: given.unwrap_or(proven) })
+    let has_login = matches!(frontend.accounts, Accounts::Users(_));
+    Ok(Caller {
+        node: Arc::clone(&frontend.node),
+        account,
+        user: given.unwrap_or(proven),
+        has_login,
+    })
 }
 
 async fn serve(frontend: &Frontend, context: Caller, request: Request) -> Result<Response> {
@@ -150,7 +158,7 @@ async fn serve(frontend: &Frontend, context: Caller, request: Request) -> Result
     let (route, arguments) = match web::api::find(routes::ROUTES, &request.method, &path) {
         Found::Route(route, arguments) => (route, arguments),
         Found::OtherMethods(others) => return Err(Failure::wrong_method(&others)),
-        Found::Nothing => return Err(Failure::unknown_path(path.get(1))),
+        Found::Nothing => return Err(Failure::unknown_path(request.method.as_str(), path.get(1))),
     };
     request.header("x-reason").inspect(|reason| query.set("reason", (*reason).to_owned()));
     let length = request.header("content-length").and_then(|it| it.parse::<usize>().ok());

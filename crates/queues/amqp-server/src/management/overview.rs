@@ -62,13 +62,6 @@ pub(super) async fn nodes(call: Call) -> Result<Response> {
     }
 }
 
-/// Only [`whoami`] has tags, since they follow from what the caller is authorized for.
-pub(super) async fn users(call: Call) -> Result<Response> {
-    call.require(Privilege::Describe).await?;
-    let users = call.account.admin.describe_scram(None).await?;
-    lists::list(&call, users.iter().map(|it| json!({"name": it.0.as_str(), "tags": []})).collect())
-}
-
 pub(super) async fn whoami(call: Call) -> Result<Response> {
     let tag = match (call.has(Privilege::Alter).await?, call.has(Privilege::Describe).await?) {
         (true, _) => "administrator",

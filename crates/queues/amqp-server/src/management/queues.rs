@@ -38,7 +38,13 @@ fn row(call: &Call, queue: &Queue) -> Json {
         Home::Memory { owner, .. } => owner,
         Home::Topic(_) => call.node.incarnation,
     };
+    // Tools such as Terraform replace a queue whose arguments differ from those that they declared.
+    let mut declared = queue.arguments.clone();
+    if queue.has_default_type {
+        declared.remove("x-queue-type");
+    }
     let more = json!({
+        "arguments": export::table(&declared),
         "type": definition["arguments"]["x-queue-type"],
         "exclusive": queue.topic().is_none(),
         "node": node_name(owner.node),
@@ -139,7 +145,7 @@ async fn measure_fully(call: &Call, rows: &mut [Json]) -> Result<()> {
     measure(call, rows).await?;
     let mut postponed = None;
     for row in rows {
-        let queue = queue_of(call, row).filter(|it| it.settings.keeps_dead_letters);
+        let queue = queue_of(call, row).filter(|it| it.settings.dead_letter_exchange.is_some());
         let Some((queue, given_up)) = queue.zip(row["messages_dlx"].as_i64()) else { continue };
         if postponed.is_none() {
             postponed = Some(waiting::count(&call.node, &queue.vhost).await);

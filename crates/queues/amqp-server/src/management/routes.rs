@@ -5,8 +5,8 @@ use serde_json::json;
 use web::api::{About, Route};
 
 use super::{
-    Caller, JSON, bindings, clients, definitions, exchanges, health, hosts, messages, overview,
-    policies, queues,
+    Caller, JSON, bindings, clients, definitions, exchanges, health, hosts, lists, messages,
+    overview, permissions, policies, queues, users,
 };
 
 type Action = web::api::Action<Caller, Bytes>;
@@ -39,7 +39,16 @@ pub(super) static ROUTES: &[Route<Action>] = routes! {
     GET "/nodes" => overview::nodes, "List nodes";
     GET "/nodes/{node}" => overview::nodes, "Get a node";
     GET "/whoami" => overview::whoami, "Get the user";
-    GET "/users" => overview::users, "List the SCRAM users";
+    GET "/users" => users::list, "List the SCRAM users";
+    GET "/users/{user}" => users::show, "Get a user";
+    PUT "/users/{user}" => users::set, "Create a SCRAM user, or set its password";
+    DELETE "/users/{user}" => users::delete, "Delete a user with its ACLs";
+    GET "/users/{user}/permissions" => permissions::of_user, "List a user's permissions";
+    GET "/permissions" => permissions::list, "List permissions";
+    GET "/vhosts/{vhost}/permissions" => permissions::list, "List a vhost's permissions";
+    GET "/permissions/{vhost}/{user}" => permissions::show, "Get a user's permissions";
+    PUT "/permissions/{vhost}/{user}" => permissions::set, "Replace a user's ACLs in a vhost";
+    DELETE "/permissions/{vhost}/{user}" => permissions::delete, "Delete a user's ACLs in a vhost";
     GET "/aliveness-test/{vhost}" => health::alarms, "Check all disks";
     GET "/healthchecks/node" => health::local_alarms, "Check this node's disks";
     GET "/health/checks/alarms" => health::alarms, "Check all disks";
@@ -102,6 +111,19 @@ pub(super) static ROUTES: &[Route<Action>] = routes! {
     GET "/channels/{name}" => clients::channel, "Get a channel";
     GET "/consumers" => clients::consumers, "List consumers";
     GET "/consumers/{vhost}" => clients::consumers, "List a vhost's consumers";
+    GET "/topic-permissions" => lists::nothing, "Get an empty list";
+    GET "/users/{user}/topic-permissions" => lists::nothing, "Get an empty list";
+    GET "/vhosts/{vhost}/topic-permissions" => lists::nothing, "Get an empty list";
+    GET "/vhost-limits" => lists::nothing, "Get an empty list";
+    GET "/vhost-limits/{vhost}" => lists::nothing, "Get an empty list";
+    GET "/user-limits" => lists::nothing, "Get an empty list";
+    GET "/user-limits/{user}" => lists::nothing, "Get an empty list";
+    GET "/operator-policies" => lists::nothing, "Get an empty list";
+    GET "/operator-policies/{vhost}" => lists::nothing, "Get an empty list";
+    GET "/global-parameters" => lists::nothing, "Get an empty list";
+    GET "/parameters" => lists::nothing, "Get an empty list";
+    GET "/parameters/{component}" => lists::nothing, "Get an empty list";
+    GET "/parameters/{component}/{vhost}" => lists::nothing, "Get an empty list";
 };
 
 pub(super) fn description() -> String {
@@ -119,6 +141,8 @@ pub(super) fn audit(route: &Route<Action>, arguments: &[String]) {
         Some("queues") => ("Queue", 1),
         Some("exchanges" | "bindings") => ("Exchange", 1),
         Some("policies") => ("Policy", 1),
+        Some("users") => ("User", 0),
+        Some("permissions") => ("User", 1),
         Some("connections") => ("Connection", 0),
         _ => ("VirtualHost", 0),
     };

@@ -12,17 +12,23 @@ use crate::bridge::exchange;
 use crate::peer::Peer;
 use crate::world::{Plan, World, run, seconds};
 
-const TOPIC: i8 = 2;
-const GROUP: i8 = 3;
-const ALL: i8 = 2;
-const READ: i8 = 3;
+pub(crate) const TOPIC: i8 = 2;
+pub(crate) const GROUP: i8 = 3;
+pub(crate) const ALL: i8 = 2;
+pub(crate) const READ: i8 = 3;
 const WRITE: i8 = 4;
 
-async fn allow(world: &World, user: &str, operation: i8, resource_type: i8, prefix: &'static str) {
+pub(crate) async fn allow(
+    world: &World,
+    user: &str,
+    operation: i8,
+    resource_type: i8,
+    prefix: &'static str,
+) {
     let creation = AclCreation {
         resource_type,
         resource_name: prefix.into(),
-        resource_pattern_type: 4,
+        resource_pattern_type: if prefix == "kafka-cluster" { 3 } else { 4 },
         principal: if user.contains(':') {
             Str::copy_from(user)
         } else {
@@ -119,7 +125,7 @@ fn a_new_secret_must_be_that_of_the_same_user() {
     });
 }
 
-async fn revoke(world: &World, prefix: &'static str) {
+pub(crate) async fn revoke(world: &World, prefix: &'static str) {
     const ANY: i8 = 1;
     let filter = DeleteAclsFilter {
         resource_type_filter: TOPIC,

@@ -32,22 +32,22 @@ pub(crate) async fn publish_delayed(peer: &mut Peer, ms: i32, body: &str) {
     peer.publish_with(("later", ""), properties, body).await;
 }
 
-fn quorum() -> (&'static str, Value) {
+pub(crate) fn quorum() -> (&'static str, Value) {
     ("x-queue-type", Value::text("quorum"))
 }
 
-fn holds_one() -> [(&'static str, Value); 2] {
+pub(crate) fn holds_one() -> [(&'static str, Value); 2] {
     [("x-max-length", Value::I8(1)), ("x-overflow", Value::text("reject-publish"))]
 }
 
-async fn reject_one(world: &World, peer: &mut Peer, queue: &str, body: &str) {
+pub(crate) async fn reject_one(world: &World, peer: &mut Peer, queue: &str, body: &str) {
     peer.publish(queue, &[body]).await;
     let received = peer.get(queue, false).await.expect("a message");
     peer.reject(&received, false).await;
     world.env.sleep(seconds(1)).await;
 }
 
-fn dropped(world: &World) -> Vec<String> {
+pub(crate) fn dropped(world: &World) -> Vec<String> {
     let page = world.metrics();
     let samples =
         page.lines().filter_map(|it| it.strip_prefix("ottla_amqp_dropped_total{reason=\""));
@@ -127,15 +127,18 @@ fn every_drop_is_counted_with_its_reason() {
         reject_one(world, &mut peer, "plain", "rejected").await;
         peer.publish("plain", &["maxlen", "purged"]).await;
         peer.call(Method::QueuePurge { queue: "plain", no_wait: false }).await.unwrap();
-        peer.declare("q", false, [to_fanout(), length].into()).await.unwrap();
+        // Only an exclusive queue cannot park its dead letters.
+        let once = ("x-dead-letter-strategy", Value::text("at-most-once"));
+        peer.declare("q", true, [to_fanout(), length, once].into()).await.unwrap();
         reject_one(world, &mut peer, "q", "unroutable").await;
         peer.declare("small", false, holds_one().into()).await.unwrap();
         peer.publish("small", &["deleted"]).await;
         assert_eq!(peer.counts("small").await, Ok((1, 0)));
-        for queue in ["small", "q"] {
-            peer.bind(queue, "amq.fanout", "").await.unwrap();
-        }
-        peer.publish("q", &["in a cycle, and too many", "kept"]).await;
+        peer.bind("q", "amq.fanout", "").await.unwrap();
+        peer.publish("q", &["in a cycle", "too many"]).await;
+        world.env.sleep(seconds(1)).await;
+        peer.bind("small", "amq.fanout", "").await.unwrap();
+        peer.publish("q", &["kept"]).await;
         world.env.sleep(seconds(1)).await;
         peer.call(Method::QueueDelete {
             queue: "small",

@@ -77,8 +77,13 @@ impl Peer {
         panic!("nothing listens at {address}");
     }
 
-    pub(crate) async fn open(
+    pub(crate) async fn open(self, user: &str, password: &str, vhost: &str) -> Result<Self, u16> {
+        self.open_as("test", user, password, vhost).await
+    }
+
+    pub(crate) async fn open_as(
         mut self,
+        product: &str,
         user: &str,
         password: &str,
         virtual_host: &str,
@@ -86,7 +91,10 @@ impl Peer {
         self.write(PROTOCOL_HEADER).await;
         self.receive().await?;
         let capabilities = Table::from([("consumer_cancel_notify", Value::Bool(true))]);
-        let properties = Table::from([("capabilities", Value::Table(capabilities))]);
+        let properties = Table::from([
+            ("capabilities", Value::Table(capabilities)),
+            ("product", Value::text(product)),
+        ]);
         let response = format!("\0{user}\0{password}").into_bytes();
         self.call(Method::ConnectionStartOk {
             properties,
@@ -264,6 +272,7 @@ impl Peer {
         routing_key: &str,
     ) -> Result<(), u16> {
         let arguments = Table::default();
+        let routing_key = routing_key.into();
         self.call(Method::QueueBind { queue, exchange, routing_key, no_wait: false, arguments })
             .await
             .map(drop)
@@ -275,6 +284,7 @@ impl Peer {
         properties: Properties<'_>,
         body: &str,
     ) {
+        let routing_key = routing_key.into();
         let mut out = Vec::new();
         put_method(
             &mut out,

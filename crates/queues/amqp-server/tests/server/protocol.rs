@@ -1,6 +1,6 @@
 //! Errors, limits, damaged input and imported definitions.
 
-use amqp_codec::{Method, Properties, Table, Value, id, put_content, put_method};
+use amqp_codec::{Method, Properties, RoutingKey, Table, Value, id, put_content, put_method};
 
 use crate::peer::GONE;
 use crate::world::{Plan, on_one_node, run, seconds};
@@ -22,7 +22,8 @@ fn errors_have_rabbitmqs_codes() {
         other.bind("own", "amq.direct", "bound").await.unwrap();
         for (routing_key, error) in [("bound", Some(405)), ("unbound", None)] {
             let (queue, exchange, arguments) = ("own", "amq.direct", Table::default());
-            let unbind = Method::QueueUnbind { queue, exchange, routing_key, arguments };
+            let unbind =
+                Method::QueueUnbind { queue, exchange, routing_key: routing_key.into(), arguments };
             assert_eq!(peer.call(unbind).await.err(), error);
         }
         assert_eq!(
@@ -91,7 +92,7 @@ fn damaged_frames_end_only_their_own_connection() {
     put_method(
         &mut valid,
         1,
-        &Method::BasicPublish { exchange: "", routing_key: "q", mandatory, immediate },
+        &Method::BasicPublish { exchange: "", routing_key: "q".into(), mandatory, immediate },
     );
     put_content(&mut valid, 1, &Properties::default().to_bytes(), b"a body", 12);
     put_method(
@@ -136,5 +137,37 @@ fn definitions_and_their_policies_are_imported() {
         }
         assert_eq!([peer.drain("short").await, peer.drain("short too").await], [["a.2"], ["b"]]);
         assert_eq!(world.connect(1).await.counts("short").await, Err(404));
+    });
+}
+
+#[test]
+fn a_routing_key_may_have_any_bytes() {
+    on_one_node(async |world| {
+        let mut peer = world.connect(1).await;
+        peer.queue("q").await;
+        let exchange = "amq.direct";
+        let bound = RoutingKey(b"a.\xff");
+        let (no_wait, arguments) = Default::default();
+        let bind =
+            Method::QueueBind { queue: "q", exchange, routing_key: bound, no_wait, arguments };
+        peer.call(bind).await.unwrap();
+        peer.consume("q", 0).await.unwrap();
+        for (routing_key, reply) in
+            [(bound, id::BASIC_DELIVER), (RoutingKey(b"a.\xfe"), id::BASIC_RETURN)]
+        {
+            let mut out = Vec::new();
+            let publish =
+                Method::BasicPublish { exchange, routing_key, mandatory: true, immediate: false };
+            put_method(&mut out, 1, &publish);
+            put_content(&mut out, 1, &Properties::default().to_bytes(), b"body", 4_096);
+            peer.write(&out).await;
+            let received = peer.next().await;
+            let (Method::BasicDeliver { routing_key: key, .. }
+            | Method::BasicReturn { routing_key: key, .. }) = received.method()
+            else {
+                panic!("{received:?} has no routing key");
+            };
+            assert_eq!((received.id, key), (reply, routing_key));
+        }
     });
 }

@@ -436,3 +436,23 @@ fn only_amqp_deletes_a_queue_with_consumers() {
         );
     });
 }
+
+#[test]
+fn the_purge_of_a_short_queue_goes_to_the_trash() {
+    on_one_node(async |world| {
+        let mut peer = world.connect(1).await;
+        let admin = Admin::new(&world.kafka);
+        peer.queue("q").await;
+        for bodies in [["a", "b"], ["c", "d"]] {
+            peer.publish("q", &bodies).await;
+            let purged = peer.call(Method::QueuePurge { queue: "q", no_wait: false }).await;
+            assert_eq!(purged.unwrap().method(), Method::QueuePurgeOk { messages: 2 });
+            assert_eq!(peer.counts("q").await, Ok((0, 0)));
+            world.env.sleep(seconds(60)).await;
+        }
+        let removed = admin.list_removed_records(Some("amqp.q")).await.unwrap();
+        admin.restore_records(&removed[0].partitions).await.unwrap();
+        world.env.sleep(seconds(1)).await;
+        assert_eq!(peer.drain("q").await, ["a", "b", "c", "d"]);
+    });
+}

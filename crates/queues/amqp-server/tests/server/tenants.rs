@@ -19,7 +19,7 @@ async fn set(world: &World, tenant: &str, settings: &[(&str, &'static str)]) {
 }
 
 /// Runs with a connection of the administrators of `acme` and `globex`.
-fn with_tenants(test: impl AsyncFnOnce(&World, [Peer; 2])) {
+pub(crate) fn with_tenants(test: impl AsyncFnOnce(&World, [Peer; 2])) {
     run(Plan { has_users: true, ..Plan::default() }, async |world| {
         world.log_in(1, "ann", "annann", "/").await.expect("a running server");
         for tenant in ["acme", "globex"] {

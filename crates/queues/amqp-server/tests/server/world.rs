@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_server::{Access, Config, Definitions, OwnerCheck, Permission, RouteSelection, Server};
-use client_core::{ClientConfig, Cluster, UserLogins};
+use client_core::{ClientConfig, Cluster, Security, UserLogins};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
@@ -104,6 +104,18 @@ impl World {
     pub(crate) fn suspended(&self) -> Vec<String> {
         let routes = self.server().routes(RouteSelection::Suspended);
         routes.into_iter().filter_map(|it| it.suspended).collect()
+    }
+
+    /// A Kafka client with the permissions of a user.
+    pub(crate) fn kafka_client_of(&self, user: &str) -> Cluster {
+        let login = format!(
+            "org.apache.kafka.common.security.plain.PlainLoginModule required \
+             username=\"{user}\" password=\"{user}{user}\";"
+        );
+        let tls = tls::Settings::default();
+        let security = Security::new("SASL_PLAINTEXT", tls, "PLAIN", "login", Some(&login));
+        let config = ClientConfig::new("n1:9094", "test").expect("an address");
+        Cluster::new(&self.env, ClientConfig { security: security.expect("a login"), ..config })
     }
 
     pub(crate) fn address(&self, id: usize) -> SocketAddr {
