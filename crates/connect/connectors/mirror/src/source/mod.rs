@@ -27,7 +27,6 @@ pub(crate) const DESCRIPTION: Description = Description {
         ("target.cluster.alias", "B"),
         ("target.cluster.bootstrap.servers", "localhost:9092"),
         ("topics", "orders.*"),
-        ("source.consumer.isolation.level", "read_committed"),
         ("replication.factor", "-1"),
         ("offset-syncs.topic.replication.factor", "-1"),
         ("key.converter", BYTES_CONVERTER),
@@ -46,7 +45,12 @@ pub(crate) struct MirrorSource {
 }
 
 fn consumer_config(settings: &Settings) -> Result<ConsumerConfig, SettingError> {
-    let mut config = ConsumerConfig { offset_reset: OffsetReset::Earliest, ..Default::default() };
+    let mut config = ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        // An aborted record would arrive as a committed one.
+        isolation: Isolation::ReadCommitted,
+        ..Default::default()
+    };
     Side::Source.configure(settings, "consumer", |name, value| config.set(name, value))?;
     Ok(ConsumerConfig {
         group_id: None,
@@ -99,5 +103,20 @@ impl Source for MirrorSource {
         offsets: SourceOffsets,
     ) -> Result<Box<dyn SourceTask>, Error> {
         Ok(Box::new(task::Task::start(&self.env, &settings, &offsets).await?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn aborted_records_are_replicated_only_on_request() {
+        let isolation = |pairs: &[(&str, &str)]| {
+            consumer_config(&pairs.iter().copied().collect()).unwrap().isolation
+        };
+        assert_eq!(isolation(&[]), Isolation::ReadCommitted);
+        let explicit = [("source.consumer.isolation.level", "read_uncommitted")];
+        assert_eq!(isolation(&explicit), Isolation::ReadUncommitted);
     }
 }
