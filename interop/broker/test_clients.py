@@ -17,10 +17,16 @@ each_scenario = pytest.mark.parametrize(
 )
 
 
+def with_own_defaults(lines: list[str]) -> list[str]:
+    """Returns Apache Kafka's lines with the defaults that differ on purpose (COMPAT.md)."""
+    isolation = "config GROUP: share.isolation.level="
+    return [it.replace("read_uncommitted", "read_committed") if it.startswith(isolation) else it for it in lines]
+
+
 @each_scenario
 def test_recorded(name: str, directory: Path) -> None:
     expected = (scenarios.EXPECTED / f"{name}.txt").read_text().splitlines()
-    assert_same({name: expected}, {name: scenarios.run(name, nodes.Ottla, directory)})
+    assert_same({name: with_own_defaults(expected)}, {name: scenarios.run(name, nodes.Ottla, directory)})
 
 
 @each_scenario
@@ -31,4 +37,4 @@ def test_live(name: str, directory: Path, pytestconfig: pytest.Config) -> None:
     assert expected and not expected[-1].startswith("exit: "), "the scenario fails on Apache Kafka"
     if pytestconfig.getoption("record"):
         (scenarios.EXPECTED / f"{name}.txt").write_text("".join(f"{line}\n" for line in expected))
-    assert_same({name: expected}, {name: scenarios.run(name, nodes.Ottla, directory / "ottla")})
+    assert_same({name: with_own_defaults(expected)}, {name: scenarios.run(name, nodes.Ottla, directory / "ottla")})

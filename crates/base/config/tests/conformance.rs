@@ -61,7 +61,9 @@ fn servers_start_with_what_kafka_starts_with() {
 /// `IncrementalAlterConfigs`, `AlterConfigs` and `DescribeConfigs` of one broker, in turn.
 #[test]
 fn dynamic_settings_are_checked_and_described_as_by_kafka() {
-    let transcript = include_str!("kafka/dynamic_settings.txt");
+    // Ottla's default differs on purpose (COMPAT.md).
+    let transcript = &include_str!("kafka/dynamic_settings.txt")
+        .replace("share.isolation.level=read_uncommitted", "share.isolation.level=read_committed");
     let mut statics = StaticConfig::new();
     for line in lines(transcript) {
         if let Some((name, value)) =

@@ -12,6 +12,7 @@ mod framing;
 #[allow(clippy::large_enum_variant, reason = "requests and responses are moved once")]
 mod generated;
 pub mod offset_spec;
+pub mod parked;
 mod primitives;
 pub mod queue;
 mod record_frame;

@@ -16,6 +16,8 @@ fn answers_and_records_are_those_of_apache_kafka() {
     for (name, steps) in sequences() {
         let golden = format!("{}/tests/golden/{name}.txt", env!("CARGO_MANIFEST_DIR"));
         let expected = std::fs::read_to_string(&golden).unwrap();
+        // Ottla's default of `share.isolation.level` differs on purpose (COMPAT.md).
+        let expected = expected.replace("Some(\"read_uncommitted\")", "Some(\"read_committed\")");
         let actual = answers(steps);
         if actual != expected {
             let here = format!("{}/{name}.txt", env!("CARGO_TARGET_TMPDIR"));

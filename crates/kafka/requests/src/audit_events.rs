@@ -215,6 +215,27 @@ impl AuditLog {
         );
     }
 
+    /// Records a redrive or a purge of parked records. `unpark` has the stored names.
+    pub fn unparking(
+        &self,
+        context: &RequestContext,
+        unpark: &wire::parked::Unpark,
+        result: Result<i64, wire::ErrorCode>,
+    ) {
+        let name = match unpark.action {
+            wire::parked::Action::Redrive => "RedriveParkedRecords",
+            wire::parked::Action::Purge => "PurgeParkedRecords",
+        };
+        let mut details = serde_json::Map::new();
+        details.insert("topic".to_owned(), cut(&unpark.topic).into());
+        details.insert("partition".to_owned(), unpark.partition.into());
+        details.extend(result.ok().map(|count| ("records".to_owned(), count.into())));
+        let resource = format!("Group:{}", cut(&unpark.group));
+        let code = result.err().unwrap_or(wire::ErrorCode::None).code();
+        let outcome = actions::outcome(Some(code));
+        self.kafka_action(context, Action { name, resource, details, outcome });
+    }
+
     /// Returns what records the actions of a service's users.
     pub fn trail(&self, service: &'static str) -> Trail {
         let log = self.clone();

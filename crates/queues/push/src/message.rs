@@ -25,6 +25,7 @@ const BINARY: &str = "-bin";
 pub(crate) struct Message {
     pub(crate) record: RecordId,
     pub(crate) is_retry: bool,
+    pub(crate) is_last_attempt: bool,
     /// How many records the target had accepted when it was last unavailable for this one.
     pub(crate) deferred_at: Option<u64>,
     /// The same in every attempt, and unique even if the topic is created again.
@@ -55,7 +56,17 @@ impl Message {
             }
         };
         let is_retry = attempt(record) > 1;
-        Some(Message { record: record.id(), is_retry, deferred_at: None, id, headers, body })
+        let limit = subscription.delivery_limit;
+        let is_last_attempt = limit > 1 && i32::from(attempt(record)) >= limit;
+        Some(Message {
+            record: record.id(),
+            is_retry,
+            is_last_attempt,
+            deferred_at: None,
+            id,
+            headers,
+            body,
+        })
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -176,6 +187,7 @@ mod tests {
             secrets: Secrets::parse("whsec_abcd").unwrap(),
             timeout: Duration::ZERO,
             in_flight_max: 1,
+            delivery_limit: 5,
         };
         let header = |(key, value): &(&[u8], &[u8])| Header {
             key: Bytes::copy_from_slice(key),

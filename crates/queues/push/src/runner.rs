@@ -27,6 +27,7 @@ const HELD_BYTES_MAX: usize = 16 << 20;
 /// How many further records are tried on an unavailable target, in case the first ones are the cause.
 const PROBES_MAX: usize = 32;
 const BLAMED_MAX: usize = 100_000;
+const UNANSWERED_MAX: usize = 100_000;
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 /// How long open requests may take when the subscription stops, unless it moves to another broker.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -59,6 +60,11 @@ struct Session<'a> {
     accepted: u64,
     /// The records for which alone the target has been unavailable.
     blamed: BTreeSet<RecordId>,
+    /// The records for which a request got no response. The cause may be another record, which made
+    /// the target hang or crash. So their last attempt is sent alone.
+    unanswered: BTreeSet<RecordId>,
+    /// The open request is such a last attempt.
+    is_alone: bool,
     requests: FuturesUnordered<BoxFuture<'a, Sent>>,
     /// Of `waiting`, `deferred` and `requests`.
     held_bytes: usize,
@@ -104,6 +110,8 @@ impl Runner {
             deferred: VecDeque::new(),
             accepted: 0,
             blamed: BTreeSet::new(),
+            unanswered: BTreeSet::new(),
+            is_alone: false,
             requests: FuturesUnordered::new(),
             held_bytes: 0,
             idle: Vec::new(),
@@ -209,8 +217,14 @@ impl Session<'_> {
 
     fn send(&mut self) {
         while self.requests.len() < self.window.size()
+            && !self.is_alone
             && let Some(message) = self.next()
         {
+            let goes_alone = message.is_last_attempt && self.unanswered.contains(&message.record);
+            if goes_alone && !self.requests.is_empty() {
+                return self.waiting.push_front(message);
+            }
+            self.is_alone = goes_alone;
             let client = self.idle.pop().unwrap_or_else(|| self.runner.client());
             self.requests.push(Box::pin(self.runner.post(client, message)));
             self.runner.status.lock().in_flight += 1;
@@ -245,6 +259,8 @@ impl Session<'_> {
             let result = (&outcome, self.window.is_healthy());
             status.count(group, result, env.now() - began, env.clock().wall_ms());
         }
+        self.is_alone = false;
+        self.note_response(&message, &outcome);
         let kind = match outcome {
             Outcome::NoConnection(_) => return self.waiting.push_front(message),
             Outcome::Unavailable { .. } => {
@@ -260,6 +276,20 @@ impl Session<'_> {
         self.idle.push(client);
         self.held_bytes -= message.bytes();
         self.acknowledge(message.record, kind);
+    }
+
+    fn note_response(&mut self, message: &Message, outcome: &Outcome) {
+        match outcome {
+            Outcome::NoResponse(_) if !message.is_last_attempt => {
+                if self.unanswered.len() >= UNANSWERED_MAX {
+                    self.unanswered.clear();
+                }
+                self.unanswered.insert(message.record);
+            }
+            Outcome::NoConnection(_) | Outcome::Unavailable { .. } => {}
+            Outcome::Rejected(_) if !message.is_last_attempt => {}
+            _ => _ = self.unanswered.remove(&message.record),
+        }
     }
 
     fn acknowledge(&self, id: RecordId, kind: AcknowledgeType) {

@@ -53,7 +53,7 @@ impl jobs::Runner for Subscriptions {
     }
 
     fn plan(job: &Definition<'_>, config: &ServerConfig, _: &dyn Host) -> Result<Self::Plan, Halt> {
-        Subscription::read(job, &config.products.push_allowed_urls)
+        Subscription::read(job, config)
     }
 
     fn env(&self) -> &Env {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use config::{PushUrl, Value, table};
+use config::{PushUrl, ServerConfig, Value, table};
 use jobs::{Definition, Halt};
 use metadata::ConfigMap;
 use web::header::HeaderValue;
@@ -30,6 +30,15 @@ pub struct Subscription {
     pub(crate) authorization: Option<HeaderValue>,
     pub(crate) timeout: Duration,
     pub(crate) in_flight_max: usize,
+    /// The attempts that a record gets; 0 without a limit.
+    pub(crate) delivery_limit: i32,
+}
+
+fn delivery_limit(settings: &ConfigMap, config: &ServerConfig) -> i32 {
+    let own = |name: &str| settings.get(name)?.trim().parse::<i32>().ok().filter(|it| *it >= 0);
+    own("queue.delivery.limit")
+        .or_else(|| own("share.delivery.count.limit"))
+        .unwrap_or(config.share.delivery_count_limit)
 }
 
 fn authorization(settings: &ConfigMap, url: &PushUrl) -> Result<Option<HeaderValue>, Halt> {
@@ -46,7 +55,7 @@ fn authorization(settings: &ConfigMap, url: &PushUrl) -> Result<Option<HeaderVal
 }
 
 impl Subscription {
-    pub(crate) fn read(job: &Definition<'_>, allowed_urls: &[String]) -> Result<Self, Halt> {
+    pub(crate) fn read(job: &Definition<'_>, config: &ServerConfig) -> Result<Self, Halt> {
         let Definition { image, name: group, settings, .. } = *job;
         let blocked = |reason: String| Halt::Blocked(reason);
         let value = |name: &str| {
@@ -67,7 +76,7 @@ impl Subscription {
             return Err(Halt::Paused);
         }
         let url = PushUrl::parse(&text(URL)?).map_err(|_| invalid(URL))?;
-        if !url.is_allowed(allowed_urls) {
+        if !url.is_allowed(&config.products.push_allowed_urls) {
             return Err(blocked(format!("{url} is not in push.allowed.urls")));
         }
         let topic = job.topic()?;
@@ -82,6 +91,7 @@ impl Subscription {
             secrets: Secrets::parse(&text("push.secret")?).ok_or_else(|| invalid("push.secret"))?,
             timeout: Duration::from_millis(number("push.timeout.ms")?.into()),
             in_flight_max: number("push.max.in.flight")? as usize,
+            delivery_limit: delivery_limit(settings, config),
         })
     }
 }

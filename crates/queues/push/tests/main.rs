@@ -3,6 +3,7 @@
 mod admin;
 mod delivery;
 mod job_list;
+mod parking;
 mod queue_owners;
 mod support;
 mod targets;

@@ -67,7 +67,7 @@ pub async fn warnings_about_owner(admin: &Admin, user: &str) -> Vec<String> {
     }
 }
 
-async fn may_read(cluster: &Cluster, topic: &str) -> Result<bool, Error> {
+pub(crate) async fn may_read(cluster: &Cluster, topic: &str) -> Result<bool, Error> {
     let allowed = cluster.topic_operations_unlogged(&[topic].into()).await?;
     Ok(allowed.values().any(|it| it & READ != 0))
 }

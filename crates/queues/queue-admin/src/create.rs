@@ -128,6 +128,9 @@ async fn build(admin: &Admin, new: &NewQueue, created: &mut Vec<Str>) -> Result<
         created.push(create_topic(admin, new, &name, Some(1), &configs).await?);
         set(queue::DEAD_LETTER_TOPIC, &name);
         set(queue::DEAD_LETTER_COPY, "true");
+    } else {
+        // Without this setting, records that fail would be parked.
+        set(queue::DEAD_LETTER_TOPIC, "");
     }
     set(queue::TOPICS, topic);
     set("queue.backoff.ms", "1000");

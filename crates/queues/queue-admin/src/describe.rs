@@ -1,16 +1,18 @@
 //! Finds the queues of a cluster, with their depth and dead letters.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use client_core::{Admin, BoxFuture, ErrorCode, Partitions, queue};
 use futures_util::future::join_all;
 use serde::Serialize;
+use system_topics::jobs::amqp_dead_letter_topic;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::push::{PUSH_CLIENT_ID, Push, push_statuses};
 use crate::settings::{self, GROUP_RESOURCE, Settings, is_amqp};
-use crate::{Error, reader, warnings};
+use crate::{Error, parked, reader, warnings};
 
 /// Queues that are described at the same time.
 const CONCURRENCY: usize = 16;
@@ -30,8 +32,11 @@ pub struct Queue {
     pub delayed: Option<i64>,
     pub oldest_age_ms: Option<i64>,
     pub dead_letter_topic: Option<String>,
-    /// The records in that topic.
+    /// The records in that topic, or without one the parked records.
     pub dead_letters: Option<i64>,
+    /// The offsets of the parked records.
+    #[serde(skip)]
+    pub parked: Partitions<Vec<Range<i64>>>,
     pub is_amqp: bool,
     pub push: Option<Push>,
     pub partitions: Vec<PartitionDepth>,
@@ -65,6 +70,11 @@ impl Queue {
     /// A change must not rely on an incomplete description.
     pub(crate) fn check_complete(&self) -> Result<(), Error> {
         self.errors.first().map_or(Ok(()), |error| Err(Error::Rejected(error.clone())))
+    }
+
+    /// Whether its dead letters are parked in its own topics.
+    pub(crate) fn parks(&self) -> bool {
+        self.dead_letter_topic.is_none() && self.dead_letters.is_some()
     }
 
     pub(crate) fn dead_letters_name(&self) -> Result<Str, Error> {
@@ -107,8 +117,8 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<Queue>, Error>> {
 /// By queue; `None` if they cannot be counted.
 type DeadLetterCounts = Vec<(String, Option<i64>)>;
 
-/// Counts the dead letters of all queues, given all share groups. Unlike [`list`], it sends no
-/// requests for single queues, and does not wait for offline partitions.
+/// Counts the records in the dead letter topics of all queues, given all share groups. Unlike
+/// [`list`], it sends no requests for single queues, and does not wait for offline partitions.
 ///
 /// # Errors
 /// No broker can be reached.
@@ -118,9 +128,13 @@ pub fn count_dead_letters(
 ) -> BoxFuture<'_, Result<DeadLetterCounts, Error>> {
     Box::pin(async move {
         let all = visible_settings(admin, share_groups).await?;
+        let topic_of = |group: &Str, settings: &Settings| match settings.dead_letter_topic() {
+            Some(topic) => Some(Str::copy_from(topic)),
+            None => amqp_dead_letter_topic(group).map(Str::from),
+        };
         let mut topics = BTreeSet::new();
-        topics.extend(all.iter().filter_map(|it| it.1.as_ref().ok()?.dead_letter_topic()));
-        let topics: Vec<Str> = topics.into_iter().map(Str::copy_from).collect();
+        topics.extend(all.iter().filter_map(|(group, own)| topic_of(group, own.as_ref().ok()?)));
+        let topics = Vec::from_iter(topics);
         let snapshot = admin.cluster().snapshot(Some(&topics[..])).await?;
         let mut led = snapshot.partitions(&|_| true);
         led.retain(|at| snapshot.leader(&at.0, at.1).is_some());
@@ -132,16 +146,17 @@ pub fn count_dead_letters(
             }
         }
         let counts = backup::count_offsets(admin.cluster(), &spans).await;
-        let count = |settings: &Settings| -> Option<i64> {
-            let Some(name) = settings.dead_letter_topic().map(Str::copy_from) else {
-                return Some(0);
-            };
+        let count = |group: &Str, settings: Option<&Settings>| -> Option<i64> {
+            let Some(name) = topic_of(group, settings?) else { return Some(0) };
             let Some(topic) = snapshot.topics.get(&name) else {
                 return (!snapshot.errors.contains_key(&name)).then_some(0);
             };
             (0..topic.count()).map(|index| counts.get(&(name.clone(), index)).copied()).sum()
         };
-        Ok(all.iter().map(|it| (it.0.to_string(), it.1.as_ref().ok().and_then(count))).collect())
+        Ok(all
+            .iter()
+            .map(|(group, own)| (group.to_string(), count(group, own.as_ref().ok())))
+            .collect())
     })
 }
 
@@ -170,6 +185,8 @@ pub fn describe<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Que
         add_push_statuses(admin, std::slice::from_mut(&mut queue)).await?;
         queue.warnings = warnings::of_settings(&queue.settings);
         queue.warnings.append(&mut warnings::of_topics(admin, &queue).await);
+        let about_parked = parked::warning(admin, &queue).await;
+        queue.warnings.extend(about_parked);
         Ok(queue)
     })
 }
@@ -232,6 +249,9 @@ async fn measure(
                 described.members.iter().filter(|it| it.client_id != *PUSH_CLIENT_ID).count()
             });
             let offsets = queue.note("offsets", admin.share_group_offsets(&group).await);
+            if offsets.is_some() && !queue.is_amqp && settings.dead_letter_topic().is_none() {
+                add_parked(admin, &mut queue, &settings).await;
+            }
             topics.extend(offsets.into_iter().flatten().map(|((topic, _), _)| topic));
         }
     }
@@ -243,9 +263,20 @@ async fn measure(
             queue.dead_letters = Some(reader::count(admin, &spans).await);
         }
         queue.dead_letter_topic = Some(topic.to_owned());
+    } else {
+        let added = add_amqp_dead_letters(admin, &mut queue).await;
+        queue.note("dead letters", added);
     }
     (queue.push, queue.settings) = (Push::of(&settings), settings);
     Some(queue)
+}
+
+async fn add_parked(admin: &Admin, queue: &mut Queue, settings: &Settings) {
+    let found = admin.parked_records(&queue.group()).await;
+    let Some(found) = queue.note("dead letters", found) else { return };
+    queue.parked = found.into_iter().map(|(at, parked)| (at, parked.ranges)).collect();
+    let wants_none = settings.0.contains_key(queue::DEAD_LETTER_TOPIC);
+    queue.dead_letters = Some(parked::count(&queue.parked)).filter(|it| *it > 0 || !wants_none);
 }
 
 async fn add_depth(admin: &Admin, queue: &mut Queue) {
@@ -269,6 +300,21 @@ async fn add_depth(admin: &Admin, queue: &mut Queue) {
     queue.in_flight = partitions().map(|it| it.in_flight).sum();
     queue.delayed = partitions().map(|it| it.delayed).sum();
     queue.oldest_age_ms = partitions().filter_map(|it| it.oldest_age_ms).max();
+}
+
+/// Adds the messages that the AMQP server has parked. Their topic exists from the first one on, and a
+/// client that may not read it sees none.
+async fn add_amqp_dead_letters(admin: &Admin, queue: &mut Queue) -> Result<(), client_core::Error> {
+    let Some(topic) = amqp_dead_letter_topic(&queue.name) else { return Ok(()) };
+    if !crate::amqp::may_read(admin.cluster(), &topic).await? {
+        return Ok(());
+    }
+    let spans = reader::spans(admin, &[Str::copy_from(&topic)]).await?;
+    if !spans.is_empty() {
+        queue.dead_letters = Some(reader::count(admin, &spans).await);
+        queue.dead_letter_topic = Some(topic);
+    }
+    Ok(())
 }
 
 async fn add_push_statuses(admin: &Admin, queues: &mut [Queue]) -> Result<(), Error> {

@@ -8,6 +8,7 @@ mod create;
 mod delete;
 mod describe;
 mod error;
+mod parked;
 mod peek;
 mod purge;
 mod push;

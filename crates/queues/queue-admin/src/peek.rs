@@ -8,7 +8,7 @@ use wire::Str;
 
 use crate::reader::{self, Reader};
 use crate::settings::GROUP_RESOURCE;
-use crate::{Error, Queue};
+use crate::{Error, Queue, parked};
 
 /// A dead letter topic that queues share is searched this far in each partition.
 const SCANNED_MAX: usize = 100_000;
@@ -35,8 +35,8 @@ pub fn peek<'a>(
     Box::pin(async move {
         queue.check_complete()?;
         let isolation = match queue.settings.get("share.isolation.level") {
-            Some("read_committed") => Isolation::ReadCommitted,
-            _ => Isolation::ReadUncommitted,
+            Some("read_uncommitted") => Isolation::ReadUncommitted,
+            _ => Isolation::ReadCommitted,
         };
         let (spans, mut all) = (reader::spans(admin, &queue.topic_names()).await?, Vec::new());
         for partition in queue.partitions.iter().filter(|partition| partition.depth > 0) {
@@ -74,7 +74,7 @@ pub fn peek<'a>(
 /// Returns at most `max` dead letters, the oldest first.
 ///
 /// # Errors
-/// The queue has no dead letter topic, or it cannot be read.
+/// The queue keeps no dead letters, or they cannot be read.
 pub fn peek_dead_letters<'a>(
     admin: &'a Admin,
     queue: &'a Queue,
@@ -82,6 +82,9 @@ pub fn peek_dead_letters<'a>(
 ) -> BoxFuture<'a, Result<Vec<Peeked>, Error>> {
     Box::pin(async move {
         queue.check_complete()?;
+        if queue.parks() {
+            return parked::peek(admin, queue, max).await;
+        }
         let mut all = Vec::new();
         for (at, span) in reader::spans(admin, &[queue.dead_letters_name()?]).await? {
             let mut reader = Reader::new(admin, &at, span, Isolation::ReadUncommitted);
@@ -120,7 +123,7 @@ pub(crate) fn header_text<'a>(record: &'a ConsumedRecord, name: &str) -> Option<
     str::from_utf8(header.value.as_deref()?).ok()
 }
 
-fn keep_oldest(all: &mut Vec<Peeked>, max: usize) {
+pub(crate) fn keep_oldest(all: &mut Vec<Peeked>, max: usize) {
     all.shared_sort_by_key(|peeked| peeked.record.timestamp);
     all.truncate(max);
 }

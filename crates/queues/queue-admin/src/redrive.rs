@@ -5,6 +5,8 @@
 //!
 //! A log deletes only from its start. To take out single dead letters, those before them are
 //! appended to their partition again. So no reader needs a list of what was redriven.
+//!
+//! Parked records need no copy: their leader delivers them again where they are.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,11 +18,12 @@ use client_core::{
     ProducerRecord,
 };
 use wire::Str;
+use wire::parked::Action;
 
 use crate::delete::other_user;
 use crate::peek::header_text;
 use crate::reader::{self, Reader};
-use crate::{Error, Queue};
+use crate::{Error, Queue, parked};
 
 /// Topics limit the size of records; the producer only must not be stricter.
 const RECORD_BYTES_MAX: usize = 16 << 20;
@@ -36,6 +39,8 @@ pub struct Redrive {
     spans: Partitions<Range<i64>>,
     /// The partitions and offsets to move, unless all of `spans` move.
     selected: Option<Vec<(i32, i64)>>,
+    /// The dead letters to move, if they are parked.
+    parked: parked::Offsets,
     pub records: i64,
     /// The dead letters that stay, but get new offsets.
     pub renumbered: i64,
@@ -55,6 +60,11 @@ impl Redrive {
     ) -> BoxFuture<'a, Result<Self, Error>> {
         Box::pin(async move {
             queue.check_complete()?;
+            if queue.parks() {
+                let mut offsets = parked::retained(admin, queue).await?;
+                parked::truncate(&mut offsets, limit.map_or(i64::MAX, i64::from));
+                return Ok(Self::of_parked(queue, offsets));
+            }
             let topic = queue.dead_letters_name()?;
             if !queue.settings.is_true(DEAD_LETTER_COPY) {
                 return Err(Error::Rejected(format!(
@@ -72,8 +82,28 @@ impl Redrive {
             let has_shared_topics = !queue.topics.iter().all(|topic| queue.settings.owns(topic));
             let records = reader::count(admin, &spans).await;
             let queue = queue.clone();
-            Ok(Redrive { queue, spans, selected: None, records, renumbered: 0, has_shared_topics })
+            Ok(Redrive {
+                queue,
+                spans,
+                selected: None,
+                parked: parked::Offsets::new(),
+                records,
+                renumbered: 0,
+                has_shared_topics,
+            })
         })
+    }
+
+    fn of_parked(queue: &Queue, parked: parked::Offsets) -> Self {
+        Redrive {
+            queue: queue.clone(),
+            spans: Partitions::new(),
+            selected: None,
+            records: parked::count(&parked),
+            parked,
+            renumbered: 0,
+            has_shared_topics: false,
+        }
     }
 
     /// Plans to move only the dead letters with these partitions and offsets.
@@ -89,7 +119,11 @@ impl Redrive {
             if letters.len() > SELECTED_MAX {
                 return Err(Error::Rejected(format!("select at most {SELECTED_MAX} dead letters")));
             }
-            let (all, topic) = (Self::plan(admin, queue, None).await?, queue.dead_letters_name()?);
+            let all = Self::plan(admin, queue, None).await?;
+            if queue.parks() {
+                return Ok(Self::of_parked(queue, parked::select(&all.parked, letters)?));
+            }
+            let topic = queue.dead_letters_name()?;
             let (mut spans, mut selected) = (Partitions::<Range<i64>>::new(), Vec::new());
             for &(partition, offset) in letters {
                 let at = (topic.clone(), partition);
@@ -151,6 +185,9 @@ impl Redrive {
     }
 
     async fn move_all(&self, admin: &Admin, moved: &mut u64) -> Result<(), Error> {
+        if self.queue.parks() {
+            return parked::unpark(admin, &self.queue, Action::Redrive, &self.parked, moved).await;
+        }
         let config = ProducerConfig {
             linger: Duration::from_millis(5),
             request_size_max: RECORD_BYTES_MAX,

@@ -129,6 +129,10 @@ pub(crate) struct Group {
     /// There may be more of them.
     pub(crate) is_deleted_unknown: bool,
     pub(crate) skipped: Option<Skipped>,
+    /// A share group's parked records.
+    pub(crate) parked: i64,
+    /// There may be more of them.
+    pub(crate) is_parked_unknown: bool,
     pub(crate) expiry: Option<Expiry>,
     /// The retention of a topic in which it lags could not be read.
     pub(crate) is_expiry_unknown: bool,
@@ -192,6 +196,9 @@ impl Group {
         Self {
             is_queue,
             skipped: None,
+            parked: partitions.values().map(|it| it.parked).fold(0, i64::saturating_add),
+            is_parked_unknown: measured.error.is_some()
+                || partitions.values().any(|it| it.is_parked_unknown),
             expiry: None,
             is_expiry_unknown: false,
             blocked_ms,

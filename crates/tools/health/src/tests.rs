@@ -314,6 +314,21 @@ fn every_late_group_and_queue_with_dead_letters_is_named() {
 }
 
 #[test]
+fn parked_records_are_dead_letters_also_while_they_cannot_be_counted() {
+    let mut site = Site::default();
+    site.seen.consumers.dead_letters = vec![("q".into(), Some(0))];
+    let mut at = |seconds, parked, is_parked_unknown| {
+        let group = Group { is_queue: true, parked, is_parked_unknown, ..Group::default() };
+        site.seen.consumers.groups.insert("q".into(), group);
+        site.at(seconds)
+    };
+    assert_eq!(at(0, 3, false), ["queue/q Firing []"]);
+    assert_eq!(at(600, 0, true).len(), 1);
+    at(1_200, 0, false);
+    assert!(at(1_800, 0, false).is_empty());
+}
+
+#[test]
 fn a_lost_quorum_covers_the_brokers_that_nothing_can_fence() {
     let mut site = Site::default();
     site.seen.nodes.lacks_controller = true;

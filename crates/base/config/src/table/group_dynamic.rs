@@ -30,8 +30,8 @@ pub(super) const ROWS: &[Setting] = &[
         .doc("Copy the key, value and headers of a record into its dead letter."),
     string("errors.deadletterqueue.topic.name", "").works().doc(
         "Dead letter topic of the share group, for records that are rejected, expire, or reach \
-         the delivery limit. It needs `errors.deadletterqueue.group.enable`. If empty, such \
-         records are dropped.",
+         the delivery limit. It needs `errors.deadletterqueue.group.enable`. If set to the empty \
+         string, such records are dropped.",
     ),
     long("queue.backoff.max.ms", 600_000)
         .at_least(0)
@@ -119,13 +119,16 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .at_least(2)
         .synonyms(&[same_as("group.share.delivery.count.limit")])
-        .doc("Maximum number of delivery attempts per record."),
+        .doc(
+            "Maximum number of delivery attempts per record. Without a dead letter topic, a record \
+             is then dropped if a limit is set, and parked otherwise.",
+        ),
     int("share.heartbeat.interval.ms", 5000)
         .at_least(1)
         .works()
         .synonyms(&[same_as("group.share.heartbeat.interval.ms")])
         .doc("Heartbeat interval of the share group's members."),
-    string("share.isolation.level", "read_uncommitted")
+    string("share.isolation.level", "read_committed")
         .works()
         .one_of(&["read_committed", "read_uncommitted"])
         .doc(

@@ -26,10 +26,10 @@ pub(super) const ROWS: &[Setting] = &[
     list("group.share.assignors", "simple")
         .items(Items::SOME)
         .doc("Assignors of share groups; `simple` is the only one."),
-    int("group.share.delivery.count.limit", 5)
-        .works()
-        .between(2, 10)
-        .doc("Default maximum number of delivery attempts per record."),
+    int("group.share.delivery.count.limit", 5).works().between(2, 10).doc(
+        "Default maximum number of delivery attempts per record. If it is set, groups without a \
+             dead letter topic drop a record at the limit, instead of parking it.",
+    ),
     string(
         "group.share.dlq.manager.class.name",
         "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager",

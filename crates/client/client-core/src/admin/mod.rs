@@ -13,6 +13,7 @@ mod log_dirs;
 mod nodes;
 mod offsets;
 mod origins;
+mod parked;
 mod partitions;
 mod principals;
 mod queues;

@@ -9,6 +9,7 @@ use system_topics::jobs::SINK_GROUP_PREFIX;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::{DescribeShareGroupOffsetsRequest, ListGroupsRequest};
+use wire::parked::Listing;
 use wire::{ErrorCode, Str};
 
 use super::members::{self, Member};
@@ -28,10 +29,14 @@ type ByKind<'a> = BTreeMap<(bool, Str), Vec<&'a mut GroupLag>>;
 /// Where a group is in a partition.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Position {
-    /// The committed offset, or a share group's start offset.
+    /// The committed offset, or a share group's first offset that is neither finished nor parked.
     pub offset: Option<i64>,
     /// A share group's unfinished records. It may have finished some after its offset.
     pub lag: Option<i64>,
+    /// A share group's parked records, which are not part of its lag.
+    pub parked: i64,
+    /// The share state could not be read, so there may be parked records.
+    pub is_parked_unknown: bool,
     /// The high watermark. A caller that sets it saves the requests for groups that have caught up.
     pub end: Option<i64>,
     /// Set by [`LagMeter::measure`](super::LagMeter::measure).
@@ -231,12 +236,15 @@ async fn add_share_offsets(
     connection: &Connection,
     groups: &mut [&mut GroupLag],
 ) -> Result<(), Error> {
-    let mut request = DescribeShareGroupOffsetsRequest::default();
-    request.groups.extend(groups.iter().map(|group| DescribeShareGroupOffsetsRequestGroup {
+    let asked = groups.iter().map(|group| DescribeShareGroupOffsetsRequestGroup {
         group_id: group.id.clone(),
         topics: None,
         ..DescribeShareGroupOffsetsRequestGroup::default()
-    }));
+    });
+    let request = DescribeShareGroupOffsetsRequest {
+        groups: asked.collect(),
+        unknown_tagged_fields: Listing::request_tags(),
+    };
     for found in connection.call(&request).await?.groups {
         let Some(group) = groups.iter_mut().find(|it| it.id == found.group_id) else { continue };
         group.error = check(found.error_code, None).err();
@@ -249,6 +257,14 @@ async fn add_share_offsets(
                 position.offset = (partition.start_offset >= 0).then_some(partition.start_offset);
                 position.lag =
                     (partition.start_offset >= 0 && partition.lag >= 0).then_some(partition.lag);
+                let listing = Listing::from_tags(&partition.unknown_tagged_fields);
+                position.is_parked_unknown = listing == Some(Listing::Unknown);
+                position.parked = 0;
+                if let Some(Listing::Known(parked)) = listing {
+                    position.parked = parked.count();
+                    position.offset = Some(parked.next_offset);
+                    position.lag = position.lag.map(|lag| (lag - parked.count()).max(0));
+                }
             }
         }
     }

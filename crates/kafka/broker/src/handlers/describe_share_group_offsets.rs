@@ -17,6 +17,7 @@ use wire::messages::{
         DescribeShareGroupOffsetsResponseTopic,
     },
 };
+use wire::parked::{self, Listing};
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error_map;
@@ -25,21 +26,31 @@ use crate::share::{self, Attempts};
 
 const NONE: i64 = -1;
 
+/// What Ottla's tools ask for beside the offsets.
+#[derive(Clone, Copy)]
+struct Extras {
+    has_stats: bool,
+    has_parked: bool,
+}
+
 /// Queries the share coordinators for the requested partitions; by default, all that have state.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeShareGroupOffsetsRequest,
 ) -> DescribeShareGroupOffsetsResponse {
     let mut groups = Vec::with_capacity(message.groups.len());
-    let with_stats = QueueStatsRequest::from_tags(&message.unknown_tagged_fields).is_some();
+    let extras = Extras {
+        has_stats: QueueStatsRequest::from_tags(&message.unknown_tagged_fields).is_some(),
+        has_parked: message.unknown_tagged_fields.has(parked::tag::LIST),
+    };
     for group in message.groups {
-        groups.push(describe(&request, group, with_stats).await);
+        groups.push(describe(&request, group, extras).await);
     }
     let mut response = DescribeShareGroupOffsetsResponse {
         groups,
         ..DescribeShareGroupOffsetsResponse::default()
     };
-    if with_stats {
+    if extras.has_stats {
         // It tells a broker that has just lost a leadership from one that never has statistics.
         response.unknown_tagged_fields = QueueStatsRequest::default().to_tags().unwrap_or_default();
     }
@@ -49,7 +60,7 @@ pub(crate) async fn handle(
 async fn describe(
     request: &Request,
     asked: DescribeShareGroupOffsetsRequestGroup,
-    with_stats: bool,
+    extras: Extras,
 ) -> DescribeShareGroupOffsetsResponseGroup {
     let group_id = asked.group_id;
     if !share::is_enabled(&request.image) {
@@ -91,7 +102,7 @@ async fn describe(
     };
     let mut described = Vec::with_capacity(topics.len());
     for (name, partitions) in topics {
-        described.push(describe_topic(request, &group_id, name, partitions, with_stats).await);
+        described.push(describe_topic(request, &group_id, name, partitions, extras).await);
     }
     described.extend(hidden.into_iter().map(|(name, partitions)| denied(name, partitions)));
     DescribeShareGroupOffsetsResponseGroup {
@@ -125,7 +136,7 @@ async fn describe_topic(
     group_id: &Str,
     name: Str,
     partitions: Vec<i32>,
-    with_stats: bool,
+    extras: Extras,
 ) -> DescribeShareGroupOffsetsResponseTopic {
     let (broker, topic_id) = (&request.broker, request.image.topics.id(&name));
     let key = |topic_id| {
@@ -157,24 +168,74 @@ async fn describe_topic(
         if let Some(summary) = summary.filter(|_| partition.lag > 0) {
             partition.lag = (partition.lag - broker.skipped_lag(&name, index, &summary)).max(0);
         }
-        if let Some((topic_id, summary)) = topic_id.zip(summary).filter(|_| with_stats) {
-            let key = ShareKey { group_id: group_id.clone(), topic_id, partition: index };
-            let tags = broker.queue_stats(&key, &summary).and_then(|stats| stats.to_tags().ok());
-            partition.unknown_tagged_fields = tags.unwrap_or_default();
-        }
         // Consumers protect their group also while its state cannot be read.
-        if with_stats && summary.is_none() && broker.shares.sessions().has_multiplexed(group_id) {
+        if extras.has_stats
+            && summary.is_none()
+            && broker.shares.sessions().has_multiplexed(group_id)
+        {
             let stats =
                 QueueStats { start_offset: NONE, has_consumers: true, ..QueueStats::default() };
             partition.unknown_tagged_fields = stats.to_tags().unwrap_or_default();
         }
         partitions.push(partition);
     }
+    if let Some(topic_id) = topic_id.filter(|_| extras.has_stats || extras.has_parked) {
+        let key = |partition| ShareKey { group_id: group_id.clone(), topic_id, partition };
+        add_extras(request, extras, key, &summaries, &mut partitions).await;
+    }
     DescribeShareGroupOffsetsResponseTopic {
         topic_name: name,
         topic_id: topic_id.unwrap_or(Uuid::ZERO),
         partitions,
         ..DescribeShareGroupOffsetsResponseTopic::default()
+    }
+}
+
+/// Adds the statistics and the parked records to the partitions of one topic.
+async fn add_extras(
+    request: &Request,
+    extras: Extras,
+    key: impl Fn(i32) -> ShareKey,
+    summaries: &BTreeMap<i32, Summary>,
+    partitions: &mut [DescribeShareGroupOffsetsResponsePartition],
+) {
+    let broker = &request.broker;
+    let keeps_parked = broker.keeps_parked(&key(0).group_id);
+    // Parked records are part of the lag. A loaded share partition has statistics without them.
+    let mut keys = Vec::new();
+    for partition in partitions.iter().filter(|it| it.start_offset != NONE && it.lag != 0) {
+        let key = key(partition.partition_index);
+        if keeps_parked && (extras.has_parked || !broker.has_share_partition(&key)) {
+            keys.push(key);
+        }
+    }
+    let mut listings = broker.list_parked(keys).await;
+    for partition in partitions {
+        let index = partition.partition_index;
+        let summary = summaries.get(&index);
+        let unknown = (keeps_parked && summary.is_none()).then_some(Listing::Unknown);
+        let listing = listings.remove(&index).or(unknown);
+        if let Some(summary) = summary.filter(|_| extras.has_stats) {
+            let stats =
+                broker.queue_stats(&key(index), &without_parked(*summary, listing.as_ref()));
+            let tags = stats.and_then(|stats| stats.to_tags().ok());
+            partition.unknown_tagged_fields = tags.unwrap_or_default();
+        }
+        if let Some(listing) = listing.filter(|_| extras.has_parked) {
+            listing.add_to(&mut partition.unknown_tagged_fields);
+        }
+    }
+}
+
+/// The summary if the parked records were finished.
+fn without_parked(summary: Summary, listing: Option<&Listing>) -> Summary {
+    let Some(Listing::Known(parked)) = listing else { return summary };
+    let passed = parked.next_offset - summary.start_offset;
+    let complete = i64::from(summary.delivery_complete_count) + parked.count() - passed;
+    Summary {
+        start_offset: parked.next_offset,
+        delivery_complete_count: i32::try_from(complete.max(0)).unwrap_or(i32::MAX),
+        ..summary
     }
 }
 

@@ -211,7 +211,35 @@ impl Fetch<'_> {
 
     /// Tries to acquire records. The flag is set if a queue may have more that are not ready yet.
     fn attempt(&self, waits: bool) -> (Vec<Found>, bool) {
-        if self.settings.is_queue { self.deliver() } else { (self.acquire(waits), false) }
+        let from = |only: Option<TopicIdPartition>| {
+            if self.settings.is_queue {
+                self.deliver(only)
+            } else {
+                (self.acquire(waits, only), false)
+            }
+        };
+        let alone = self.last_attempt().map(|partition| from(Some(partition)));
+        alone
+            .filter(|(found, _)| found.iter().any(Found::has_records))
+            .unwrap_or_else(|| from(None))
+    }
+
+    /// A partition whose next record is at its last attempt. It gets a response of its own, so that a
+    /// record of another partition cannot make it fail. Partition priorities take precedence.
+    fn last_attempt(&self) -> Option<TopicIdPartition> {
+        if self.targets.len() < 2 || self.settings.has_partition_priority {
+            return None;
+        }
+        let is_last = |shared: &Arc<SharedPartition>| {
+            let is_last = if shared.is_queue {
+                shared.with_queue(&self.request.broker, |served| served.machine.is_next_last())
+            } else {
+                shared.with(|machine| machine.is_next_last(&self.settings.partition))
+            };
+            matches!(is_last, Access::Done(true))
+        };
+        let found = self.targets.iter().find(|target| target.shared.as_ref().is_ok_and(is_last));
+        found.map(|target| target.partition)
     }
 
     /// A broker that is about to stop delivers only to members whose locks outlast it.
@@ -220,8 +248,8 @@ impl Fetch<'_> {
         if is_paused { 0 } else { self.ask.max_records }
     }
 
-    /// Acquires records of a queue, which does not wait for `min_bytes`.
-    fn deliver(&self) -> (Vec<Found>, bool) {
+    /// Acquires records of a queue, in all partitions or `only` one. It does not wait for `min_bytes`.
+    fn deliver(&self, only: Option<TopicIdPartition>) -> (Vec<Found>, bool) {
         let mut wanted = Wanted {
             member: &self.ask.member,
             records: usize::try_from(self.records_max()).unwrap_or(0),
@@ -232,6 +260,7 @@ impl Fetch<'_> {
         let mut is_pending = false;
         let deliver = |target: &Target| {
             let Delivery { found, has_more } = match &target.shared {
+                Ok(_) if only.is_some_and(|it| it != target.partition) => return Found::Nothing,
                 Ok(shared) => shared.deliver(&self.request.broker, wanted),
                 Err(error) => return Found::Failed(*error),
             };
@@ -252,7 +281,7 @@ impl Fetch<'_> {
     }
 
     /// Acquires records if there are enough, or if `waits` is not set.
-    fn acquire(&self, waits: bool) -> Vec<Found> {
+    fn acquire(&self, waits: bool, only: Option<TopicIdPartition>) -> Vec<Found> {
         let open = self.targets.iter().filter(|target| self.has_room(target)).count();
         let bytes = self.ask.max_bytes / open.max(1) as u64;
         let bytes = u32::try_from(bytes.max(1)).unwrap_or(u32::MAX);
@@ -262,7 +291,8 @@ impl Fetch<'_> {
         let (mut left, mut nothing_yet) = (self.records_max(), true);
         let mut found = Vec::with_capacity(self.targets.len());
         for target in &self.targets {
-            let of_target = self.acquire_from(target, left, bytes, nothing_yet);
+            let wanted = if only.is_some_and(|it| it != target.partition) { 0 } else { left };
+            let of_target = self.acquire_from(target, wanted, bytes, nothing_yet);
             if let Found::Records(_, ranges) = &of_target {
                 let count: i64 = ranges.iter().map(AcquiredRange::len).sum();
                 left -= count;
@@ -337,7 +367,7 @@ impl Fetch<'_> {
         let broker = &self.request.broker;
         let settings = &self.settings.partition;
         let access = shared.with(|machine| {
-            if left <= 0 || !machine.can_acquire(settings) {
+            if left <= 0 || !machine.can_acquire(settings) || shared.parking.lock().is_full() {
                 return Attempt::Found(Found::Nothing);
             }
             let offset = machine.next_fetch_offset();

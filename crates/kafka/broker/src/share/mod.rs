@@ -5,12 +5,13 @@
 //! the share sessions. `fetch` acquires records, `acknowledge` applies acknowledgements, and `walk`
 //! reads batch headers. `begin` initializes and deletes share state. `settings` holds group
 //! settings. `queue` serves groups with dead letters, delays or key ordering. `handover` moves
-//! locks to the next leader.
+//! locks to the next leader. `parked` lists, redrives and purges parked records.
 
 mod acknowledge;
 mod begin;
 mod fetch;
 mod handover;
+mod parked;
 mod partition;
 mod persister;
 mod queue;
@@ -23,6 +24,7 @@ mod walk;
 
 pub(crate) use acknowledge::{AckResult, PartitionAcks, PendingAcks};
 pub(crate) use fetch::{FetchAsk, Found};
+pub(crate) use parked::unpark;
 pub(crate) use persister::{Attempts, ask_coordinators};
 pub(crate) use queue::{
     RemoteConsumers, RemoteDeadLetters, check_dead_letter_topic, queue_offset, record_states,

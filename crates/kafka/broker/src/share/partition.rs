@@ -15,6 +15,7 @@ use group::{ListStates, Partitions, StatesBegun};
 use parking_lot::{Mutex, MutexGuard};
 use replication::{ListAsk, OffsetSpec, Parked, Partition, Visibility};
 use share::coordinator::{self, Read, ReadState, Write};
+use share::parked::Parking;
 use share::partition::{AckError, Acknowledgement, Settings, SharePartition, StateWrite, WriteId};
 use share::{NO_OFFSET, ShareKey, combine};
 use tokio::sync::{Notify, oneshot};
@@ -52,6 +53,8 @@ pub(super) struct SharedPartition {
     pub(super) leader_epoch: i32,
     pub(super) is_queue: bool,
     inner: Mutex<Inner>,
+    /// No other lock is taken while this one is held.
+    pub(super) parking: Mutex<Parking>,
     /// Fetches that wait for a change of this share partition.
     waiting: Mutex<Vec<Arc<Parked>>>,
     /// Wakes the task.
@@ -128,6 +131,7 @@ impl SharedPartition {
                 retires,
                 holders: Holders::default(),
             }),
+            parking: Mutex::default(),
             waiting: Mutex::default(),
             work: Notify::new(),
         })
@@ -356,7 +360,7 @@ impl SharedPartition {
         let Some((newest, _)) = writes.last() else { return };
         let batches = writes.iter().flat_map(|(write, _)| write.batches.iter().copied());
         let (start_offset, complete) = (newest.start_offset, newest.delivery_complete_count);
-        let call = Write {
+        let mut call = Write {
             key: self.key.clone(),
             state_epoch: newest.state_epoch,
             leader_epoch: newest.leader_epoch,
@@ -366,7 +370,10 @@ impl SharedPartition {
             checkpoint: None,
             exists: broker.exists(&self.key),
         };
+        let exhausted = writes.iter().flat_map(|(write, _)| write.exhausted.iter().cloned());
+        self.keep_parked(&mut call, &Vec::from_iter(exhausted));
         let written = self.ask(broker, || call.clone()).await;
+        self.parking.lock().written(written.is_ok());
         let written = written.map_err(|(error, text)| (as_leader(error), text));
         let now_ms = broker.shares.now_ms(&broker.env);
         let ids: Vec<WriteId> = writes.iter().map(|(write, _)| write.id).collect();

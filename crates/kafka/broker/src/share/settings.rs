@@ -68,17 +68,22 @@ impl GroupSettings {
         let is = |name, expected: &str| {
             value(name).is_some_and(|value| value.trim().eq_ignore_ascii_case(expected))
         };
+        let has_own_limit = value("share.delivery.count.limit").is_some()
+            || value("queue.delivery.limit").is_some_and(|limit| limit.trim() != "-1")
+            || config.static_config().origin("group.share.delivery.count.limit").is_some();
         Self {
             partition: Settings {
                 max_record_locks: max_record_locks.into(),
                 delivery_count_limit: i16::try_from(delivery_count_limit).unwrap_or(i16::MAX),
+                // An empty name asks for no dead letters.
+                parks: !has_own_limit && value(queue::DEAD_LETTER_TOPIC).is_none(),
                 record_lock_duration_ms: record_lock_duration_ms.into(),
                 renew_enabled: !is("share.renew.acknowledge.enable", "false"),
             },
-            visibility: if is("share.isolation.level", "read_committed") {
-                Visibility::LastStable
-            } else {
+            visibility: if is("share.isolation.level", "read_uncommitted") {
                 Visibility::HighWatermark
+            } else {
+                Visibility::LastStable
             },
             reset: value("share.auto.offset.reset")
                 .and_then(|value| OffsetReset::read(value.trim()))

@@ -257,6 +257,7 @@ impl Broker {
             self.wake_queues();
             self.shares.unattended.wake();
         }
+        self.follow_tenant_retention(update);
         let deleted = &update.changes.deleted_topics;
         if deleted.is_empty() && update.changes.topics.is_empty() {
             return;
@@ -307,9 +308,15 @@ impl Broker {
     }
 
     /// A group that becomes a queue, or stops being one, is loaded again from its stored state.
+    /// So is one whose parked records now go to a dead letter topic, or have no limit.
     fn follow_group_settings(self: &Arc<Self>, image: &Image, group_id: &Str) {
         let is_queue = GroupSettings::of(image, &self.config(), group_id).is_queue;
-        self.shares.fence(Some(group_id), |shared| shared.is_queue != is_queue);
+        let frees_parked = |shared: &SharedPartition| {
+            !shared.parking.lock().is_empty()
+                && !QueueSettings::of(image, &self.config(), group_id).keeps_parked()
+        };
+        self.shares
+            .fence(Some(group_id), |shared| shared.is_queue != is_queue || frees_parked(shared));
         for shared in self.shares.queues(Some(group_id)) {
             let settings = QueueSettings::of(image, &self.config(), group_id);
             shared.with_queue(self, |served| served.configure(settings));

@@ -128,7 +128,7 @@ impl Recorder<'_> {
     }
 }
 
-fn outcome(code: Option<i16>) -> Outcome {
+pub(crate) fn outcome(code: Option<i16>) -> Outcome {
     use ErrorCode as E;
     match code.and_then(E::from_code) {
         None | Some(E::RequestTimedOut) => Outcome::Unknown,

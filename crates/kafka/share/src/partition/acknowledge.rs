@@ -249,7 +249,7 @@ fn apply(batch: &mut Batch, key: i64, said: Said, ctx: &mut Context<'_>) -> Resu
     let mut complete = 0;
     let (write, stretches) = (ctx.write, &mut ctx.stretches);
     batch.change(said.first, said.last, |run| {
-        run.held.begin(target, write, settings.delivery_count_limit);
+        run.held.begin(target, write, settings);
         if run.held.state.is_terminal() {
             complete += run.len();
         }

@@ -2,6 +2,7 @@
 
 use wire::Str;
 
+use super::settings::Settings;
 use super::write::WriteId;
 
 /// The state of a record (kafka-semantics 160).
@@ -15,13 +16,15 @@ pub enum RecordState {
     Acknowledged,
     /// The record was rejected, delivered too often, or deleted.
     Archived,
+    /// The record was delivered too often, and waits for a redrive. It is stored as available.
+    Parked,
 }
 
 impl RecordState {
     /// The stored number (kafka-storage 8.3).
     pub fn id(self) -> i8 {
         match self {
-            Self::Available => 0,
+            Self::Available | Self::Parked => 0,
             Self::Acquired => 1,
             Self::Acknowledged => 2,
             Self::Archived => 4,
@@ -41,7 +44,7 @@ impl RecordState {
 
     /// Whether this is a final state.
     pub(super) fn is_terminal(self) -> bool {
-        matches!(self, Self::Acknowledged | Self::Archived)
+        matches!(self, Self::Acknowledged | Self::Archived | Self::Parked)
     }
 }
 
@@ -68,7 +71,7 @@ pub(super) struct RunningChange {
     pub(super) write: WriteId,
     state: RecordState,
     member: Option<Str>,
-    delivery_count_limit: i16,
+    settings: Settings,
 }
 
 impl Held {
@@ -109,26 +112,29 @@ impl Held {
     }
 
     /// Releases the record at once.
-    pub(super) fn give_up(&mut self, target: RecordState, delivery_count_limit: i16) {
-        self.state = self.reached(target, delivery_count_limit);
+    pub(super) fn give_up(&mut self, target: RecordState, settings: &Settings) {
+        self.state = self.reached(target, settings);
         self.member = None;
         self.lock_until_ms = NEVER;
     }
 
     /// Releases the record when the change is written. The lock stays until then.
-    pub(super) fn begin(&mut self, target: RecordState, write: WriteId, limit: i16) {
+    pub(super) fn begin(&mut self, target: RecordState, write: WriteId, settings: &Settings) {
         let member = self.member.take();
-        let (state, delivery_count_limit) = (self.state, limit);
-        self.pending = Some(Box::new(RunningChange { write, state, member, delivery_count_limit }));
-        self.state = self.reached(target, limit);
+        let change = RunningChange { write, state: self.state, member, settings: *settings };
+        self.pending = Some(Box::new(change));
+        self.state = self.reached(target, settings);
     }
 
-    /// A record with too many deliveries is archived instead of delivered again (kafka-semantics
-    /// 161).
-    fn reached(&self, target: RecordState, delivery_count_limit: i16) -> RecordState {
+    /// A record with too many deliveries is not delivered again (kafka-semantics 161).
+    fn reached(&self, target: RecordState, settings: &Settings) -> RecordState {
         match target {
-            RecordState::Available if self.delivery_count >= delivery_count_limit => {
-                RecordState::Archived
+            RecordState::Available if self.delivery_count >= settings.delivery_count_limit => {
+                if settings.parks {
+                    RecordState::Parked
+                } else {
+                    RecordState::Archived
+                }
             }
             target => target,
         }
@@ -147,7 +153,11 @@ impl Held {
             return;
         }
         if self.lock_until_ms <= now_ms {
-            self.give_up(RecordState::Available, pending.delivery_count_limit);
+            self.give_up(RecordState::Available, &pending.settings);
+            // No write would store it as parked, so it gets another attempt.
+            if self.state == RecordState::Parked {
+                self.state = RecordState::Available;
+            }
         } else {
             self.state = pending.state;
             self.member = pending.member;

@@ -24,7 +24,7 @@ impl SharePartition {
                     if !has(&run.held) || run.held.state != RecordState::Acquired {
                         return;
                     }
-                    run.held.begin(target, write, settings.delivery_count_limit);
+                    run.held.begin(target, write, settings);
                     if run.held.state.is_terminal() && run.first >= start_offset {
                         complete += run.len();
                     }
@@ -57,7 +57,7 @@ impl SharePartition {
                         if !is_due(&run.held) {
                             return;
                         }
-                        run.held.give_up(target, settings.delivery_count_limit);
+                        run.held.give_up(target, settings);
                         looks_back |= run.held.state == RecordState::Available;
                         if run.held.state.is_terminal() && run.first >= start_offset {
                             complete += run.len();

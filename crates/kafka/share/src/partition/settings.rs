@@ -8,6 +8,8 @@ pub struct Settings {
     pub max_record_locks: i64,
     /// `share.delivery.count.limit`.
     pub delivery_count_limit: i16,
+    /// A record at that limit is [parked](crate::parked) instead of dropped.
+    pub parks: bool,
     /// `share.record.lock.duration.ms`.
     pub record_lock_duration_ms: i64,
     /// `share.renew.acknowledge.enable`.
@@ -20,6 +22,7 @@ impl Default for Settings {
         Self {
             max_record_locks: 2_000,
             delivery_count_limit: 5,
+            parks: false,
             record_lock_duration_ms: 30_000,
             renew_enabled: true,
         }

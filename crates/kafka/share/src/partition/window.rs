@@ -83,6 +83,15 @@ impl SharePartition {
             || self.in_flight() < settings.max_record_locks
     }
 
+    /// Whether the next record to deliver is at its last attempt.
+    pub fn is_next_last(&mut self, settings: &Settings) -> bool {
+        let offset = self.next_fetch_offset();
+        let batch = self.batches.range(..=offset).next_back();
+        batch.and_then(|(_, batch)| batch.at(offset)).is_some_and(|held| {
+            held.is_available() && settings.is_last(held.delivery_count.saturating_add(1))
+        })
+    }
+
     /// The offset to read from: the first available record, or the end.
     pub fn next_fetch_offset(&mut self) -> i64 {
         let last = self.batches.last_key_value().map(|(_, batch)| batch.last);

@@ -1,6 +1,7 @@
 //! Writes of changes.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::record::RecordState;
 use super::window::SharePartition;
@@ -25,6 +26,8 @@ pub struct StateWrite {
     pub delivery_complete_count: i32,
     /// What changed.
     pub batches: Vec<StateBatch>,
+    /// The offsets to [park](crate::parked).
+    pub exhausted: Vec<Range<i64>>,
 }
 
 /// A range of offsets in a write.
@@ -67,6 +70,7 @@ impl SharePartition {
             delivery_state: stretch.state.id(),
             delivery_count: stretch.delivery_count,
         });
+        let parked = stretches.iter().filter(|stretch| stretch.state == RecordState::Parked);
         let write = StateWrite {
             id,
             state_epoch: self.state_epoch,
@@ -74,6 +78,7 @@ impl SharePartition {
             start_offset: self.start_offset,
             delivery_complete_count: i32::try_from(self.complete).unwrap_or(i32::MAX),
             batches: batches.collect(),
+            exhausted: parked.map(|stretch| stretch.first..stretch.last + 1).collect(),
         };
         self.writes.under_way.insert(id, waits.then_some(stretches));
         Some(write)

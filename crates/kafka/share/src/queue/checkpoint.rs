@@ -121,6 +121,20 @@ impl Body {
     }
 }
 
+/// The ranges in a checkpoint. A checkpoint that cannot be read has none.
+pub(crate) fn listed(checkpoint: &Checkpoint) -> Vec<StateBatch> {
+    Body::decode(&checkpoint.body).map(|body| body.listed).unwrap_or_default()
+}
+
+/// A checkpoint with other ranges, which must be in order and without overlaps.
+pub(crate) fn with_listed(
+    checkpoint: &Checkpoint,
+    change: impl FnOnce(Vec<StateBatch>) -> Vec<StateBatch>,
+) -> Checkpoint {
+    let Some(body) = Body::decode(&checkpoint.body) else { return checkpoint.clone() };
+    Body { listed: change(body.listed), ..body }.encode(checkpoint.generation)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -56,6 +56,11 @@ impl Queue {
         !self.index.ready.is_empty() && self.free_locks() > 0 && !self.awaits_keys()
     }
 
+    /// Whether the next record to deliver is at its last attempt.
+    pub fn is_next_last(&self) -> bool {
+        self.index.ready.first().is_some_and(|(_, offset)| self.is_alone(*offset))
+    }
+
     /// The offsets of the next delivery in ascending order, at most `count`.
     pub fn select(&self, count: usize) -> Vec<i64> {
         let mut offsets = Vec::new();

@@ -29,6 +29,8 @@ impl Queue {
     /// The changes whose write has not ended.
     pub fn unwritten(&self) -> Vec<StateBatch> {
         let saving = self.entries.iter().filter(|(_, it)| matches!(it.state, State::Saving(_)));
+        // A record that is not stored as parked gets its last attempt again.
+        let saving = saving.filter(|(at, _)| !self.writes.parking.contains(at));
         combine(
             saving.map(|(at, it)| unfinished(*at, it).unwrap_or_else(|| finished((*at, *at)))),
             0,

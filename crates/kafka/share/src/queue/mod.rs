@@ -37,10 +37,13 @@ mod window;
 mod write;
 
 pub use checkpoint::CHECKPOINT_BYTES_MAX;
+pub(crate) use checkpoint::{listed, with_listed};
 pub use entry::{Cause, Record, Status};
 pub use limits::Limit;
 pub use settings::{Now, Settings};
 pub use stats::Stats;
 pub use timers::{PAGE_TIMERS_MAX, Page, PageJob};
+pub(crate) use unscanned::is_finished;
 pub use window::{DeadLetter, Queue};
 pub use write::QueueWrite;
+pub(crate) use write::finished;

@@ -15,7 +15,7 @@ pub(super) struct Unscanned {
     finished: i64,
 }
 
-pub(super) fn is_finished(batch: &StateBatch) -> bool {
+pub(crate) fn is_finished(batch: &StateBatch) -> bool {
     [RecordState::Acknowledged.id(), RecordState::Archived.id()].contains(&batch.delivery_state)
 }
 

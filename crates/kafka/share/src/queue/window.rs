@@ -150,10 +150,13 @@ impl Queue {
     pub(super) fn discard(&mut self, offset: i64, cause: Cause) {
         self.discarded[cause as usize] += 1;
         if self.settings.has_dead_letters {
-            self.set(offset, State::Saving(Outcome::Dead(cause)))
-        } else {
-            self.finish(offset)
+            return self.set(offset, State::Saving(Outcome::Dead(cause)));
         }
+        let is_retained = offset >= self.log_start_offset;
+        if cause == Cause::DeliveryLimit && self.settings.share.parks && is_retained {
+            self.writes.parking.insert(offset);
+        }
+        self.finish(offset);
     }
 
     pub(super) fn finish(&mut self, offset: i64) {
@@ -172,6 +175,7 @@ impl Queue {
     pub(super) fn remove(&mut self, offset: i64) {
         let Some(entry) = self.entries.remove(&offset) else { return };
         self.index.update(offset, &entry, &self.settings, false);
+        self.writes.parking.remove(&offset);
         let Some(key) = self.settings.key(&entry.record) else { return };
         self.keys.remove(&(key, offset));
         let first = self.keys.range((key, i64::MIN)..=(key, i64::MAX)).next();

@@ -1,5 +1,8 @@
 //! Stores the changes of a queue, one write at a time.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
 use super::checkpoint::Body;
 use super::entry::{Cause, Entry, Outcome, State, Status};
 use super::unscanned::is_finished;
@@ -20,7 +23,7 @@ const FINISHED_COUNT: i16 = i16::MAX;
 /// The most ranges that are sent beside a checkpoint, for a share coordinator that ignores it.
 const FALLBACK_RANGES_MAX: usize = 25_000;
 
-pub(super) fn finished((first_offset, last_offset): (i64, i64)) -> StateBatch {
+pub(crate) fn finished((first_offset, last_offset): (i64, i64)) -> StateBatch {
     StateBatch {
         first_offset,
         last_offset,
@@ -52,12 +55,16 @@ pub struct QueueWrite {
     pub batches: Vec<StateBatch>,
     /// The whole state, which replaces the stored ranges.
     pub checkpoint: Option<Checkpoint>,
+    /// The offsets to [park](crate::parked). The other fields count them as finished.
+    pub exhausted: Vec<Range<i64>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     /// The offsets for the next write.
     pub(super) changed: Vec<i64>,
+    /// The entries that are finished because they are being parked.
+    pub(super) parking: BTreeSet<i64>,
     /// The offsets in the running write.
     running: Option<Vec<i64>>,
     /// The number of finished offsets in the last write, those below the start included. `None`
@@ -136,11 +143,13 @@ impl Queue {
         if is_retry || (is_due && batches.len() > FALLBACK_RANGES_MAX) {
             batches.clear();
         }
+        let parked = changed.iter().filter(|offset| self.writes.parking.contains(offset));
+        let exhausted = parked.map(|offset| *offset..offset + 1).collect();
         self.writes.running = Some(changed);
         self.writes.progress = Some(progress);
         let delivery_complete_count =
             i32::try_from((progress - start_offset).max(0)).unwrap_or(i32::MAX);
-        Some(QueueWrite { start_offset, delivery_complete_count, batches, checkpoint })
+        Some(QueueWrite { start_offset, delivery_complete_count, batches, checkpoint, exhausted })
     }
 
     fn take_checkpoint(&mut self, start_offset: i64) -> Checkpoint {

@@ -158,7 +158,7 @@ impl World {
 
     pub(super) fn begin(&mut self) -> String {
         let Some(write) = self.queue().take_write() else { return "nothing to write".to_owned() };
-        let QueueWrite { start_offset, delivery_complete_count, batches, checkpoint } = &write;
+        let QueueWrite { start_offset, delivery_complete_count, batches, checkpoint, .. } = &write;
         let text = format!(
             "write start {start_offset} complete {delivery_complete_count} {}",
             if checkpoint.is_some() { "checkpoint".to_owned() } else { show_batches(batches) }

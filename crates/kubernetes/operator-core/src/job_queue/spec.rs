@@ -91,7 +91,8 @@ impl Spec {
         let dead_letters = has_own.then(|| format!("dlq.{name}"));
         let mut defaults = DEFAULTS.to_vec();
         defaults.push(("queue.topics", topic.as_deref().unwrap_or(name)));
-        defaults.extend(dead_letters.as_deref().map(|topic| (DEAD_LETTER_TOPIC, topic)));
+        // Without the empty name, records that fail would be parked.
+        defaults.push((DEAD_LETTER_TOPIC, dead_letters.as_deref().unwrap_or_default()));
         if has_own || config.contains_key(DEAD_LETTER_TOPIC) {
             defaults.push(("errors.deadletterqueue.copy.record.enable", "true"));
         }

@@ -241,7 +241,13 @@ pub(super) fn dead_letters(findings: &mut Findings<'_>, seen: &Observations) {
         let resource = Resource::Queue { name: name.clone() };
         let mut problem = Problem::new(Kind::DeadLetters, name, resource, findings.now_ms);
         problem.tenant = tenant_of(name, seen).map(str::to_owned);
-        match dead_letters {
+        let group = seen.consumers.groups.get(name);
+        let total = match group.map(|it| (it.parked, it.is_parked_unknown)) {
+            Some((parked @ 1.., _)) => Some(parked.saturating_add(dead_letters.unwrap_or(0))),
+            Some((_, true)) => dead_letters.filter(|count| *count > 0),
+            _ => *dead_letters,
+        };
+        match total {
             None => _ = findings.list.unknown.insert(problem.id()),
             Some(0) => _ = findings.list.checked.insert(problem.id()),
             Some(number) => {

@@ -13,7 +13,7 @@ use wire::{ErrorCode, Str};
 
 use super::{Handover, Handovers};
 use crate::share::partition::{Inner, Phase, SharedPartition, as_leader};
-use crate::share::queue::Served;
+use crate::share::queue::{QueueSettings, Served};
 use crate::state::Broker;
 
 /// What a share partition tracks for its handover.
@@ -160,6 +160,8 @@ impl SharedPartition {
         let Handover { locks, counted_from_epoch, .. } = handover.unwrap_or_default();
         holders.counted_from_epoch = counted_from_epoch.max(failure.unwrap_or(0)).min(epoch);
         locks.iter().for_each(|lock| holders.add(&lock.member));
+        let settings = QueueSettings::of(&broker.image(), &broker.config(), &self.key.group_id);
+        *self.parking.lock() = settings.load_parked(&mut state);
         if self.is_queue {
             let mut served = Served::new(broker, &self.key.group_id, &state, start_offset)?;
             locks.into_iter().for_each(|lock| served.machine.inherit(lock));

@@ -58,6 +58,7 @@ impl SharedPartition {
 
     fn acquire(&self, served: &mut Served, wanted: Wanted<'_>) -> Result<Delivery, ErrorCode> {
         let count = wanted.records.min(served.machine.free_locks());
+        let count = if self.parking.lock().is_full() { 0 } else { count };
         if count == 0 || served.epoch_check != EpochCheck::Passed {
             return Ok(Delivery { found: Found::Nothing, has_more: count > 0 });
         }

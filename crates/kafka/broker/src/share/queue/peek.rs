@@ -62,7 +62,7 @@ fn of_share_group((first, last, state, attempts): (i64, i64, RecordState, i16)) 
     let state = match state {
         RecordState::Available => "ready",
         RecordState::Acquired => "in flight",
-        RecordState::Acknowledged | RecordState::Archived => FINISHED,
+        RecordState::Acknowledged | RecordState::Archived | RecordState::Parked => FINISHED,
     };
     (first, last, attempts, state)
 }

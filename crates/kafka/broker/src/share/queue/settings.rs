@@ -4,6 +4,8 @@ use config::table::{self, GROUP};
 use config::{ServerConfig, Value};
 use metadata::{ConfigMap, Image, ResourceType};
 use replication::Visibility;
+use share::coordinator::ReadState;
+use share::parked::{self, MARK_MIN, Parking};
 use share::queue::Settings;
 use wire::{Str, queue};
 
@@ -36,6 +38,7 @@ impl QueueSettings {
         }
         let (has_headers, priority) = (is_on(own, "queue.headers.enable"), text(queue::PRIORITY));
         let dead_letter_topic = Some(text(queue::DEAD_LETTER_TOPIC)).filter(|it| !it.is_empty());
+        let ttl_ms = Some(number(own, "queue.ttl.ms")).filter(|ms| *ms >= 0);
         Self {
             machine: Settings {
                 share,
@@ -44,7 +47,7 @@ impl QueueSettings {
                 backoff_ms: number(own, "queue.backoff.ms"),
                 backoff_max_ms: number(own, "queue.backoff.max.ms"),
                 delay_ms: number(own, "queue.delay.ms"),
-                ttl_ms: Some(number(own, "queue.ttl.ms")).filter(|ms| *ms >= 0),
+                ttl_ms: ttl_ms.into_iter().chain(super::tenant_retention::ttl_ms(image, own)).min(),
                 has_header_times: has_headers,
                 has_key_order: text("queue.order") == "key",
                 has_header_priority: priority == "header"
@@ -55,6 +58,29 @@ impl QueueSettings {
             copies_records: is_on(own, queue::DEAD_LETTER_COPY),
             topics: topics(own),
         }
+    }
+
+    /// Whether parked records stay parked. They also do after a limit was set, which may well be
+    /// meant to give them more attempts.
+    pub(in crate::share) fn keeps_parked(&self) -> bool {
+        self.has_marks() && !self.machine.has_dead_letters
+    }
+
+    /// Without a limit, a stored delivery count can be as high as a mark. Records that were parked
+    /// earlier are then delivered again.
+    fn has_marks(&self) -> bool {
+        (1..MARK_MIN).contains(&self.machine.share.delivery_count_limit)
+    }
+
+    /// Takes the parked records out of a stored state, or leaves them for the dead letter topic.
+    pub(in crate::share) fn load_parked(&self, state: &mut ReadState) -> Parking {
+        if self.keeps_parked() {
+            return Parking::load(state);
+        }
+        if self.has_marks() {
+            parked::exhaust(state, self.machine.share.delivery_count_limit);
+        }
+        Parking::default()
     }
 }
 

@@ -133,9 +133,15 @@ impl SharedPartition {
             if served.epoch_check == EpochCheck::Due {
                 served.epoch_check = EpochCheck::Running;
             }
-            let QueueWrite { start_offset, delivery_complete_count, batches, checkpoint } = write;
+            let QueueWrite {
+                start_offset,
+                delivery_complete_count,
+                batches,
+                checkpoint,
+                exhausted,
+            } = write;
             served.wrote_at_ms = now_ms;
-            let write = Write {
+            let mut write = Write {
                 key: self.key.clone(),
                 state_epoch: served.state_epoch,
                 leader_epoch: self.leader_epoch,
@@ -145,6 +151,7 @@ impl SharedPartition {
                 checkpoint,
                 exists: broker.exists(&self.key),
             };
+            self.keep_parked(&mut write, &exhausted);
             return Step::Write(write, std::mem::take(&mut served.waiters));
         }
         if scanned == Some(Ok(Scan::More)) {
@@ -173,6 +180,7 @@ impl SharedPartition {
             tracing::warn!(key = ?self.key, "the queue's state is too large; a failover repeats records");
         }
         let result = self.ask(broker, || write.clone()).await;
+        self.parking.lock().written(result.is_ok());
         self.with_queue(broker, |served| {
             served.machine.written(result.is_ok());
             if result.is_ok() {

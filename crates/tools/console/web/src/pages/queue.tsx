@@ -96,13 +96,15 @@ export function QueuePage({ name, tab }: { name: string; tab: string | undefined
   if (!queue) return <><Title above={above}><Heading text={name} /></Title><Waiting error={error} /></>;
   const selected = /^redrive (\d+):(\d+)$/.exec(ask ?? "")?.slice(1).map(Number);
   const isDead = tab === "dead-letters";
+  // Without a dead letter topic, they are parked in the queue's own topic.
+  const keepsDead = Boolean(queue.dead_letter_topic ?? queue.dead_letters);
   const status = queue.push?.status;
   const owner = queue.settings["queue.principal"];
   const close = (): void => setQuery({ ask: null });
   const dialog = { queue, onClose: close, onDone: (): void => { close(); reload(); } };
   const tabs = [
     { name: "Records", to: to("queues", name) },
-    ...(queue.dead_letter_topic ? [{ name: "Dead letters", to: to("queues", name, "dead-letters") }] : []),
+    ...(keepsDead ? [{ name: "Dead letters", to: to("queues", name, "dead-letters") }] : []),
     { name: "Details", to: to("queues", name, "details") },
   ];
   return (
@@ -111,7 +113,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string | undefined
         <Heading text={queue.name} />
         {queue.push && <PushState push={queue.push} />}
         <span class="spacer" />
-        {queue.dead_letter_topic && <Button icon="reset" disabled={!queue.dead_letters} onClick={() => setQuery({ ask: "redrive" })}>Redrive</Button>}
+        {keepsDead && <Button icon="reset" disabled={!queue.dead_letters} onClick={() => setQuery({ ask: "redrive" })}>Redrive</Button>}
         <Button icon="erase" variant="danger" onClick={() => setQuery({ ask: "purge" })}>{isDead ? "Purge dead letters" : "Purge"}</Button>
       </Title>
       <Trouble error={error} has />
