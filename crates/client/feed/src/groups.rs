@@ -7,6 +7,8 @@
 //! yet. So such a group is *unlisted*, and stays until a coordinator confirms its deletion (law 13).
 //!
 //! The start offsets of share groups are not committed offsets, and are not in the feed.
+//!
+//! An expired group counts as deleted, unless the reader is [`GroupFeed::with_expired`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,6 +25,8 @@ use wire::extensions::{GroupFeedRequest, GroupFeedResponse};
 use wire::{SkippedRecords, Str};
 
 use crate::{before, call, poll};
+
+const EXPIRED: &str = "Expired";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Group {
@@ -42,7 +46,7 @@ pub struct Group {
 
 impl Group {
     pub fn has_members(&self) -> bool {
-        !matches!(self.state.as_str(), "Empty" | "Dead")
+        !matches!(self.state.as_str(), "Empty" | "Dead" | EXPIRED)
     }
 
     fn is_listed_as(&self, other: &Self) -> bool {
@@ -90,6 +94,7 @@ enum Update {
 #[derive(Debug)]
 pub struct GroupFeed {
     cluster: Cluster,
+    has_expired: bool,
     sources: BTreeMap<SourceId, Source>,
     /// Why groups may be missing or outdated.
     failure: Option<Error>,
@@ -100,10 +105,17 @@ impl GroupFeed {
     pub fn new(cluster: &Cluster) -> Self {
         Self {
             cluster: cluster.clone(),
+            has_expired: false,
             sources: BTreeMap::new(),
             failure: Some(unavailable()),
             changes: GroupChanges::default(),
         }
+    }
+
+    /// Also follows the expired groups, which get their offsets again if they return.
+    #[must_use]
+    pub fn with_expired(self) -> Self {
+        Self { has_expired: true, ..self }
     }
 
     /// A group as its coordinator has last told it, which need not be [current](Self::is_current).
@@ -175,7 +187,8 @@ impl GroupFeed {
             }
         }
         match call(&self.cluster, broker, &request).await? {
-            Some(response) => Ok(Update::Feed(response)),
+            Some(response) if self.has_expired => Ok(Update::Feed(response)),
+            Some(response) => Ok(Update::Feed(without_expired(response))),
             None => Ok(Update::Poll(poll::groups(&self.cluster, broker, is_wanted).await?)),
         }
     }
@@ -298,6 +311,13 @@ impl GroupFeed {
             self.failure = failure.or_else(|| confirmed.err()).or_else(|| Some(unavailable()));
         }
     }
+}
+
+/// A group without a state is deleted.
+fn without_expired(mut response: GroupFeedResponse) -> GroupFeedResponse {
+    let groups = response.shards.iter_mut().flat_map(|shard| &mut shard.groups);
+    groups.filter(|it| it.state.as_str() == EXPIRED).for_each(|it| it.state = Str::new());
+    response
 }
 
 fn unavailable() -> Error {

@@ -38,6 +38,7 @@ pub(crate) fn coordinator(
         max_size: usize::try_from(group.max_size).unwrap_or(0),
         offset_metadata_max: usize::try_from(group.offset_metadata_max_bytes).unwrap_or(0),
         offsets_retention_ms: i64::from(group.offsets_retention_minutes) * 60_000,
+        keeps_expired_offsets: config.static_config().get("offsets.retention.minutes").is_none(),
         offsets_retention_check_interval_ms: group.offsets_retention_check_interval_ms,
         consumer: consumer_settings(group),
         streams: streams_settings(group),

@@ -2,6 +2,9 @@
 //!
 //! Readers see the committed state, as in OffsetFetch. A change is noted when its record is written,
 //! so a read notes the uncommitted ones again for the next read.
+//!
+//! An expired group has a state of its own and all its offsets, since a backup needs them. The expired
+//! offsets of any other group count as deleted.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +13,8 @@ use wire::{Str, Uuid};
 
 use crate::context::Context;
 use crate::groups::{Group, ListedGroup};
-use crate::offsets::CommittedOffset;
 use crate::offsets::request::{FetchOffsets, FetchTopic};
+use crate::offsets::{CommittedOffset, Selection};
 use crate::state::State;
 use crate::uncommitted::Before;
 
@@ -92,21 +95,24 @@ impl Feed {
         }
     }
 
+    pub(crate) fn note_offset(&mut self, group_id: &Str, topic: &Str, partition: i32) {
+        if let Some(index) = &mut self.0 {
+            let key = Key::Offset { group_id: group_id.clone(), topic: topic.clone(), partition };
+            index.note_with(&key, Key::detach);
+        }
+    }
+
     /// Notes the change whose undo entry this is.
     pub(crate) fn note(&mut self, change: &Before) {
-        let Some(index) = &mut self.0 else { return };
-        let key = match change {
-            Before::Offset { producer_id: None, group_id, topic, partition, .. } => Key::Offset {
-                group_id: group_id.clone(),
-                topic: topic.clone(),
-                partition: *partition,
-            },
-            Before::Group { group_id, .. } | Before::Part { group_id, .. } => {
-                Key::Group(group_id.clone())
+        match change {
+            Before::Offset { producer_id: None, group_id, topic, partition, .. } => {
+                self.note_offset(group_id, topic, *partition);
             }
-            Before::Offset { producer_id: Some(_), .. } | Before::Trashed { .. } => return,
-        };
-        index.note_with(&key, Key::detach);
+            Before::Group { group_id, .. } | Before::Part { group_id, .. } => {
+                self.note_group(group_id);
+            }
+            Before::Offset { producer_id: Some(_), .. } | Before::Trashed { .. } => {}
+        }
     }
 }
 
@@ -145,7 +151,7 @@ impl State {
     }
 
     fn all_groups(&self) -> Vec<ChangedGroup> {
-        let committed = self.committed_groups().map(|group| group.listed());
+        let committed = self.committed_groups().map(|group| self.listed(&group));
         let replacing = self.groups.keys().filter_map(|group_id| self.replacement(group_id));
         let groups = committed.chain(replacing).map(|listed| ChangedGroup {
             group_id: listed.group_id.clone(),
@@ -183,11 +189,16 @@ impl State {
                 id: Uuid::ZERO,
                 partitions,
             });
-            let listed = self.committed_group(&group_id).map(|group| group.listed());
+            let mut topics = self.committed_offsets(&group_id, Some(topics.collect()));
+            if self.is_expired_group(&group_id) {
+                // Some may have expired before the group did.
+                topics.extend(self.committed_offsets(&group_id, None));
+            }
+            let listed = self.committed_group(&group_id).map(|group| self.listed(&group));
             groups.push(ChangedGroup {
                 listed: listed.or_else(|| self.replacement(&group_id)),
                 has_new_members: keys.has_new_members,
-                topics: self.committed_offsets(&group_id, Some(topics.collect())),
+                topics,
                 group_id,
             });
         }
@@ -206,7 +217,9 @@ impl State {
             member: (None, -1),
             require_stable: false,
         };
-        let topics = self.fetch_offsets(&request, false).into_iter().map(|topic| {
+        let selection =
+            Selection { is_newest: false, has_expired: self.is_expired_group(group_id) };
+        let topics = self.fetch_offsets(&request, selection).into_iter().map(|topic| {
             // Only a request for stable offsets gets errors.
             let offsets = topic.partitions.into_iter();
             let offsets = offsets.map(|(partition, offset)| (partition, offset.ok().flatten()));

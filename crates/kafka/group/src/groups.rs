@@ -5,6 +5,7 @@ use wire::Str;
 use crate::classic::ClassicGroup;
 use crate::consumer::ConsumerGroup;
 use crate::error::Error;
+use crate::offsets::expired::EXPIRED_STATE;
 use crate::offsets::request::CommitOffsets;
 use crate::other::OtherGroup;
 use crate::part::Part;
@@ -39,7 +40,7 @@ impl GroupType {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListGroups {
-    /// Only groups in these states; an empty list selects all. Case-insensitive.
+    /// Only groups in these states; an empty list selects all but the expired ones. Case-insensitive.
     pub states: Vec<Str>,
     /// Only groups of these types; an empty list selects all. Case-insensitive.
     pub types: Vec<Str>,
@@ -222,6 +223,9 @@ impl ListGroups {
         let among = |names: &[Str], name: &str| {
             names.is_empty() || names.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
         };
-        among(&self.states, group.state) && among(&self.types, group.group_type.name())
+        let is_hidden = group.state == EXPIRED_STATE && self.states.is_empty();
+        !is_hidden
+            && among(&self.states, group.state)
+            && among(&self.types, group.group_type.name())
     }
 }

@@ -55,6 +55,7 @@ pub use limits::{
     TOPOLOGY_ITEMS_MAX,
 };
 pub use offsets::CommittedOffset;
+pub use offsets::expired::EXPIRED_STATE;
 pub use offsets::request::{
     CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, DeleteOffsets, DeletedTopic,
     FetchOffsets, FetchTopic, FetchedTopic, RestoreOffsets, TopicsDeleted, TxnCommitOffsets,

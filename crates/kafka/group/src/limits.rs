@@ -8,6 +8,9 @@ pub const PENDING_MEMBERS_MAX: usize = 100_000;
 /// send heartbeats (Kafka's `group.new.member.join.timeout`, 5 minutes).
 pub const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60_000;
 
+/// The budget for the expired offsets of a partition of `__consumer_offsets`, in bytes.
+pub(crate) const EXPIRED_BYTES_MAX: usize = 2 << 20;
+
 /// The maximum number of subtopologies of a streams group. Kafka bounds only the size of the
 /// record.
 pub const SUBTOPOLOGIES_MAX: usize = 2_000;

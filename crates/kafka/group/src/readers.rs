@@ -7,8 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use wire::{Str, Uuid};
+use wire::{Str, Uuid, queue};
 
+use crate::cluster::Cluster;
 use crate::groups::Group;
 use crate::offsets::Entry;
 use crate::record::Record;
@@ -31,15 +32,18 @@ pub struct CheckedOffset {
     pub offset: i64,
 }
 
-/// The status of several groups is the greatest of theirs. The values are those on the wire.
+/// The status of several groups is the greatest of theirs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CommitStatus {
-    NoGroup = 0,
-    Committed = 1,
+    NoGroup,
+    Committed,
+    /// The group is behind, but its offsets in the topic have expired.
+    ExpiredBehind,
     /// The commit is part of an open transaction, or the coordinator is not available.
-    Unknown = 2,
-    /// A share group counts as behind, since its offsets are not in this coordinator.
-    Behind = 3,
+    Unknown,
+    /// A share group counts as behind, since its offsets are not in this coordinator. The queue
+    /// that trims the topic does not count.
+    Behind,
 }
 
 #[derive(Debug, Default)]
@@ -134,11 +138,16 @@ impl State {
         found
     }
 
-    pub(crate) fn check_commits(&mut self, request: &CheckCommits) -> Vec<CommitStatus> {
+    pub(crate) fn check_commits(
+        &mut self,
+        request: &CheckCommits,
+        cluster: &dyn Cluster,
+    ) -> Vec<CommitStatus> {
         let index = self.take_index();
         let mut statuses = Vec::with_capacity(request.0.len());
         for checked in request.0.iter() {
             let groups = index.by_topic.get(&checked.topic).into_iter().flatten();
+            let groups = groups.filter(|group_id| !self.trims(group_id, &checked.topic, cluster));
             let worst = groups.map(|group_id| self.commit_status(group_id, checked)).max();
             statuses.push(worst.unwrap_or(CommitStatus::NoGroup));
         }
@@ -158,6 +167,13 @@ impl State {
         topics.into_iter().cloned().collect()
     }
 
+    fn trims(&self, group_id: &str, topic: &str, cluster: &dyn Cluster) -> bool {
+        let setting = |name| cluster.group_setting(group_id, name).unwrap_or_default();
+        matches!(self.groups.get(group_id), Some(Group::Share(_)))
+            && setting(queue::TRIM).trim().eq_ignore_ascii_case("true")
+            && setting(queue::TOPICS).split(',').any(|it| it.trim() == topic)
+    }
+
     fn commit_status(&self, group_id: &str, checked: &CheckedOffset) -> CommitStatus {
         let CheckedOffset { topic, topic_id, partition, offset } = checked;
         let group = self.groups.get(group_id);
@@ -175,11 +191,13 @@ impl State {
             CommitStatus::Committed
         } else if pending.any(|it| it.committed.offset >= *offset) {
             CommitStatus::Unknown
-        } else if committed.is_some()
-            || self.offsets.is_pending(group_id, topic, *partition)
+        } else if self.offsets.is_pending(group_id, topic, *partition)
             || group.is_some_and(|it| !it.is_empty() && it.is_subscribed_to(topic))
         {
             CommitStatus::Behind
+        } else if committed.is_some() {
+            let is_expired = self.expired.contains(group_id, topic);
+            if is_expired { CommitStatus::ExpiredBehind } else { CommitStatus::Behind }
         } else {
             CommitStatus::NoGroup
         }

@@ -20,6 +20,8 @@ pub struct Settings {
     pub offset_metadata_max: usize,
     /// `offsets.retention.minutes`, in milliseconds.
     pub offsets_retention_ms: i64,
+    /// Whether expired offsets stay for a group that returns: `offsets.retention.minutes` is not set.
+    pub keeps_expired_offsets: bool,
     /// `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval_ms: i64,
     pub consumer: ConsumerSettings,
@@ -111,6 +113,7 @@ impl Default for Settings {
             max_size: i32::MAX as usize,
             offset_metadata_max: 4_096,
             offsets_retention_ms: 10_080 * 60_000,
+            keeps_expired_offsets: true,
             offsets_retention_check_interval_ms: 600_000,
             consumer: ConsumerSettings::default(),
             streams: StreamsSettings::default(),

@@ -16,6 +16,7 @@ use crate::feed::ReadFeed;
 use crate::groups::{DeleteGroups, DeletedGroup, Group, ListGroups};
 use crate::offsets::FormerIds;
 use crate::offsets::serve::{commit, delete_offsets, fetch, topics_deleted, txn_commit};
+use crate::readers::CheckCommits;
 use crate::record::Record;
 use crate::request::{Request, Response};
 use crate::settings::Settings;
@@ -119,6 +120,7 @@ impl coordinator::Shard for Shard {
                 Group::Other(_) => {}
             }
         }
+        self.state.find_expired(&ctx);
         self.state.reconcile_all(&mut ctx);
         out
     }
@@ -184,9 +186,7 @@ impl coordinator::Shard for Shard {
             Request::AlterStates(request) => serve::alter_states(state, &request, &mut ctx),
             Request::DeleteStates(request) => serve::delete_states(state, &request, &mut ctx),
             Request::StatesDeleted(request) => serve::states_deleted(state, &request, &mut ctx),
-            Request::CheckCommits(it) => {
-                ctx.out.answer(Response::CheckCommits(state.check_commits(&it)))
-            }
+            Request::CheckCommits(request) => check_commits(state, &request, &mut ctx),
             Request::Survey(request) => ctx.out.answer(Response::Survey(state.survey(&request))),
             Request::ReadFeed(request) => read_feed(state, &request, &mut ctx),
             Request::ClusterChanged(_) | Request::TrackOffsets(_) => {}
@@ -214,8 +214,8 @@ impl coordinator::Shard for Shard {
             }
             Timer::Retention => {
                 self.state.reconcile_all(&mut ctx);
-                if out.records.is_empty() {
-                    self.state.expire(&self.settings, now_ms, &mut out.records);
+                if ctx.out.records.is_empty() {
+                    ctx.out.records = self.state.expire(&ctx);
                 }
                 out.divisible = true;
                 out.schedule(Timer::Retention, self.settings.offsets_retention_check_interval_ms);
@@ -449,7 +449,7 @@ fn leave(state: &mut State, request: LeaveGroup, hashes: &mut TopicHashes, ctx: 
 
 fn describe(state: &State, request: &DescribeGroups, ctx: &mut Context<'_>) {
     let described =
-        request.group_ids.iter().map(|group_id| match state.committed_group(group_id) {
+        request.group_ids.iter().map(|group_id| match state.described_group(group_id) {
             Some(group) => match group.as_classic() {
                 Some(group) => Ok(group.describe()),
                 None => Err(Error::NotClassicGroup(group_id.clone())),
@@ -460,9 +460,14 @@ fn describe(state: &State, request: &DescribeGroups, ctx: &mut Context<'_>) {
 }
 
 fn list(state: &State, request: &ListGroups, ctx: &mut Context<'_>) {
-    let listed = state.committed_groups().map(|group| group.listed());
+    let listed = state.committed_groups().map(|group| state.listed(&group));
     let selected = listed.filter(|group| request.selects(group)).collect();
     ctx.out.answer(Response::ListGroups(selected));
+}
+
+fn check_commits(state: &mut State, request: &CheckCommits, ctx: &mut Context<'_>) {
+    let statuses = state.check_commits(request, &**ctx.cluster);
+    ctx.out.answer(Response::CheckCommits(statuses));
 }
 
 fn read_feed(state: &mut State, request: &ReadFeed, ctx: &mut Context<'_>) {
@@ -526,7 +531,7 @@ fn consumer_leave(
 }
 
 /// The first member that joins creates the group, which replaces an empty classic group
-/// (kafka-semantics 124).
+/// (kafka-semantics 124), or an expired group of any type. The offsets stay.
 fn consumer_stays(
     state: &mut State,
     request: &ConsumerHeartbeat,
@@ -535,7 +540,9 @@ fn consumer_stays(
     ctx: &mut Context<'_>,
 ) -> Result<ConsumerBeat, Error> {
     let group_id = &request.group_id;
+    let is_expired = state.is_expired_group(group_id);
     match state.groups.get_mut(group_id) {
+        Some(group) if request.is_join() && is_expired => group.add_tombstones(records),
         Some(Group::Consumer(group)) => return group.heartbeat(request, hashes, records, ctx),
         Some(group @ Group::Classic(_)) if request.is_join() && group.is_empty() => {
             group.add_tombstones(records);
@@ -556,7 +563,7 @@ fn consumer_stays(
 fn describe_consumers(state: &State, request: &DescribeConsumerGroups, ctx: &mut Context<'_>) {
     let assignor = ctx.settings.consumer.default_assignor();
     let described =
-        request.group_ids.iter().map(|group_id| match state.committed_group(group_id).as_deref() {
+        request.group_ids.iter().map(|group_id| match state.described_group(group_id).as_deref() {
             Some(Group::Consumer(group)) => Ok(group.describe(assignor, &**ctx.cluster)),
             Some(_) => Err(Error::NotConsumerGroup(group_id.clone())),
             None => Err(Error::GroupIdNotFound(group_id.clone())),

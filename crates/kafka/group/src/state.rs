@@ -11,6 +11,7 @@ use crate::classic::ClassicGroup;
 use crate::consumer::ConsumerGroup;
 use crate::feed::Feed;
 use crate::groups::{Group, GroupType};
+use crate::offsets::expired::Expired;
 use crate::offsets::trash::{Trash, TrashKey, TrashedOffset, Unchecked};
 use crate::offsets::{CommittedOffset, Entry, Offsets, OffsetsByTopic};
 use crate::part::Part;
@@ -25,6 +26,7 @@ use crate::uncommitted::{Before, Uncommitted};
 pub(crate) struct State {
     pub(crate) groups: BTreeMap<Str, Group>,
     pub(crate) offsets: Offsets,
+    pub(crate) expired: Expired,
     pub(crate) trash: Trash,
     pub(crate) uncommitted: Uncommitted,
     pub(crate) readers: Readers,
@@ -52,6 +54,7 @@ impl State {
                     let group = ClassicGroup::new(group_id.detach(), now_ms);
                     self.set_group(record_offset, &group_id, Some(group.into()));
                 }
+                self.revive(&group_id, &topic);
                 let entry = Entry { record_offset, committed: detach(committed) };
                 let key = (&topic, partition);
                 self.set_offset(record_offset, producer_id, &group_id, key, Some(entry));
@@ -147,7 +150,10 @@ impl State {
     fn set_group(&mut self, record_offset: i64, group_id: &Str, group: Option<Group>) {
         let before = match group {
             Some(group) => self.groups.insert(group_id.detach(), group),
-            None => self.groups.remove(group_id),
+            None => {
+                self.revive_all(group_id);
+                self.groups.remove(group_id)
+            }
         };
         let before = Before::Group { group_id: group_id.detach(), group: before };
         self.note_change(record_offset, before);

@@ -20,7 +20,7 @@ pub struct SurveyPage {
     pub is_last: bool,
 }
 
-/// A group with its written offsets, whether they are committed or not.
+/// A group with its unexpired written offsets, whether they are committed or not.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SurveyedGroup {
     pub group_id: Str,
@@ -40,8 +40,12 @@ impl State {
                 page.is_last = false;
                 break;
             }
+            if self.is_expired_group(group_id) {
+                continue;
+            }
             let topics = self.offsets.of_group(group_id).into_iter().flatten();
             let topics: Vec<(Str, Vec<(i32, i64)>)> = topics
+                .filter(|(topic, _)| !self.expired.contains(group_id, topic))
                 .map(|(topic, partitions)| {
                     let offsets = partitions.iter();
                     let offsets = offsets.map(|(index, entry)| (*index, entry.committed.offset));

@@ -1,5 +1,6 @@
 //! The group coordinator: transcripts, and hostile, random and stored members.
 
+mod expired_budget;
 mod hostile_members;
 mod random_members;
 mod stored_members;

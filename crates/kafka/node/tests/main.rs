@@ -1,5 +1,6 @@
 //! Whole nodes and clusters in a simulation, as one test binary.
 
+mod absent_groups;
 mod access;
 mod alter_configs;
 mod answers;

@@ -18,6 +18,7 @@ mod error;
 mod feed;
 mod fetcher;
 mod flush;
+mod group_holds;
 mod isolation;
 mod isr_changes;
 mod marker;
@@ -51,6 +52,7 @@ pub use fetcher::{
     FetcherId, FetcherSettings, FetcherThread, Fetchers, LeaderAnswer, LeaderChange, LeaderLosses,
     NoAnswer, ToLeaders,
 };
+pub use group_holds::TombstoneReaders;
 pub use isr_changes::{IsrChanges, Proposed};
 pub use metrics_view::PartitionFigures;
 pub use moves::{AlterError, Cordoned, DirectorySettings, FuturePlace};

@@ -79,7 +79,7 @@ impl Cut {
             cluster: cluster.clone(),
             metadata,
             replicas: ReplicaFeed::new(cluster, PolledDetails::default()),
-            groups: GroupFeed::new(cluster),
+            groups: GroupFeed::new(cluster).with_expired(),
             logs: BTreeMap::new(),
             unknown: BTreeSet::new(),
             outdated: BTreeSet::new(),

@@ -5,6 +5,7 @@ mod branches;
 mod continuous;
 mod costs;
 mod encrypted;
+mod expired_groups;
 mod faults;
 mod fences;
 mod free_names;

@@ -1,5 +1,7 @@
 //! Finds the groups that read a topic.
 
+use std::collections::BTreeSet;
+
 use client_core::{Admin, Error as ClientError};
 use futures_util::future::join_all;
 use wire::consumer_protocol::ConsumerProtocolAssignment;
@@ -11,6 +13,8 @@ use crate::topic::{Detail, RETRY_BACKOFF, RETRY_TIMEOUT, Topic};
 use crate::{Error, Plan};
 
 const CONCURRENT_GROUPS: usize = 32;
+/// The state of the groups that only this filter lists.
+const EXPIRED: &str = "Expired";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Group {
@@ -32,8 +36,11 @@ pub(crate) struct Groups {
 impl Groups {
     pub(crate) async fn read(admin: &Admin, topic: &Topic) -> Result<Self, Error> {
         let mut listed = admin.list_groups(&[], &[]).await?;
+        // A group that returns needs its place in the new partitions, too.
+        listed.extend(admin.list_groups(&[Str::from_static(EXPIRED)], &[]).await?);
+        let mut seen = BTreeSet::new();
         let progress_group = topic.copy_name();
-        listed.retain(|it| it.group_id != progress_group);
+        listed.retain(|it| it.group_id != progress_group && seen.insert(it.group_id.clone()));
         let mut groups = Self::default();
         for chunk in listed.chunks(CONCURRENT_GROUPS) {
             let found = join_all(chunk.iter().map(|it| describe(admin, topic, it))).await;
@@ -168,7 +175,7 @@ async fn describe(
     let mut group = Group {
         id: id.clone(),
         offsets: Vec::new(),
-        is_running: listed.group_state.as_str() != "Empty",
+        is_running: !matches!(listed.group_state.as_str(), "Empty" | EXPIRED),
         is_streams: listed.group_type.eq_ignore_ascii_case("streams"),
     };
     if is_share(listed) {

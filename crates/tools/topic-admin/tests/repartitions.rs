@@ -377,3 +377,18 @@ fn keys_that_added_partitions_have_spread_are_gathered_at_the_same_count() {
         assert_eq!(world.read("t").await, before);
     });
 }
+
+#[test]
+fn an_expired_group_keeps_its_place() {
+    run(1, &[], async |world| {
+        world.create("t", 2, &[FOREVER]).await;
+        world.fill("t", 0..40).await;
+        let passed = world.read_unevenly("monthly", "t").await;
+        world.hosts[0].set_clock_skew_ms(8 * 86_400_000);
+        world.env.sleep(SECOND * 610).await;
+        assert!(world.admin.list_groups(&[], &[]).await.expect("groups").is_empty());
+        world.repartition(&options("t", 4)).await.expect("a repartition");
+        world.env.sleep(SECOND * 3).await;
+        assert_eq!(world.passed("monthly", "t").await, passed);
+    });
+}

@@ -95,8 +95,7 @@ async fn count_hidden_groups(request: &Request, topic: &Topic) -> Result<HiddenG
     let shards = request.image.topics.by_name(GROUP_TOPIC).map_or(0, |it| it.partition_count());
     let mut hidden = HiddenGroups::default();
     for shard in 0..shards as i32 {
-        let list = ListGroups { states: Vec::new(), types: Vec::new() };
-        let listed = match request.broker.groups.call_shard(shard, list).await {
+        let listed = match list_with_expired(request, shard).await {
             Err(Error::NotCoordinator) => {
                 hidden.skipped_shards.insert(shard);
                 continue;
@@ -113,6 +112,15 @@ async fn count_hidden_groups(request: &Request, topic: &Topic) -> Result<HiddenG
         }
     }
     Ok(hidden)
+}
+
+async fn list_with_expired(request: &Request, shard: i32) -> Result<Vec<ListedGroup>, Error> {
+    let mut listed = Vec::new();
+    for states in [Vec::new(), vec![Str::from_static(group::EXPIRED_STATE)]] {
+        let list = ListGroups { states, types: Vec::new() };
+        listed.extend(request.broker.groups.call_shard(shard, list).await?);
+    }
+    Ok(listed)
 }
 
 /// Whether a group has offsets or share state in the topic. Having none is not an error.

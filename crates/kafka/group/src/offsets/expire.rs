@@ -1,10 +1,16 @@
 //! Removal of old offsets, and of groups without members and offsets (kafka-semantics 119).
+//!
+//! An [expired](super::expired) offset that stays by default is removed when its topic is gone, or when
+//! it exceeds the budget.
+
+use std::collections::BTreeSet;
 
 use wire::Str;
 
 use super::delete::tombstone;
 use super::{CommittedOffset, Entry};
 use crate::classic::ClassicGroup;
+use crate::context::Context;
 use crate::groups::Group;
 use crate::record::Record;
 use crate::settings::Settings;
@@ -12,7 +18,7 @@ use crate::state::State;
 
 /// The time from which the age of an offset counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum AgeSince {
+pub(super) enum AgeSince {
     /// The offset was committed.
     Commit,
     /// The group became empty.
@@ -20,29 +26,33 @@ enum AgeSince {
 }
 
 impl State {
-    /// The tombstones of expired offsets, and of groups that are empty and without offsets.
-    pub(crate) fn expire(&self, settings: &Settings, now_ms: i64, records: &mut Vec<Record>) {
+    /// The tombstones of old offsets, and of groups that are empty and without offsets.
+    pub(crate) fn expire(&mut self, ctx: &Context<'_>) -> Vec<Record> {
+        self.find_expired(ctx);
+        let beyond_budget = self.beyond_budget();
+        let mut records = Vec::new();
         for (group_id, group) in &self.groups {
             // Share groups keep the states of their partitions until an administrator deletes them.
             if matches!(group, Group::Share(_)) {
                 continue;
             }
-            let nothing_left = self.expire_group(group_id, group, settings, now_ms, records);
+            let nothing_left = self.expire_group(group, &beyond_budget, ctx, &mut records);
             if nothing_left && group.is_empty() && !self.is_unwritten(group_id) {
-                group.add_tombstones(records);
+                group.add_tombstones(&mut records);
             }
         }
+        records
     }
 
     /// Whether no offset of the group is left.
     fn expire_group(
         &self,
-        group_id: &Str,
         group: &Group,
-        settings: &Settings,
-        now_ms: i64,
+        beyond_budget: &BTreeSet<(&Str, &Str)>,
+        ctx: &Context<'_>,
         records: &mut Vec<Record>,
     ) -> bool {
+        let group_id = group.id();
         let mut nothing_left = !self.offsets.has_transaction(group_id);
         let Some(topics) = self.offsets.of_group(group_id) else { return nothing_left };
         let Some(since) = age_since(group) else { return false };
@@ -52,8 +62,12 @@ impl State {
                 continue;
             }
             for (index, Entry { committed, .. }) in partitions {
-                let pending = self.offsets.is_pending(group_id, topic, *index);
-                if !pending && is_expired(committed, since, settings, now_ms) {
+                let is_removed = if self.expired.contains(group_id, topic) {
+                    beyond_budget.contains(&(group_id, topic)) || !has_topic(committed, topic, ctx)
+                } else {
+                    is_past_retention(committed, since, ctx.settings, ctx.now_ms)
+                };
+                if is_removed && !self.offsets.is_pending(group_id, topic, *index) {
                     records.push(tombstone(group_id, topic, *index));
                 } else {
                     nothing_left = false;
@@ -65,7 +79,7 @@ impl State {
 }
 
 /// `None` if offsets do not expire in the group's state.
-fn age_since(group: &Group) -> Option<AgeSince> {
+pub(super) fn age_since(group: &Group) -> Option<AgeSince> {
     let Some(group) = group.as_classic() else {
         return group.is_empty().then_some(AgeSince::Commit);
     };
@@ -81,7 +95,14 @@ fn age_since(group: &Group) -> Option<AgeSince> {
     (knows_topics && group.is_stable()).then_some(AgeSince::Commit)
 }
 
-fn is_expired(
+/// A coordinator that has missed the deletion of a topic must not keep offsets for its namesake.
+fn has_topic(committed: &CommittedOffset, name: &str, ctx: &Context<'_>) -> bool {
+    let topic = ctx.cluster.topic(name);
+    topic.is_some_and(|it| committed.topic_id.is_zero() || committed.topic_id == it.id)
+}
+
+/// Whether an explicit retention has ended: that of the commit, or that of the broker.
+fn is_past_retention(
     committed: &CommittedOffset,
     since: AgeSince,
     settings: &Settings,
@@ -94,5 +115,6 @@ fn is_expired(
         AgeSince::Commit => committed.commit_timestamp_ms,
         AgeSince::Empty(since_ms) => since_ms,
     };
-    now_ms.saturating_sub(since_ms) >= settings.offsets_retention_ms
+    !settings.keeps_expired_offsets
+        && now_ms.saturating_sub(since_ms) >= settings.offsets_retention_ms
 }

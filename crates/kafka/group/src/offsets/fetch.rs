@@ -10,10 +10,19 @@ use crate::error::Error;
 use crate::groups::Group;
 use crate::state::State;
 
+/// Which offsets a request gets.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Selection {
+    /// They include writes that are not committed yet.
+    pub(crate) is_newest: bool,
+    pub(crate) has_expired: bool,
+}
+
 /// The offsets of a group that a request may see.
 struct View<'a> {
     state: &'a State,
     request: &'a FetchOffsets,
+    has_expired: bool,
     /// Committed offsets where a newer one is not committed yet. Empty if the request wants the
     /// newest ones.
     committed: BTreeMap<(&'a Str, i32), Option<&'a Entry>>,
@@ -31,14 +40,17 @@ impl State {
         }
     }
 
-    /// The offsets of a group. With `newest` they include writes that are not committed yet.
-    pub(crate) fn fetch_offsets(&self, request: &FetchOffsets, newest: bool) -> Vec<FetchedTopic> {
-        let committed = if newest {
+    pub(crate) fn fetch_offsets(
+        &self,
+        request: &FetchOffsets,
+        selection: Selection,
+    ) -> Vec<FetchedTopic> {
+        let committed = if selection.is_newest {
             BTreeMap::new()
         } else {
             self.uncommitted.offsets_before(&request.group_id)
         };
-        let view = View { state: self, request, committed };
+        let view = View { state: self, request, has_expired: selection.has_expired, committed };
         match &request.topics {
             Some(topics) => topics.iter().map(|topic| view.topic(topic)).collect(),
             None => view.everything(),
@@ -89,6 +101,9 @@ impl View<'_> {
         let (group_id, offsets) = (&self.request.group_id, &self.state.offsets);
         if self.request.require_stable && offsets.is_pending(group_id, topic, partition) {
             return Err(Error::UnstableOffsetCommit);
+        }
+        if !self.has_expired && self.state.expired.contains(group_id, topic) {
+            return Ok(None);
         }
         let entry = match self.committed.get(&(topic, partition)) {
             Some(before) => *before,

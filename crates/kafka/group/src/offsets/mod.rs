@@ -3,6 +3,7 @@
 mod commit;
 mod delete;
 mod expire;
+pub(crate) mod expired;
 mod fetch;
 mod reconcile;
 pub(crate) mod request;
@@ -14,6 +15,7 @@ pub(crate) mod trash;
 
 use wire::{SkippedRecords, Str, Uuid};
 
+pub(crate) use fetch::Selection;
 pub(crate) use reconcile::FormerIds;
 pub(crate) use state::{Entry, Offsets, OffsetsByTopic};
 

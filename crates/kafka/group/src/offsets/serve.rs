@@ -1,7 +1,7 @@
 //! Serves the requests about committed offsets.
 
-use super::FormerIds;
 use super::request::{CommitOffsets, DeleteOffsets, FetchOffsets, TopicsDeleted};
+use super::{FormerIds, Selection};
 use crate::context::Context;
 use crate::error::Error;
 use crate::groups::Group;
@@ -76,10 +76,14 @@ pub(crate) fn delete_offsets(state: &State, request: DeleteOffsets, ctx: &mut Co
     }
 }
 
-pub(crate) fn fetch(state: &State, request: &FetchOffsets, ctx: &mut Context<'_>) {
+pub(crate) fn fetch(state: &mut State, request: &FetchOffsets, ctx: &mut Context<'_>) {
+    state.revive_subscribed(request);
     let valid = state.validate_fetch(request).and_then(|()| state.check_fetchable(request, ctx));
     // The committed state may still lack the offsets of a restored topic.
     let waits = request.require_stable || state.uncommitted.changes_trash(&request.group_id);
-    let topics = Response::FetchOffsets(valid.map(|()| state.fetch_offsets(request, waits)));
+    // Tools request all offsets, and would report the lag in a topic that the group has left.
+    let has_expired = request.topics.is_some() || state.is_expired_group(&request.group_id);
+    let selection = Selection { is_newest: waits, has_expired };
+    let topics = Response::FetchOffsets(valid.map(|()| state.fetch_offsets(request, selection)));
     if waits { ctx.out.answer_committed(topics) } else { ctx.out.answer(topics) }
 }

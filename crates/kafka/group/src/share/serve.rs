@@ -54,8 +54,8 @@ impl ShareGroup {
 fn existing<'a>(state: &'a State, group_id: &Str) -> Result<&'a ShareGroup, Error> {
     match state.groups.get(group_id) {
         Some(Group::Share(group)) => Ok(group),
-        Some(_) => Err(Error::NotShareGroup(group_id.clone())),
-        None => Err(Error::GroupIdNotFound(group_id.clone())),
+        Some(_) if !state.is_expired_group(group_id) => Err(Error::NotShareGroup(group_id.clone())),
+        _ => Err(Error::GroupIdNotFound(group_id.clone())),
     }
 }
 
@@ -90,7 +90,10 @@ fn stay(
 ) -> Result<ShareBeat, Error> {
     let group_id = &request.group_id;
     let mut new;
-    let group = match state.groups.get_mut(group_id) {
+    let mut tombstones = Vec::new();
+    let is_expired = state.is_expired_group(group_id);
+    state.add_expired_tombstones(group_id, &mut tombstones);
+    let group = match state.groups.get_mut(group_id).filter(|_| !is_expired) {
         Some(Group::Share(group)) => &mut **group,
         Some(_) => return Err(Error::NotShareGroup(group_id.clone())),
         None if request.is_join() => {
@@ -101,6 +104,7 @@ fn stay(
     };
     let (beat, parts) = group.heartbeat(request, hashes, ctx)?;
     group.await_heartbeat(&request.member_id, ctx);
+    ctx.out.records.extend(tombstones);
     ctx.out.records.extend(parts.into_iter().map(|part| group.record(part)));
     Ok(beat)
 }
@@ -126,7 +130,7 @@ fn leave(
 
 pub(crate) fn describe(state: &State, request: &DescribeShareGroups, ctx: &mut Context<'_>) {
     let described =
-        request.group_ids.iter().map(|group_id| match state.committed_group(group_id).as_deref() {
+        request.group_ids.iter().map(|group_id| match state.described_group(group_id).as_deref() {
             Some(Group::Share(group)) => Ok(group.describe(&**ctx.cluster)),
             Some(_) => Err(Error::NotShareGroup(group_id.clone())),
             None => Err(Error::GroupIdNotFound(group_id.clone())),
@@ -173,13 +177,14 @@ fn kept(
     let state_epoch = group.epoch.epoch.max(Epoch::FIRST.epoch);
     let begins = group.states_to_begin(&topics, state_epoch, ctx, &mut parts);
     if begins.is_some() {
+        state.add_expired_tombstones(&request.group_id, &mut ctx.out.records);
         ctx.out.records.extend(parts.into_iter().map(|part| group.record(part)));
     }
     Ok(begins)
 }
 
 pub(crate) fn list_states(state: &State, request: &ListStates, ctx: &mut Context<'_>) {
-    let listed = match state.committed_group(&request.group_id).as_deref() {
+    let listed = match state.described_group(&request.group_id).as_deref() {
         Some(Group::Share(group)) => Ok(group.list_states()),
         Some(_) => Err(Error::NotShareGroup(request.group_id.clone())),
         None => Ok(Partitions::new()),
@@ -202,6 +207,7 @@ fn altered(state: &State, request: &AlterStates, ctx: &mut Context<'_>) -> Alter
         Err(Error::GroupIdNotFound(_)) => {
             new = ShareGroup::new(request.group_id.detach());
             let epoch = Part::Epoch(Some(Epoch::default()));
+            state.add_expired_tombstones(&request.group_id, &mut ctx.out.records);
             ctx.out.records.push(new.record(epoch));
             &new
         }

@@ -71,7 +71,10 @@ fn go_on(
     let is_delayed = state.delayed_groups.contains(&group_id);
     let settings = ctx.settings.streams.of_group(&**ctx.cluster, &group_id);
     let ctx = StreamsContext { settings: &settings, cluster: &**ctx.cluster, now_ms: ctx.now_ms };
+    let is_expired = state.is_expired_group(&group_id);
     match state.groups.get_mut(&group_id) {
+        // The new group may have another topology. The offsets stay.
+        Some(group) if joins && is_expired => group.add_tombstones(records),
         Some(Group::Streams(group)) => {
             let status = GroupStatus { is_stored: true, is_delayed };
             return group.heartbeat(request, status, hashes, ctx);
@@ -96,7 +99,7 @@ fn not_streams(group_id: &Str) -> StreamsRefused {
 
 /// Describes the committed state of groups.
 pub(crate) fn describe(state: &State, request: &DescribeStreamsGroups, ctx: &mut Context<'_>) {
-    let describe = |group_id: &Str| match state.committed_group(group_id).as_deref() {
+    let describe = |group_id: &Str| match state.described_group(group_id).as_deref() {
         Some(Group::Streams(group)) => {
             group.describe().ok_or_else(|| Error::GroupIdNotFound(group_id.clone()))
         }

@@ -139,6 +139,7 @@ impl World {
                 }
                 if let Some(retention_ms) = number("retention") {
                     self.settings.offsets_retention_ms = retention_ms;
+                    self.settings.keeps_expired_offsets = false;
                 }
             }
         }

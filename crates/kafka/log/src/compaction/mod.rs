@@ -35,6 +35,7 @@ mod stream;
 mod survey;
 mod swap;
 mod transactions;
+mod unread;
 
 pub use cleaning::{CleanError, Cleaning, CleaningOptions, CleaningSummary, Step};
 pub use pace::Pace;

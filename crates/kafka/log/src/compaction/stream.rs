@@ -15,6 +15,7 @@ use crate::log::offset_for_time::DECOMPRESSED_MAX;
 /// aborted transactions that overlap its batches.
 pub struct StreamCleaning {
     first_dirty_offset: i64,
+    first_unread_offset: i64,
     options: CleaningOptions,
     map: OffsetMap,
     mapped_transactions: Transactions,
@@ -29,6 +30,7 @@ impl StreamCleaning {
         filter.retain_legacy_tombstones = true;
         Self {
             first_dirty_offset: dirty.start,
+            first_unread_offset: i64::MAX,
             options,
             map: OffsetMap::new(
                 options.map_bytes,
@@ -39,6 +41,11 @@ impl StreamCleaning {
             mapped_transactions: Transactions::default(),
             filter,
         }
+    }
+
+    /// Keeps the tombstones from this offset on longer, since a group has not read them.
+    pub fn set_first_unread_offset(&mut self, offset: i64) {
+        self.first_unread_offset = offset;
     }
 
     /// Adds keys to the offset map. Returns whether all of them fit.
@@ -81,6 +88,7 @@ impl StreamCleaning {
         let mut kept = Vec::new();
         for batch in batches(bytes) {
             let batch = batch?;
+            let rules = rules.of_batch(&batch, self.first_unread_offset);
             match self.filter.filter(&batch, &self.map, &rules)? {
                 Kept::Nothing => {}
                 Kept::Whole => kept.extend_from_slice(batch.bytes()),

@@ -183,6 +183,10 @@ fn finished_records_are_deleted_unless_another_queue_has_the_topic() {
         assert_eq!(values(&world.read(&TOPIC).await), ["0", "1", "2"]);
         world.alter(GROUP_RESOURCE, "other", &[("queue.topics", "")]).await.expect("valid");
         world.env.sleep(seconds(25)).await;
+        // It is still a share group that has not read them.
+        assert_eq!(values(&world.read(&TOPIC).await), ["0", "1", "2"]);
+        world.admin.delete_group(&"other".into()).await.expect("a deletion");
+        world.env.sleep(seconds(25)).await;
         assert_eq!(values(&world.read(&TOPIC).await), ["1", "2"]);
     });
 }

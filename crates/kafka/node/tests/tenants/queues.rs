@@ -105,3 +105,27 @@ fn dead_letters_wait_at_the_storage_limit() {
         assert_eq!(dead_letters(&world, &acme).await.len(), 1);
     });
 }
+
+#[test]
+fn a_record_that_waits_for_the_longest_retention_becomes_a_dead_letter() {
+    with_tenants(&[], async |world| {
+        world.set("acme", &[("max.retention.ms", "600000")]).await;
+        let acme = world.user("acme/admin");
+        create_queue(&acme).await;
+        set(&acme, G, queue::TRIM, "true").await.expect("a setting");
+        assert_eq!(produce(&acme, 1).await.0, 0);
+        world.env.sleep(Duration::from_secs(500)).await;
+        assert_eq!(dead_letters(&world, &acme).await.len(), 0);
+        world.env.sleep(Duration::from_secs(60)).await;
+        assert_eq!(dead_letters(&world, &acme).await.len(), 1);
+
+        // The queue follows a longer retention of its topic.
+        world.set("acme", &[("max.retention.ms", "6000000")]).await;
+        for name in ["t", "dlq.t"] {
+            set(&acme, (super::TOPIC, name), "retention.ms", "6000000").await.expect("a setting");
+        }
+        assert_eq!(produce(&acme, 1).await.0, 0);
+        world.env.sleep(Duration::from_secs(600)).await;
+        assert_eq!(dead_letters(&world, &acme).await.len(), 1);
+    });
+}

@@ -96,7 +96,7 @@ impl Limits {
     pub(super) fn warning(&self) -> Option<&'static str> {
         self.retention.as_ref().is_some_and(|it| it.0.is_some()).then_some(
             "warning: --retention also applies to the tenant's new queues, including those of AMQP, \
-             which lose the records that wait longer",
+             which lose the records that wait longer unless they have dead letters",
         )
     }
 

@@ -6,7 +6,7 @@
 //! `queue.topics` without consumers, and `trim` deletes their finished records. `timers` does the
 //! I/O of the timer index, in a `timer_file`. `stats`, `peek` and `limits` report to operators.
 //! `consumers` rejects resets and deletions under AMQP consumers. `owner` checks the permissions for
-//! dead letters and trimming.
+//! dead letters and trimming. `tenant_retention` makes records expire before a tenant's limit deletes them.
 
 mod consumers;
 mod dead_letters;
@@ -22,6 +22,7 @@ mod settings;
 mod stats;
 mod target;
 mod task;
+mod tenant_retention;
 mod timer_file;
 mod timers;
 mod trim;

@@ -1,4 +1,7 @@
 //! Deletes the finished records of queues with `queue.trim.enable`, and frees their disk space.
+//!
+//! A finished record stays while an unexpired group has not read it, within the bound of
+//! [`Partition::holdable_before`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,6 +11,7 @@ use share::ShareKey;
 use wire::{Str, Uuid};
 
 use super::unattended::Kept;
+use crate::commit_checks::Awaited;
 use crate::share::partition::Access;
 use crate::state::Broker;
 
@@ -19,6 +23,12 @@ struct Trimmed {
     topic: Str,
     /// The log start offset at which the space was last freed.
     reclaimed_offset: i64,
+}
+
+struct Finished {
+    key: ShareKey,
+    replica: Arc<Partition>,
+    end_offset: i64,
 }
 
 #[derive(Default)]
@@ -39,7 +49,7 @@ impl Trimmer {
     ///
     /// All replicas remove the segments that an earlier call has emptied. The next call retries failed
     /// deletions.
-    pub(super) async fn trim(&mut self, broker: &Broker, all: &[Kept]) {
+    pub(super) async fn trim(&mut self, broker: &Arc<Broker>, all: &[Kept]) {
         let earlier = std::mem::take(&mut self.start_offsets);
         let (mut finished, mut emptied) = (Vec::new(), Vec::new());
         for trimmed in self.partitions.get_or_insert_with(|| partitions(all)) {
@@ -56,9 +66,13 @@ impl Trimmer {
                 && let Some((replica, offset)) = deletable(broker, &trimmed.key)
             {
                 self.start_offsets.insert(trimmed.key.clone(), offset);
-                finished.extend(earlier.get(&trimmed.key).map(|it| (replica, offset.min(*it))));
+                if let Some(earlier) = earlier.get(&trimmed.key) {
+                    let key = trimmed.key.clone();
+                    finished.push(Finished { key, replica, end_offset: offset.min(*earlier) });
+                }
             }
         }
+        let finished = read_by_all(broker, &finished).await;
         // A backup needs the records that were unfinished at its cut.
         if !finished.is_empty() && !broker.replicas.is_compaction_held() {
             replication::delete_records(&broker.env, finished).await;
@@ -68,6 +82,24 @@ impl Trimmer {
             broker.env.blocking(move || replicas.reclaim(emptied)).await;
         }
     }
+}
+
+/// The replicas with their new log start offsets, which no other group is behind.
+async fn read_by_all(broker: &Arc<Broker>, finished: &[Finished]) -> Vec<(Arc<Partition>, i64)> {
+    let range =
+        |it: &Finished| (Arc::clone(&it.replica), it.replica.holdable_before(it.end_offset));
+    let ranges = Vec::from_iter(finished.iter().map(range));
+    let unread = broker.first_unread(&ranges, Awaited::Unexpired).await;
+    let mut deletions = Vec::new();
+    for (Finished { key, .. }, unread) in finished.iter().zip(unread) {
+        // The queue may have been reset or restored meanwhile.
+        if let Some((replica, offset)) = deletable(broker, key)
+            && unread > replica.log_start_offset()
+        {
+            deletions.push((replica, offset.min(unread)));
+        }
+    }
+    deletions
 }
 
 /// A topic that several queues share is not trimmed.

@@ -3,11 +3,13 @@
 //! Any partition of `__consumer_offsets` may have such a group. So each of their leaders gets one
 //! request, which names the partitions that it has to answer for.
 
+mod unread;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Backoff, Instant};
+use env::Instant;
 use group::{CheckCommits, CheckedOffset, CommitStatus, GROUP_TOPIC};
 use peers::Purpose;
 use wire::extension::Extension as _;
@@ -20,10 +22,10 @@ use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::request::Request;
 use crate::state::Broker;
 
-/// How long a check waits for a coordinator, or for the marker of a transaction.
+pub(crate) use unread::Awaited;
+
+/// How long a check waits for a coordinator.
 const TIMEOUT: Duration = Duration::from_secs(1);
-const BACKOFF: Duration = Duration::from_millis(10);
-const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub(crate) struct RemoteCommitCheck {
@@ -76,16 +78,31 @@ impl RemoteRequest for RemoteCommitCheck {
     }
 }
 
-fn decode(code: i8) -> CommitStatus {
-    let known = [CommitStatus::NoGroup, CommitStatus::Committed, CommitStatus::Unknown];
-    known.into_iter().find(|it| *it as i8 == code).unwrap_or(CommitStatus::Behind)
+fn encode(status: CommitStatus) -> i8 {
+    match status {
+        CommitStatus::NoGroup => 0,
+        CommitStatus::Committed => 1,
+        CommitStatus::Unknown => 2,
+        CommitStatus::Behind => 3,
+        CommitStatus::ExpiredBehind => 4,
+    }
 }
 
-/// Adds the statuses of further groups. Without any, these groups count as `missing`.
-fn combine(statuses: &mut [CommitStatus], more: Option<Vec<CommitStatus>>, missing: CommitStatus) {
+fn decode(code: i8) -> CommitStatus {
+    match code {
+        0 => CommitStatus::NoGroup,
+        1 => CommitStatus::Committed,
+        2 => CommitStatus::Unknown,
+        4 => CommitStatus::ExpiredBehind,
+        _ => CommitStatus::Behind,
+    }
+}
+
+/// Adds the statuses of further groups. Without any, they are unknown.
+fn combine(statuses: &mut [CommitStatus], more: Option<Vec<CommitStatus>>) {
     let mut more = more.into_iter().flatten();
     for status in statuses {
-        *status = (*status).max(more.next().unwrap_or(missing));
+        *status = (*status).max(more.next().unwrap_or(CommitStatus::Unknown));
     }
 }
 
@@ -98,23 +115,6 @@ impl Broker {
     ) -> Vec<CommitStatus> {
         let offsets: Arc<[CheckedOffset]> = offsets.into();
         let deadline = self.env.now() + TIMEOUT;
-        let mut backoff = Backoff::new(BACKOFF, BACKOFF_MAX);
-        loop {
-            let statuses = self.check_all_shards(&offsets, deadline).await;
-            // Kafka Streams deletes as soon as its transaction commits, before the markers arrive.
-            let retry_at = self.env.now() + backoff.next(self.env.random());
-            if !statuses.contains(&CommitStatus::Unknown) || retry_at >= deadline {
-                return statuses;
-            }
-            self.env.sleep_until(retry_at).await;
-        }
-    }
-
-    async fn check_all_shards(
-        self: &Arc<Self>,
-        offsets: &Arc<[CheckedOffset]>,
-        deadline: Instant,
-    ) -> Vec<CommitStatus> {
         let mut by_leader = BTreeMap::<i32, Vec<i32>>::new();
         if let Some(topic) = self.image().topics.by_name(GROUP_TOPIC) {
             for (index, partition) in topic.partitions() {
@@ -124,20 +124,18 @@ impl Broker {
         let own = by_leader.remove(&self.node_id).unwrap_or_default();
         let mut answers = Vec::new();
         for (leader, shards) in by_leader {
-            let check = RemoteCommitCheck { shards, offsets: Arc::clone(offsets) };
+            let check = RemoteCommitCheck { shards, offsets: Arc::clone(&offsets) };
             answers.push(self.ask_broker(leader, check));
         }
-        let mut statuses = self.check_shards(&own, offsets, deadline).await;
+        let mut statuses = self.check_shards(&own, &offsets, deadline).await;
         for answer in answers {
             let answer = tokio::select! {
                 biased;
                 answer = answer => answer,
                 () = self.env.sleep_until(deadline) => Err(ErrorCode::NetworkException),
             };
-            // An older broker responds without a result, and a retry would not change that.
-            let is_temporary = answer == Err(ErrorCode::NetworkException);
-            let missing = if is_temporary { CommitStatus::Unknown } else { CommitStatus::Behind };
-            combine(&mut statuses, answer.ok(), missing);
+            // Apache Kafka responds without a result.
+            combine(&mut statuses, answer.ok());
         }
         statuses
     }
@@ -157,7 +155,7 @@ impl Broker {
                 answer = answer => answer.ok(),
                 () = self.env.sleep_until(deadline) => None,
             };
-            combine(&mut statuses, answer, CommitStatus::Unknown);
+            combine(&mut statuses, answer);
         }
         statuses
     }
@@ -184,7 +182,7 @@ pub(crate) async fn handle(
     // This broker's metadata may be behind that of the sender.
     let results = offsets.iter().zip(statuses).map(|(checked, status)| {
         let is_current = is_known && !checked.topic.is_empty();
-        (if is_current { status } else { CommitStatus::Unknown }) as i8
+        encode(if is_current { status } else { CommitStatus::Unknown })
     });
     Ok(CheckCommitsResponse { results: results.collect(), ..Default::default() })
 }
