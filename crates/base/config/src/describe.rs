@@ -249,7 +249,11 @@ impl ServerConfig {
             None => Vec::new(),
         };
         let level = Level { areas: table::TOPIC, source: ConfigSource::Topic, own };
-        Ok(level.describe(&|row| values.get(row.name).map(Value::to_string), &behind, query))
+        let value = |row: &Setting| {
+            let value = values.get(row.name).cloned().or_else(|| Value::default_of(row));
+            value.map(|value| value.to_string())
+        };
+        Ok(level.describe(&value, &behind, query))
     }
 
     /// The settings of a group that has `own` ones.

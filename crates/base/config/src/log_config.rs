@@ -3,6 +3,7 @@
 use crate::error::Error;
 use crate::fields::{Typed, Values};
 use crate::setting::{Kind, Setting};
+use crate::static_config::StaticConfig;
 use crate::table;
 use crate::typed;
 use crate::value::Value;
@@ -67,7 +68,8 @@ typed! {
         segment_bytes: i32 = "segment.bytes",
         segment_index_bytes: i32 = "segment.index.bytes",
         segment_jitter_ms: i64 = "segment.jitter.ms",
-        segment_ms: i64 = "segment.ms",
+        /// `None` unless the topic or the broker sets it.
+        segment_ms: Option<i64> = "segment.ms",
         unclean_leader_election_enable: bool = "unclean.leader.election.enable",
     }
 }
@@ -168,7 +170,7 @@ impl LogConfig {
 impl Default for LogConfig {
     /// What a broker without any configuration gives a topic.
     fn default() -> Self {
-        match TopicDefaults::of_broker(&Values::new()).log_config([]) {
+        match TopicDefaults::of_broker(&Values::new(), &StaticConfig::default()).log_config([]) {
             Ok(config) => config,
             Err(error) => unreachable!("invalid built-in default: {error}"),
         }
@@ -183,9 +185,14 @@ pub struct TopicDefaults {
 
 impl TopicDefaults {
     /// The defaults that follow from the values of a broker's settings.
-    pub(crate) fn of_broker(broker: &Values) -> Self {
+    pub(crate) fn of_broker(broker: &Values, statics: &StaticConfig) -> Self {
         let value = |row: &'static Setting| Some((row.name, broker_value(row, broker)?));
-        TopicDefaults { values: table::rows(table::TOPIC).filter_map(value).collect() }
+        let mut values: Values = table::rows(table::TOPIC).filter_map(value).collect();
+        // Unless somebody has set it, the time of a roll follows from the retention.
+        if !broker.contains_key("log.roll.ms") && statics.get("log.roll.hours").is_none() {
+            values.remove("segment.ms");
+        }
+        TopicDefaults { values }
     }
 
     /// The effective settings of a topic that has `overrides` of its own.

@@ -80,6 +80,8 @@ pub mod tag {
     pub const READ_FAILURE: u32 = 10_105;
     /// Fetch, and a partition of its response: only the batches with a key or header.
     pub const SEARCH: u32 = 10_106;
+    /// A partition of the Fetch response to a follower: when its records had arrived, in eight bytes.
+    pub const ARRIVED: u32 = 10_108;
     /// AlterReplicaLogDirs: verifies the remote log of a partition, or rebuilds its metadata.
     pub const CHECK_REMOTE_LOG: u32 = 10_107;
     /// DescribeShareGroupOffsets: the statistics of a queue.

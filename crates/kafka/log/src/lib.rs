@@ -58,7 +58,7 @@ pub use format::{
 };
 pub use journal::format as journal_format;
 pub use log::Log;
-pub use log::append::AppendInfo;
+pub use log::append::{AppendInfo, is_earlier_arrival};
 pub use log::audit::{AuditError, OffsetSpan, Reason};
 pub use log::detached::{DetachedName, DetachedSegment};
 pub use log::export::SegmentExport;

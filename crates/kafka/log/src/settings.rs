@@ -7,8 +7,11 @@
 pub struct LogSettings {
     /// `segment.bytes`: a segment never grows beyond this. At most 2^31 − 1.
     pub segment_bytes: u32,
-    /// `segment.ms`: a segment that spans more time than this is rolled.
+    /// `segment.ms`: a segment whose timestamps span more time than this is rolled.
     pub segment_ms: i64,
+    /// A segment whose records would have arrived over more time than this is rolled, so that its first
+    /// ones do not outlive their retention by more.
+    pub arrival_span_ms: i64,
     /// `segment.jitter.ms`: up to this much is subtracted from `segment_ms`, at random for each
     /// segment, so that many partitions do not roll at the same time.
     pub segment_jitter_ms: i64,
@@ -56,6 +59,7 @@ impl Default for LogSettings {
         Self {
             segment_bytes: 1 << 30,
             segment_ms: 7 * 24 * 60 * 60 * 1000,
+            arrival_span_ms: i64::MAX,
             segment_jitter_ms: 0,
             segment_index_bytes: 10 << 20,
             index_interval_bytes: 4096,

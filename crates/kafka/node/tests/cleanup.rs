@@ -253,3 +253,63 @@ fn kafka_semantics_228_what_waited_too_long_is_compacted_however_little_it_is() 
         assert_eq!(read_all(&cluster).await, left, "the active segment is not compacted");
     });
 }
+
+const MINUTE_MS: i64 = 60_000;
+
+/// Moves the clock of a node, and waits for its next retention check.
+async fn move_clock(host: &env::SimNode, env: &Env, skew_ms: i64) {
+    host.set_clock_skew_ms(skew_ms);
+    env.sleep(Duration::from_secs(301)).await;
+}
+
+#[test]
+fn records_with_old_timestamps_stay_for_the_retention_after_their_arrival() {
+    const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
+    on_a_node(1, async |broker, user| {
+        let env = broker.start();
+        let node = start_with(&env, &[]).await;
+        let cluster = client(&user.start());
+        create_topic(&cluster, &[]).await;
+        let now_ms = env.clock().wall_ms();
+        for days in [365, 200, 30] {
+            produce(&cluster, "k", Some("v"), now_ms - days * DAY_MS).await;
+        }
+        move_clock(broker, &env, 0).await;
+        assert_eq!(read_all(&cluster).await.len(), 3);
+
+        node.stop().await;
+        let env = broker.start();
+        let _node = start_with(&env, &[]).await;
+        move_clock(broker, &env, 7 * DAY_MS - 30 * MINUTE_MS).await;
+        assert_eq!(read_all(&client(&user.start())).await.len(), 3);
+        move_clock(broker, &env, 7 * DAY_MS).await;
+        assert_eq!(read_all(&client(&user.start())).await.len(), 0);
+    });
+}
+
+/// Produces a record every ten minutes for eight hours. Returns by how many minutes a record has
+/// outlived a retention of four hours.
+fn surplus_of_a_trickle(configs: &[(&'static str, &'static str)]) -> i64 {
+    let mut surplus = 0;
+    on_a_node(1, async |broker, user| {
+        let env = broker.start();
+        let _node = start_with(&env, &[]).await;
+        let cluster = client(&user.start());
+        create_topic(&cluster, &[&[("retention.ms", "14400000")], configs].concat()).await;
+        for step in 0..48 {
+            produce(&cluster, "k", Some("v"), env.clock().wall_ms()).await;
+            // The check takes the other five minutes.
+            move_clock(broker, &env, (step + 1) * 5 * MINUTE_MS).await;
+            let oldest = offset_of(&cluster, -2).await;
+            assert!(oldest == 0 || (step + 1 - oldest) * 10 >= 230, "deleted too early");
+            surplus = surplus.max((step + 1 - oldest) * 10 - 240);
+        }
+    });
+    surplus
+}
+
+#[test]
+fn a_trickle_outlives_its_retention_by_at_most_a_quarter_unless_segment_ms_is_set() {
+    assert!((10..=60).contains(&surplus_of_a_trickle(&[])));
+    assert_eq!(surplus_of_a_trickle(&[("segment.ms", "604800000")]), 240);
+}

@@ -16,6 +16,9 @@ use crate::error::AppendError;
 const EXPANSION_MAX: usize = 64;
 /// The default and largest value of `max.decompressed.message.bytes`.
 const RECORD_BYTES_UNLIMITED: i32 = i32::MAX - 8;
+const SEGMENTS_PER_RETENTION: i64 = 5;
+/// Each roll costs a flush of several files, in every partition that is written to.
+const ARRIVAL_SPAN_MIN_MS: i64 = 10 * 60_000;
 
 /// A topic's settings as its replicas use them, shared by topics with the same configuration.
 #[derive(Debug, Clone)]
@@ -165,6 +168,7 @@ fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {
     LogSettings {
         segment_bytes: u32::try_from(config.segment_size()).unwrap_or(u32::MAX),
         segment_ms: segment_ms(config),
+        arrival_span_ms: arrival_span_ms(config),
         segment_jitter_ms: config.segment_jitter_ms,
         segment_index_bytes: u32::try_from(config.segment_index_bytes).unwrap_or(0),
         index_interval_bytes: u32::try_from(config.index_interval_bytes).unwrap_or(0),
@@ -186,11 +190,22 @@ fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {
 
 /// Caps `segment.ms` at `max.compaction.lag.ms`, since only rolled segments are compacted.
 fn segment_ms(config: &LogConfig) -> i64 {
+    let segment_ms = config.segment_ms.unwrap_or_else(|| LogSettings::default().segment_ms);
     if config.cleanup_policy.compact && config.max_compaction_lag_ms > 0 {
-        config.segment_ms.min(config.max_compaction_lag_ms)
+        segment_ms.min(config.max_compaction_lag_ms)
     } else {
-        config.segment_ms
+        segment_ms
     }
+}
+
+/// A record outlives its retention by up to this span, and the wait for the next retention check. With
+/// the default check, that is at most a quarter of the retention, or an hour.
+fn arrival_span_ms(config: &LogConfig) -> i64 {
+    if !config.cleanup_policy.delete || config.retention_ms < 0 {
+        return i64::MAX;
+    }
+    let share = (config.retention_ms / SEGMENTS_PER_RETENTION).max(ARRIVAL_SPAN_MIN_MS);
+    config.segment_ms.unwrap_or_else(|| share.min(LogSettings::default().segment_ms))
 }
 
 /// The codec batches are stored with; `None` keeps the producer's.

@@ -24,6 +24,7 @@ const CLEANED: u32 = 10_001;
 const UNLESS_FINISHED: u32 = 10_000;
 const LOG_START: u32 = 10_001;
 const KEY_VERSION: u32 = 10_002;
+const ARRIVED: u32 = 10_003;
 const LOCATION: u32 = 10_000;
 const IS_ADOPTION: u32 = 10_001;
 
@@ -210,6 +211,9 @@ pub(crate) fn encode_add(segment: &RemoteSegment) -> Result<Bytes, EncodeError> 
     if let Some(version) = segment.key_version {
         tags.push(KEY_VERSION, Bytes::copy_from_slice(&version.to_be_bytes()));
     }
+    if segment.arrived_ms != segment.event_timestamp_ms {
+        tags.push(ARRIVED, Bytes::copy_from_slice(&segment.arrived_ms.to_be_bytes()));
+    }
     let epochs = segment.epochs.iter().map(|entry| add::SegmentLeaderEpochEntry {
         leader_epoch: entry.epoch,
         offset: entry.start_offset,
@@ -264,6 +268,7 @@ fn decode_add(record: &RemoteLogSegmentMetadataRecord) -> Result<RemoteSegment, 
         start_offset: start,
         next_offset: end + 1,
         max_timestamp_ms: record.max_timestamp_ms,
+        arrived_ms: tag(tags, ARRIVED).map_or(Ok(record.event_timestamp_ms), |mut it| it.i64())?,
         size: u32::try_from(record.segment_size_in_bytes)
             .map_err(|_| Error::corrupt("negative segment size"))?,
         epochs,

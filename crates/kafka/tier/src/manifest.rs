@@ -86,6 +86,9 @@ impl Manifest {
                 "segmentLeaderEpochs": epochs,
             },
         });
+        if segment.arrived_ms != segment.event_timestamp_ms {
+            manifest["remoteLogSegmentMetadata"]["ottlaArrivedMs"] = segment.arrived_ms.into();
+        }
         if let Some(Cleaned { leader_epoch, generation, clean_offset }) = segment.cleaned {
             manifest["remoteLogSegmentMetadata"]["ottlaCleaned"] =
                 json!([leader_epoch, generation, clean_offset]);
@@ -153,6 +156,7 @@ impl Manifest {
         Ok(RemoteSegment {
             next_offset: next_offset.ok_or_else(|| invalid("endOffset"))?,
             max_timestamp_ms: long("maxTimestampMs")?,
+            arrived_ms: long("ottlaArrivedMs").or_else(|_| long("eventTimestampMs"))?,
             size: number(&manifest["chunkIndex"], "originalFileSize")?,
             epochs,
             txn_index_empty: decoded.sections[4].is_empty(),

@@ -65,7 +65,7 @@ pub fn log_start(
     let pieces = remote.pieces_in(log_start..local_start).map(|piece| Span {
         end_offset: piece.offsets.end.min(local_start),
         size: piece.size_below(local_start),
-        timestamp_ms: piece.segment.max_timestamp_ms,
+        timestamp_ms: piece.segment.latest_ms(),
     });
     let local = &local[local.partition_point(|span| span.end_offset <= log_start)..];
     let spans = pieces.chain(local.iter().copied()).map(|span| {

@@ -42,6 +42,8 @@ pub struct RemoteSegment {
     /// Exclusive, unlike Kafka's `endOffset`.
     pub next_offset: i64,
     pub max_timestamp_ms: i64,
+    /// When its last record arrived. Apache Kafka does not write it: the start of the copy stands in.
+    pub arrived_ms: i64,
     pub size: u32,
     /// The leader epochs of its records, ascending.
     pub epochs: Vec<EpochEntry>,
@@ -63,6 +65,11 @@ pub struct RemoteSegment {
 impl RemoteSegment {
     pub fn offsets(&self) -> Range<i64> {
         self.start_offset..self.next_offset
+    }
+
+    /// The time from which retention counts.
+    pub fn latest_ms(&self) -> i64 {
+        self.max_timestamp_ms.max(self.arrived_ms)
     }
 
     pub fn overlaps(&self, offsets: &Range<i64>) -> bool {

@@ -226,23 +226,3 @@ fn a_user_who_may_not_describe_all_topics_gets_a_warning() {
         }
     });
 }
-
-#[test]
-fn a_restore_warns_of_a_partly_expired_topic_unless_the_backup_is_recent() {
-    run(1, async |world| {
-        let site = world.site("site", 1, &[]).await;
-        site.create("orders", 2, &[("retention.ms", "120000")]).await;
-        write(&site.producer(None), "orders", 0, "k", Some("old")).await;
-        world.env.sleep(SECOND * 116).await;
-        write(&site.producer(None), "orders", 1, "k", Some("new")).await;
-        world.backup(&site).await;
-        world.env.sleep(SECOND * 5).await;
-        for warns in [false, true] {
-            let options = renamed("orders", "copy");
-            let plan = backup::Plan::new(&site.cluster, &world.store, &options).await;
-            let warnings = plan.expect("a plan").warnings.concat();
-            assert_eq!(warnings.contains("oldest records"), warns, "{warnings}");
-            world.env.sleep(SECOND * 30).await;
-        }
-    });
-}

@@ -371,3 +371,22 @@ fn later_keys_of_encrypted_fields_are_restored() {
         assert_eq!(new.read(keys, 0).await.len(), 2);
     });
 }
+
+#[test]
+fn a_backup_that_is_older_than_the_retention_is_restored_for_a_whole_retention() {
+    run(1, async |world| {
+        let old = world.site("old", 1, &[]).await;
+        old.create("orders", 1, &[("retention.ms", "900000")]).await;
+        fill(&old.producer(None), "orders", 5, 5, 1).await;
+        let expected = old.read("orders", 0).await;
+        world.backup(&old).await;
+        world.env.sleep(SECOND * 1_500).await;
+        assert_eq!(old.read("orders", 0).await, []);
+
+        world.restore(&old, &renamed("orders", "restored")).await.expect("a restore");
+        world.env.sleep(SECOND * 800).await;
+        assert_eq!(old.read("restored", 0).await, expected);
+        world.env.sleep(SECOND * 500).await;
+        assert_eq!(old.read("restored", 0).await, []);
+    });
+}

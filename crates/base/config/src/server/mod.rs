@@ -167,7 +167,7 @@ impl ServerConfig {
             quorum: QuorumConfig::read(&values)?,
             metadata_log: MetadataLogConfig::read(&values)?,
             log_manager: LogManagerConfig::read(&values)?,
-            topic_defaults: TopicDefaults::of_broker(&values),
+            topic_defaults: TopicDefaults::of_broker(&values, &statics),
             replication: ReplicationConfig::read(&values)?,
             encryption: EncryptionConfig::read(&values)?,
             iceberg: IcebergConfig::read(&values)?,

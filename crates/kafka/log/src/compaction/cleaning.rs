@@ -17,7 +17,6 @@ use crate::dir::home::Home;
 use crate::log::Log;
 use crate::log::cleaned_up_to::CleanedUpTo;
 use crate::log::offset_for_time::DECOMPRESSED_MAX;
-use crate::log::retention::modified_ms;
 use crate::segment::Segment;
 use crate::segment::index::IndexEntry;
 use crate::segment::offset_index::OffsetEntry;
@@ -114,6 +113,7 @@ pub struct Cleaning {
     chunk: Chunk,
     filter: Filter,
     legacy_horizon_ms: i64,
+    first_unread_offset: i64,
     phase: Phase,
     summary: CleaningSummary,
 }
@@ -187,6 +187,7 @@ impl Cleaning {
             map,
             chunk: Chunk::new(options.buffer_bytes),
             filter,
+            first_unread_offset: i64::MAX,
             legacy_horizon_ms: 0,
             summary: CleaningSummary::default(),
         })
@@ -296,10 +297,15 @@ impl Cleaning {
         if let Some(last) = clean.rfind(|segment| segment.base_offset < first_dirty_offset) {
             let CleaningOptions { delete_retention_ms, horizon_delay_ms, .. } = self.options;
             let retention_ms = delete_retention_ms.saturating_add(horizon_delay_ms);
-            self.legacy_horizon_ms = modified_ms(last)?.saturating_sub(retention_ms);
+            self.legacy_horizon_ms = last.modified_ms()?.saturating_sub(retention_ms);
         }
         self.phase = Phase::Copying { groups, copy: None };
         Ok(Step::Worked(0))
+    }
+
+    /// Keeps the tombstones from this offset on longer, since a group has not read them.
+    pub fn set_first_unread_offset(&mut self, offset: i64) {
+        self.first_unread_offset = offset;
     }
 
     fn copy_step(&mut self) -> Result<Step, CleanError> {
@@ -322,7 +328,7 @@ impl Cleaning {
         if current.segment == group.end {
             groups.pop();
             let sources: Vec<_> = self.segments[group].to_vec();
-            let modified = sources.last().map_or(Ok(0), modified_ms)?;
+            let modified = sources.last().map_or(Ok(0), |last| last.modified_ms())?;
             self.summary.bytes_before += sources.iter().map(|s| u64::from(s.size())).sum::<u64>();
             self.summary.bytes_after += current.output.size();
             let cleaned = current.output.finish(modified)?;
@@ -351,7 +357,7 @@ impl Cleaning {
             let end = next.map_or(i64::MAX, |next| next.base_offset);
             let aborted = aborted_between(&self.segments, segment.base_offset, end)?;
             self.filter.transactions.expect(aborted);
-            self.filter.retain_legacy_tombstones = modified_ms(&segment)? > self.legacy_horizon_ms;
+            self.filter.retain_legacy_tombstones = segment.modified_ms()? > self.legacy_horizon_ms;
         }
         let rules = Rules {
             now_ms: self.options.now_ms,
@@ -368,6 +374,7 @@ impl Cleaning {
                 let corrupt = |error| Error::corrupt(segment.path(SegmentFile::Log), at, error);
                 let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch));
                 let batch = batch.map_err(|error| rotten(&segment, at, error))?;
+                let rules = rules.of_batch(&batch, self.first_unread_offset);
                 let kept = self.filter.filter(&batch, &self.map, &rules).map_err(corrupt)?;
                 append(&mut copy.output, &batch, &kept)?;
                 read += batch.size();

@@ -83,8 +83,7 @@ fn first_too_young(
     let protected = now_ms.saturating_sub(cleanup.min_compaction_lag_ms);
     for segment in dirty {
         let largest = segment.largest_timestamp()?;
-        let latest =
-            if largest >= 0 { largest } else { crate::log::retention::modified_ms(segment)? };
+        let latest = if largest >= 0 { largest } else { segment.modified_ms()? };
         if latest > protected {
             return Ok(Some(segment.base_offset));
         }

@@ -13,6 +13,12 @@ use crate::log::roll::Incoming;
 use crate::segment::Segment;
 use crate::segment::txn_index;
 
+/// Whether a copy of records that arrived at this time should keep it. A replica that follows closely
+/// counts from its own append, which saves a system call for each.
+pub fn is_earlier_arrival(arrived_ms: i64, now_ms: i64) -> bool {
+    now_ms.saturating_sub(arrived_ms) > 60_000
+}
+
 /// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendInfo {
@@ -63,6 +69,7 @@ impl Log {
             .write_vectored_at(&mut slices, position.into())
             .and_then(|()| self.index(&segment, &header, position, marker));
         self.undo_without_space(&segment, position, written)?;
+        self.note_arrival(&segment, None, now_ms);
         self.take_in(&header, marker);
         segment.note_recent(header.base_offset(), position);
         self.publish(&segment, &incoming);
@@ -83,7 +90,24 @@ impl Log {
         leader_epoch: i32,
         now_ms: i64,
     ) -> Result<Option<AppendInfo>, Error> {
+        self.append_copy(bytes, leader_epoch, None, now_ms)
+    }
+
+    /// As [`append_follower`](Self::append_follower), for batches that may have
+    /// [arrived](crate::ReadResult::arrived_ms) in the other log long ago. They then expire here when
+    /// they do there.
+    ///
+    /// # Errors
+    /// As [`append_follower`](Self::append_follower).
+    pub fn append_copy(
+        &mut self,
+        bytes: &Bytes,
+        leader_epoch: i32,
+        arrived_ms: Option<i64>,
+        now_ms: i64,
+    ) -> Result<Option<AppendInfo>, Error> {
         self.home().check_open()?;
+        let arrived_ms = arrived_ms.filter(|time| is_earlier_arrival(*time, now_ms));
         let mut expected = self.log_end_offset();
         // Each group of batches is one write. Nearly always there is only one, and no allocation.
         let mut full_groups: Vec<Incoming> = Vec::new();
@@ -96,7 +120,7 @@ impl Log {
             batch.verify_crc()?;
             self.check_continues(&batch, expected)?;
             expected = batch.next_offset();
-            let incoming = Incoming::of(&batch);
+            let incoming = Incoming { arrived_ms, ..Incoming::of(&batch) };
             // An invalid marker must fail before anything is written.
             marker_of(&batch)?;
             let segment_bytes = self.settings.segment_bytes;
@@ -143,9 +167,15 @@ impl Log {
         let segment = self.active_segment();
         let position = segment.size();
         self.directory_changed |= position == 0;
+        // Read before the write changes it. Older records do not make the others expire sooner.
+        let arrived_ms = match group.arrived_ms {
+            Some(time) if position > 0 => Some(time.max(segment.arrived_ms()?)),
+            time => time,
+        };
         self.active.reserve(&segment, position, bytes.len(), self.settings.segment_bytes)?;
         let written = segment.log().write_all_at(bytes, position.into());
         self.undo_without_space(&segment, position, written)?;
+        self.note_arrival(&segment, arrived_ms, now_ms);
         for batch in batches(bytes) {
             let (batch, position) = (batch?, segment.size());
             let marker = marker_of(&batch)?;
@@ -156,6 +186,21 @@ impl Log {
             self.publish(&segment, &Incoming::of(&batch));
         }
         Ok(group.info(rolled))
+    }
+
+    /// Must follow the write of the batches, and precede their publication.
+    fn note_arrival(&mut self, segment: &Arc<Segment>, earlier_ms: Option<i64>, now_ms: i64) {
+        let first_arrived_ms = if let Some(arrived_ms) = earlier_ms {
+            segment.backdate(arrived_ms);
+            // That is the end of a segment of the other log, which may have begun a whole span before.
+            arrived_ms.saturating_sub(self.settings.arrival_span_ms)
+        } else {
+            segment.note_arrival(now_ms);
+            now_ms
+        };
+        if segment.size() == 0 {
+            self.active.first_arrived_ms = Some(first_arrived_ms);
+        }
     }
 
     fn check_continues(&self, batch: &BatchHeader<'_>, expected: i64) -> Result<(), Error> {
@@ -246,6 +291,7 @@ impl Incoming {
             base_offset: batch.base_offset(),
             last_offset: batch.last_offset(),
             max_timestamp: batch.max_timestamp(),
+            arrived_ms: None,
         }
     }
 

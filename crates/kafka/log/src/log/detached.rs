@@ -157,6 +157,7 @@ impl PinnedSegments {
             next_offset: end_offset,
             batches: segment.log().shared()?.range(position.into(), (size - position).into()),
             max_timestamp_ms: timestamp_ms(&segment)?,
+            arrived_ms: segment.arrived_ms()?,
             aborted,
             producers,
         };

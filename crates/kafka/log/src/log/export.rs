@@ -20,6 +20,8 @@ pub struct SegmentExport {
     /// Stays readable after the segment is deleted. The checksums are not verified.
     pub batches: FileRange,
     pub max_timestamp_ms: i64,
+    /// When its last record arrived.
+    pub arrived_ms: i64,
     pub aborted: Vec<AbortedTransaction>,
     /// The producer state at `next_offset`.
     pub producers: Vec<ProducerSnapshotEntry>,
@@ -54,6 +56,7 @@ impl Log {
                 next_offset,
                 batches: segment.log().shared()?.range(position.into(), (size - position).into()),
                 max_timestamp_ms: timestamp_ms(&segment)?,
+                arrived_ms: segment.arrived_ms()?,
                 aborted,
                 producers: producers_at(&segments, &snapshots, next_offset)?,
             })

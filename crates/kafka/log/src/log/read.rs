@@ -82,6 +82,12 @@ impl ReadResult {
         self.segments.as_ref()?.starting_at(self.segment_base_offset).first()
     }
 
+    /// A time by which all records of the range had arrived; `None` if there are none, or their segment
+    /// is gone.
+    pub fn arrived_ms(&self) -> Option<i64> {
+        self.segment()?.arrived_ms().ok().filter(|time| *time != i64::MAX)
+    }
+
     /// Reads the range into memory, for callers that inspect records rather than send them to a
     /// socket.
     ///

@@ -3,12 +3,12 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::Error;
 use crate::log::read::LogReader;
 use crate::log::{Log, producer_snapshot};
 use crate::segment::Segment;
 use crate::segment::list::Segments;
 use crate::settings::CleanupSettings;
-use crate::{Error, SegmentFile};
 
 /// Segments that were removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -25,7 +25,7 @@ enum Rule {
     LogStart,
     /// The log is larger than `retention.bytes`.
     Size,
-    /// The segment's largest timestamp is older than `retention.ms`.
+    /// The segment's largest timestamp and its last arrival are older than `retention.ms`.
     Time,
 }
 
@@ -77,33 +77,7 @@ fn facts(segments: &Segments, log_end_offset: i64) -> impl Iterator<Item = Facts
 
 /// The age of a segment. Negative for timestamps in the future, which keep it until they have passed.
 fn age_ms(segment: &Arc<Segment>, now_ms: i64) -> Result<i64, Error> {
-    Ok(now_ms.saturating_sub(latest_ms(segment)?))
-}
-
-/// The time from which the age of a segment counts: its largest timestamp, or its modification time
-/// if no record has one that can be read. Bit rot must not block retention forever.
-pub(super) fn latest_ms(segment: &Arc<Segment>) -> Result<i64, Error> {
-    let largest = match segment.largest_timestamp() {
-        Err(Error::Corrupt { .. }) => -1,
-        largest => largest?,
-    };
-    // Until the indexes are rebuilt, the segment's batches may be corrupt.
-    match largest {
-        0.. if segment.is_suspect() => Ok(largest.max(modified_ms(segment)?)),
-        0.. => Ok(largest),
-        _ => modified_ms(segment),
-    }
-}
-
-/// When the log file of a segment was last written.
-pub(crate) fn modified_ms(segment: &Arc<Segment>) -> Result<i64, Error> {
-    let path = segment.path(SegmentFile::Log);
-    let metadata = segment.home.dir.files().metadata(&path);
-    match metadata {
-        // The file is created on the first write.
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(i64::MAX),
-        metadata => Ok(segment.home.checked(&path, metadata)?.modified_ms),
-    }
+    Ok(now_ms.saturating_sub(segment.latest_ms()?))
 }
 
 /// Takes the newest segments that fit into `limit` bytes, given their end offsets and sizes. Returns

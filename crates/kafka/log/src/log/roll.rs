@@ -18,6 +18,8 @@ pub(crate) struct Incoming {
     pub(crate) base_offset: i64,
     pub(crate) last_offset: i64,
     pub(crate) max_timestamp: i64,
+    /// When it arrived in the log that it is copied from, if that was earlier.
+    pub(crate) arrived_ms: Option<i64>,
 }
 
 impl Log {
@@ -89,9 +91,12 @@ impl Log {
         // The time index keeps room for the entry that closing the segment adds.
         let offsets = segment.offsets.len(segment.io(SegmentFile::OffsetIndex))? as usize;
         let times = segment.times.len(segment.io(SegmentFile::TimeIndex))? as usize;
+        let arrived_ms = incoming.arrived_ms.unwrap_or(now_ms);
+        let arrival_span_ms = arrived_ms.saturating_sub(active.first_arrived_ms(segment)?);
         Ok(size + incoming.size > settings.segment_bytes as usize
             || offsets >= entries_max(OffsetEntry::SIZE)
             || times + 1 >= entries_max(TimeEntry::SIZE)
+            || arrival_span_ms > settings.arrival_span_ms
             || active.age_ms(segment, incoming.max_timestamp, now_ms)?
                 > settings.segment_ms.saturating_sub(active.jitter_ms))
     }

@@ -17,7 +17,6 @@ use replica::{
 
 use crate::format::checkpoint::{LEADER_EPOCH_CHECKPOINT, encode_leader_epochs};
 use crate::log::read::LogReader;
-use crate::log::retention::modified_ms;
 use crate::log::{Log, producer_snapshot};
 use crate::segment::active::Active;
 use crate::segment::list::Segments;
@@ -34,6 +33,8 @@ pub struct LocalSegment {
     pub timestamp_ms: i64,
     /// Like `timestamp_ms`, but the modification time if the timestamp is in the future.
     pub local_timestamp_ms: i64,
+    /// When its last record arrived.
+    pub arrived_ms: i64,
 }
 
 /// The state of a log at an offset, from which a replica continues without the records below it.
@@ -74,14 +75,16 @@ impl LogReader {
                 // A segment that has only skipped offsets must not hold back the later ones.
                 let is_skipped = segment.size() == 0 && segment.base_offset < end_offset;
                 let timestamp_ms = if is_skipped { 0 } else { timestamp_ms(segment)? };
-                let is_future = timestamp_ms > now_ms && segment.size() > 0;
+                let is_empty = segment.size() == 0;
+                let arrived_ms = if is_empty { timestamp_ms } else { segment.arrived_ms()? };
                 let local_timestamp_ms =
-                    if is_future { modified_ms(segment)? } else { timestamp_ms };
+                    if timestamp_ms > now_ms { arrived_ms } else { timestamp_ms };
                 Ok(LocalSegment {
                     end_offset,
                     size: segment.size(),
                     timestamp_ms,
                     local_timestamp_ms,
+                    arrived_ms,
                 })
             });
             described.collect()
@@ -98,7 +101,7 @@ impl LogReader {
 
     /// When the segment that has `offset` was last written.
     pub fn modified_ms_at(&self, offset: i64) -> Result<i64, Error> {
-        self.with_segments(|segments| modified_ms(&segments.starting_at(offset)[0]))
+        self.with_segments(|segments| segments.starting_at(offset)[0].modified_ms())
     }
 
     /// The aborted transactions that began below `began_below` and ended at or above `ended_from`.
@@ -131,7 +134,7 @@ pub(super) fn timestamp_ms(segment: &Arc<Segment>) -> Result<i64, Error> {
         return Ok(i64::MAX);
     }
     match segment.largest_timestamp() {
-        Ok(..0) | Err(Error::Corrupt { .. }) => modified_ms(segment),
+        Ok(..0) | Err(Error::Corrupt { .. }) => segment.modified_ms(),
         largest => largest,
     }
 }

@@ -10,7 +10,6 @@ use env::{Files, OpenOptions};
 use wire::Uuid;
 
 use crate::log::Log;
-use crate::log::retention::{latest_ms, modified_ms};
 use crate::{CleanupSettings, Error, LogDir, TrashItem, TrashKind};
 
 const LATEST_PREFIX: &str = "latest-";
@@ -103,7 +102,8 @@ impl Log {
         if is_below_start.is_some_and(|end| end <= self.log_start_offset()) {
             return None;
         }
-        segments.first().known_largest_timestamp()
+        let first = segments.first();
+        Some(first.known_largest_timestamp()?.max(first.known_arrived_ms()?))
     }
 
     /// Unlike the retention of a live log, this also covers the local segments of a tiered one.
@@ -114,18 +114,12 @@ impl Log {
     ) -> Result<Unexpired, Error> {
         let segments = self.shared.segments.load_full();
         let all = segments.all();
-        let continues_store = self.log_start_offset() < self.first_segment_base_offset();
         let mut bytes = self.size();
         for (index, segment) in all.iter().enumerate() {
             let next = all.get(index + 1);
             let is_below_start = next.is_some_and(|it| it.base_offset <= self.log_start_offset());
             if segment.size() > 0 && !is_below_start {
-                let mut first_segment_ms = latest_ms(segment)?;
-                if continues_store {
-                    // A higher log start would also remove the remote records, whose timestamps may
-                    // be later. But they were written before this segment.
-                    first_segment_ms = first_segment_ms.max(modified_ms(segment)?);
-                }
+                let first_segment_ms = segment.latest_ms()?;
                 if !cleanup.has_expired(first_segment_ms, now_ms) {
                     // A tiered log starts below its first local segment.
                     let first_offset = if index == 0 { 0 } else { segment.base_offset };

@@ -19,7 +19,6 @@ use wire::Uuid;
 use crate::dir::home::Home;
 use crate::log::Log;
 use crate::log::layout::Gap;
-use crate::log::retention::latest_ms;
 use crate::log::trash_retention::write_latest_ms;
 use crate::segment::Segment;
 use crate::{Error, LogDir, SegmentFile, TrashItem, TrashKind};
@@ -133,7 +132,7 @@ impl TrashedSegment {
         segment.flush_closed()?;
         let dir = &segment.home.dir;
         let (files, item) = (dir.files(), self.item(dir));
-        let latest_ms = latest_ms(segment)?;
+        let latest_ms = segment.latest_ms()?;
         let link = || {
             files.create_dir_all(&item.path)?;
             for file in self.files() {

@@ -30,6 +30,8 @@ pub(crate) struct Active {
     pub(crate) largest: Option<Largest>,
     /// Largest timestamp of the first batch: what `segment.ms` counts from.
     pub(crate) first_timestamp: Option<i64>,
+    /// When the first batch arrived, once that is known.
+    pub(crate) first_arrived_ms: Option<i64>,
     /// When this process created or opened the segment.
     pub(crate) created_ms: i64,
     /// The jitter subtracted from `segment.ms` for this segment.
@@ -50,6 +52,7 @@ impl Active {
             bytes_since_index_entry: 0,
             largest: Some(Largest::NONE),
             first_timestamp: None,
+            first_arrived_ms: None,
             created_ms,
             jitter_ms,
             synced_position: 0,
@@ -85,7 +88,10 @@ impl Active {
         if self.reserved <= size.saturating_add(KEPT) {
             return Ok(());
         }
-        segment.log().set_len(size.into())
+        let arrived_ms = segment.arrived_ms()?;
+        segment.log().set_len(size.into())?;
+        segment.backdate(arrived_ms);
+        Ok(())
     }
 
     /// Records a batch at `position` and adds the index entries that are due (kafka-storage 3.3,
@@ -162,6 +168,16 @@ impl Active {
             Some(first) if first >= 0 => timestamp.saturating_sub(first),
             _ => now_ms.saturating_sub(self.created_ms),
         })
+    }
+
+    /// When the first batch arrived. After a restart, the creation of the file stands in.
+    pub(crate) fn first_arrived_ms(&mut self, segment: &Arc<Segment>) -> Result<i64, Error> {
+        if let Some(known) = self.first_arrived_ms {
+            return Ok(known);
+        }
+        let first_ms = segment.created_ms()?.min(segment.arrived_ms()?);
+        self.first_arrived_ms = Some(first_ms);
+        Ok(first_ms)
     }
 }
 

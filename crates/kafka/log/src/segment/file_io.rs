@@ -48,7 +48,7 @@ impl SegmentIo<'_> {
         Ok(file)
     }
 
-    fn with<T>(
+    pub(super) fn with<T>(
         &self,
         options: OpenOptions,
         act: impl FnOnce(&File) -> io::Result<T>,

@@ -1,6 +1,7 @@
 //! One segment: a file of batches and its indexes.
 
 pub(crate) mod active;
+mod arrival;
 mod encrypted;
 pub(crate) mod file_io;
 pub(crate) mod index;
@@ -68,6 +69,8 @@ pub(crate) struct Segment {
     /// The segment whose files these were before, if it may still be taken out of use.
     before: Option<Arc<Segment>>,
     largest_timestamp: AtomicI64,
+    /// Read from the file when it is first needed.
+    arrived_ms: AtomicI64,
     /// The corrupt ranges, which must not be served.
     pub(crate) rot: Rot,
     /// Offset (relative) and position of the newest batches, packed like [`OffsetEntry`] but with
@@ -156,6 +159,7 @@ impl Segment {
             stage: Mutex::new(SegmentFileStage::Live),
             before: None,
             largest_timestamp: AtomicI64::new(UNKNOWN_TIMESTAMP),
+            arrived_ms: AtomicI64::new(UNKNOWN_TIMESTAMP),
             rot: Rot::default(),
             recent: OnceLock::new(),
             recent_next: AtomicU32::new(0),

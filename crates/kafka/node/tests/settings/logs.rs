@@ -56,10 +56,10 @@ fn records_have_the_time_of_their_append_if_the_node_says_so() {
 
 #[test]
 fn records_are_kept_as_long_as_the_node_says() {
-    for (name, value, kept_ms) in [
-        ("log.retention.ms", "50000", 50_000),
-        ("log.retention.minutes", "2", 120_000),
-        ("log.retention.hours", "1", 3_600_000),
+    for (name, value, kept_seconds) in [
+        ("log.retention.ms", "50000", 50),
+        ("log.retention.minutes", "2", 120),
+        ("log.retention.hours", "1", 3_600),
     ] {
         let settings = [
             (name, value),
@@ -67,8 +67,8 @@ fn records_are_kept_as_long_as_the_node_says() {
             ("log.initial.task.delay.ms", "0"),
         ];
         with(&settings, async |world| {
-            assert_eq!(produce_aged(world, kept_ms - 20_000, b"v").await.0, 0);
-            world.sleep(15).await;
+            assert_eq!(produce_aged(world, 0, b"v").await.0, 0);
+            world.sleep(kept_seconds - 5).await;
             assert_eq!(start_offset(world).await, 0, "{name}");
             world.sleep(10).await;
             assert_eq!(start_offset(world).await, 1, "{name}");

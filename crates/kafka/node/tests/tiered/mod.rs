@@ -8,6 +8,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod arrivals;
 mod faults;
 mod keys;
 mod losses;

@@ -241,6 +241,7 @@ impl Cleaner {
         cleanable: Cleanable,
         now_ms: i64,
     ) -> Result<Option<CleaningSummary>, Failure> {
+        let unread = partition.first_unread_tombstone(cleanable.first_dirty_offset).await;
         let options = self.options(partition, now_ms);
         let stable = partition.last_stable_offset();
         // Checked after reading `stable`: a hold that begins later chooses offsets above it.
@@ -249,6 +250,7 @@ impl Cleaner {
         }
         let begun = Cleaning::begin(&mut partition.lock().log, cleanable, stable, options);
         let Some(mut cleaning) = begun else { return Ok(None) };
+        cleaning.set_first_unread_offset(unread);
         cleaning.write_progress(cleanable.first_dirty_offset)?;
         loop {
             if !partition.is_compacted() {

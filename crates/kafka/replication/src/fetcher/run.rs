@@ -217,6 +217,7 @@ impl Fetcher {
         }
         let fetched = Fetched {
             records: data.records.as_ref().and_then(Records::as_bytes).cloned().unwrap_or_default(),
+            arrived_ms: arrived_ms(&data),
             high_watermark: data.high_watermark,
             log_start_offset: data.log_start_offset,
         };
@@ -387,6 +388,12 @@ impl Fetcher {
         }
         true
     }
+}
+
+fn arrived_ms(data: &PartitionData) -> Option<i64> {
+    let mut tags = data.unknown_tagged_fields.as_slice().iter();
+    let (_, value) = tags.find(|(tag, _)| *tag == wire::extension::tag::ARRIVED)?;
+    value[..].try_into().ok().map(i64::from_be_bytes)
 }
 
 fn pause_after(failures: u32, settings: &FetcherSettings, env: &Env) -> Duration {

@@ -80,9 +80,10 @@ pub(crate) fn copy_some(
     if partition.is_incomplete() {
         return Ok(Copied { bytes: 0, caught_up: false });
     }
-    let bytes = read_on(partition, future, bytes_max, now_ms)?;
+    let piece = read_on(partition, future, bytes_max, now_ms)?;
     let started = future.log_start_offset();
-    append(future, &bytes, now_ms)?;
+    append(future, &piece, now_ms)?;
+    let bytes = piece.bytes;
     let start = partition.log_start_offset().min(future.log_end_offset());
     future.advance_log_start_offset(start).map_err(MoveError::Target)?;
     let caught_up = future.log_end_offset() >= partition.log_end_offset();
@@ -182,6 +183,12 @@ fn line_up(partition: &Partition, future: &mut Log, now_ms: i64) -> Result<(), M
     Ok(())
 }
 
+/// Batches of the current log, and when they had arrived there.
+struct Piece {
+    bytes: Bytes,
+    arrived_ms: Option<i64>,
+}
+
 /// Reads the batches after the end of the future log; empty if it has caught up. If the log starts
 /// inside a batch, the whole batch is read, and an empty future log restarts at its base offset.
 fn read_on(
@@ -189,12 +196,13 @@ fn read_on(
     future: &mut Log,
     bytes_max: u32,
     now_ms: i64,
-) -> Result<Bytes, MoveError> {
+) -> Result<Piece, MoveError> {
     let offset = future.log_end_offset();
     let found = partition.view.with_reader(|reader| {
         let bound = reader.log_end_offset();
         reader.read(ReadRequest { offset, bound, max_bytes: bytes_max, at_least_one_batch: true })
     });
+    let arrived_ms = found.as_ref().ok().and_then(log::ReadResult::arrived_ms);
     let bytes = match found {
         // The log's bounds have changed since they were checked; the next step handles that.
         Err(log::Error::OffsetOutOfRange { .. } | log::Error::MovedToTieredStorage { .. }) => {
@@ -207,7 +215,7 @@ fn read_on(
     if first < offset && future.log_start_offset() == offset {
         future.truncate_fully_and_start_at(first, now_ms).map_err(MoveError::Target)?;
     }
-    Ok(bytes)
+    Ok(Piece { bytes, arrived_ms })
 }
 
 fn of_move(copy: Option<&mut Copy>, number: u64) -> Result<&mut Log, MoveError> {
@@ -222,9 +230,10 @@ fn common_end(state: &State, future: &Log) -> i64 {
     future.leader_epochs().common_end(future.log_end_offset(), epochs, end)
 }
 
-fn append(future: &mut Log, bytes: &Bytes, now_ms: i64) -> Result<(), MoveError> {
+fn append(future: &mut Log, piece: &Piece, now_ms: i64) -> Result<(), MoveError> {
+    let bytes = &piece.bytes;
     future.dir().admit(bytes.len()).map_err(MoveError::Target)?;
-    let appended = future.append_follower(bytes, ANY_LEADER_EPOCH, now_ms);
+    let appended = future.append_copy(bytes, ANY_LEADER_EPOCH, piece.arrived_ms, now_ms);
     let appended = appended.map_err(MoveError::Target)?;
     if appended.is_none() && !bytes.is_empty() {
         // Reads return whole batches, so this batch's length field is corrupt.

@@ -62,6 +62,8 @@ pub struct ReadOutcome {
     pub diverging_epoch: Option<EpochEndOffset>,
     /// For a follower at the log start, while the trash has earlier records: the epoch of the last one.
     pub last_removed_epoch: Option<i32>,
+    /// For a follower: when the range had arrived, if that was [long ago](log::is_earlier_arrival).
+    pub arrived_ms: Option<i64>,
     /// For `read_committed` consumers: the aborted transactions in the range.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// Whether no read is needed until the next change: the reader is caught up and, if it is a
@@ -121,6 +123,7 @@ impl ReadOutcome {
             log_start_offset: -1,
             diverging_epoch: None,
             last_removed_epoch: None,
+            arrived_ms: None,
             aborted_transactions: (visibility == Visibility::LastStable).then(Vec::new),
             is_settled: false,
             announces_deletion: false,
@@ -263,6 +266,7 @@ impl LogView {
         if aborted.is_some() {
             outcome.aborted_transactions = aborted;
         }
+        outcome.arrived_ms = ask.follower.and_then(|_| found.arrived_ms());
         (outcome.range, outcome.left_out) = (found.range, found.left_out);
         Ok(outcome)
     }

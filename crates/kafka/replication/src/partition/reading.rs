@@ -59,6 +59,9 @@ impl Partition {
             let is_in_sync = self.on_follower_fetch(&fetch, offsets, &mut outcome)?;
             outcome.is_settled = is_in_sync && ask.offset >= offsets.log_end_offset;
             self.throttle_leader(is_in_sync, &mut outcome);
+            outcome
+                .arrived_ms
+                .take_if(|time| !log::is_earlier_arrival(*time, self.context.wall_ms()));
             if ask.offset == outcome.log_start_offset && ask.last_fetched_epoch.is_some() {
                 outcome.last_removed_epoch = self.last_removed_epoch(ask.offset);
             }

@@ -90,8 +90,10 @@ impl Tiering {
         let input =
             |pieces, offset| Input { tiering: self, partition, term, log: &log, pieces, offset };
         let dirty = plan.first_dirty_offset..plan.pieces.last().map_or(0, |it| it.offsets.end);
+        let unread = partition.first_unread_tombstone(dirty.start).await;
         let options = self.cleaning_options(partition);
-        let cleaning = StreamCleaning::new(&term.lock(partition)?.log, dirty.clone(), options);
+        let mut cleaning = StreamCleaning::new(&term.lock(partition)?.log, dirty.clone(), options);
+        cleaning.set_first_unread_offset(unread);
         let first_dirty = plan.pieces.partition_point(|piece| piece.offsets.end <= dirty.start);
         let mapping = self.map_keys(cleaning, input(&plan.pieces[first_dirty..], dirty.start));
         let (mut cleaning, is_complete) = Box::pin(mapping).await?;
@@ -184,6 +186,7 @@ impl Tiering {
                 .map(|it| it.segment.max_timestamp_ms)
                 .max()
                 .unwrap_or(-1),
+            arrived_ms: group.iter().map(|it| it.segment.arrived_ms).max().unwrap_or(-1),
             aborted: retained,
             producer_snapshot: indexes.producer_snapshot,
             cleaned: Some(cleaned),

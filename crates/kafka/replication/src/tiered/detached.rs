@@ -70,6 +70,7 @@ impl Tiering {
             epochs,
             batches: export.batches,
             max_timestamp_ms: export.max_timestamp_ms,
+            arrived_ms: export.arrived_ms,
             aborted: export.aborted,
             producer_snapshot: producer_snapshot::encode(export.producers.into_iter()).into(),
             cleaned: None,

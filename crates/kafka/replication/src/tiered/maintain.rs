@@ -350,8 +350,8 @@ fn decide(
         Limits::NONE
     };
     let bounds = Bounds { log_start, local_start, high_watermark };
-    let spans = spans(&local, |segment| segment.timestamp_ms);
-    let start = retention::log_start(log, &spans, bounds, limits, now_ms);
+    let ages = spans(&local, |segment| segment.timestamp_ms.max(segment.arrived_ms));
+    let start = retention::log_start(log, &ages, bounds, limits, now_ms);
     let start = partition.hold_retention_for_table(start, Some(log));
     // A log that has lost its checkpoint starts at the segments that the trash keeps.
     let start = start.max(partition.deleted_offset(log.history()).min(high_watermark));
@@ -364,6 +364,7 @@ fn decide(
         return Ok(work);
     }
     let uncopied = log.first_uncopied(local_start);
+    let spans = spans(&local, |segment| segment.timestamp_ms);
     let next = spans[..spans.len() - 1].iter().position(|segment| segment.end_offset > uncopied);
     let is_due = |at: &usize| {
         spans[*at].end_offset <= stable

@@ -40,7 +40,7 @@ pub(super) fn kept_start(
 
 /// The offset up to which `cleanup` removes the remote segments, whatever the local ones add.
 pub(super) fn expired_end(cleanup: &CleanupSettings, segments: &Segments, now_ms: i64) -> i64 {
-    let old = segments.finished().take_while(|it| cleanup.has_expired(it.max_timestamp_ms, now_ms));
+    let old = segments.finished().take_while(|it| cleanup.has_expired(it.latest_ms(), now_ms));
     let old_end = old.map(|it| it.next_offset).max().unwrap_or(0);
     let limit = u64::try_from(cleanup.retention_bytes).ok().filter(|_| cleanup.delete);
     let Some(limit) = limit else { return old_end };

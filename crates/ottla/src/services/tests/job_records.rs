@@ -14,10 +14,12 @@ use super::{World, allow};
 
 const NODE: &str = "node:of node";
 const SETTLE: Duration = Duration::from_secs(30);
-/// It warns of a row with an old time.
-const QUERY: &str = "CREATE STREAM s (t BIGINT)
-      WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON', TIMESTAMP='t');
-    CREATE STREAM c WITH (KAFKA_TOPIC='c', RETENTION_MS=86400000) AS SELECT * FROM s;";
+/// It warns of [`ROW_OF_THE_FUTURE`].
+const QUERY: &str =
+    "CREATE TABLE t (seen timestamptz, WATERMARK FOR seen AS seen) APPEND ONLY WITH (format = 'json');
+    CREATE MATERIALIZED VIEW c AS SELECT count(*) AS n
+      FROM TUMBLE(t, seen, interval '1 minute') GROUP BY window_start EMIT ON WINDOW CLOSE;";
+const ROW_OF_THE_FUTURE: &str = "INSERT INTO t VALUES ('2200-01-01 00:00:00');";
 
 /// Sends a request about the connector `c`, and waits for its effect.
 async fn send(world: &World, request: &str, body: Value, status: u16) {
@@ -130,7 +132,7 @@ fn a_task_that_is_gone_leaves_its_warnings_to_the_first() {
 #[test]
 fn only_those_who_may_pause_a_query_dismiss_its_warnings() {
     with_tenants(async |world| {
-        let text = format!("{QUERY} INSERT INTO s VALUES (1);");
+        let text = format!("{QUERY} {ROW_OF_THE_FUTURE}");
         expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), (200, "")).await;
         world.env.sleep(SETTLE).await;
         let dismiss = json!({"ksql": "DISMISS WARNINGS ALL;"});
@@ -138,7 +140,7 @@ fn only_those_who_may_pause_a_query_dismiss_its_warnings() {
             allow(&super_user(&world.env), "eve", operation, "c").await;
             world.env.sleep(SETTLE).await;
             expect(&world, ("eve:pw", "POST /ksql"), dismiss.clone(), (status, "")).await;
-            assert_eq!(warnings(&world).await.contains("deleted at once"), is_shown);
+            assert_eq!(warnings(&world).await.contains("a day ahead"), is_shown);
         }
     });
 }
@@ -164,7 +166,7 @@ fn a_source_without_offsets_keeps_its_warning() {
     });
 }
 
-/// Makes a topic reject or accept records, and returns the sum of the only job's offsets a while later.
+/// Makes a topic reject or accept records, and returns the only job's offset in `t` a while later.
 async fn committed_with(world: &World, topic: &'static str, is_writable: bool) -> i64 {
     let admin = Admin::new(&super_user(&world.env));
     let bytes = if is_writable { "1000000" } else { "1" };
@@ -173,7 +175,7 @@ async fn committed_with(world: &World, topic: &'static str, is_writable: bool) -
     world.env.sleep(3 * SETTLE).await;
     let job = jobs_of(world, NODE).await.remove(0);
     let group = wire::Str::copy_from(job.group().unwrap());
-    admin.group_offsets(&group, None).await.unwrap().values().map(|it| it.offset).sum()
+    admin.group_offsets(&group, None).await.unwrap().get(&("t".into(), 0)).map_or(0, |it| it.offset)
 }
 
 #[test]
@@ -195,10 +197,10 @@ fn a_query_commits_no_offset_past_a_warning_that_it_cannot_store() {
         let commands = "_confluent-ksql-default__command_topic";
         expect(&world, (NODE, "POST /ksql"), json!({"ksql": QUERY}), (200, "")).await;
         assert_eq!(committed_with(&world, commands, false).await, 0);
-        let insert = json!({"ksql": "INSERT INTO s VALUES (1);"});
+        let insert = json!({"ksql": ROW_OF_THE_FUTURE});
         expect(&world, (NODE, "POST /ksql"), insert, (200, "")).await;
         assert_eq!(committed_with(&world, commands, false).await, 0);
-        assert!(warnings(&world).await.contains("deleted at once"));
+        assert!(warnings(&world).await.contains("a day ahead"));
         assert_eq!(committed_with(&world, commands, true).await, 1);
     });
 }

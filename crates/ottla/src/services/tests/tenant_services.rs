@@ -33,8 +33,12 @@ pub(super) fn with_tenants(test: impl AsyncFnOnce(World)) {
     let sim = Sim::new(44);
     let broker = sim.node("broker");
     sim.block_on(async {
-        let users = [("listener.name.clients.plain.sasl.jaas.config", USERS)];
-        let world = start(broker.start(), &[&OF_USERS[..], &users].concat(), None).await;
+        let more = [
+            ("listener.name.clients.plain.sasl.jaas.config", USERS),
+            ("transaction.state.log.replication.factor", "1"),
+            ("transaction.state.log.min.isr", "1"),
+        ];
+        let world = start(broker.start(), &[&OF_USERS[..], &more].concat(), None).await;
         let tenants = [
             ("tenant.acme.state", "active"),
             ("tenant.acme.super.users", "User:admin"),

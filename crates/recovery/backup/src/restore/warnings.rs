@@ -11,10 +11,6 @@ use crate::cluster_settings::OMITTED_SETTING;
 use crate::gate;
 use crate::manifest::{Configs, Quota, format_time};
 
-/// A live topic loses its oldest records too, so that is reported only once the restored state is
-/// older than the retention divided by this.
-const RETENTION_PARTS: i64 = 10;
-
 pub(super) fn listed(names: &BTreeSet<String>) -> String {
     Vec::from_iter(names.iter().map(String::as_str)).join(", ")
 }
@@ -36,9 +32,6 @@ impl Plan {
                 listed(&changed)
             ));
         }
-        let mut shortened = BTreeSet::new();
-        let now_ms = self.cluster.env().clock().wall_ms();
-        let restored_ms = self.at_ms.unwrap_or(i64::MAX).min(self.backup.time_ms);
         for topic in &self.topics {
             let (name, copy) = (&topic.name, self.copy_at(topic.origins[0]));
             // A whole restore has one warning for all topics.
@@ -50,20 +43,6 @@ impl Plan {
                     "the number of brokers lowers the replication factor of {name} from {} to {brokers}",
                     copy.replication_factor
                 ));
-            }
-            let pieces = || topic.parts.iter().flat_map(|it| it.kept());
-            let timestamps = || pieces().map(|it| it.chunk.max_timestamp).filter(|it| *it >= 0);
-            let age_ms = now_ms.saturating_sub(copy.stale_ms.unwrap_or(restored_ms));
-            if timestamps().max().is_some_and(|it| self.exceeds_retention(topic, now_ms - it)) {
-                warnings.push(format!(
-                    "retention will delete all records of {name}; --set retention.ms=-1 keeps them"
-                ));
-            } else if timestamps()
-                .min()
-                .is_some_and(|it| self.exceeds_retention(topic, now_ms - it))
-                && self.exceeds_retention(topic, age_ms.saturating_mul(RETENTION_PARTS))
-            {
-                shortened.insert(name.as_str().to_owned());
             }
             let is_known = topic.row.is_some_and(|row| row.holds_secrets);
             if self.is_whole && copy.is_secret && !is_known {
@@ -78,12 +57,6 @@ impl Plan {
                      --secret-topic names it"
                 ));
             }
-        }
-        if !shortened.is_empty() {
-            warnings.push(format!(
-                "the oldest records of these topics have expired; --set retention.ms=-1 keeps them: {}",
-                listed(&shortened)
-            ));
         }
         self.warnings.append(&mut warnings);
     }
@@ -211,12 +184,5 @@ impl Plan {
             changed.extend(users.map(|it| format!("user {}", it.user)));
         }
         changed
-    }
-
-    fn exceeds_retention(&self, topic: &TopicPlan, age_ms: i64) -> bool {
-        let copy = self.copy_at(topic.origins[0]);
-        let set = topic.settings.get("retention.ms").and_then(|text| text.parse().ok());
-        let retention_ms = set.filter(|_| copy.retention_ms >= 0).unwrap_or(copy.retention_ms);
-        retention_ms >= 0 && age_ms > retention_ms
     }
 }

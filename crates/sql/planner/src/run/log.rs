@@ -20,8 +20,6 @@ pub struct Hooks {
     /// If set, a TIMESTAMP column more than an hour ahead of it is an error of its record, which a
     /// broker would reject.
     pub clock: Option<Clock>,
-    /// The `retention.ms` of the sink's topic, and the clock by which a result is older than that.
-    pub retention: Option<(i64, Clock)>,
     /// The largest state of a group that a changelog record can hold.
     pub state_bytes_max: usize,
     pub indexes: IndexedColumns,
@@ -104,7 +102,6 @@ impl Hooks {
             log,
             schemas,
             clock: None,
-            retention: None,
             state_bytes_max: usize::MAX,
             indexes: Arc::new(Vec::<Vec<String>>::new),
             is_muted: false,

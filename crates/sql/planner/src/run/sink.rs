@@ -7,16 +7,13 @@ use streams_core::{
 };
 
 use super::key::Suffix;
-use super::{Clock, Hooks, Key, KeyRef, Log, Row, SinkRules, TimestampReader, merged};
+use super::{Hooks, Key, KeyRef, Log, Row, SinkRules, TimestampReader, merged};
 use crate::analyze::Route;
 use crate::error::Result;
 use crate::format::{Encoding, Writer};
 use crate::planner::Context;
 use crate::schemas::WriterSchema;
 use crate::{Registration, Source};
-
-/// How often a task repeats its warning while it writes expired results.
-const WARNING_INTERVAL_MS: i64 = 60_000;
 
 #[derive(Clone)]
 pub(crate) struct Sink {
@@ -67,10 +64,6 @@ impl Sink {
             let stamp = Stamp { reader, key_count: source.key_count() };
             stream = stream.process_values(move || stamp.clone(), &[]);
         }
-        if let Some((retention_ms, clock)) = hooks.retention.clone() {
-            let check = RetentionCheck { retention_ms, clock, log: log.clone(), warned_ms: None };
-            stream = stream.process_values(move || check.clone(), &[]);
-        }
         let keys = Keys {
             writer: source.key.writer(self.key.get())?,
             suffix: Suffix(source.window),
@@ -119,44 +112,6 @@ impl FixedKeyProcessor<Key, Row> for Stamp {
         context.set_timestamp(
             timestamp.map_err(|message| Error::new(ErrorKind::Processing, message))?,
         );
-        Ok(context.forward(row)?)
-    }
-}
-
-/// Warns of results that retention can delete as soon as they are written.
-#[derive(Clone)]
-struct RetentionCheck {
-    retention_ms: i64,
-    clock: Clock,
-    log: Log,
-    warned_ms: Option<i64>,
-}
-
-impl FixedKeyProcessor<Key, Row> for RetentionCheck {
-    type Value = Row;
-
-    fn keeps_timestamps(&self) -> bool {
-        true
-    }
-
-    fn process(
-        &mut self,
-        _: Option<&Key>,
-        row: Option<Row>,
-        context: &mut FixedKeyContext<'_, Row>,
-    ) -> Result<(), BoxError> {
-        let (now_ms, retention_ms) = (self.clock.now_ms(), self.retention_ms);
-        if context.timestamp() < now_ms.saturating_sub(retention_ms)
-            && self.warned_ms.is_none_or(|last| now_ms - last >= WARNING_INTERVAL_MS)
-        {
-            self.warned_ms = Some(now_ms);
-            let message = format!(
-                "results have timestamps older than the retention that the sink's topic had at the \
-                 query's start ({retention_ms} ms), so they can be deleted at once. Create the sink \
-                 with a RETENTION_MS that reaches back to them"
-            );
-            self.log.warn("expired-results", &message);
-        }
         Ok(context.forward(row)?)
     }
 }

@@ -38,7 +38,6 @@ pub(super) fn property<T: std::str::FromStr>(
 }
 
 /// Makes a time in the far future an error of its record, if the brokers would reject it in a topic.
-/// Also notes the topic's retention, which only a sink uses.
 pub(super) async fn limit_event_time(
     server: &Server,
     topic: &str,
@@ -54,11 +53,8 @@ pub(super) async fn limit_event_time(
     if value("message.timestamp.type") == Some("LogAppendTime") {
         return Ok(());
     }
-    let clock = || Arc::clone(&server.host.context);
-    hooks.clock = limit.is_some_and(|ms| ms <= AHEAD_MAX_MS).then(clock);
-    let expires = value("cleanup.policy").is_some_and(|it| it.contains("delete"));
-    let retention_ms = value("retention.ms").and_then(|ms| ms.parse::<i64>().ok());
-    hooks.retention = retention_ms.filter(|ms| expires && *ms >= 0).map(|ms| (ms, clock()));
+    hooks.clock =
+        limit.is_some_and(|ms| ms <= AHEAD_MAX_MS).then(|| Arc::clone(&server.host.context));
     Ok(())
 }
 

@@ -113,25 +113,3 @@ fn a_row_far_in_the_future_makes_no_row_late_and_is_reported() {
         assert_warns(world, api, "b", "of partition 0 is more than a day ahead").await;
     });
 }
-
-#[test]
-fn a_result_that_is_older_than_its_topics_retention_is_reported() {
-    for (retention_ms, warns) in [(86_400_000, true), (-1, false)] {
-        simulate(async |world| {
-            let api = world.start("a", &[]);
-            api.execute(&format!(
-                "CREATE STREAM s (t BIGINT)
-                   WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON', TIMESTAMP='t');
-                 CREATE STREAM copied WITH (RETENTION_MS={retention_ms}) AS SELECT * FROM s;"
-            ))
-            .await;
-            let now_ms = world.env.clock().wall_ms();
-            for (time, warns) in [(now_ms, false), (now_ms - 2 * 86_400_000, warns)] {
-                api.execute(&format!("INSERT INTO s VALUES ({time});")).await;
-                world.settle().await;
-                let queries = api.execute("SHOW QUERIES EXTENDED;").await.to_string();
-                assert_eq!(queries.contains("can be deleted at once"), warns, "{queries}");
-            }
-        });
-    }
-}

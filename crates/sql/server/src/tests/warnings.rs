@@ -5,7 +5,8 @@ use serde_json::{Value as Json, json};
 
 use super::{Api, World, simulate};
 
-const EXPIRED: &str = "can be deleted at once";
+const AHEAD: &str = "is more than a day ahead";
+const ROW_OF_THE_FUTURE: &str = "INSERT INTO s VALUES ('2200-01-01 00:00:00');";
 
 async fn shown(api: &Api) -> String {
     let entities = api.execute("SHOW QUERIES EXTENDED;").await;
@@ -24,15 +25,16 @@ pub(super) async fn assert_warns(world: &World, api: Api, next: &'static str, te
     api
 }
 
-async fn start_with_expired_result(world: &World) -> Api {
+async fn start_with_a_warning(world: &World) -> Api {
     let api = world.start("a", &[]);
     api.execute(
-        "CREATE STREAM s (t BIGINT)
-           WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON', TIMESTAMP='t');
-         CREATE STREAM copied WITH (RETENTION_MS=86400000) AS SELECT * FROM s;
-         INSERT INTO s VALUES (1);",
+        "CREATE TABLE s (t timestamptz, WATERMARK FOR t AS t) APPEND ONLY WITH (format = 'json');
+         CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n
+           FROM TUMBLE(s, t, interval '1 minute') GROUP BY window_start EMIT ON WINDOW CLOSE;
+         INSERT INTO s VALUES ('2020-01-01 00:00:00');",
     )
     .await;
+    api.execute(ROW_OF_THE_FUTURE).await;
     world.sleep(10).await;
     api
 }
@@ -40,11 +42,11 @@ async fn start_with_expired_result(world: &World) -> Api {
 #[test]
 fn a_warning_lasts_until_it_is_dismissed_and_returns_with_its_cause() {
     simulate(async |world| {
-        let api = start_with_expired_result(world).await;
-        let api = assert_warns(world, api, "b", EXPIRED).await;
+        let api = start_with_a_warning(world).await;
+        let api = assert_warns(world, api, "b", AHEAD).await;
         let warning = shown(&api).await;
         let statement = warning.split('`').nth(1).unwrap();
-        assert!(statement.starts_with("DISMISS WARNINGS CSAS_COPIED_"), "{warning}");
+        assert!(statement.starts_with("DISMISS WARNINGS MV_COUNTED_"), "{warning}");
         api.execute(statement).await;
         assert_eq!(shown(&api).await, "[]");
 
@@ -52,9 +54,9 @@ fn a_warning_lasts_until_it_is_dismissed_and_returns_with_its_cause() {
         let api = world.start("c", &[]);
         world.sleep(60).await;
         assert_eq!(shown(&api).await, "[]");
-        api.execute("INSERT INTO s VALUES (2);").await;
+        api.execute(ROW_OF_THE_FUTURE).await;
         world.sleep(10).await;
-        assert_eq!(shown(&api).await, warning);
+        assert_eq!(shown(&api).await, warning.replace("offset 1", "offset 2"));
 
         let (_, message) = api.refusal("/ksql", json!({"ksql": "DISMISS WARNINGS nope;"})).await;
         assert!(message.contains("Unknown queryId"), "{message}");
@@ -64,10 +66,8 @@ fn a_warning_lasts_until_it_is_dismissed_and_returns_with_its_cause() {
 #[test]
 fn a_warning_is_written_once_in_a_record_that_older_servers_skip() {
     simulate(async |world| {
-        let api = start_with_expired_result(world).await;
-        // A task raises the warning again after a minute.
-        world.sleep(70).await;
-        api.execute("INSERT INTO s VALUES (2);").await;
+        let api = start_with_a_warning(world).await;
+        api.execute(ROW_OF_THE_FUTURE).await;
         world.sleep(10).await;
         let topic =
             StateTopic::new(&world.cluster, "_confluent-ksql-default__command_topic".into());

@@ -52,7 +52,9 @@ fn check_identity(config: &ServerConfig) -> Result<(), Error> {
 
 fn check_logs(config: &ServerConfig) -> Result<(), Error> {
     let topic = config.topic_defaults.log_config([])?;
-    ensure(topic.segment_ms >= 1, || "log.roll.ms must be greater than or equal to 1".to_owned())?;
+    ensure(topic.segment_ms.is_none_or(|ms| ms >= 1), || {
+        "log.roll.ms must be greater than or equal to 1".to_owned()
+    })?;
     ensure(topic.segment_jitter_ms >= 0, || {
         "log.roll.jitter.ms must be greater than or equal to 0".to_owned()
     })?;

@@ -1,6 +1,7 @@
 //! Builds the Fetch response from the partition outcomes.
 
 use replication::{ReadOutcome, RemoteState};
+use wire::extension::tag::ARRIVED;
 use wire::messages::{
     FetchRequest, FetchResponse,
     fetch_response::{
@@ -17,6 +18,8 @@ use crate::request::Request;
 
 /// The first version whose response includes the current leader (KIP-951).
 const LEADER_HINTS: i16 = 16;
+/// The first version with tagged fields.
+const TAGGED_FIELDS: i16 = 12;
 
 /// `preferred_read_replica` when the consumer should keep fetching from this broker.
 const NO_REPLICA: i32 = -1;
@@ -56,7 +59,9 @@ pub(super) fn to_wire(
             if let Some(response) = responses.last_mut() {
                 let partitions = &mut response.partitions;
                 match outcome {
-                    Outcome::Read(read) => partitions.push(read_partition(key.partition, read)),
+                    Outcome::Read(read) => {
+                        partitions.push(read_partition(request.version, key.partition, read))
+                    }
                     Outcome::Unknown(error) => partitions.push(failed(key.partition, *error)),
                     Outcome::Failed(error) => {
                         partitions.push(failed_read(request, key, *error, &mut hints))
@@ -139,7 +144,7 @@ fn failed_read(
     data
 }
 
-fn read_partition(index: i32, read: &mut ReadOutcome) -> PartitionData {
+fn read_partition(version: i16, index: i32, read: &mut ReadOutcome) -> PartitionData {
     let aborted = read.aborted_transactions.take().map(|aborted| {
         let entries = aborted.into_iter().map(|transaction| AbortedTransaction {
             producer_id: transaction.producer_id,
@@ -152,6 +157,10 @@ fn read_partition(index: i32, read: &mut ReadOutcome) -> PartitionData {
         Some(RemoteState::Moved) => ErrorCode::OffsetMovedToTieredStorage,
         Some(RemoteState::Loading) | None => ErrorCode::None,
     };
+    let mut unknown_tagged_fields = TaggedFields::new();
+    if let Some(arrived_ms) = read.arrived_ms.filter(|_| version >= TAGGED_FIELDS) {
+        unknown_tagged_fields.push(ARRIVED, arrived_ms.to_be_bytes().to_vec().into());
+    }
     PartitionData {
         partition_index: index,
         error_code: error.code(),
@@ -176,7 +185,7 @@ fn read_partition(index: i32, read: &mut ReadOutcome) -> PartitionData {
             epoch,
             ..SnapshotId::default()
         }),
-        unknown_tagged_fields: TaggedFields::new(),
+        unknown_tagged_fields,
     }
 }
 

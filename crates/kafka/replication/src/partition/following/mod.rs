@@ -48,6 +48,8 @@ pub(crate) struct FetchPosition {
 pub(crate) struct Fetched {
     /// Record batches; the last one may be incomplete.
     pub(crate) records: Bytes,
+    /// When they had arrived at the leader, if it says so.
+    pub(crate) arrived_ms: Option<i64>,
     /// The leader's high watermark.
     pub(crate) high_watermark: i64,
     /// The leader's log start offset.
@@ -204,7 +206,12 @@ impl Following {
         // Without room, the leader's log start is still adopted: that is how space is freed.
         let admitted = self.admit(state, fetched.records.len());
         let appended = match admitted {
-            Ok(()) => state.log.append_follower(&fetched.records, self.leader_epoch, now_ms)?,
+            Ok(()) => state.log.append_copy(
+                &fetched.records,
+                self.leader_epoch,
+                fetched.arrived_ms,
+                now_ms,
+            )?,
             Err(_) => None,
         };
         if let Some(appended) = &appended {

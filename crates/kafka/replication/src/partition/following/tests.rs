@@ -83,6 +83,7 @@ impl Pair {
                 was_empty = records.is_empty();
                 let fetched = Fetched {
                     records,
+                    arrived_ms: read.arrived_ms,
                     high_watermark: read.high_watermark,
                     log_start_offset: read.log_start_offset,
                 };
