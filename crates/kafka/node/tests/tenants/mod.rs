@@ -7,6 +7,7 @@ mod feed;
 mod isolation;
 mod lifetimes;
 mod limits;
+mod parked;
 mod queues;
 mod search;
 mod trash;
