@@ -34,7 +34,10 @@ fn limited_retention_ms(image: &Image, topic: &str) -> Option<i64> {
 
 impl Broker {
     /// Configures the queues again whose TTL changes with their topic's retention or their tenant.
-    pub fn follow_tenant_retention(&self, Update { before, after, changes, .. }: &Update) {
+    pub(in crate::share) fn follow_tenant_retention(
+        &self,
+        Update { before, after, changes, .. }: &Update,
+    ) {
         let mut topics =
             changes.configs.iter().filter(|it| it.resource_type == ResourceType::Topic);
         if Arc::ptr_eq(&before.tenants, &after.tenants)
