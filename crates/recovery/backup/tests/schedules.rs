@@ -99,6 +99,18 @@ fn the_lock_of_a_broker_counts_only_while_that_broker_is_alive() {
 }
 
 #[test]
+fn a_manual_backup_outlives_the_retention_of_the_schedule() {
+    run(5, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        site.create("orders", 1, &[]).await;
+        let manual = create(world, &site, &CreateOptions::default()).await.expect("a backup");
+        let backups = run_for(world, &site, 1, 65).await.backups;
+        assert_eq!(backups[0].id, manual.summary.id);
+        assert!((2..=4).contains(&backups.len()), "{backups:?}");
+    });
+}
+
+#[test]
 fn a_schedule_keeps_the_manual_backup_of_a_topic_that_it_excludes() {
     run(5, async |world| {
         let site = world.site("site", 1, &[]).await;

@@ -1,6 +1,6 @@
 //! What it costs to keep backups: the bytes and requests of prunes and cuts, and storage classes.
 
-use backup::{Drill, Pruned, Retention, Summary};
+use backup::{CreateOptions, Drill, Pruned, Retention, Schedule, ScheduleOptions, Summary};
 use object_storage::{Fault, Operation, Requests};
 use wire::Str;
 
@@ -18,6 +18,27 @@ fn size(world: &World, backup: &Summary) -> u64 {
 fn since(world: &World, before: Requests) -> [u64; 4] {
     let Requests { writes, reads, lists, deletes } = world.store.requests();
     [writes - before.writes, reads - before.reads, lists - before.lists, deletes - before.deletes]
+}
+
+/// Runs a schedule that prunes nothing, until it has taken one backup.
+async fn scheduled_backup(world: &World, site: &Site) -> Summary {
+    let create = CreateOptions::default();
+    let options = ScheduleOptions { node_id: 1, interval: SECOND * 5, retention: None, create };
+    let schedule = Schedule::new(world.store.clone(), options);
+    let began_ms = world.env.clock().wall_ms();
+    let taken = async {
+        loop {
+            match schedule.status().backups.pop() {
+                Some(backup) if backup.time_ms >= began_ms => return backup,
+                _ => world.env.sleep(SECOND / 10).await,
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        backup = taken => backup,
+        () = schedule.run(&site.cluster) => unreachable!("a schedule runs until it is dropped"),
+    }
 }
 
 #[test]
@@ -66,7 +87,7 @@ fn a_schedule_repacks_seven_times_per_retention_period_and_counts_what_waits() {
             write(&producer, "clicks", 0, "k", Some(&format!("click {round}."))).await;
             let deleted = [((Str::from("clicks"), 0), round)].into();
             site.admin().delete_records(deleted).await.expect("a deletion");
-            let scheduled = Some(world.backup(&site).await);
+            let scheduled = Some(scheduled_backup(world, &site).await);
             let keep_within_ms = KEPT * 10_000;
             let retention = Retention { keep_within_ms, scheduled, ..Retention::default() };
             prunes.push(prune_with(world, &retention).await);

@@ -26,7 +26,7 @@ pub struct Retention {
     /// If not empty, exactly the backups with these IDs are deleted.
     pub only: Vec<String>,
     /// The backup that a schedule has just taken. It replaces the earlier scheduled ones, whatever
-    /// their selection. All backups of other histories stay.
+    /// their selection. Manual backups stay, and all backups of other histories.
     pub scheduled: Option<Summary>,
     /// If set, all backups of clusters with another ID stay.
     pub cluster_id: Option<String>,
@@ -114,12 +114,12 @@ impl Retention {
     /// `newer` are the later backups of its history that stay.
     fn keeps(&self, backup: &Summary, newer: &[Summary], now_ms: i64) -> bool {
         let scheduled = self.scheduled.as_ref();
-        let replaces = |it: &&Summary| {
-            it.covers(&backup.selection) || (backup.is_scheduled && scheduled == Some(*it))
-        };
+        let replaces = |it: &&Summary| it.covers(&backup.selection) || scheduled == Some(*it);
+        let is_own =
+            |own: &Summary| backup.is_scheduled && History::from(own) == History::from(backup);
         now_ms.saturating_sub(backup.time_ms) < self.keep_within_ms
             || self.cluster_id.as_ref().is_some_and(|own| *own != backup.cluster_id)
-            || scheduled.is_some_and(|own| History::from(own) != History::from(backup))
+            || scheduled.is_some_and(|own| !is_own(own))
             || newer.iter().filter(replaces).count() < self.keep_last.max(1)
     }
 }
@@ -137,6 +137,14 @@ mod tests {
             let backup = || Summary { cluster_id: id.to_owned(), ..Summary::default() };
             assert_eq!(retention.keeps(&backup(), &[backup()], 1), stays, "{id}");
         }
+    }
+
+    #[test]
+    fn a_schedule_prunes_only_scheduled_backups() {
+        let backup = |is_scheduled| Summary { is_scheduled, ..Summary::default() };
+        let retention = Retention { scheduled: Some(backup(true)), ..Retention::default() };
+        assert!(retention.keeps(&backup(false), &[backup(true)], 1));
+        assert!(!retention.keeps(&backup(true), &[backup(true)], 1));
     }
 
     #[test]
