@@ -99,7 +99,8 @@ impl Filter {
             let stays = batch.is_control()
                 || record.offset > map.latest_offset()
                 || match record.key {
-                    None => false,
+                    // No later record replaces it. It is from before the topic was compacted.
+                    None => true,
                     Some(key) => {
                         map.get(key).is_none_or(|last| record.offset >= last)
                             && (record.value.is_some()
@@ -111,7 +112,7 @@ impl Filter {
                     }
                 };
             if stays {
-                has_tombstone |= record.value.is_none();
+                has_tombstone |= record.key.is_some() && record.value.is_none();
                 kept.push(record);
             }
         }
@@ -247,9 +248,9 @@ mod tests {
     }
 
     #[test]
-    fn kafka_storage_6_4_records_without_a_key_go() {
+    fn kafka_storage_6_4_records_without_a_key_stay() {
         let records = batch(&[(0, None, Some("1")), (1, Some("b"), Some("2"))], None);
-        assert_eq!(offsets(&kept(&mut Filter::default(), &records, &map(&[], 20), &RULES)), [1]);
+        assert_eq!(kept(&mut Filter::default(), &records, &map(&[], 20), &RULES), Kept::Whole);
     }
 
     #[test]

@@ -149,6 +149,12 @@ impl Model {
     pub(crate) fn check(&self, log: &Log, context: &str) {
         let found = records_of(log);
         assert_eq!(Self::live(&found), Self::live(&self.records), "{context}");
+        let is_keyless = |record: &&Record| record.key.is_none();
+        let keyless = self.records.iter().filter(is_keyless);
+        assert!(
+            keyless.eq(found.iter().filter(is_keyless)),
+            "{context}: a record without a key is gone"
+        );
         let mut all = self.records.iter();
         for record in &found {
             assert!(
@@ -164,8 +170,7 @@ impl Model {
         for record in self.records.iter().filter(|record| record.offset < end) {
             last.insert(record.key.clone(), record.offset);
         }
-        for record in records_of(log).iter().filter(|record| record.offset < end) {
-            assert!(record.key.is_some(), "{context}: {record:?} has no key");
+        for record in records_of(log).iter().filter(|it| it.offset < end && it.key.is_some()) {
             assert_eq!(last[&record.key], record.offset, "{context}: {record:?} is not the last");
         }
     }

@@ -123,7 +123,7 @@ fn kafka_storage_6_4_compaction_makes_batches_of_the_present_format() {
         let node = world.start();
         let (dirs, log, mut bytes) = old_log(&node, &settings);
         drop((dirs, log));
-        // A message without a key at the end: it has to go, but a set cannot be empty.
+        // One more message without a key, in a set of its own.
         let keyless = moved("v1-none", 124);
         bytes.extend(&keyless[..BatchView::first(&keyless).unwrap().unwrap().size()]);
         node.write_file(node.path(SEGMENT), &bytes);
@@ -132,14 +132,17 @@ fn kafka_storage_6_4_compaction_makes_batches_of_the_present_format() {
         append(&mut log, batch(1, 1, NOW), 3);
         let before = records_of(&log);
         assert_eq!(clean(&mut log, NOW), Outcome::Cleaned(125));
-        // The keys are "key-1" (a tombstone), "" and "big", six times each.
+        // The keys are "key-1" (a tombstone), "" and "big", six times each. Those without a key stay.
         let left = records_of(&log);
-        assert_eq!(offsets(&left), [121, 122, 123, 124, 125]);
-        assert_eq!(left, before[21..]);
-        let (_, _, bytes) = &read_all(&log)[0];
-        let first = BatchView::first(bytes).unwrap().unwrap();
-        assert!(first.is_v2());
-        assert_eq!(first.delete_horizon_ms(), Some(NOW + cleanup().delete_retention_ms));
+        assert_eq!(offsets(&left), [100, 104, 108, 112, 116, 120, 121, 122, 123, 124, 125]);
+        assert!(left.iter().eq(before.iter().filter(|it| it.key.is_none() || it.offset > 120)));
+        let mut horizons = Vec::new();
+        for (_, _, bytes) in &read_all(&log) {
+            let batch = BatchView::first(bytes).unwrap().unwrap();
+            assert!(batch.is_v2());
+            horizons.extend(batch.delete_horizon_ms());
+        }
+        assert_eq!(horizons, [NOW + cleanup().delete_retention_ms]);
     });
 }
 
