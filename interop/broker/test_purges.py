@@ -1,4 +1,4 @@
-"""Programs that delete the records which they have processed leave nothing in the trash, on three brokers."""
+"""What the trash keeps when programs delete the records that they have processed, on three brokers."""
 
 import json
 import subprocess
@@ -77,10 +77,11 @@ def test_foreign_key_joins_leave_the_trash_and_the_history_empty(
     assert not [it for it in history(cluster, "--all") if "records" in it]
 
 
-def test_only_the_first_purge_of_a_worker_is_in_the_history_and_none_stays_in_the_trash(
-    cluster: LocalCluster[OttlaBuild],
+@pytest.mark.parametrize("setting", ["auto", "false"])
+def test_the_purges_of_a_worker_can_be_undone_unless_its_topic_says_otherwise(
+    cluster: LocalCluster[OttlaBuild], setting: str
 ) -> None:
-    cluster.ottla("topic", "create", "jobs", "--partitions", 1)
+    cluster.ottla("topic", "create", "jobs", "--partitions", 1, "--set", f"trash.keep.records={setting}")
     cluster.ottla("record", "write", "jobs", *range(ROUNDS + 1))
     admin = AdminClient(settings(cluster.bootstrap))
     worker = Consumer(
@@ -92,11 +93,10 @@ def test_only_the_first_purge_of_a_worker_is_in_the_history_and_none_stays_in_th
         wait(admin.delete_records(worker.commit(job, asynchronous=False)))
     worker.close()
     assert log_starts(admin, ["jobs"]) == [ROUNDS]
-    assert trash(cluster) == []
-    assert len(history(cluster, "--all")) == 1
-
-    # The last job is not done, so its deletion can be undone.
-    wait(admin.delete_records([TopicPartition("jobs", 0, ROUNDS + 1)]))
-    cluster.ottla("trash", "restore", "jobs")
+    if setting == "false":
+        assert trash(cluster) == []
+        assert history(cluster, "--all") == []
+        return
+    cluster.ottla("trash", "restore", "jobs", "--all")
     # The restore has raised the leader epoch, which librdkafka's admin client does not refresh.
-    assert log_starts(AdminClient(settings(cluster.bootstrap)), ["jobs"]) == [ROUNDS]
+    assert log_starts(AdminClient(settings(cluster.bootstrap)), ["jobs"]) == [0]

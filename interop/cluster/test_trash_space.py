@@ -1,7 +1,7 @@
 """The trash on six brokers with three replicas and small file systems, and its bounds on one node.
 
 A topic that fills 60% of each disk is deleted and restored, and at 93% the runbook frees the space within one retention
-check. The command and the history name what the trash does not keep.
+check. The command rejects what the trash cannot keep, and the history names what others have deleted for good.
 """
 
 import json
@@ -13,6 +13,7 @@ from pathlib import Path
 
 import disks
 import pytest
+from confluent_kafka.admin import AdminClient
 from ledger import MIB, Ledger
 from test_disks import OLD_SECONDS, follow, verify
 from test_runbooks import blocks
@@ -44,6 +45,13 @@ def run(cluster: LocalCluster[Ottla], *words: str) -> str:
     command = [Ottla.binary(), *words, "--server", cluster.bootstrap]
     done = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=TIMEOUT_SECONDS, check=False)
     return done.stdout + done.stderr
+
+
+def delete_as_kafka(cluster: LocalCluster[Ottla], topics: list[str]) -> None:
+    """Kafka's API deletes even what the trash cannot keep."""
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    for deletion in admin.delete_topics(topics, request_timeout=TIMEOUT_SECONDS).values():
+        deletion.result()
 
 
 def last_change(cluster: LocalCluster[Ottla]) -> dict:
@@ -120,7 +128,9 @@ class TestSpace:
             six.cluster.ottla("trash", "restore", "clicks")
             six.clicks.wait_until_in_sync()
             six.fill(0.93)
-            assert "the deletion of clicks may be final" in run(six.cluster, *deletion.split()[1:])
+            error = error_of(lambda: six.cluster.ottla(*deletion.split()[1:]))
+            assert "the trash has no room for clicks" in error and "--erase" in error
+            delete_as_kafka(six.cluster, ["clicks"])
             six.wait_for_space(0.2, EVICTION_SECONDS)
             assert "cannot be restored: evicted" in last_change(six.cluster)["summary"]
             error = error_of(lambda: six.cluster.ottla("trash", "restore", "clicks"))
@@ -145,16 +155,15 @@ def test_the_command_and_the_history_name_what_exceeds_the_bounds(directory: Pat
     with LocalCluster(Ottla, directory, 1, {}) as cluster:
         cluster.ottla("topic", "create", "older", *names)
         cluster.ottla("topic", "delete", "older")
-        warning, eviction, *lines = run(cluster, "topic", "delete", *names).splitlines()
-        assert "is final: the trash holds at most 1,000 topics" in warning
-        assert "this evicts older from the trash" in eviction
-        unkept = {line.split()[1].rstrip(",") for line in lines if line.endswith("which the trash does not keep")}
-        assert len(unkept) == 3
+        error = error_of(lambda: cluster.ottla("topic", "delete", *names))
+        assert "would be final: the trash holds at most 1,000 topics" in error and "--erase" in error
+        delete_as_kafka(cluster, names)
 
         def listed() -> set[str]:
             return {row["topic"] for row in json.loads(cluster.ottla("trash", "--format", "json"))}
 
-        until("the trash has exactly the other topics", lambda: listed() == set(names) - unkept)
+        until("the trash is full of the newer topics", lambda: len(listed() & set(names)) == 1_000)
+        unkept = set(names) - listed()
 
         def has_marked() -> bool:
             many, older, *_ = json.loads(cluster.ottla("history", "--format", "json"))

@@ -13,6 +13,9 @@ pub use self::target::{Acl, Target, Topic};
 /// Stands for a secret, as in Apache Kafka's logs.
 pub const HIDDEN: &str = "[hidden]";
 
+/// A tag of DescribeCluster, with the ID of an entry that the sender's undo has made.
+pub const MARK_UNDO: u32 = 10_197;
+
 /// What one request has changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
@@ -28,6 +31,9 @@ pub struct Entry {
     /// Some changes are left out, because of their number or the caller's permissions.
     pub is_partial: bool,
     pub changes: Vec<Change>,
+    /// An entry without changes: its author says that an undo of theirs has made the entry with this ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub marks_undo: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

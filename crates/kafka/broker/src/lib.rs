@@ -10,6 +10,7 @@ mod broker_settings;
 mod codecs;
 pub mod commands;
 mod commit_checks;
+mod compaction_switch;
 mod connection;
 mod coordinators;
 mod deleted_fetches;

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
 
 use crate::commit_checks::RemoteCommitCheck;
+use crate::compaction_switch::KeylessSearch;
 use crate::deleted_fetches::DeletedFetch;
 use crate::leader_offsets::RemoteOffset;
 use crate::liveness::Probes;
@@ -59,6 +60,7 @@ pub(crate) struct RemoteRequests {
     pub(crate) consumers: Waiting<RemoteConsumers>,
     pub(crate) commit_checks: Waiting<RemoteCommitCheck>,
     pub(crate) deleted_fetches: Waiting<DeletedFetch>,
+    pub(crate) keyless_searches: Waiting<KeylessSearch>,
     pub(crate) probes: Probes,
 }
 

@@ -26,7 +26,6 @@ use crate::extensions::Holds;
 use crate::feed::MetadataFeed;
 use crate::fetch_session::FetchSessions;
 use crate::groups;
-use crate::handlers::RoutineDeletions;
 use crate::history::HistoryStore;
 use crate::loggers::Loggers;
 use crate::other_brokers::RemoteRequests;
@@ -134,7 +133,6 @@ pub struct Broker {
     /// Held while the feed copies all replicas, or all offsets of a shard. Any client can ask for that,
     /// so they take turns, and a commit waits behind at most one of them.
     pub(crate) full_feed_reads: tokio::sync::Mutex<()>,
-    pub(crate) routine_deletions: RoutineDeletions,
     pub(crate) history: Arc<HistoryStore>,
     pub(crate) deleted_fetches: DeletedFetches,
     pub(crate) tenant_storage: TenantStorage,
@@ -212,7 +210,6 @@ impl Broker {
             holds: Holds::default(),
             metadata_feed: MetadataFeed::default(),
             full_feed_reads: tokio::sync::Mutex::default(),
-            routine_deletions: RoutineDeletions::default(),
             history: Arc::default(),
             deleted_fetches: DeletedFetches::default(),
             tenant_storage: TenantStorage::default(),

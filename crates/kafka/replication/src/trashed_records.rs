@@ -1,14 +1,15 @@
 //! Decides which removed segments the trash keeps, from the entries in the metadata.
 //!
 //! **Invariant:** a shorter retention takes effect only after the partition's entry has the log start
-//! offset from before. A disk that is nearly full does not wait for that.
+//! offset from before. A disk that is nearly full does not wait for that. Nor does a broker whose
+//! static retention has changed remove anything until the controller has recorded the old one.
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use log::{CleanupSettings, LogDir, TrashItem, TrashJob, TrashedSegment};
-use metadata::{Image, OldRetention, TrashImage, TrashedRecordsImage};
+use metadata::{Image, StaticRetention, TrashImage, TrashedRecordsImage};
 use parking_lot::Mutex;
 use replica::EpochEntry;
 use tokio::sync::Notify;
@@ -25,7 +26,10 @@ pub(crate) struct RecordTrash {
     pub(crate) topics: ArcSwap<TrashImage>,
     /// Older rows are ignored, in case a controller without a trash has taken over.
     expired_ms: AtomicI64,
-    static_retention: OnceLock<OldRetention>,
+    /// This broker's ID, and the retention of its static configuration.
+    static_retention: OnceLock<(i32, StaticRetention)>,
+    /// The controller cannot record a static retention, so none waits for it.
+    is_static_unsupported: AtomicBool,
     /// Held while segments are pinned. Locked before a partition.
     pub(crate) pinning: Mutex<()>,
     applied: Notify,
@@ -71,14 +75,22 @@ impl RecordTrash {
     fn old_limits(&self, topic_id: Uuid) -> Vec<(i64, [u64; 2])> {
         let entries = self.entries.load();
         let expired_ms = self.expired_ms.load(Ordering::Relaxed);
-        let fallback = self.static_retention.get().copied().unwrap_or_default();
+        let fallback = self.static_retention.get().map(|(_, it)| *it).unwrap_or_default();
         let recent = entries.changes(topic_id).iter().filter(|it| it.changed_ms > expired_ms);
         let with_limits = recent.map(|old| {
-            let deletes = old.deletes.or(fallback.deletes) == Some(true);
-            let ms = old.ms.or(fallback.ms).unwrap_or(-1);
-            (old.changed_ms, limits(deletes, ms, old.bytes.or(fallback.bytes).unwrap_or(-1)))
+            let deletes = old.deletes.unwrap_or(fallback.deletes);
+            let ms = old.ms.unwrap_or(fallback.ms);
+            (old.changed_ms, limits(deletes, ms, old.bytes.unwrap_or(fallback.bytes)))
         });
-        with_limits.collect()
+        // The old retention is not in the entries yet, and may have been unlimited.
+        let unrecorded = self.has_unrecorded_change(&entries).then_some((i64::MAX, [u64::MAX; 2]));
+        with_limits.chain(unrecorded).collect()
+    }
+
+    /// Whether this broker's static retention differs from the one in the metadata.
+    fn has_unrecorded_change(&self, entries: &TrashedRecordsImage) -> bool {
+        self.static_retention.get().is_some_and(|(id, own)| entries.static_retention(*id) != *own)
+            && !self.is_static_unsupported.load(Ordering::Relaxed)
     }
 
     /// The longest retention that a topic has had lately. `cleanup` must have been read before the call.
@@ -180,13 +192,24 @@ impl Partition {
 }
 
 impl Replicas {
+    /// Sets the retention of the static configuration. Call it before any retention runs.
+    pub fn set_static_retention(&self, broker_id: i32, retention: StaticRetention) {
+        _ = self.context.trash.static_retention.set((broker_id, retention));
+    }
+
+    /// Applies the static retention although the controller has not recorded it.
+    pub fn apply_static_retention_unrecorded(&self) {
+        self.context.trash.is_static_unsupported.store(true, Ordering::Relaxed);
+        self.context.trash.on_applied();
+    }
+
     /// Waits until this broker leads partitions whose shorter retention waits for their log start to be
-    /// noted, and returns them. `of_file` is the retention of the static configuration.
-    pub async fn unnoted_partitions(&self, of_file: OldRetention) -> Vec<Arc<Partition>> {
+    /// noted, and returns them.
+    pub async fn unnoted_partitions(&self) -> Vec<Arc<Partition>> {
         let trash = &self.context.trash;
-        _ = trash.static_retention.set(of_file);
         loop {
-            let mut partitions = if trash.is_in_use() { self.online() } else { Vec::new() };
+            let may_note = trash.is_in_use() && !trash.has_unrecorded_change(&trash.entries.load());
+            let mut partitions = if may_note { self.online() } else { Vec::new() };
             partitions.retain(|it| it.keeping(&it.settings().cleanup).is_unnoted && it.is_leader());
             if !partitions.is_empty() {
                 return partitions;

@@ -18,6 +18,8 @@ pub struct Deletion {
     /// The topics that are deleted with their records.
     pub topics: Vec<String>,
     pub kept_topics: Vec<String>,
+    /// The topics bypass the trash.
+    pub erases: bool,
 }
 
 impl Deletion {
@@ -50,7 +52,7 @@ impl Deletion {
                     kept_topics.push(topic.clone())
                 }
             }
-            Ok(Deletion { queue: queue.clone(), topics, kept_topics })
+            Ok(Deletion { queue: queue.clone(), topics, kept_topics, erases: false })
         })
     }
 
@@ -71,7 +73,12 @@ impl Deletion {
             // The topics go first, because only the settings say which they are.
             let topics: Vec<Str> = self.topics.iter().map(|topic| Str::copy_from(topic)).collect();
             if !topics.is_empty() {
-                for (_, deleted) in admin.delete_topics(&topics).await? {
+                let deletion = if self.erases {
+                    admin.erase_topics(&topics)
+                } else {
+                    admin.delete_topics(&topics)
+                };
+                for (_, deleted) in deletion.await? {
                     ignoring(ErrorCode::UnknownTopicOrPartition, deleted)?;
                 }
             }

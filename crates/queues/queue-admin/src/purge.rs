@@ -1,9 +1,10 @@
 //! Discards the unfinished records of a queue, or its dead letters.
 
 use client_core::{Admin, BoxFuture, ErrorCode, Partitions};
+use wire::parked::Action;
 
 use crate::delete::other_user;
-use crate::{Error, Queue, reader};
+use crate::{Error, Queue, parked, reader};
 
 /// The plan of a purge. Records that are written after it was made stay.
 pub struct Purge {
@@ -12,16 +13,25 @@ pub struct Purge {
     pub records: i64,
     /// Whether records are deleted from the topics. Otherwise only the queue skips them.
     pub deletes_records: bool,
+    /// The deleted records bypass the trash. Otherwise the purge is rejected if that cannot keep them.
+    pub erases: bool,
 }
 
 impl Purge {
     /// Plans to discard the unfinished records.
     ///
     /// # Errors
-    /// The queue shares its topics and has consumers.
+    /// The queue shares its topics and has consumers, or has parked records.
     pub fn plan<'a>(admin: &'a Admin, queue: &'a Queue) -> BoxFuture<'a, Result<Self, Error>> {
         Box::pin(async move {
             queue.check_complete()?;
+            if !queue.parked.is_empty() {
+                return Err(Error::Rejected(format!(
+                    "a purge would also discard the dead letters of queue {}, which are parked in \
+                     its topic; first redrive or purge those",
+                    queue.name
+                )));
+            }
             let mut deletes_records = true;
             for topic in &queue.topics {
                 deletes_records &=
@@ -34,7 +44,7 @@ impl Purge {
             let spans = reader::spans(admin, &queue.topic_names()).await?;
             let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
             let records = queue.depth.unwrap_or_default();
-            Ok(Purge { queue: queue.clone(), ends, records, deletes_records })
+            Ok(Purge { queue: queue.clone(), ends, records, deletes_records, erases: false })
         })
     }
 
@@ -48,6 +58,15 @@ impl Purge {
     ) -> BoxFuture<'a, Result<Self, Error>> {
         Box::pin(async move {
             queue.check_complete()?;
+            if queue.parks() {
+                return Ok(Purge {
+                    queue: queue.clone(),
+                    ends: Partitions::new(),
+                    records: parked::count(&queue.parked),
+                    deletes_records: false,
+                    erases: false,
+                });
+            }
             let topic = queue.dead_letters_name()?;
             if let Some(other) = other_user(admin, queue, &topic).await? {
                 return Err(Error::Rejected(format!("queue {other} also uses the topic {topic}")));
@@ -55,7 +74,7 @@ impl Purge {
             let spans = reader::spans(admin, &[topic]).await?;
             let records = reader::count(admin, &spans).await;
             let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
-            Ok(Purge { queue: queue.clone(), ends, records, deletes_records: true })
+            Ok(Purge { queue: queue.clone(), ends, records, deletes_records: true, erases: false })
         })
     }
 
@@ -65,11 +84,14 @@ impl Purge {
     /// The cluster rejects it, perhaps after some partitions were purged.
     pub fn execute<'a>(&'a self, admin: &'a Admin) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
+            // Only the plan for dead letters accepts a queue with parked records.
+            let queue = &self.queue;
+            parked::unpark(admin, queue, Action::Purge, &queue.parked, &mut 0).await?;
             if self.ends.is_empty() {
                 return Ok(());
             }
             if self.deletes_records {
-                return reader::delete_below(admin, self.ends.clone()).await;
+                return reader::delete_below(admin, self.ends.clone(), self.erases).await;
             }
             match admin.alter_share_group_offsets(&self.queue.group(), &self.ends).await {
                 Err(client_core::Error::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {

@@ -45,9 +45,18 @@ pub(crate) async fn count(admin: &Admin, spans: &Partitions<Range<i64>>) -> i64 
 }
 
 /// Deletes the records below these offsets.
-pub(crate) async fn delete_below(admin: &Admin, ends: Partitions<i64>) -> Result<(), Error> {
+pub(crate) async fn delete_below(
+    admin: &Admin,
+    ends: Partitions<i64>,
+    erases: bool,
+) -> Result<(), Error> {
     let delete = || async {
-        admin.delete_records(ends.clone()).await?.into_values().try_for_each(|it| it.map(drop))
+        let deletion = if erases {
+            admin.erase_records(ends.clone())
+        } else {
+            admin.trim_records(ends.clone())
+        };
+        deletion.await?.into_values().try_for_each(|it| it.map(drop))
     };
     Ok(admin.cluster().retrying(delete).await?)
 }

@@ -6,6 +6,7 @@ mod accident;
 mod created;
 mod current;
 mod list;
+mod mark;
 mod older;
 mod plan;
 mod presumed;
@@ -49,6 +50,8 @@ pub enum Error {
     Rejected(String),
     #[error("the change is only partly undone: {0}")]
     Incomplete(Box<Error>),
+    #[error("the change is undone, but another `ottla undo` without an ID would revert that: {0}")]
+    Unmarked(Box<Error>),
 }
 
 impl From<topic_admin::Error> for Error {

@@ -23,6 +23,8 @@ pub struct Listing {
     pub entries: Vec<Entry>,
     /// About the brokers that may have further entries.
     pub warnings: Vec<String>,
+    /// The IDs of the entries with which the caller's undos have ended.
+    pub undos: BTreeSet<String>,
 }
 
 /// Lists the changes of what the client may describe.
@@ -52,6 +54,10 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Listing, Error>> {
             }
         }
         for entry in all.into_values() {
+            if let Some(id) = entry.marks_undo {
+                listing.undos.insert(id);
+                continue;
+            }
             let recent = listing.entries.iter_mut().rev();
             let mut recent = recent.take_while(|it| entry.time_ms - it.time_ms <= SPREAD_MS);
             let first = recent.find(|it| it.author == entry.author);

@@ -1,5 +1,7 @@
 //! Decides which steps take changes back, and what is in their way.
 
+use std::collections::BTreeSet;
+
 use change_history::Entry;
 use client_core::{Admin, BoxFuture};
 use serde::{Deserialize, Serialize};
@@ -9,8 +11,8 @@ use crate::current::Current;
 use crate::list::configured_group;
 use crate::step::Step;
 use crate::{
-    Error, Listing, Services, ShownEntry, SkippedRecords, created, list, older, presumed, records,
-    retention, skips, switches, topics,
+    Error, Listing, Services, ShownEntry, SkippedRecords, created, list, mark, older, presumed,
+    records, retention, skips, switches, topics,
 };
 
 /// An older change needs its ID: the mistake that the caller means is probably not in the history.
@@ -64,6 +66,9 @@ pub struct Plan {
     pub(crate) force: bool,
     #[serde(skip)]
     pub(crate) resets_groups: bool,
+    /// The IDs of the caller's entries before the undo.
+    #[serde(skip)]
+    earlier_ids: BTreeSet<String>,
 }
 
 /// Plans an undo without changing anything.
@@ -72,7 +77,8 @@ pub struct Plan {
 /// There is no such change, or the current values cannot be read.
 pub fn plan<'a>(admin: &'a Admin, options: &'a Options) -> BoxFuture<'a, Result<Plan, Error>> {
     Box::pin(async move {
-        let Listing { entries: mut history, warnings: mut notes } = list(admin).await?;
+        let Listing { entries: mut history, warnings: mut notes, undos } = list(admin).await?;
+        let earlier_ids = history.iter().filter(|it| it.is_own).map(|it| it.id.clone()).collect();
         let now_ms = admin.cluster().env().clock().wall_ms();
         let mut at = first_entry(&history, options, now_ms)?;
         let is_period = options.with_later || options.age_max_ms.is_some();
@@ -102,13 +108,19 @@ pub fn plan<'a>(admin: &'a Admin, options: &'a Options) -> BoxFuture<'a, Result<
                 at = typo;
             }
         }
-        let mut plan = Plan::new(&accident, options, notes)?;
-        if is_last && is_old {
-            plan.conflicts.push("your last change is over a day old; pass its ID".to_owned());
+        let mut plan = Plan { earlier_ids, ..Plan::new(&accident, options, notes)? };
+        let id = &history[at].id;
+        if is_last && undos.contains(id) {
+            plan.conflicts.clear();
+            plan.notes
+                .push(format!("your last change is an undo; to revert it, run `ottla undo {id}`"));
+        } else {
+            if is_last && is_old {
+                plan.conflicts.push("your last change is over a day old; pass its ID".to_owned());
+            }
+            Box::pin(plan.add_steps(admin, &history, accident, &mut current, options)).await?;
         }
-        Box::pin(plan.add_steps(admin, &history, accident, &mut current, options)).await?;
         if is_last && options.reset_groups && plan.skipped.is_empty() {
-            // After an undo, the last change is that undo, and the caller does not mean to revert it.
             let text = "your last change has made no group skip records; to set back the groups of \
                         an earlier one, pass its ID";
             plan.conflicts.push(text.to_owned());
@@ -183,6 +195,7 @@ impl Plan {
             actions: Vec::new(),
             force: options.force,
             resets_groups: options.reset_groups,
+            earlier_ids: BTreeSet::new(),
         })
     }
 
@@ -233,8 +246,8 @@ impl Plan {
         step.add_to(&mut self.actions);
     }
 
-    /// The command that plans this undo again. It has the change's ID: without one, it would undo the
-    /// undo, and a period would begin later.
+    /// The command that plans this undo again. It has the change's ID: without one, it would do
+    /// nothing, and a period would begin later.
     pub fn command(&self, resets_groups: bool) -> String {
         let since = if self.is_period { "--since " } else { "" };
         let reset = if resets_groups { " --reset-groups" } else { "" };
@@ -261,27 +274,38 @@ impl Plan {
             if !self.conflicts.is_empty() && !may_force {
                 return Err(Error::Conflicts);
             }
-            for (done, step) in self.actions.iter().enumerate() {
-                let is_repeatable =
-                    self.is_period || self.resets_groups || matches!(step, Step::RestoreRecords(_));
-                match Box::pin(step.execute(admin, services)).await {
-                    Err(error @ Error::Incomplete(_)) => return Err(error),
-                    Err(error) if done > 0 && is_repeatable => {
-                        let command = self.repeat_command();
-                        return Err(incomplete(format!("{error}\nTo try again, run {command}.")));
-                    }
-                    Err(error) if done > 0 => return Err(Error::Incomplete(Box::new(error))),
-                    result => result?,
-                }
+            let executed = Box::pin(self.execute_steps(admin, services)).await;
+            if self.actions.is_empty() {
+                return executed;
             }
-            if self.force {
-                return Ok(());
-            }
-            match Box::pin(records::losses(admin, self)).await {
-                Ok(losses) if losses.is_empty() => Ok(()),
-                Ok(losses) => Err(incomplete(losses.join("\n"))),
-                Err(error) => Err(Error::Incomplete(Box::new(error.into()))),
-            }
+            // Also after a failure, since some steps may have been made.
+            let marked = Box::pin(mark::mark_undo(admin, &self.earlier_ids)).await;
+            executed?;
+            marked.map_err(|error| Error::Unmarked(Box::new(error)))
         })
+    }
+
+    async fn execute_steps(&self, admin: &Admin, services: &dyn Services) -> Result<(), Error> {
+        for (done, step) in self.actions.iter().enumerate() {
+            let is_repeatable =
+                self.is_period || self.resets_groups || matches!(step, Step::RestoreRecords(_));
+            match Box::pin(step.execute(admin, services)).await {
+                Err(error @ Error::Incomplete(_)) => return Err(error),
+                Err(error) if done > 0 && is_repeatable => {
+                    let command = self.repeat_command();
+                    return Err(incomplete(format!("{error}\nTo try again, run {command}.")));
+                }
+                Err(error) if done > 0 => return Err(Error::Incomplete(Box::new(error))),
+                result => result?,
+            }
+        }
+        if self.force {
+            return Ok(());
+        }
+        match Box::pin(records::losses(admin, self)).await {
+            Ok(losses) if losses.is_empty() => Ok(()),
+            Ok(losses) => Err(incomplete(losses.join("\n"))),
+            Err(error) => Err(Error::Incomplete(Box::new(error.into()))),
+        }
     }
 }

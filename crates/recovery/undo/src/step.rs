@@ -163,7 +163,10 @@ impl Step {
             Self::AppendTo(id, name) => _ = admin.restore_topic_appending(*id, name, false).await?,
             Self::RenameTopic(name, old) => topic_admin::rename(admin, name, old).await?,
             Self::RevertRepartition(name) => topic_admin::revert(admin, name).await?,
-            Self::DeleteTopic(name) => delete_topic(admin, name).await?,
+            Self::DeleteTopic(name) => {
+                admin.forecast_deletion(std::slice::from_ref(name)).await?.check()?;
+                delete_topic(admin, name).await?;
+            }
             Self::DeleteEmptyTopic(name) => delete_empty_topic(admin, name).await?,
             Self::RestoreRecords(restore) => restore.execute(admin).await?,
             Self::Settings((kind, name), values) => {

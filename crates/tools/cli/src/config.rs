@@ -386,8 +386,8 @@ async fn warn_of_compaction(
     let topics =
         if of.kind == Kind::Topic { name.as_str() } else { "every topic without its own policy" };
     context.terminal.print_error(format!(
-        "warning: in {topics}, compaction deletes all but the latest record of each key, and all \
-         records without a key; they cannot be restored from the trash"
+        "warning: in {topics}, compaction deletes all but the latest record of each key; the \
+         others cannot be restored from the trash"
     ));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use client_core::{Admin, DeletionForecast, Error as ClientError, NewTopic, Partitions};
+use client_core::{Admin, Error as ClientError, NewTopic, Partitions};
 use kafka_tools::error::Error;
 use sorting::SharedSort as _;
 use wire::messages::metadata_response::MetadataResponseTopic;
@@ -97,7 +97,7 @@ pub enum TopicCommand {
     },
     /// Deletes topics. `ottla trash restore` brings them back, by default for a day.
     ///
-    /// A warning names the topics that the trash will not keep, and the older ones that it evicts.
+    /// If the trash cannot keep one of the topics, nothing is deleted without `--erase`.
     Delete {
         /// The names of the topics.
         #[arg(required = true)]
@@ -340,16 +340,14 @@ async fn delete(
 ) -> Result<(), Error> {
     let names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
     let admin = context.admin.clone();
-    let forecast =
-        if erase { DeletionForecast::default() } else { warn_of_losses(context, &names).await };
+    if !erase {
+        check_trash(context, &names).await?;
+    }
     super::dependents::confirm(context, topics).await?;
     let deletion = if erase { admin.erase_topics(&names) } else { admin.delete_topics(&names) };
     let mut outcomes = Outcomes::default();
     for (name, result) in deletion.await? {
         let line = match result {
-            Ok(()) if forecast.too_many.contains(&name) => {
-                Ok(format!("deleted {name}, which the trash does not keep"))
-            }
             Ok(()) => Ok(format!("deleted {name}")),
             Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) => {
                 if if_exists {
@@ -365,20 +363,15 @@ async fn delete(
     outcomes.finish()
 }
 
-/// Says what deleting these topics would make final.
-async fn warn_of_losses(context: &mut Context<'_>, names: &[Str]) -> DeletionForecast {
-    let forecast = context.admin.forecast_deletion(names).await;
-    let warnings = match &forecast {
-        Ok(forecast) => forecast.warnings(),
-        Err(error) => {
-            vec![format!("cannot check the trash, so the deletion may be final: {error}")]
-        }
-    };
+/// Fails if the trash cannot keep these topics, and warns if it keeps them or others for a shorter time.
+async fn check_trash(context: &mut Context<'_>, names: &[Str]) -> Result<(), Error> {
+    let forecast = context.admin.forecast_deletion(names).await?;
+    forecast.check()?;
     let short = super::trash::short_retention_warning(&context.admin, names).await;
-    for warning in warnings.into_iter().chain(short) {
+    for warning in forecast.warnings().into_iter().chain(short) {
         context.terminal.print_error(format!("warning: {warning}"));
     }
-    forecast.unwrap_or_default()
+    Ok(())
 }
 
 fn partitions_of(topic: &MetadataResponseTopic) -> impl Iterator<Item = (Str, i32)> {

@@ -24,6 +24,9 @@ pub struct TrimArguments {
     /// Only these partitions.
     #[arg(long, short, alias = "partition", value_delimiter = ',')]
     partitions: Vec<i32>,
+    /// Bypasses the trash, and erases the topic's earlier removals from it. This cannot be undone.
+    #[arg(long)]
+    erase: bool,
     /// Deletes the records.
     #[arg(long, visible_alias = "no-confirm")]
     execute: bool,
@@ -64,7 +67,9 @@ pub(super) async fn run(arguments: TrimArguments, context: &mut Context<'_>) -> 
         return Err(Error::Refused("nothing was deleted; add --execute".to_owned()));
     }
     let mut outcomes = Outcomes::default();
-    for ((_, partition), result) in admin.trim_records(after).await? {
+    let deletion =
+        if arguments.erase { admin.erase_records(after) } else { admin.trim_records(after) };
+    for ((_, partition), result) in deletion.await? {
         if let Err(ClientError::Refused { code: ErrorCode::PolicyViolation, .. }) = &result {
             reject_compacted(&admin, topic).await?;
         }

@@ -45,7 +45,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let offsets = parse(&json::read_text(env.files(), path)?)?;
     let admin = admin(env, given, terminal).await?;
     terminal.print("Executing records delete operation")?;
-    let results = admin.trim_records(offsets).await?;
+    let results = admin.delete_records(offsets).await?;
     terminal.print("Records delete operation completed:")?;
     for ((topic, partition), result) in results {
         terminal.print(match result {

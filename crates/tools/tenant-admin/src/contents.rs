@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use client_core::{
     AclRule, Admin, ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ResourcePattern,
-    ScramChange, TenantDescription,
+    ScramChange, TOPIC_RESOURCE, TenantDescription,
 };
+use system_topics::settings::PROTECTION;
 use system_topics::tenant_of;
 use wire::{ErrorCode, Str};
 
@@ -30,7 +31,7 @@ type Rules = Vec<(ResourcePattern, AclRule)>;
 /// first, so that nothing new appears. `progress` is told of a long wait.
 ///
 /// # Errors
-/// A step has failed. The deletion can be repeated.
+/// A topic is protected, or a step has failed. The deletion can be repeated.
 pub async fn delete(
     admin: &Admin,
     tenant: TenantDescription,
@@ -40,6 +41,10 @@ pub async fn delete(
     // Only before the deletion do the topics name their tables in a foreign catalog. So nothing is
     // deleted without this list.
     let mut all_tables = tables(admin, name).await?;
+    // The controller lifts the protection of a deleted tenant's topics.
+    if tenant.state != DELETED {
+        reject_protected(admin, name).await?;
+    }
     alter(admin, name, state(DELETED)).await?;
     // An active tenant with topics cannot lose its encryption key, so this is a second request.
     if !tenant.settings.is_empty() {
@@ -54,6 +59,30 @@ pub async fn delete(
         }
     }
     delete_groups(admin, name, groups, progress).await
+}
+
+async fn reject_protected(admin: &Admin, tenant: &str) -> Result<(), Error> {
+    let prefix = format!("{tenant}.");
+    let topics = admin.list_topics().await?.into_iter().filter_map(|topic| topic.name);
+    let topics: Vec<Str> = topics.filter(|name| name.starts_with(&prefix)).collect();
+    if topics.is_empty() {
+        return Ok(());
+    }
+    let keys = [Str::from_static(PROTECTION)];
+    for (topic, entries) in
+        admin.describe_named_configs(None, TOPIC_RESOURCE, &topics, &keys).await?
+    {
+        let is_protected = entries?
+            .iter()
+            .any(|it| it.name == PROTECTION && it.value.as_deref().map(str::trim) == Some("true"));
+        if is_protected {
+            return Err(Error::Rejected(format!(
+                "topic {topic} is protected, so nothing was deleted; to lift the protection, run \
+                 `ottla config set topic {topic} {PROTECTION}=false`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the names of a tenant's Iceberg tables, also of those whose topics are gone.

@@ -258,10 +258,12 @@ impl<'a> World<'a> {
         result
     }
 
-    /// Undoes the last change. Returns its summary.
+    /// Undoes the last change, even if that is an undo. Returns its summary.
     pub(crate) async fn undo(&self) -> Result<String, String> {
         self.env.sleep(SECOND).await;
-        let plan = undo::plan(&self.admin, &undo::Options::default()).await.expect("a plan");
+        let last = undo::plan(&self.admin, &undo::Options::default()).await.expect("a plan");
+        let options = undo::Options { id: Some(last.change.id), ..undo::Options::default() };
+        let plan = undo::plan(&self.admin, &options).await.expect("a plan");
         let result = plan.execute(&self.admin, &NoServices).await;
         self.env.sleep(SECOND / 2).await;
         result.map(|()| plan.change.summary).map_err(|it| format!("{it}: {:?}", plan.conflicts))

@@ -244,6 +244,10 @@ pub(super) const ROWS: &[Setting] = &[
         .synonyms(&[same_as("log.roll.ms"), hours("log.roll.hours")])
         .works()
         .doc("Time after which a segment rolls."),
+    string("trash.keep.records", "auto").one_of(&["auto", "true", "false"]).own().works().doc(
+        "Keep the records that DeleteRecords or a shorter retention removes in the trash. `auto` \
+         keeps them except in the repartition and subscription topics of Kafka Streams.",
+    ),
     boolean("unclean.leader.election.enable", false)
         .synonyms(&[same_as("unclean.leader.election.enable")])
         .works()

@@ -1,11 +1,11 @@
-//! Tells what the trash would not keep if topics were deleted.
+//! Tells what the trash would not keep if topics or records were deleted.
 
 use std::collections::BTreeSet;
 
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use super::Admin;
-use crate::CallFuture;
+use crate::{CallFuture, Error};
 
 /// The most topics that a warning names.
 const NAMED_MAX: usize = 5;
@@ -14,8 +14,10 @@ const BOUNDS: &str = "1,000 topics and 20,000 partitions";
 /// What a deletion of topics by one request would make final.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeletionForecast {
-    /// The cluster keeps no deleted topics.
+    /// An administrator has turned the trash off.
     pub is_trash_off: bool,
+    /// A broker runs Apache Kafka, or an Ottla without a trash.
+    pub lacks_trash: bool,
     /// The topics that exceed the bounds of the trash, or of one request.
     pub too_many: BTreeSet<Str>,
     /// The other topics for which some broker lacks the disk space.
@@ -37,8 +39,11 @@ impl Admin {
         Box::pin(async move {
             let responses = self.trash_of_brokers(names.to_vec()).await?;
             let mut forecast = DeletionForecast::default();
-            if responses.iter().any(|it| it.retention_ms <= 0) {
+            if responses.iter().any(|it| it.retention_ms == 0) {
                 return Ok(DeletionForecast { is_trash_off: true, ..forecast });
+            }
+            if responses.iter().any(|it| it.retention_ms < 0) {
+                return Ok(DeletionForecast { lacks_trash: true, ..forecast });
             }
             for response in responses {
                 forecast.too_many.extend(response.too_many);
@@ -61,25 +66,54 @@ impl Admin {
 }
 
 impl DeletionForecast {
-    /// One sentence for each kind of loss, in lower case and without a period.
-    pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        if self.is_trash_off {
-            warnings.push("the trash is off, so a deletion is final".to_owned());
+    /// Checks that the deletion of the topics could be undone, unless the trash is turned off.
+    ///
+    /// # Errors
+    /// POLICY_VIOLATION with the reasons.
+    pub fn check(&self) -> Result<(), Error> {
+        let obstacles = self.obstacles();
+        if obstacles.is_empty() {
+            return Ok(());
+        }
+        Err(not_kept(&format!("{}. Nothing was deleted", obstacles.join("; "))))
+    }
+
+    /// As [`Self::check`], for some of the topics' records. The number of topics is no limit for those.
+    pub(super) fn check_records(mut self) -> Result<(), Error> {
+        self.too_many.clear();
+        self.check()
+    }
+
+    fn obstacles(&self) -> Vec<String> {
+        let mut obstacles = Vec::new();
+        if self.lacks_trash {
+            obstacles.push(
+                "the deletion would be final: there is no trash while a broker runs Apache Kafka"
+                    .to_owned(),
+            );
         }
         if !self.too_many.is_empty() {
-            warnings.push(format!(
-                "the deletion of {} is final: the trash holds at most {BOUNDS}, takes 4 MiB of \
+            obstacles.push(format!(
+                "the deletion of {} would be final: the trash holds at most {BOUNDS}, takes 4 MiB of \
                  metadata from one request, and keeps no coordinator's topic",
                 abridged(&mut self.too_many.iter(), self.too_many.len())
             ));
         }
         if !self.too_large.is_empty() {
-            warnings.push(format!(
-                "the deletion of {} may be final: a broker's disk is almost full, or its trash is \
+            obstacles.push(format!(
+                "the trash has no room for {}: a broker's disk is almost full, or its trash is \
                  limited by trash.max.disk.percent",
                 abridged(&mut self.too_large.iter(), self.too_large.len())
             ));
+        }
+        obstacles
+    }
+
+    /// One sentence for each kind of loss, in lower case and without a period.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.obstacles();
+        if self.is_trash_off {
+            warnings.push("the trash is off, so a deletion is final".to_owned());
         }
         if !self.short_lived.is_empty() {
             warnings.push(format!(
@@ -95,6 +129,12 @@ impl DeletionForecast {
         }
         warnings
     }
+}
+
+/// The error for a deletion that could not be undone.
+pub(super) fn not_kept(reason: &str) -> Error {
+    let text = format!("{reason}. To delete for good, use --erase.");
+    Error::refused(ErrorCode::PolicyViolation.code(), Some(&text))
 }
 
 /// `count` includes the topics that have no name here.

@@ -11,6 +11,7 @@ use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest};
 use wire::{Bytes, ErrorCode, Str, TaggedFields, Uuid};
 
+use super::deletion_forecast::not_kept;
 use super::topics::creatable;
 use super::{Admin, CHANGE_TIMEOUT_MS, NewTopic, Partitions};
 use crate::CallFuture;
@@ -54,7 +55,7 @@ impl Admin {
     pub fn list_trash(&self) -> CallFuture<'_, Trash> {
         Box::pin(async move {
             let responses = self.trash_of_brokers(Vec::new()).await?;
-            let retention_ms = responses.iter().map(|it| it.retention_ms).min().unwrap_or(0);
+            let retention_ms = responses.iter().map(|it| it.retention_ms).min().unwrap_or(0).max(0);
             let mut topics = BTreeMap::new();
             for mut entry in responses.into_iter().flat_map(|it| it.entries) {
                 let topic = topics.entry(entry.topic_id).or_insert_with(|| DeletedTopic {
@@ -94,6 +95,7 @@ impl Admin {
         })
     }
 
+    /// A negative retention means that some broker has no trash.
     pub(super) async fn trash_of_brokers(
         &self,
         topics: Vec<Str>,
@@ -108,7 +110,12 @@ impl Admin {
                 Err(error) => Err(error),
             };
             match response.map(|it| ListTrashResponse::from_tags(&it.unknown_tagged_fields)) {
-                Ok(list) => responses.push(list.and_then(Result::ok).unwrap_or_default()),
+                Ok(list) => {
+                    responses.push(list.and_then(Result::ok).unwrap_or(ListTrashResponse {
+                        retention_ms: -1,
+                        ..ListTrashResponse::default()
+                    }))
+                }
                 Err(error) => failure = Some(error),
             }
         }
@@ -207,17 +214,60 @@ impl Admin {
         self.delete_topics_tagged(names, empty_tag(tag::ERASE))
     }
 
-    /// As [`delete_records`](Self::delete_records), on a person's request: however often it is
-    /// repeated, the brokers do not take it for a program's routine, which bypasses the trash.
+    /// As [`delete_records`](Self::delete_records), but only if the trash keeps the records, or a setting
+    /// says that it should not.
     ///
     /// # Errors
-    /// No broker can be reached. An error of a single partition is in its result.
+    /// No broker can be reached, or POLICY_VIOLATION if the trash has no room. An error of a single
+    /// partition is in its result.
     pub fn trim_records(
         &self,
         before: Partitions<i64>,
     ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
-        self.delete_records_tagged(before, empty_tag(tag::NOT_ROUTINE))
+        Box::pin(async move {
+            self.forecast_deletion(&topics_of(before.keys())).await?.check_records()?;
+            let mut results =
+                self.delete_records_tagged(before, empty_tag(tag::NOT_ROUTINE)).await?;
+            for result in results.values_mut() {
+                if let Err(Error::Refused { code: ErrorCode::NotController, .. }) = result {
+                    let reason = "the controller did not confirm that the trash keeps the records; try again";
+                    *result = Err(not_kept(reason));
+                }
+            }
+            Ok(results)
+        })
     }
+
+    /// As [`delete_records`](Self::delete_records), and then erases all removed records of these topics
+    /// from the trash.
+    ///
+    /// # Errors
+    /// No broker can be reached, or the erasure has failed. An error of a single partition is in its result.
+    pub fn erase_records(
+        &self,
+        before: Partitions<i64>,
+    ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
+        Box::pin(async move {
+            let results = self.delete_records(before).await?;
+            let names = topics_of(results.iter().filter(|(_, it)| it.is_ok()).map(|(at, _)| at));
+            for topic in self.cluster.metadata(Some(&names)).await?.topics {
+                check(topic.error_code, None)?;
+                match self.erase_trashed_records(topic.topic_id).await {
+                    // The controller has no trash.
+                    Err(Error::Refused { code: ErrorCode::UnsupportedVersion, .. }) => {}
+                    erased => erased?,
+                }
+            }
+            Ok(results)
+        })
+    }
+}
+
+/// `partitions` must be sorted.
+fn topics_of<'a>(partitions: impl Iterator<Item = &'a (Str, i32)>) -> Vec<Str> {
+    let mut names: Vec<Str> = partitions.map(|(topic, _)| topic.clone()).collect();
+    names.dedup();
+    names
 }
 
 fn empty_tag(tag: u32) -> TaggedFields {

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use wire::extension::Extension as _;
-use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE};
+use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE, UNDONE};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
@@ -28,8 +28,10 @@ pub enum Undone {
     Deletion { partition: i32, start_offset: i64 },
     /// The change of retention settings at about this time.
     Retention { time_ms: i64 },
-    /// The topic's last removal.
+    /// The topic's last removal that is in effect. A repetition goes further back.
     Last,
+    /// The topic's last removal, unless it is undone already. A repetition does nothing.
+    LastOnce,
     /// All removals that are in the trash.
     All,
 }
@@ -102,6 +104,10 @@ impl RecordRestore {
                 .filter(|it| it.end_offset == BY_RETENTION && is_near(it, time_ms))
                 .min_by_key(|it| it.time_ms.abs_diff(time_ms)),
             Undone::Last => removals.next_back().filter(|it| is_near(it, last_ms)),
+            Undone::LastOnce => {
+                let newest_ms = made(range).next_back()?.time_ms;
+                removals.next_back().filter(|it| it.time_ms == newest_ms && is_near(it, last_ms))
+            }
             Undone::All => removals.next(),
         }?;
         let last_ms =
@@ -140,6 +146,14 @@ impl RecordRestore {
 /// The removals after which the log start has risen.
 fn effective(range: &TrashedRange) -> impl DoubleEndedIterator<Item = &TrashedRemoval> {
     range.removals.iter().filter(move |it| it.start_offset < range.start_offset)
+}
+
+/// The removals that are in effect, or were until a restore.
+fn made(range: &TrashedRange) -> impl DoubleEndedIterator<Item = &TrashedRemoval> {
+    range
+        .removals
+        .iter()
+        .filter(move |it| it.start_offset < range.start_offset || it.end_offset == UNDONE)
 }
 
 fn is_near(removal: &TrashedRemoval, time_ms: i64) -> bool {
@@ -182,8 +196,11 @@ impl fmt::Display for RecordRestore {
 type Ranges = Partitions<(TrashedRange, i32)>;
 
 fn plan_all(ranges: &Ranges, undone: Undone) -> Vec<RecordRestore> {
-    let times = ranges.values().flat_map(|it| effective(&it.0)).map(|it| it.time_ms);
-    let last_ms = times.max().unwrap_or(0);
+    let last = ranges.values().filter_map(|(range, _)| match undone {
+        Undone::LastOnce => made(range).next_back(),
+        _ => effective(range).next_back(),
+    });
+    let last_ms = last.map(|it| it.time_ms).max().unwrap_or(0);
     ranges.values().filter_map(|it| RecordRestore::plan(&it.0, it.1, undone, last_ms)).collect()
 }
 

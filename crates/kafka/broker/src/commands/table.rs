@@ -5,7 +5,7 @@
 
 use requests::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use wire::extension::tag;
-use wire::{ApiKey, topic_change};
+use wire::{ApiKey, parked, topic_change};
 
 use super::Need::{
     Cluster, ClusterUnlogged, NodeUser, OwnCluster, OwnClusterOrNode, SuperUser,
@@ -70,11 +70,13 @@ table! {
         LIST_CHANGES: tag::LIST_CHANGES, PerResource;
         /// An undo executes what an entry says, so only nodes may write them.
         STORE_CHANGES: tag::STORE_CHANGES, All(&[Cluster(ClusterAction)]);
+        MARK_UNDO: change_history::MARK_UNDO, OfSender;
         LIST_TRASH: tag::LIST_TRASH, PerResource;
         TRASHED_RECORDS: tag::TRASHED_RECORDS, PerResource;
         CHECK_COMMITS: tag::CHECK_COMMITS, All(&[Cluster(ClusterAction)]);
         DELETED_FETCHES: tag::DELETED_FETCHES, All(&[Cluster(ClusterAction)]);
         TOPIC_STATUS: topic_change::tag::STATUS, PerResource;
+        UNPARK: parked::tag::UNPARK, PerResource;
 
         METADATA_FEED: tag::METADATA_FEED, PerResource;
         REPLICA_FEED: tag::REPLICA_FEED, PerResource;

@@ -14,6 +14,7 @@ mod verify;
 
 use requests::RequestContext;
 use wire::extensions::*;
+use wire::parked::Unpark;
 use wire::{ApiKey, Bytes, TaggedFields};
 
 pub(crate) use self::hold::Holds;
@@ -23,7 +24,7 @@ use crate::deleted_fetches::{self, AnnounceFetches};
 use crate::handlers::principals::{self, Principal};
 use crate::handlers::topic_change::{self, TopicStatus};
 use crate::handlers::{list_trash, trashed_records};
-use crate::history::{self, ListChanges, StoreChanges};
+use crate::history::{self, ListChanges, MarkUndo, StoreChanges};
 use crate::request::Request;
 use crate::{Broker, commit_checks, feed};
 
@@ -92,11 +93,13 @@ fn start<'a>(
         UserAccessRequest => principals::access;
         ListChanges => history::list_changes;
         StoreChanges => history::store_changes;
+        MarkUndo => history::mark_undo;
         ListTrashRequest => list_trash::handle;
         TrashedRecordsRequest => trashed_records::handle;
         CheckCommitsRequest => commit_checks::handle;
         AnnounceFetches => deleted_fetches::handle;
         TopicStatus => topic_change::status;
+        Unpark => crate::share::unpark;
         MetadataFeedRequest => feed::read_metadata;
         ReplicaFeedRequest => feed::read_replicas;
         GroupFeedRequest => feed::read_groups;

@@ -11,6 +11,7 @@ use wire::messages::{
 use wire::{Response, Str};
 
 use crate::broker_settings::{self, Refused};
+use crate::compaction_switch::{self, Alteration};
 use crate::request::Request;
 use crate::telemetry;
 
@@ -24,6 +25,8 @@ pub(crate) async fn handle(
         message.resources.iter().map(|r| (r.resource_type, r.resource_name.clone())).collect();
     let mut answers = Vec::new();
     let repeated = broker_settings::repeated(&asked);
+    let alterations = message.resources.iter().map(alteration).collect();
+    let keyless = Box::pin(compaction_switch::find_rejected(&request, alterations)).await;
     let check = |resource: &AlterConfigsResource| {
         let named = (resource.resource_type, &resource.resource_name);
         let sets = sets(resource);
@@ -33,7 +36,8 @@ pub(crate) async fn handle(
             ResourceType::Group => broker_settings::check_group(&request.image, &config, &sets)?,
             _ => {}
         }
-        check_resource(&config, resource_type, &resource.resource_name, &sets)
+        check_resource(&config, resource_type, &resource.resource_name, &sets)?;
+        keyless.check(resource.resource_type, &resource.resource_name)
     };
     message.resources.retain(|resource| match check(resource) {
         Ok(()) => true,
@@ -93,4 +97,13 @@ fn check_resource(
         ResourceType::Group | ResourceType::Topic => Ok(()),
     };
     checked.map_err(broker_settings::refused)
+}
+
+fn alteration(resource: &AlterConfigsResource) -> Alteration<'_> {
+    Alteration {
+        resource_type: resource.resource_type,
+        name: &resource.resource_name,
+        changes: sets(resource),
+        replaces_all: true,
+    }
 }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::protection::Protection;
-use replication::{AppendError, Partition};
+use replication::Partition;
 use requests::{Operation, Resource};
+use wire::extension::tag::NOT_ROUTINE;
 use wire::messages::{
     DeleteRecordsRequest, DeleteRecordsResponse,
     delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult},
@@ -66,13 +67,16 @@ pub(crate) async fn handle(
     for ((topic, partition, replica), deleted) in places.into_iter().zip(deleted) {
         let result = &mut topics[topic].partitions[partition];
         let low_watermark = match deleted {
-            Ok(offset) => replica.await_low_watermark(env, offset, deadline).await,
+            Ok(offset) => {
+                let awaited = replica.await_low_watermark(env, offset, deadline).await;
+                awaited.map_err(|error| error_map::append(&error))
+            }
             Err(error) => Err(error),
         };
         match low_watermark {
             Ok(low_watermark) => result.low_watermark = low_watermark,
             Err(error) => {
-                result.error_code = error_map::append(&error).code();
+                result.error_code = error.code();
                 result.low_watermark = -1;
             }
         }
@@ -84,18 +88,17 @@ pub(crate) async fn handle(
 async fn delete(
     request: &Request,
     tags: &TaggedFields,
-    mut asked: Vec<(Arc<Partition>, i64)>,
-) -> Vec<Result<i64, AppendError>> {
-    // The high watermark may rise while the groups are checked.
-    for (replica, offset) in &mut asked {
-        *offset = replica.deletable_before(*offset).unwrap_or(*offset);
-    }
-    let routine = trashed_records::find_routine(request, tags, &asked).await;
+    asked: Vec<(Arc<Partition>, i64)>,
+) -> Vec<Result<i64, ErrorCode>> {
+    let is_routine =
+        |(replica, _): &(Arc<Partition>, i64)| request.image.is_purged_routinely(replica.topic());
+    let routine: Vec<bool> = asked.iter().map(is_routine).collect();
     let starts = log_starts(&asked);
-    let deleted = trashed_records::delete_records(&request.broker, asked, &routine).await;
+    let deleted =
+        trashed_records::delete_records(&request.broker, asked, tags.has(NOT_ROUTINE)).await;
     let (mut recorded, mut ends) = (Vec::new(), Vec::new());
-    for ((start, result), routine) in starts.into_iter().zip(&deleted).zip(routine) {
-        if let (Ok(end), None) = (result, routine) {
+    for ((start, result), is_routine) in starts.into_iter().zip(&deleted).zip(routine) {
+        if let (Ok(end), false) = (result, is_routine) {
             recorded.push(start);
             ends.push(Ok(*end));
         }

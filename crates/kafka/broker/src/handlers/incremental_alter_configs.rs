@@ -13,6 +13,7 @@ use wire::messages::{
 use wire::{ErrorCode, Response, Str};
 
 use crate::broker_settings::{self, Refused};
+use crate::compaction_switch::{self, Alteration};
 use crate::loggers::{self, LevelChange};
 use crate::request::Request;
 use crate::telemetry;
@@ -28,6 +29,8 @@ pub(crate) async fn handle(
     let mut answers = Vec::new();
     let validate_only = message.validate_only;
     let repeated = broker_settings::repeated(&asked);
+    let alterations = message.resources.iter().map(alteration).collect();
+    let keyless = Box::pin(compaction_switch::find_rejected(&request, alterations)).await;
     message.resources.retain_mut(|resource| {
         let named = (resource.resource_type, &resource.resource_name);
         let checked = broker_settings::check_resource(named, &any_changes(resource), &repeated);
@@ -49,6 +52,8 @@ pub(crate) async fn handle(
             }
             ResourceType::Topic => Ok(()),
         });
+        let done =
+            done.and_then(|()| keyless.check(resource.resource_type, &resource.resource_name));
         if done.is_ok() && resource.resource_type != ResourceType::BrokerLogger.code() {
             return true;
         }
@@ -141,4 +146,13 @@ fn changes(resource: &AlterConfigsResource) -> Result<Vec<Change<'_>>, RequestEr
         })
     });
     changes.collect()
+}
+
+fn alteration(resource: &AlterConfigsResource) -> Alteration<'_> {
+    Alteration {
+        resource_type: resource.resource_type,
+        name: &resource.resource_name,
+        changes: any_changes(resource),
+        replaces_all: false,
+    }
 }

@@ -29,6 +29,10 @@ pub(crate) async fn handle(
     if message.topics.is_empty() {
         list.entries = entries(request);
     } else {
+        // A client tells a trash that is turned off from one that a broker lacks.
+        if !is_supported && retention_ms > 0 {
+            list.retention_ms = -1;
+        }
         let topics = described(request, message.topics);
         add_forecast(request, &topics, &mut list);
         list = check_space(request, topics, list).await;

@@ -66,4 +66,3 @@ pub(crate) mod write_share_group_state;
 pub(crate) mod write_txn_markers;
 
 pub(crate) use self::describe_log_dirs::log_dir_name;
-pub(crate) use self::trashed_records::RoutineDeletions;

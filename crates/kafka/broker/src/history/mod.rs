@@ -30,7 +30,9 @@ pub(crate) use self::offsets::{
     share_deletions,
 };
 use self::protocol::RemoteEntry;
-pub(crate) use self::protocol::{ListChanges, StoreChanges, list_changes, store_changes};
+pub(crate) use self::protocol::{
+    ListChanges, MarkUndo, StoreChanges, list_changes, mark_undo, store_changes,
+};
 use self::skips::Skips;
 use crate::other_brokers::Waiting;
 use crate::state::Broker;
@@ -120,7 +122,8 @@ impl Broker {
                     }
                 }));
             }
-            awaited.extend((!entry.is_automatic).then_some(confirmed));
+            let is_awaited = !entry.is_automatic || entry.marks_undo.is_some();
+            awaited.extend(is_awaited.then_some(confirmed));
             self.write_entry(&entry, line, confirm);
         }
         let (env, deadline) = (self.env.clone(), self.env.now() + STORE_TIMEOUT);

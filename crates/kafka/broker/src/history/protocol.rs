@@ -1,4 +1,4 @@
-//! The history's two commands: a client's listing, and another broker's copies.
+//! The history's commands: a client's listing and its mark of an undo, and another broker's copies.
 
 use std::io;
 
@@ -97,6 +97,33 @@ impl Command for StoreChanges {
     fn reject(rejection: Rejection) -> Reply {
         Refused::from(rejection).into()
     }
+}
+
+/// Marks an entry as made by the sender's undo.
+pub(crate) struct MarkUndo;
+
+impl Command for MarkUndo {
+    type Request = Bytes;
+    type Response = ();
+
+    const ROW: &'static Row = table::MARK_UNDO;
+
+    fn decode(id: &Bytes) -> Result<Bytes, Malformed> {
+        Ok(id.clone())
+    }
+
+    fn encode((): ()) -> Reply {
+        Reply::empty()
+    }
+
+    fn reject(rejection: Rejection) -> Reply {
+        Refused::from(rejection).into()
+    }
+}
+
+pub(crate) async fn mark_undo(request: &Request, id: Bytes) {
+    let stored = request.broker.identity.history.mark_undo(request, &String::from_utf8_lossy(&id));
+    stored.await;
 }
 
 pub(crate) async fn list_changes(request: &Request, _: ()) -> Result<Option<Vec<u8>>, Refused> {

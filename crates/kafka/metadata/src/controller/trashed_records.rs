@@ -7,7 +7,7 @@ use wire::stored::metadata::{MetadataRecord, PartitionChangeRecord};
 
 use super::error::{Error, Reason, Result};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::image::{Removal, RestoredStart, TrashedRecords};
+use crate::image::{Removal, RestoredStart, STATIC_RETENTION, StaticRetention, TrashedRecords};
 
 /// The most removals of a partition, and the most retention changes of a topic.
 pub(super) const ROWS_MAX: usize = 8;
@@ -31,12 +31,7 @@ impl Controller {
             match request.action {
                 NOTE => {
                     let changed_ms = trash.changes(id).last().map_or(0, |it| it.changed_ms);
-                    let is_changed = if action.routine_from >= 0 && action.end_offset >= 0 {
-                        note_routine(&mut entry, action, now_ms)
-                    } else {
-                        note(&mut entry, action, changed_ms, now_ms)
-                    };
-                    if is_changed {
+                    if note(&mut entry, action, changed_ms, now_ms) {
                         records.push(entry.record(id, index));
                     }
                 }
@@ -48,6 +43,10 @@ impl Controller {
                 ERASE => {
                     let of_topic = trash.iter().filter(|it| it.0 == id);
                     records.extend(of_topic.map(|it| after(it.2, i64::MAX).record(id, it.1)));
+                }
+                STATIC_RETENTION => {
+                    let new = StaticRetention::of_action(action);
+                    records.extend(self.change_static_retention(index, new, now_ms));
                 }
                 _ => return Err(Error::standard(Reason::InvalidRequest)),
             }
@@ -150,27 +149,6 @@ fn after(entry: &TrashedRecords, time_ms: i64) -> TrashedRecords {
     let deleted = entry.deleted_before(time_ms.saturating_add(1));
     rest.removals.iter_mut().for_each(|it| it.start_offset = it.start_offset.max(deleted));
     rest
-}
-
-/// Drops the removals of a routine deletion's series. Behind other removals, it replaces them with one
-/// instead, since a restore of those would undo the series. Returns false if nothing has changed.
-fn note_routine(entry: &mut TrashedRecords, action: &TrashAction, now_ms: i64) -> bool {
-    let is_other = |it: &Removal| it.end_offset < 0 || it.start_offset < action.routine_from;
-    let others = entry.removals.iter().rposition(is_other).map_or(0, |last| last + 1);
-    if others == 0 {
-        if let Some(restored) = &mut entry.restored {
-            restored.start_offset = restored.start_offset.max(action.end_offset);
-        }
-        return !std::mem::take(&mut entry.removals).is_empty();
-    }
-    if action.end_offset <= entry.deleted_before(i64::MAX) {
-        return false;
-    }
-    let series = entry.removals.split_off(others);
-    let start_offset = series.first().map_or(action.start_offset, |it| it.start_offset);
-    // A plan that was made for the replaced removal must not cover the new one.
-    let time_ms = series.last().map_or(now_ms, |it| now_ms.max(it.time_ms + 1));
-    note(entry, &TrashAction { start_offset, ..action.clone() }, 0, time_ms)
 }
 
 /// Adds a removal. Returns false if the entry has it already.

@@ -47,7 +47,8 @@ pub use topic::Topic;
 pub use topics::TopicsImage;
 pub use trash::TrashImage;
 pub use trashed_records::{
-    OldRetention, Removal, RestoredStart, TrashedRecords, TrashedRecordsImage,
+    FIND_KEYLESS, OldRetention, Removal, RestoredStart, STATIC_RETENTION, StaticRetention,
+    TrashedRecords, TrashedRecordsImage,
 };
 pub(crate) use trashed_topic::STATE_FIELD;
 pub use trashed_topic::{TransactionOutcome, TrashState, TrashedPartition, TrashedTopic};

@@ -22,7 +22,7 @@ impl Image {
         self.topic_records(&mut records);
         self.config_records(&mut records);
         self.trash.write_records(&mut records);
-        records.extend(self.trashed_records.iter().map(|it| it.2.record(it.0, it.1)));
+        records.extend(self.trashed_records.to_records());
         records.extend(self.client_quotas.to_records().map(MetadataRecord::ClientQuota));
         if let Some(next_producer_id) = self.next_producer_id {
             records.push(MetadataRecord::ProducerIds(ProducerIdsRecord {

@@ -3,17 +3,28 @@
 //! The entries are the cluster-wide broker settings `trash.records.ID.PARTITION`, with partition -1
 //! for a topic's retention changes. A value is a list of rows such as `r,1700000000000,0,500,-1,3`. The
 //! letter tells the kind of row, and a reader skips those that it does not know.
+//!
+//! With the zero ID and a broker's ID as the partition, the row `f,MS,BYTES,DELETES` is the retention in
+//! that broker's static configuration. A broker with the default retention has none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use system_topics::hidden::TRASHED_RECORDS_PREFIX;
+use wire::extensions::trashed_records_request::TrashAction;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
 use super::ResourceType;
 
 const OF_TOPIC: i32 = -1;
+
+/// The action of a broker that reports its [`StaticRetention`]. It continues the actions of
+/// [`wire::extension::trashed_records`].
+pub const STATIC_RETENTION: i8 = 4;
+/// The action with which a broker asks a leader for records without a key in some topics. The start
+/// offset of a range in the response is that of such a record.
+pub const FIND_KEYLESS: i8 = 5;
 
 /// The retention settings that a topic had until a change. `None` stands for the broker's static
 /// setting, which the controller does not know.
@@ -24,6 +35,76 @@ pub struct OldRetention {
     pub bytes: Option<i64>,
     /// Whether `cleanup.policy` had `delete`.
     pub deletes: Option<bool>,
+}
+
+/// The retention of the topics that inherit it from a broker's static configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StaticRetention {
+    pub ms: i64,
+    pub bytes: i64,
+    /// Whether `log.cleanup.policy` has `delete`.
+    pub deletes: bool,
+}
+
+/// It gives a missing row its meaning, so it is part of the stored format.
+impl Default for StaticRetention {
+    fn default() -> Self {
+        Self { ms: 604_800_000, bytes: -1, deletes: true }
+    }
+}
+
+impl StaticRetention {
+    /// The action with which a broker reports it to the controller.
+    pub fn to_action(self, broker_id: i32) -> TrashAction {
+        TrashAction {
+            partition: broker_id,
+            start_offset: self.ms,
+            end_offset: self.bytes,
+            queue_offset: self.deletes.into(),
+            ..TrashAction::default()
+        }
+    }
+
+    pub(crate) fn of_action(action: &TrashAction) -> Self {
+        Self {
+            ms: action.start_offset,
+            bytes: action.end_offset,
+            deletes: action.queue_offset != 0,
+        }
+    }
+
+    fn decode(text: &str) -> Option<Self> {
+        let row = text.split(' ').find_map(|row| row.strip_prefix("f,"))?;
+        let mut numbers = row.split(',').map(|it| it.parse::<i64>().ok());
+        Some(Self { ms: numbers.next()??, bytes: numbers.next()??, deletes: numbers.next()?? != 0 })
+    }
+
+    pub(crate) fn record(self, broker_id: i32) -> MetadataRecord {
+        let row = format!("f,{},{},{}", self.ms, self.bytes, i64::from(self.deletes));
+        record(Uuid::ZERO, broker_id, (self != Self::default()).then(|| Str::from(row)))
+    }
+}
+
+impl OldRetention {
+    /// Takes the values that are not dynamic from a static configuration.
+    #[must_use]
+    pub fn or_static(self, of_file: StaticRetention) -> Self {
+        Self {
+            changed_ms: self.changed_ms,
+            ms: self.ms.or(Some(of_file.ms)),
+            bytes: self.bytes.or(Some(of_file.bytes)),
+            deletes: self.deletes.or(Some(of_file.deletes)),
+        }
+    }
+}
+
+fn record(id: Uuid, index: i32, value: Option<Str>) -> MetadataRecord {
+    MetadataRecord::Config(ConfigRecord {
+        resource_type: ResourceType::Broker.code(),
+        name: Str::from(format!("{TRASHED_RECORDS_PREFIX}{id}.{index}")),
+        value,
+        ..ConfigRecord::default()
+    })
 }
 
 /// A rise of a partition's log start offset that can be undone.
@@ -148,12 +229,7 @@ impl TrashedRecords {
 
     /// The record that stores this entry, or removes it if it is empty.
     pub(crate) fn record(&self, id: Uuid, index: i32) -> MetadataRecord {
-        MetadataRecord::Config(ConfigRecord {
-            resource_type: ResourceType::Broker.code(),
-            name: Str::from(format!("{TRASHED_RECORDS_PREFIX}{id}.{index}")),
-            value: self.encode(),
-            ..ConfigRecord::default()
-        })
+        record(id, index, self.encode())
     }
 
     pub(crate) fn record_of_changes(id: Uuid, changes: Vec<OldRetention>) -> MetadataRecord {
@@ -166,6 +242,8 @@ pub struct TrashedRecordsImage {
     entries: BTreeMap<(Uuid, i32), Arc<TrashedRecords>>,
     /// The entries that expire, by their oldest row.
     by_time: BTreeSet<(i64, Uuid, i32)>,
+    /// By broker ID.
+    static_retentions: BTreeMap<i32, StaticRetention>,
 }
 
 impl TrashedRecordsImage {
@@ -183,6 +261,16 @@ impl TrashedRecordsImage {
         self.entries.iter().map(|(key, entry)| (key.0, key.1, &**entry))
     }
 
+    /// The retention that a broker has last reported of its static configuration.
+    pub fn static_retention(&self, broker_id: i32) -> StaticRetention {
+        self.static_retentions.get(&broker_id).copied().unwrap_or_default()
+    }
+
+    pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
+        let of_brokers = self.static_retentions.iter().map(|(id, it)| it.record(*id));
+        of_brokers.chain(self.iter().map(|(id, index, entry)| entry.record(id, index)))
+    }
+
     /// The time of the oldest change or removal.
     pub fn oldest_ms(&self) -> Option<i64> {
         self.by_time.first().map(|it| it.0)
@@ -198,6 +286,12 @@ impl TrashedRecordsImage {
     }
 
     pub(super) fn replay(&mut self, id: Uuid, index: i32, value: Option<&str>) {
+        if id.is_zero() {
+            self.static_retentions.remove(&index);
+            self.static_retentions
+                .extend(value.and_then(StaticRetention::decode).map(|it| (index, it)));
+            return;
+        }
         if let Some(time_ms) = self.entries.remove(&(id, index)).and_then(|it| it.oldest_ms()) {
             self.by_time.remove(&(time_ms, id, index));
         }
@@ -211,6 +305,15 @@ impl TrashedRecordsImage {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_static_retention_keeps_its_stored_form() {
+        let mut image = TrashedRecordsImage::default();
+        image.replay(Uuid::ZERO, 3, Some("f,57600000,-1,1"));
+        let expected = StaticRetention { ms: 57_600_000, bytes: -1, deletes: true };
+        assert_eq!(image.static_retention(3), expected);
+        assert!(image.to_records().eq([record(Uuid::ZERO, 3, Some("f,57600000,-1,1".into()))]));
+    }
 
     #[test]
     fn an_entry_keeps_its_stored_form() {

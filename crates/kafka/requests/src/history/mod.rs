@@ -74,6 +74,29 @@ fn author_of(context: &RequestContext) -> Author {
     }
 }
 
+impl Shared {
+    /// Gives the entry its time and its ID.
+    fn add(&self, mut entry: Entry) -> Stored {
+        let (time_ms, count) = {
+            let (now_ms, mut last) = (self.env.clock().wall_ms(), self.last.lock());
+            *last = ((last.0 + 1).clamp(now_ms, now_ms + TIE_MS), last.1 + 1);
+            *last
+        };
+        entry.id = id_of(&format!("{} {time_ms} {count}", self.node_id));
+        entry.time_ms = time_ms;
+        if let Some(store) = self.store.get() {
+            return store(entry);
+        }
+        let mut outbox = self.outbox.lock();
+        if outbox.len() < OUTBOX_BYTES_MAX {
+            outbox.extend(entry.encode());
+        } else {
+            self.dropped.add(1);
+        }
+        Box::pin(std::future::ready(()))
+    }
+}
+
 impl History {
     /// A broker stores its entries in `dir`.
     pub fn new(env: &Env, config: &ServerConfig, dir: PathBuf) -> Self {
@@ -190,34 +213,23 @@ impl History {
         let Some(shared) = self.0.as_ref().filter(|_| !changes.is_empty()) else {
             return Box::pin(std::future::ready(()));
         };
-        let (time_ms, count) = {
-            let (now_ms, mut last) = (shared.env.clock().wall_ms(), shared.last.lock());
-            *last = ((last.0 + 1).clamp(now_ms, now_ms + TIE_MS), last.1 + 1);
-            *last
-        };
         let is_partial = changes.len() > CHANGES_MAX;
         changes.truncate(CHANGES_MAX);
-        let entry = Entry {
-            id: id_of(&format!("{} {time_ms} {count}", shared.node_id)),
-            is_automatic: changes
-                .iter()
-                .all(|it| routine::is_automatic(&author.client, it, intent)),
-            time_ms,
-            author,
-            is_partial,
-            changes,
+        let is_automatic =
+            changes.iter().all(|it| routine::is_automatic(&author.client, it, intent));
+        shared.add(Entry { is_automatic, author, is_partial, changes, ..Entry::default() })
+    }
+
+    /// Records that an undo of the sender has made the entry with this ID. Only the sender sees that.
+    pub fn mark_undo(&self, context: &RequestContext, id: &str) -> Stored {
+        let Some(shared) = &self.0 else { return Box::pin(std::future::ready(())) };
+        // Any client may send this, so it must not displace people's changes.
+        shared.add(Entry {
+            is_automatic: true,
+            author: author_of(context),
+            marks_undo: Some(cut(id).to_owned()),
             ..Entry::default()
-        };
-        if let Some(store) = shared.store.get() {
-            return store(entry);
-        }
-        let mut outbox = shared.outbox.lock();
-        if outbox.len() < OUTBOX_BYTES_MAX {
-            outbox.extend(entry.encode());
-        } else {
-            shared.dropped.add(1);
-        }
-        Box::pin(std::future::ready(()))
+        })
     }
 
     /// Moves the entries that wait for a broker into a response to one.

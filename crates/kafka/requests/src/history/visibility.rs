@@ -19,6 +19,9 @@ const OPERATOR: &str = "(operator)";
 /// Splits an entry so that each part has one owner, whose deletion erases it.
 pub fn by_tenant(tenants: &TenantsImage, mut entry: Entry) -> Vec<Entry> {
     let mut parts = BTreeMap::<Option<String>, Vec<Change>>::new();
+    if entry.marks_undo.is_some() {
+        parts.insert(tenants.of_user(&entry.author.user).map(|it| it.name.to_string()), Vec::new());
+    }
     for change in std::mem::take(&mut entry.changes) {
         parts.entry(owner(tenants, &entry.author, &change.target)).or_default().push(change);
     }
@@ -69,7 +72,7 @@ pub fn visible(caller: &RequestContext, mut entry: Entry) -> Option<Entry> {
             None => entry.author = Author { user: OPERATOR.to_owned(), ..Author::default() },
         }
     }
-    (!entry.changes.is_empty()).then_some(entry)
+    (!entry.changes.is_empty() || (is_own && entry.marks_undo.is_some())).then_some(entry)
 }
 
 fn may_describe(caller: &RequestContext, target: &Target, is_own: bool) -> bool {

@@ -224,7 +224,7 @@ fn a_second_undo_names_the_next_older_change() {
         }
         run(&world, "undo --execute").await;
         let plan = plan_of_last(&admin).await;
-        assert_eq!(plan.steps, ["delete topic c"]);
+        assert!(plan.steps.is_empty() && has(&plan.notes, "is an undo"), "{plan:?}");
         assert!(
             has(&plan.notes, &format!("`ottla undo {}` (deleted topic b)", ids[1])),
             "{plan:?}"

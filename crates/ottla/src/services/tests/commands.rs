@@ -131,10 +131,13 @@ fn cases_of_broker() -> Vec<Case> {
         case(table::USER_ACCESS, empty::<UserAccessRequest>()).only(describing, DENIED),
         case(table::LIST_CHANGES, Vec::new()).takes_any_bytes(),
         case(table::STORE_CHANGES, Vec::new()).only(CLUSTER_ACTION, DENIED).takes_any_bytes(),
+        case(table::MARK_UNDO, Vec::new()).takes_any_bytes(),
         case(table::LIST_TRASH, empty::<ListTrashRequest>()),
         case(table::CHECK_COMMITS, empty::<CheckCommitsRequest>()).only(CLUSTER_ACTION, DENIED),
         case(table::DELETED_FETCHES, vec![0; 4]).only(CLUSTER_ACTION, DENIED),
         case(table::TOPIC_STATUS, vec![0; 16]),
+        // A redrive in the group `g` and partition 0 of the topic `t`.
+        case(table::UNPARK, b"\0\x02g\x02t\0\0\0\0".to_vec()),
         case(table::METADATA_FEED, empty::<MetadataFeedRequest>()),
         case(table::REPLICA_FEED, empty::<ReplicaFeedRequest>()),
         case(table::GROUP_FEED, empty::<GroupFeedRequest>()),
@@ -350,6 +353,8 @@ fn every_tag_that_an_empty_request_carries_has_a_row() {
     let sources = [
         include_str!("../../../../base/wire/src/extension.rs"),
         include_str!("../../../../base/wire/src/topic_change.rs"),
+        include_str!("../../../../base/wire/src/parked.rs"),
+        include_str!("../../../../base/change-history/src/lib.rs"),
     ];
     let mut declared = BTreeSet::new();
     for item in sources.into_iter().flat_map(|source| source.split(";\n")) {

@@ -6,14 +6,16 @@ use std::time::Duration;
 
 use clap::Parser;
 use client_core::{Admin, ClientConfig, Cluster};
-use env::{Env, Sim};
+use env::{Env, Sim, SimNode};
 use parking_lot::Mutex;
 use serde_json::Value;
+use web::Method;
 use wire::extension::Extension as _;
 use wire::extension::trashed_records::LIST;
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
 use wire::messages::DescribeClusterRequest;
 
+use super::history::{on_one_node, run};
 use super::{PLAINTEXT, start};
 
 #[derive(Parser)]
@@ -96,12 +98,20 @@ impl User {
 }
 
 fn with_user(test: impl AsyncFnOnce(User)) {
+    with_user_and_host(async |user, _| test(user).await);
+}
+
+fn with_user_and_host(test: impl AsyncFnOnce(User, &SimNode)) {
     let sim = Sim::new(1);
     let broker = sim.node("broker");
     sim.block_on(Box::pin(async {
-        let settings = [PLAINTEXT, ("log.retention.check.interval.ms", "20000")];
+        let settings = [
+            PLAINTEXT,
+            ("log.retention.check.interval.ms", "20000"),
+            ("log.dirs.min.free.bytes", "100000"),
+        ];
         let world = Box::pin(start(broker.start(), &settings, None)).await;
-        Box::pin(test(User(world.env.clone()))).await;
+        Box::pin(test(User(world.env.clone()), &broker)).await;
     }));
 }
 
@@ -147,7 +157,7 @@ fn one_restore_takes_names_and_patterns_and_goes_on_after_a_failure() {
         user.expect(0, "trash restore shop.* --records").await;
         assert_eq!(user.trash().await, ["topic left"]);
         assert_eq!(user.log_start("shop.c").await, 0);
-        for words in ["shop.c", "shop.c --all", "l* --as x", "left --records"] {
+        for words in ["shop.c", "shop.c --records", "shop.c --all", "l* --as x", "left --records"] {
             user.expect(1, &format!("trash restore {words}")).await;
         }
         user.expect(0, "trash restore left --as right").await;
@@ -183,7 +193,8 @@ fn an_erasure_by_pattern_shows_a_plan_and_needs_execute() {
         user.expect(0, "trash erase shop.* --execute").await;
         assert_eq!(user.trash().await, ["records z", "topic x", "topic y"]);
         user.expect(1, "trash erase shop.* --execute").await;
-        user.expect(0, "trash erase x z").await;
+        user.expect(0, "trash erase x").await;
+        user.expect(0, "trash erase z --records").await;
         assert_eq!(user.trash().await, ["topic y"]);
         user.expect(0, "trash erase --all").await;
         user.expect(0, "trash erase --all").await;
@@ -214,7 +225,7 @@ fn a_name_means_the_deleted_topic_and_the_older_spelling_its_namesake() {
 
 #[test]
 fn an_erasure_covers_what_a_shorter_retention_is_about_to_remove() {
-    for words in ["erase t", "erase t* --execute", "erase --all", "records t --erase"] {
+    for words in ["erase t --records", "erase t* --execute", "erase --all", "records t --erase"] {
         with_user(async |user| {
             user.fill("t").await;
             user.expect(1, "trash erase t").await;
@@ -232,7 +243,7 @@ fn an_erasure_covers_what_a_shorter_retention_is_about_to_remove() {
 fn an_erasure_that_fails_erases_nothing() {
     with_user(async |user| {
         user.add_trimmed("t").await;
-        user.expect(0, "trash restore t").await;
+        user.expect(0, "trash restore t --records").await;
         for words in ["erase t", "records t --erase", "erase typo --records"] {
             user.expect(1, &format!("trash {words}")).await;
             user.0.sleep(Duration::from_secs(1)).await;
@@ -265,5 +276,112 @@ fn reset_groups_without_an_id_does_not_revert_the_undo() {
         assert!(text.contains("pass its ID"), "{text}");
         user.0.sleep(std::time::Duration::from_secs(60)).await;
         assert_eq!(user.log_start("t").await, 0);
+    });
+}
+
+#[test]
+fn a_repeated_undo_does_nothing() {
+    with_user(async |user| {
+        user.fill("t").await;
+        for mistake in ["config set topic t max.message.bytes=77", "topic delete t"] {
+            user.expect(0, mistake).await;
+            user.expect(0, "undo --execute").await;
+            let text = user.expect(0, "undo --execute").await;
+            assert!(text.contains("There is nothing to undo."), "{mistake}: {text}");
+            user.expect(0, "record write t d").await;
+        }
+        // The inverse of a change by hand is no undo.
+        user.expect(0, "config set topic t retention.ms=-1").await;
+        user.expect(0, "config unset topic t retention.ms").await;
+        assert!(user.expect(0, "undo --execute").await.contains("The change is undone."));
+    });
+}
+
+#[test]
+fn a_repeated_restore_or_erasure_does_nothing() {
+    with_user(async |user| {
+        user.add_trimmed("t").await;
+        user.expect(0, "topic delete t").await;
+        user.expect(0, "trash restore t").await;
+        assert!(user.expect(1, "trash restore t").await.contains("add `--records`"));
+        assert_eq!(user.log_start("t").await, 2);
+
+        user.expect(0, "topic trim t --offset 3 --execute").await;
+        user.expect(0, "trash restore t --records").await;
+        assert!(user.expect(1, "trash restore t --records").await.contains("add `--all`"));
+        assert_eq!(user.log_start("t").await, 2);
+
+        user.expect(0, "config set topic t retention.ms=1").await;
+        user.0.sleep(Duration::from_secs(60)).await;
+        user.expect(0, "config unset topic t retention.ms").await;
+        user.expect(0, "trash restore t --records").await;
+        user.expect(1, "trash restore t --records").await;
+        assert_eq!(user.log_start("t").await, 2);
+
+        user.add_deleted("u").await;
+        user.add_trimmed("u").await;
+        user.expect(0, "trash erase u").await;
+        assert!(user.expect(1, "trash erase u").await.contains("add `--records`"));
+        assert!(user.trash().await.contains(&"records u".to_owned()));
+    });
+}
+
+#[test]
+fn on_an_almost_full_disk_a_deletion_needs_erase() {
+    with_user_and_host(async |user, host| {
+        user.expect(0, "topic create t --partitions 1").await;
+        user.expect(0, &format!("record write t {} b", "a".repeat(200_000))).await;
+        let disk = host.disk();
+        disk.set_room(50_000_000);
+        disk.files().write_atomically("/foreign", &vec![0; 46_000_000]).unwrap();
+        for words in ["topic delete t", "topic trim t --offset 1 --execute"] {
+            let text = user.expect(1, words).await;
+            assert!(text.contains("no room for t") && text.contains("--erase"), "{text}");
+        }
+        assert_eq!(user.log_start("t").await, 0);
+        user.expect(0, "topic trim t --offset 1 --erase --execute").await;
+        assert_eq!(user.log_start("t").await, 1);
+        user.expect(0, "topic delete t --erase").await;
+        assert!(user.trash().await.is_empty());
+    });
+}
+
+#[test]
+fn more_topics_than_the_trash_holds_are_not_deleted() {
+    with_user(async |user| {
+        let names = Vec::from_iter((0..1_001).map(|nth| format!("t{nth}"))).join(" ");
+        user.expect(0, &format!("topic create {names} --partitions 1")).await;
+        assert!(user.expect(1, &format!("topic delete {names}")).await.contains("--erase"));
+        assert!(user.trash().await.is_empty());
+    });
+}
+
+#[test]
+fn the_deletion_of_a_tenant_needs_erase_and_spares_protected_topics() {
+    with_user(async |user| {
+        user.expect(0, "config set broker all tenant.acme.state=active").await;
+        user.add_deleted("acme.old").await;
+        assert!(user.expect(1, "tenant delete acme").await.contains("--erase"));
+        user.expect(0, "topic create acme.t --set deletion.protection=true").await;
+        assert!(user.expect(1, "tenant delete acme --erase").await.contains("is protected"));
+        user.expect(0, "config set topic acme.t deletion.protection=false").await;
+        user.expect(0, "tenant delete acme --erase").await;
+    });
+}
+
+#[test]
+fn the_console_rejects_a_deletion_that_the_trash_cannot_keep() {
+    on_one_node(&[("trash.max.disk.percent", "0")], async |world, _| {
+        run(&world, "record write t a").await;
+        let delete = async |path: &str| {
+            world.ask(world.port("console"), None, (Method::DELETE, path), "").await
+        };
+        for path in ["/api/topics/t/records", "/api/topics/t"] {
+            let (status, text) = delete(path).await;
+            assert!(status >= 400 && text.contains("--erase"), "{path}: {status} {text}");
+        }
+        for path in ["/api/topics/t/records?erase=true", "/api/topics/t?erase=true"] {
+            assert_eq!(delete(path).await.0, 204, "{path}");
+        }
     });
 }

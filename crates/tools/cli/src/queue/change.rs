@@ -3,6 +3,7 @@
 use kafka_tools::error::Error;
 use queue_admin::{Deletion, Purge, Redrive};
 use serde_json::{Value, json};
+use wire::Str;
 
 use super::{describe, failed};
 use crate::backup::{DRY_RUN, note};
@@ -47,6 +48,7 @@ pub(super) async fn purge(
     context: &mut Context<'_>,
     name: &str,
     dead_letters: bool,
+    erase: bool,
     execute: bool,
 ) -> Result<(), Error> {
     let queue = describe(context, name).await?;
@@ -55,7 +57,8 @@ pub(super) async fn purge(
     } else {
         (Purge::plan(&context.admin, &queue).await, "unfinished record")
     };
-    let plan = plan.map_err(failed)?;
+    let mut plan = plan.map_err(failed)?;
+    plan.erases = erase;
     if queue.is_amqp && !dead_letters {
         super::warn(
             context,
@@ -80,10 +83,16 @@ pub(super) async fn purge(
 pub(super) async fn delete(
     context: &mut Context<'_>,
     name: &str,
+    erase: bool,
     execute: bool,
 ) -> Result<(), Error> {
     let queue = describe(context, name).await?;
-    let plan = Deletion::plan(&context.admin, &queue).await.map_err(failed)?;
+    let mut plan = Deletion::plan(&context.admin, &queue).await.map_err(failed)?;
+    plan.erases = erase;
+    if execute && !erase && !plan.topics.is_empty() {
+        let topics = Vec::from_iter(plan.topics.iter().map(|name| Str::copy_from(name)));
+        context.admin.forecast_deletion(&topics).await?.check()?;
+    }
     if execute {
         plan.execute(&context.admin).await.map_err(failed)?;
     }

@@ -80,6 +80,9 @@ pub enum QueueCommand {
         /// Deletes its dead letters instead.
         #[arg(long)]
         dead_letters: bool,
+        /// Bypasses the trash. This cannot be undone.
+        #[arg(long)]
+        erase: bool,
         /// Applies the plan.
         #[arg(long)]
         execute: bool,
@@ -90,6 +93,9 @@ pub enum QueueCommand {
     Delete {
         /// The queue.
         name: String,
+        /// Bypasses the trash. This cannot be undone.
+        #[arg(long)]
+        erase: bool,
         /// Applies the plan.
         #[arg(long)]
         execute: bool,
@@ -166,10 +172,12 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
         QueueCommand::Redrive { name, max, only, execute } => {
             change::redrive(context, &name, max, &only, execute).await
         }
-        QueueCommand::Purge { name, dead_letters, execute } => {
-            change::purge(context, &name, dead_letters, execute).await
+        QueueCommand::Purge { name, dead_letters, erase, execute } => {
+            change::purge(context, &name, dead_letters, erase, execute).await
         }
-        QueueCommand::Delete { name, execute } => change::delete(context, &name, execute).await,
+        QueueCommand::Delete { name, erase, execute } => {
+            change::delete(context, &name, erase, execute).await
+        }
         QueueCommand::Amqp(command) => Box::pin(amqp::run(*command, context)).await,
         QueueCommand::Push(command) => push::run(command, context).await,
     }

@@ -7,7 +7,10 @@ use kafka_tools::error::Error;
 use wire::{Str, Uuid};
 
 use super::list::{Entries, show};
-use super::{Kinds, is_pattern, not_in_trash, reject_unknown_option, removed_records, selects};
+use super::{
+    Kinds, is_pattern, no_deleted_topic, not_in_trash, reject_unknown_option, removed_records,
+    selects,
+};
 use crate::Context;
 use crate::outcomes::Outcomes;
 
@@ -51,10 +54,12 @@ pub(super) async fn run(options: EraseOptions, context: &mut Context<'_>) -> Res
     }
     let (mut outcomes, is_confirmed) = (Outcomes::default(), execute || !has_plan);
     for name in unknown.into_iter().filter(|_| !all) {
-        let result = if is_confirmed && !kinds.topics && !is_pattern(name) {
-            erase_unlisted(&context.admin, name, kinds).await
-        } else {
+        let result = if !is_confirmed || is_pattern(name) {
             Err(not_in_trash(name))
+        } else if kinds.records {
+            erase_unlisted(&context.admin, name).await
+        } else {
+            Err(no_deleted_topic(context, name, "erase").await)
         };
         outcomes.report(context, name, result);
     }
@@ -82,8 +87,7 @@ async fn select<'a>(
         let topics =
             Vec::from_iter(deleted.iter().filter(|it| !kinds.records && selects(word, it)));
         let mut records = Vec::new();
-        // Whoever names a deleted topic does not mean the records of its namesake.
-        if !kinds.topics && (topics.is_empty() || is_pattern(word)) {
+        if kinds.records || (!kinds.topics && is_pattern(word)) {
             records = removed_records(context, word).await?;
         }
         if topics.is_empty() && records.is_empty() {
@@ -122,18 +126,11 @@ pub(super) async fn erase_records(
 }
 
 /// Erases the records of a topic for which no broker has listed any. A shorter retention is not listed
-/// by older brokers, nor for a partition that is offline. Nothing shows what that erases, so it needs
-/// `--records`.
-async fn erase_unlisted(admin: &Admin, name: &str, kinds: Kinds) -> Result<String, Error> {
+/// by older brokers, nor for a partition that is offline.
+async fn erase_unlisted(admin: &Admin, name: &str) -> Result<String, Error> {
     let topics = admin.cluster().metadata(Some(&[Str::copy_from(name)])).await?.topics;
     let topic =
         topics.iter().find(|it| !it.topic_id.is_zero()).ok_or_else(|| not_in_trash(name))?;
-    if !kinds.records {
-        return Err(Error::Refused(format!(
-            "{name} is not in the trash, so nothing was erased; to erase any removed records that \
-             an offline or older broker does not list, add `--records`"
-        )));
-    }
     admin.erase_trashed_records(topic.topic_id).await?;
     Ok(format!("no broker lists removed records of {name}; erased any that are not listed"))
 }

@@ -1,7 +1,8 @@
 //! `ottla trash`.
 //!
 //! The trash has two kinds of entries: deleted topics, and the removed records of topics that exist. A
-//! name that has both means the deleted topic.
+//! name means the deleted topic, and only with `--records` the records. If it meant whatever the trash
+//! has, a repeated command would go on to the other kind.
 
 mod erase;
 mod list;
@@ -28,15 +29,15 @@ pub enum TrashCommand {
     List(list::ListOptions),
     /// Restores deleted topics, or the records that a deletion, a purge or a shorter retention removed.
     ///
-    /// A topic returns with its ID, records, settings and group offsets. For records, this undoes the
-    /// topic's last removal; correct a wrong retention first.
+    /// A topic returns with its ID, records, settings and group offsets. With `--records`, this undoes
+    /// the topic's last removal; correct a wrong retention first.
     Restore(restore::RestoreOptions),
     /// Lists, restores or erases removed records. It is the older spelling of the other commands.
     #[command(hide = true)]
     Records(records::TrashedRecordsOptions),
     /// Erases deleted topics or removed records now. This cannot be undone.
     ///
-    /// It also covers the records that a shorter retention is about to remove.
+    /// With `--records`, it also covers the records that a shorter retention is about to remove.
     Erase(erase::EraseOptions),
 }
 
@@ -94,6 +95,16 @@ fn reject_unknown_option(first: &str, more: &[String]) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// The error for a name that no deleted topic has. `verb` is what `--records` would do.
+async fn no_deleted_topic(context: &Context<'_>, name: &str, verb: &str) -> Error {
+    if name.is_empty() || !removed_records(context, name).await.is_ok_and(|it| !it.is_empty()) {
+        return not_in_trash(name);
+    }
+    Error::Refused(format!(
+        "no deleted topic is named {name}; to {verb} the removed records of the current one, add `--records`"
+    ))
 }
 
 fn not_in_trash(wanted: &str) -> Error {

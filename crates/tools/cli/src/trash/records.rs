@@ -54,7 +54,7 @@ async fn erase(context: &Context<'_>, topic: &str) -> Result<String, Error> {
 }
 
 async fn restore(context: &mut Context<'_>, topic: &str, all: bool) -> Result<String, Error> {
-    let undone = if all { Undone::All } else { Undone::Last };
+    let undone = if all { Undone::All } else { Undone::LastOnce };
     let plans = context.admin.plan_record_restore(Some(topic), undone).await?;
     plans.iter().for_each(|it| context.terminal.print_error(it.to_string()));
     let line = restore_records(&context.admin, topic, undone, &plans).await?;

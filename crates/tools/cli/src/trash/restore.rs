@@ -7,7 +7,10 @@ use futures_util::future::join_all;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str, Uuid};
 
-use super::{Kinds, is_pattern, not_in_trash, reject_unknown_option, removed_records, selects};
+use super::{
+    Kinds, is_pattern, no_deleted_topic, not_in_trash, reject_unknown_option, removed_records,
+    selects,
+};
 use crate::Context;
 use crate::outcomes::Outcomes;
 use crate::show::{counted, printable};
@@ -26,7 +29,7 @@ pub struct RestoreOptions {
     more: Vec<String>,
     #[command(flatten)]
     kinds: Kinds,
-    /// Undoes all removals of a topic's records, not only the last.
+    /// Undoes all removals of a topic's records, not only the last. It implies `--records`.
     #[arg(long, conflicts_with = "topics")]
     all: bool,
     /// Restores a deleted topic under another name.
@@ -43,6 +46,7 @@ pub struct RestoreOptions {
 pub(super) async fn run(options: RestoreOptions, context: &mut Context<'_>) -> Result<(), Error> {
     let RestoreOptions { topic, more, kinds, all, new_name, append, force } = options;
     reject_unknown_option(&topic, &more)?;
+    let kinds = Kinds { records: kinds.records || all, ..kinds };
     let mut deleted = context.admin.list_trash().await?.topics;
     deleted.retain(|_| !kinds.records);
     if append || new_name.is_some() {
@@ -59,8 +63,11 @@ pub(super) async fn run(options: RestoreOptions, context: &mut Context<'_>) -> R
         match find_one(&deleted, &name) {
             Ok(Some(topic)) if topics.contains(&topic) => {}
             Ok(Some(topic)) => topics.push(topic),
-            Ok(None) if !kinds.topics && !name.is_empty() => of_records.push(name),
-            Ok(None) => outcomes.check(context, &name, Err(not_in_trash(&name))),
+            Ok(None) if kinds.records && !name.is_empty() => of_records.push(name),
+            Ok(None) => {
+                let error = no_deleted_topic(context, &name, "restore").await;
+                outcomes.check(context, &name, Err(error));
+            }
             Err(error) => outcomes.check(context, &name, Err(error)),
         }
     }
@@ -71,7 +78,7 @@ pub(super) async fn run(options: RestoreOptions, context: &mut Context<'_>) -> R
             outcomes.report(context, &topic.name, result);
         }
     }
-    let undone = if all { Undone::All } else { Undone::Last };
+    let undone = if all { Undone::All } else { Undone::LastOnce };
     for some in of_records.chunks(PARALLEL_RESTORES) {
         restore_records_of(context, some, undone, &mut outcomes).await;
     }
@@ -79,9 +86,6 @@ pub(super) async fn run(options: RestoreOptions, context: &mut Context<'_>) -> R
 }
 
 /// The names that a pattern matches in the trash. Any other word stands for itself.
-///
-/// A pattern takes removed records only with `--records`. Otherwise a restore of deleted topics that is
-/// run twice would undo the deliberate trims of every topic that matches.
 async fn expand(
     context: &mut Context<'_>,
     deleted: &[DeletedTopic],
@@ -215,7 +219,10 @@ async fn restore_records_of(
                 "{}; a former leader restores any records that a retention removed only there",
                 not_in_trash(name)
             ))),
-            [] => Err(not_in_trash(name)),
+            [] => Err(Error::Refused(format!(
+                "the last removal of {} is undone, or not in the trash; for earlier ones, add `--all`",
+                printable(name)
+            ))),
             _ => Ok(line),
         });
         outcomes.report(context, name, result);

@@ -27,7 +27,9 @@ impl From<undo::Error> for Error {
             E::NoHistory | E::UnknownChange(_) | E::NoOwnChange | E::EmptyPeriod => {
                 Self::not_found(error.to_string())
             }
-            E::Conflicts | E::Rejected(_) | E::Incomplete(_) => Self::new(409, error.to_string()),
+            E::Conflicts | E::Rejected(_) | E::Incomplete(_) | E::Unmarked(_) => {
+                Self::new(409, error.to_string())
+            }
         }
     }
 }

@@ -257,7 +257,15 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
 }
 
 pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
-    for (_, deleted) in call.admin().delete_topics(&[Str::copy_from(call.argument(0))]).await? {
+    let admin = call.admin();
+    let names = [Str::copy_from(call.argument(0))];
+    let deletion = if call.flag("erase") {
+        admin.erase_topics(&names)
+    } else {
+        admin.forecast_deletion(&names).await?.check()?;
+        admin.delete_topics(&names)
+    };
+    for (_, deleted) in deletion.await? {
         deleted?;
     }
     call.console
@@ -289,7 +297,10 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
     let partitions = call.cluster().partitions(&topic, false).await?;
     // -1 stands for the end.
     let before = partitions.iter().map(|p| ((topic.clone(), p.partition_index), -1)).collect();
-    for (_, deleted) in call.admin().delete_records(before).await? {
+    let admin = call.admin();
+    let deletion =
+        if call.flag("erase") { admin.erase_records(before) } else { admin.trim_records(before) };
+    for (_, deleted) in deletion.await? {
         deleted?;
     }
     call.console.survey().after_change().await?;

@@ -80,6 +80,16 @@ pub(crate) const fn change(
     Route { method, path, action, about: About { summary, query: &[], takes, gives, fails: FAILS } }
 }
 
+/// A deletion that is rejected if the trash cannot keep it, unless it erases.
+const fn erasable(route: Route<Action>) -> Route<Action> {
+    const ERASE: &[Parameter] = &[Parameter {
+        name: "erase",
+        kind: "boolean",
+        about: "Bypass the trash, which cannot be undone; required if the trash cannot keep the data",
+    }];
+    Route { about: About { query: ERASE, ..route.about }, ..route }
+}
+
 const fn text(name: &'static str, about: &'static str) -> Parameter {
     Parameter { name, kind: "string", about }
 }

@@ -2,7 +2,7 @@
 
 use web::api::{Parameter, Route};
 
-use super::{asking, change, get, number, text};
+use super::{asking, change, erasable, get, number, text};
 use crate::api::{produce, records, topics};
 use crate::call::Action;
 
@@ -62,13 +62,13 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         Some("NewRecord"),
         "Response",
     ),
-    change(
+    erasable(change(
         ("DELETE", RECORDS),
         |call| Box::pin(topics::empty(call)),
         "Delete all records of a topic",
         None,
         "",
-    ),
+    )),
     asking(
         "/api/topics/{topic}/export",
         |call| Box::pin(records::export(call)),

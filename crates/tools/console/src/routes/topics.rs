@@ -2,7 +2,7 @@
 
 use web::api::Route;
 
-use super::{asking, change, get, paged, text};
+use super::{asking, change, erasable, get, paged, text};
 use crate::api::{policies, settings, tables, topic_changes, topics};
 use crate::call::Action;
 
@@ -38,13 +38,13 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "List the jobs and groups that depend on topics",
         &[text("topics", "their names, separated by commas")],
     ),
-    change(
+    erasable(change(
         ("DELETE", TOPIC),
         |call| Box::pin(topics::delete(call)),
         "Delete a topic and its records",
         None,
         "",
-    ),
+    )),
     change(
         ("PUT", "/api/topics/{topic}/partitions"),
         |call| Box::pin(topics::add_partitions(call)),

@@ -178,12 +178,15 @@ export function Destroy(properties: {
   action: () => Promise<unknown>;
   onClose: () => void;
   onDone: () => void;
+  /** Further fields. */
+  children?: ComponentChildren;
 }) {
-  const { name, what, ...rest } = properties;
+  const { name, what, children, ...rest } = properties;
   const [typed, setTyped] = useState("");
   return (
     <FormDialog {...rest} danger disabled={typed !== name}>
       <p>{what}</p>
+      {children}
       <label>
         <span>Type <code>{name}</code> to confirm</span>
         <input value={typed} autofocus autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />

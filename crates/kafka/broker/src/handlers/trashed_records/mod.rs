@@ -1,17 +1,16 @@
 //! The command that lists, restores and erases the removed records in the trash.
 
 mod notes;
-mod routine;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use log::Restorable;
-use metadata::TrashedRecords;
+use metadata::{FIND_KEYLESS, Removal, TrashedRecords};
 use replication::{Partition, RemoteSync};
 use requests::{Operation, RequestContext, Resource};
 use wire::extension::Extension as _;
-use wire::extension::trashed_records::{ERASE, LIST, RESTORE};
+use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE, UNDONE};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
@@ -19,8 +18,8 @@ use wire::messages::DeleteTopicsRequest;
 use wire::{ErrorCode, Response, Str, Uuid};
 
 pub(crate) use self::notes::delete_records;
-pub(crate) use self::routine::{RoutineDeletions, find_routine};
 use crate::commands::Refused;
+use crate::compaction_switch;
 use crate::request::Request;
 use crate::share::sole_queues;
 use crate::state::Broker;
@@ -49,6 +48,11 @@ pub(crate) async fn handle(
         }
         (RESTORE, [action]) => restore(request, action.clone()).await,
         (ERASE, [action]) => erase(request, action.clone()).await,
+        (FIND_KEYLESS, topics) if request.may(Operation::ClusterAction, Resource::Cluster) => {
+            let ids = topics.iter().map(|it| it.topic_id).collect();
+            response.partitions = compaction_switch::find_keyless(&request.broker, ids).await;
+            Ok(())
+        }
         _ => Err(ErrorCode::InvalidRequest.into()),
     };
     result.map_err(|Rejection(code, text)| Refused(code, text.map(|it| it.to_string())))?;
@@ -69,15 +73,16 @@ async fn list(request: &Request, topic: &str) -> Vec<TrashedRange> {
             let queue = queues.get(&topic_id).and_then(|it| request.local_name(it));
             let replica = in_sync_replica(request, topic_id, partition);
             // Listed also without a replica, so that a plan cannot miss an unreachable partition.
+            let start_offset = replica.as_ref().map_or(i64::MAX, |it| it.log_start_offset());
             let range = TrashedRange {
                 topic: Str::copy_from(name),
                 topic_id,
                 partition,
                 is_leader: placed.leader == request.broker.node_id,
-                start_offset: replica.as_ref().map_or(i64::MAX, |it| it.log_start_offset()),
+                start_offset,
                 restorable_offset: i64::MAX,
                 queue: queue.map(Str::copy_from).unwrap_or_default(),
-                removals: removals(entry),
+                removals: removals(entry, start_offset, placed.leader_epoch),
                 is_shortened: replica.as_ref().is_some_and(|it| it.has_shortened_retention()),
                 ..TrashedRange::default()
             };
@@ -168,11 +173,23 @@ async fn restorable(
     Err(unavailable(reason.to_owned()))
 }
 
-fn removals(entry: &TrashedRecords) -> Vec<TrashedRemoval> {
+/// The entry does not mark a removal by retention as undone, since that may remove the records again.
+/// The list does, while they are back and no other leader may have removed them.
+fn removals(
+    entry: &TrashedRecords,
+    log_start_offset: i64,
+    leader_epoch: i32,
+) -> Vec<TrashedRemoval> {
+    let restored = entry.restored.as_ref().filter(|it| it.leader_epoch == leader_epoch);
+    let is_undone = |removal: &Removal| {
+        removal.end_offset == BY_RETENTION
+            && removal.start_offset >= log_start_offset
+            && restored.is_some_and(|it| it.time_ms > removal.time_ms)
+    };
     let removals = entry.removals.iter().map(|it| TrashedRemoval {
         time_ms: it.time_ms,
         start_offset: it.start_offset.max(entry.deleted_before(it.time_ms)),
-        end_offset: it.end_offset,
+        end_offset: if is_undone(it) { UNDONE } else { it.end_offset },
         queue_offset: it.queue_offset,
         ..TrashedRemoval::default()
     });

@@ -5,5 +5,5 @@ import { Notice } from "../ui";
 
 export function CompactionWarning({ name, value }: { name: string; value: string }): JSX.Element | null {
   if (!/^(log\.)?cleanup\.policy$/.test(name.trim()) || !value.includes("compact")) return null;
-  return <Notice tone="warn">Compaction deletes all but the latest record of each key, and all records without a key. They cannot be restored from the trash.</Notice>;
+  return <Notice tone="warn">Compaction deletes all but the latest record of each key. The others cannot be restored from the trash.</Notice>;
 }

@@ -122,16 +122,23 @@ export function DestroyTopics({ topics, purge, ...handlers }: { topics: TopicRow
   const records = plural(topics.reduce((sum, topic) => sum + (topic.records ?? 0), 0), "record");
   const internal = topics.some((topic) => topic.internal) ? " Internal topics hold the state of the cluster and its services." : "";
   const { data, error } = useData<Dependents>(`topic-dependents?topics=${encodeURIComponent(names.join(","))}`);
+  const [erase, setErase] = useState(false);
   const consumers = describeDependents(data, error);
   const warnings = purge ? [] : (data?.deletion_warnings ?? []);
   const what = purge ? `Deletes about ${records} from ${listed}. Partitions and configs are kept.` : `Deletes ${listed}, with about ${records}.`;
-  const undo =
+  const kept =
     warnings.length > 0
       ? warnings.map((text) => ` ${text.charAt(0).toUpperCase()}${text.slice(1)}.`).join("")
-      : " You can undo this on the History page while the trash keeps the data. It is final if the trash is off or has no room.";
+      : " You can undo this on the History page while the trash keeps the data. It is final if the trash is off.";
+  const undo = erase ? " This cannot be undone." : kept;
   const verb = purge ? "Purge records" : names.length === 1 ? "Delete topic" : "Delete topics";
-  const action = (): Promise<void> => forEach(names, (name) => send("DELETE", topicPath(name) + (purge ? "/records" : "")));
-  return <Destroy title={verb} name={subject} what={what + undo + consumers + internal} verb={verb} action={action} success={`${purge ? "Purged" : "Deleted"} ${subject}`} {...handlers} />;
+  const suffix = (purge ? "/records" : "") + (erase ? "?erase=true" : "");
+  const action = (): Promise<void> => forEach(names, (name) => send("DELETE", topicPath(name) + suffix));
+  return (
+    <Destroy title={verb} name={subject} what={what + undo + consumers + internal} verb={verb} action={action} success={`${purge ? "Purged" : "Deleted"} ${subject}`} {...handlers}>
+      <label class="check"><input type="checkbox" checked={erase} onChange={(event) => setErase(event.currentTarget.checked)} />Bypass the trash, like --erase</label>
+    </Destroy>
+  );
 }
 
 export function AddPartitions({ topic, ...handlers }: { topic: TopicRow } & Handlers): JSX.Element {
