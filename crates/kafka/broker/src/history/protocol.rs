@@ -112,7 +112,7 @@ impl Command for MarkUndo {
         Ok(id.clone())
     }
 
-    fn encode((): ()) -> Reply {
+    fn encode(_: ()) -> Reply {
         Reply::empty()
     }
 

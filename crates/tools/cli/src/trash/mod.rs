@@ -99,12 +99,14 @@ fn reject_unknown_option(first: &str, more: &[String]) -> Result<(), Error> {
 
 /// The error for a name that no deleted topic has. `verb` is what `--records` would do.
 async fn no_deleted_topic(context: &Context<'_>, name: &str, verb: &str) -> Error {
-    if name.is_empty() || !removed_records(context, name).await.is_ok_and(|it| !it.is_empty()) {
-        return not_in_trash(name);
+    match removed_records(context, name).await {
+        Err(error) => error,
+        Ok(records) if records.is_empty() => not_in_trash(name),
+        Ok(_) => Error::Refused(format!(
+            "no deleted topic is named {name}; to {verb} the removed records of the current one, \
+             add `--records`"
+        )),
     }
-    Error::Refused(format!(
-        "no deleted topic is named {name}; to {verb} the removed records of the current one, add `--records`"
-    ))
 }
 
 fn not_in_trash(wanted: &str) -> Error {
