@@ -67,7 +67,8 @@ impl Subject {
     }
 
     /// Returns what an ACL allows this user in the virtual host, if anything.
-    fn scope(&self, (resource, rule): &Acl) -> Option<Scope> {
+    fn scope(&self, acl: &Acl) -> Option<Scope> {
+        let (resource, rule) = acl;
         let is_own = rule.principal.strip_prefix("User:") == Some(&*self.user);
         if !is_own || rule.permission != ALLOW || ![TOPIC, GROUP].contains(&resource.resource_type)
         {
@@ -98,7 +99,7 @@ impl Subject {
         call.in_host(&self.vhost, row)
     }
 
-    fn acl(&self, scope: &Scope, (resource_type, operation): (i8, Operation)) -> Acl {
+    fn acl(&self, scope: &Scope, resource_type: i8, operation: Operation) -> Acl {
         let resource = ResourcePattern {
             resource_type,
             name: format!("{}{}", self.prefix, scope.name).into(),
@@ -128,15 +129,24 @@ impl Subject {
             })?;
             is_everything &= scopes.contains(&Scope::ALL);
             for scope in &scopes {
-                acls.extend(grants.iter().map(|grant| self.acl(scope, *grant)));
+                acls.extend(
+                    grants
+                        .iter()
+                        .map(|&(resource, operation)| self.acl(scope, resource, operation)),
+                );
             }
         }
         Ok((acls, is_everything))
     }
 
+    fn is_inside(&self, acl: &Acl) -> bool {
+        let (resource, _) = acl;
+        resource.name.starts_with(&*self.prefix)
+    }
+
     /// The ACLs that are about this virtual host only.
     fn own(&self, acls: Vec<Acl>) -> BTreeSet<Acl> {
-        let is_own = |acl: &Acl| acl.0.name.starts_with(&*self.prefix) && self.scope(acl).is_some();
+        let is_own = |acl: &Acl| self.is_inside(acl) && self.scope(acl).is_some();
         acls.into_iter().filter(is_own).collect()
     }
 
@@ -149,8 +159,9 @@ impl Subject {
             ));
         }
         let is_wider = |acl: &&Acl| {
-            let is_described = acl.1.operation == Operation::Describe as i8;
-            !is_described && !acl.0.name.starts_with(&*self.prefix) && self.scope(acl).is_some()
+            let (_, rule) = acl;
+            let is_described = rule.operation == Operation::Describe as i8;
+            !is_described && !self.is_inside(acl) && self.scope(acl).is_some()
         };
         let Some((resource, _)) = acls.iter().find(is_wider) else { return Ok(()) };
         Err(Failure::invalid(format!(
