@@ -13,9 +13,6 @@ pub use self::target::{Acl, Target, Topic};
 /// Stands for a secret, as in Apache Kafka's logs.
 pub const HIDDEN: &str = "[hidden]";
 
-/// A tag of DescribeCluster, with the ID of an entry that the sender's undo has made.
-pub const MARK_UNDO: u32 = 10_197;
-
 /// What one request has changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {

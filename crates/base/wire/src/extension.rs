@@ -186,8 +186,10 @@ pub mod tag {
     pub const TRASHED_RECORDS: u32 = 10_190;
     /// DescribeCluster: whether groups have committed up to some offsets. It requires ClusterAction.
     pub const CHECK_COMMITS: u32 = 10_195;
-    /// DeleteRecords, empty: a person asks for it, so it is never routine.
-    pub const NOT_ROUTINE: u32 = 10_196;
+    /// DeleteRecords, empty: rejected with NOT_CONTROLLER unless the trash keeps the records.
+    pub const MUST_KEEP: u32 = 10_196;
+    /// DescribeCluster: the ID of an entry of the history that the sender's undo has made.
+    pub const MARK_UNDO: u32 = 10_197;
     /// DescribeCluster: the change feed of the metadata. The response has nothing else.
     pub const METADATA_FEED: u32 = 10_200;
     /// DescribeCluster: the change feed of the broker's replicas. The response has nothing else.
@@ -228,6 +230,11 @@ pub mod trashed_records {
     pub const ERASE: i8 = 2;
     /// The action of a leader that is about to remove records.
     pub const NOTE: i8 = 3;
+    /// The action of a broker that reports the retention in its static configuration.
+    pub const STATIC_RETENTION: i8 = 4;
+    /// The action with which a broker asks a leader for records without a key in some topics. The start
+    /// offset of a range in the response is that of such a record.
+    pub const FIND_KEYLESS: i8 = 5;
     /// The end offset of a removal by a changed retention.
     pub const BY_RETENTION: i64 = -1;
     /// The end offset of a deletion that was undone.

@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{Change, Operation};
-use metadata::{FIND_KEYLESS, ResourceType, Topic};
+use metadata::{ResourceType, Topic};
 use peers::Purpose;
 use records::BatchView;
 use replication::{Partition, ReadAsk, Visibility};
 use requests::Operation::AlterConfigs;
 use requests::config_resource;
 use wire::extension::Extension as _;
+use wire::extension::trashed_records::FIND_KEYLESS;
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::TrashedRange;
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};

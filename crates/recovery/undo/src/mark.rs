@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use change_history::MARK_UNDO;
 use client_core::Admin;
 use wire::Bytes;
+use wire::extension::tag::MARK_UNDO;
 use wire::messages::DescribeClusterRequest;
 
 use crate::accident::is_of_caller;

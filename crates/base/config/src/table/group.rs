@@ -217,7 +217,8 @@ pub(super) const ROWS: &[Setting] = &[
         .doc("Interval between checks for expired offsets."),
     int("offsets.retention.minutes", 10_080).at_least(1).high().works().doc(
         "Retention of committed offsets after a group becomes empty, or after the commit for \
-         consumers with manual assignment.",
+         consumers with manual assignment. Unless it is set, expired offsets are only hidden, and \
+         a group that returns gets them again.",
     ),
     int("offsets.topic.compression.codec", 0)
         .high()

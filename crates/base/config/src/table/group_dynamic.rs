@@ -90,8 +90,8 @@ pub(super) const ROWS: &[Setting] = &[
          consumers.",
     ),
     boolean("queue.trim.enable", false).own().works().doc(
-        "Delete records from `queue.topics` once the share group has finished them. Other readers \
-         of these topics may miss records.",
+        "Delete records from `queue.topics` once the share group has finished them, and the \
+         unexpired groups of these topics have read them or are 1 GiB behind in a partition.",
     ),
     long("queue.ttl.ms", -1).at_least(-1).own().works().doc(
         "Time from the end of a record's delay, or else from its timestamp, to its expiry; -1 for \

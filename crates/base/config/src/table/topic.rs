@@ -62,7 +62,10 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(0)
         .synonyms(&[same_as("log.cleaner.delete.retention.ms")])
         .works()
-        .doc("Retention of tombstones and transaction markers in a compacted topic."),
+        .doc(
+            "Retention of tombstones and transaction markers in a compacted topic. Unless it is set, \
+             they stay up to 35 days longer for a group that has not read them.",
+        ),
     string("deletion.protection", "auto").one_of(&["auto", "true", "false"]).own().works().doc(
         "Reject the deletion of the topic or its records, and settings that would remove records. \
          `auto` protects only the topics of services.",
@@ -219,7 +222,7 @@ pub(super) const ROWS: &[Setting] = &[
             hours("log.retention.hours"),
         ])
         .works()
-        .doc("Retention time; -1 is unlimited."),
+        .doc("Retention time, from a record's arrival or its later timestamp; -1 is unlimited."),
     boolean("schema.validation.strict", false).own().works().doc(
         "With `confluent.key.schema.validation` or `confluent.value.schema.validation`: reject \
          records that do not match their schema, and report the invalid field.",
@@ -243,7 +246,10 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(1)
         .synonyms(&[same_as("log.roll.ms"), hours("log.roll.hours")])
         .works()
-        .doc("Time after which a segment rolls."),
+        .doc(
+            "Time after which a segment rolls. Unless it is set, a segment also rolls after a fifth \
+             of `retention.ms`, but not before ten minutes.",
+        ),
     string("trash.keep.records", "auto").one_of(&["auto", "true", "false"]).own().works().doc(
         "Keep the records that DeleteRecords or a shorter retention removes in the trash. `auto` \
          keeps them except in the repartition and subscription topics of Kafka Streams.",

@@ -226,8 +226,7 @@ impl Admin {
     ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
         Box::pin(async move {
             self.forecast_deletion(&topics_of(before.keys())).await?.check_records()?;
-            let mut results =
-                self.delete_records_tagged(before, empty_tag(tag::NOT_ROUTINE)).await?;
+            let mut results = self.delete_records_tagged(before, empty_tag(tag::MUST_KEEP)).await?;
             for result in results.values_mut() {
                 if let Err(Error::Refused { code: ErrorCode::NotController, .. }) = result {
                     let reason = "the controller did not confirm that the trash keeps the records; try again";

@@ -70,7 +70,7 @@ table! {
         LIST_CHANGES: tag::LIST_CHANGES, PerResource;
         /// An undo executes what an entry says, so only nodes may write them.
         STORE_CHANGES: tag::STORE_CHANGES, All(&[Cluster(ClusterAction)]);
-        MARK_UNDO: change_history::MARK_UNDO, OfSender;
+        MARK_UNDO: tag::MARK_UNDO, OfSender;
         LIST_TRASH: tag::LIST_TRASH, PerResource;
         TRASHED_RECORDS: tag::TRASHED_RECORDS, PerResource;
         CHECK_COMMITS: tag::CHECK_COMMITS, All(&[Cluster(ClusterAction)]);

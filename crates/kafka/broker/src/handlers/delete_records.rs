@@ -6,7 +6,7 @@ use std::time::Duration;
 use metadata::protection::Protection;
 use replication::Partition;
 use requests::{Operation, Resource};
-use wire::extension::tag::NOT_ROUTINE;
+use wire::extension::tag::MUST_KEEP;
 use wire::messages::{
     DeleteRecordsRequest, DeleteRecordsResponse,
     delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult},
@@ -95,7 +95,7 @@ async fn delete(
     let routine: Vec<bool> = asked.iter().map(is_routine).collect();
     let starts = log_starts(&asked);
     let deleted =
-        trashed_records::delete_records(&request.broker, asked, tags.has(NOT_ROUTINE)).await;
+        trashed_records::delete_records(&request.broker, asked, tags.has(MUST_KEEP)).await;
     let (mut recorded, mut ends) = (Vec::new(), Vec::new());
     for ((start, result), is_routine) in starts.into_iter().zip(&deleted).zip(routine) {
         if let (Ok(end), false) = (result, is_routine) {

@@ -1,13 +1,15 @@
 //! Orders the removals of a partition's records, their restores and their erasure.
 
-use wire::extension::trashed_records::{BY_RETENTION, ERASE, NOTE, RESTORE, UNDONE};
+use wire::extension::trashed_records::{
+    BY_RETENTION, ERASE, NOTE, RESTORE, STATIC_RETENTION, UNDONE,
+};
 use wire::extensions::TrashedRecordsRequest;
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::stored::metadata::{MetadataRecord, PartitionChangeRecord};
 
 use super::error::{Error, Reason, Result};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::image::{Removal, RestoredStart, STATIC_RETENTION, StaticRetention, TrashedRecords};
+use crate::image::{Removal, RestoredStart, StaticRetention, TrashedRecords};
 
 /// The most removals of a partition, and the most retention changes of a topic.
 pub(super) const ROWS_MAX: usize = 8;

@@ -47,8 +47,7 @@ pub use topic::Topic;
 pub use topics::TopicsImage;
 pub use trash::TrashImage;
 pub use trashed_records::{
-    FIND_KEYLESS, OldRetention, Removal, RestoredStart, STATIC_RETENTION, StaticRetention,
-    TrashedRecords, TrashedRecordsImage,
+    OldRetention, Removal, RestoredStart, StaticRetention, TrashedRecords, TrashedRecordsImage,
 };
 pub(crate) use trashed_topic::STATE_FIELD;
 pub use trashed_topic::{TransactionOutcome, TrashState, TrashedPartition, TrashedTopic};

@@ -19,13 +19,6 @@ use super::ResourceType;
 
 const OF_TOPIC: i32 = -1;
 
-/// The action of a broker that reports its [`StaticRetention`]. It continues the actions of
-/// [`wire::extension::trashed_records`].
-pub const STATIC_RETENTION: i8 = 4;
-/// The action with which a broker asks a leader for records without a key in some topics. The start
-/// offset of a range in the response is that of such a record.
-pub const FIND_KEYLESS: i8 = 5;
-
 /// The retention settings that a topic had until a change. `None` stands for the broker's static
 /// setting, which the controller does not know.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

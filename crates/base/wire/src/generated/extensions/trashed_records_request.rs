@@ -48,7 +48,7 @@ impl TrashedRecordsRequest {
 }
 
 /// Part of [`TrashedRecordsRequest`], version 0.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Default)]
 pub struct TrashAction {
     pub topic_id: Uuid,
     pub partition: i32,
@@ -59,26 +59,7 @@ pub struct TrashAction {
     pub last_ms: i64,
     pub leader_epoch: i32,
     pub epochs: Vec<i64>,
-    pub routine_from: i64,
     pub unknown_tagged_fields: TaggedFields,
-}
-
-impl Default for TrashAction {
-    fn default() -> Self {
-        Self {
-            topic_id: Uuid::ZERO,
-            partition: 0,
-            start_offset: 0,
-            end_offset: 0,
-            queue_offset: 0,
-            first_ms: 0,
-            last_ms: 0,
-            leader_epoch: 0,
-            epochs: Vec::new(),
-            routine_from: -1,
-            unknown_tagged_fields: TaggedFields::new(),
-        }
-    }
 }
 
 impl TrashAction {
@@ -92,16 +73,7 @@ impl TrashAction {
         let last_ms = r.i64()?;
         let leader_epoch = r.i32()?;
         let epochs = r.array(true)?;
-        let mut routine_from = -1;
-        let mut unknown_tagged_fields = TaggedFields::new();
-        for _ in 0..r.tag_count()? {
-            let (tag, end) = r.tag()?;
-            match tag {
-                0 => routine_from = r.i64()?,
-                _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
-            }
-            r.end_tag(tag, end)?;
-        }
+        let unknown_tagged_fields = r.tagged_fields()?;
         Ok(Self {
             topic_id,
             partition,
@@ -112,7 +84,6 @@ impl TrashAction {
             last_ms,
             leader_epoch,
             epochs,
-            routine_from,
             unknown_tagged_fields,
         })
     }
@@ -127,13 +98,7 @@ impl TrashAction {
         w.i64(self.last_ms);
         w.i32(self.leader_epoch);
         w.array(&self.epochs, true)?;
-        let mut tags = w.begin_tags();
-        if self.routine_from != -1 {
-            w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
-            w.i64(self.routine_from);
-            w.end_tag(&tags);
-        }
-        w.end_tags(tags, &self.unknown_tagged_fields);
+        w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }
 }

@@ -7531,7 +7531,6 @@ impl Filled for extensions::trashed_records_request::TrashAction {
         let last_ms = f.i64("last_ms");
         let leader_epoch = f.i32("leader_epoch");
         let epochs = f.array("epochs");
-        let routine_from = if f.present("routine_from") { f.i64("routine_from") } else { -1 };
         let unknown_tagged_fields = f.tags();
         Self {
             topic_id,
@@ -7543,7 +7542,6 @@ impl Filled for extensions::trashed_records_request::TrashAction {
             last_ms,
             leader_epoch,
             epochs,
-            routine_from,
             unknown_tagged_fields,
         }
     }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use log::Restorable;
-use metadata::{FIND_KEYLESS, Removal, TrashedRecords};
+use metadata::{Removal, TrashedRecords};
 use replication::{Partition, RemoteSync};
 use requests::{Operation, RequestContext, Resource};
 use wire::extension::Extension as _;
-use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE, UNDONE};
+use wire::extension::trashed_records::{BY_RETENTION, ERASE, FIND_KEYLESS, LIST, RESTORE, UNDONE};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::{Image, STATIC_RETENTION, StaticRetention};
+use metadata::{Image, StaticRetention};
 use replication::Partition;
-use wire::extension::trashed_records::{BY_RETENTION, ERASE, NOTE};
+use wire::extension::trashed_records::{BY_RETENTION, ERASE, NOTE, STATIC_RETENTION};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::{ErrorCode, Str, Uuid};
 
