@@ -124,7 +124,7 @@ fn one_wrong_clock_does_not_empty_the_trash() {
 
 #[test]
 fn one_wrong_clock_expires_no_committed_offset() {
-    with_topic(&[], async |world| {
+    with_brokers_and_topic(&[("offsets.retention.minutes", "10080")], &[], async |world| {
         let (admin, group) = (Admin::new(&connect(&world.env, "n2:9092")), Str::from("idle"));
         let offset = GroupOffset { offset: 0, leader_epoch: -1, metadata: Str::default() };
         let offsets = [((TOPIC, 0), offset)].into_iter().collect();

@@ -41,9 +41,12 @@ impl World {
         let start = Start { site: "copy", ..self.start.clone() };
         let copy = World::new(&self.sim, start, self.store.clone());
         for (from, to) in self.hosts.iter().zip(&copy.hosts) {
+            // Only the files of a process get the current time.
+            let copier = to.start();
             for dir in ["/data", "/more"] {
-                copy_dir(&from.disk().files(), &to.disk().files(), Path::new(dir));
+                copy_dir(&from.disk().files(), copier.files(), Path::new(dir));
             }
+            to.kill();
         }
         copy
     }
