@@ -63,7 +63,7 @@ pub use offsets::request::{
 pub use offsets::track::{OffsetChange, TrackOffsets, TrackedOffsets};
 pub use offsets::trash::TrashKey;
 pub use part::Part;
-pub use readers::{CheckCommits, CheckedOffset, CommitStatus};
+pub use readers::{CheckCommits, CheckedCommits, CheckedOffset, CommitStatus};
 pub use record::Record;
 pub use request::{Request, Response};
 pub use settings::{ConsumerSettings, Settings, ShareSettings};

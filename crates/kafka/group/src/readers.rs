@@ -17,6 +17,8 @@ use crate::state::State;
 
 /// A check that has more changed groups to index is not quick.
 const QUICK_CHANGES_MAX: usize = 64;
+/// Nor is a check of more offsets, such as that for the trimming of thousands of queues.
+const QUICK_OFFSETS_MAX: usize = 64;
 /// With this many more changed groups than indexed ones, nobody uses the index, and it is dropped.
 const UNUSED_CHANGES_MAX: usize = 10_000;
 
@@ -32,6 +34,14 @@ pub struct CheckedOffset {
     pub offset: i64,
 }
 
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct CheckedCommits {
+    /// For each offset, without the share groups, whose progress is in the share coordinators.
+    pub statuses: Vec<CommitStatus>,
+    /// Those groups, each with the index of its offset. A queue that trims the topic is left out.
+    pub share_groups: Vec<(usize, Str)>,
+}
+
 /// The status of several groups is the greatest of theirs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CommitStatus {
@@ -41,8 +51,6 @@ pub enum CommitStatus {
     ExpiredBehind,
     /// The commit is part of an open transaction, or the coordinator is not available.
     Unknown,
-    /// A share group counts as behind, since its offsets are not in this coordinator. The queue
-    /// that trims the topic does not count.
     Behind,
 }
 
@@ -80,8 +88,9 @@ impl Readers {
         }
     }
 
-    pub(crate) fn is_quick(&self) -> bool {
-        self.0.as_ref().is_some_and(|it| it.changed.len() <= QUICK_CHANGES_MAX)
+    pub(crate) fn is_quick(&self, request: &CheckCommits) -> bool {
+        request.0.len() <= QUICK_OFFSETS_MAX
+            && self.0.as_ref().is_some_and(|it| it.changed.len() <= QUICK_CHANGES_MAX)
     }
 }
 
@@ -142,17 +151,22 @@ impl State {
         &mut self,
         request: &CheckCommits,
         cluster: &dyn Cluster,
-    ) -> Vec<CommitStatus> {
+    ) -> CheckedCommits {
         let index = self.take_index();
-        let mut statuses = Vec::with_capacity(request.0.len());
-        for checked in request.0.iter() {
-            let groups = index.by_topic.get(&checked.topic).into_iter().flatten();
-            let groups = groups.filter(|group_id| !self.trims(group_id, &checked.topic, cluster));
-            let worst = groups.map(|group_id| self.commit_status(group_id, checked)).max();
-            statuses.push(worst.unwrap_or(CommitStatus::NoGroup));
+        let mut found = CheckedCommits::default();
+        for (place, checked) in request.0.iter().enumerate() {
+            let mut worst = CommitStatus::NoGroup;
+            for group_id in index.by_topic.get(&checked.topic).into_iter().flatten() {
+                if !matches!(self.groups.get(group_id), Some(Group::Share(_))) {
+                    worst = worst.max(self.commit_status(group_id, checked));
+                } else if !trims(group_id, &checked.topic, cluster) {
+                    found.share_groups.push((place, group_id.clone()));
+                }
+            }
+            found.statuses.push(worst);
         }
         self.readers.0 = Some(index);
-        statuses
+        found
     }
 
     fn topics_of(&self, group_id: &str) -> BTreeSet<Str> {
@@ -167,19 +181,9 @@ impl State {
         topics.into_iter().cloned().collect()
     }
 
-    fn trims(&self, group_id: &str, topic: &str, cluster: &dyn Cluster) -> bool {
-        let setting = |name| cluster.group_setting(group_id, name).unwrap_or_default();
-        matches!(self.groups.get(group_id), Some(Group::Share(_)))
-            && setting(queue::TRIM).trim().eq_ignore_ascii_case("true")
-            && setting(queue::TOPICS).split(',').any(|it| it.trim() == topic)
-    }
-
     fn commit_status(&self, group_id: &str, checked: &CheckedOffset) -> CommitStatus {
         let CheckedOffset { topic, topic_id, partition, offset } = checked;
         let group = self.groups.get(group_id);
-        if matches!(group, Some(Group::Share(_))) {
-            return CommitStatus::Behind;
-        }
         let is_of_topic =
             |it: &&Entry| it.committed.topic_id.is_zero() || it.committed.topic_id == *topic_id;
         let committed = self.offsets.get(group_id, topic, *partition).filter(is_of_topic);
@@ -202,6 +206,12 @@ impl State {
             CommitStatus::NoGroup
         }
     }
+}
+
+fn trims(group_id: &str, topic: &str, cluster: &dyn Cluster) -> bool {
+    let setting = |name| cluster.group_setting(group_id, name).unwrap_or_default();
+    setting(queue::TRIM).trim().eq_ignore_ascii_case("true")
+        && setting(queue::TOPICS).split(',').any(|it| it.trim() == topic)
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use crate::offsets::request::{
     RestoreOffsets, TopicsDeleted, TxnCommitOffsets,
 };
 use crate::offsets::track::{TrackOffsets, TrackedOffsets, tracked};
-use crate::readers::{CheckCommits, CommitStatus};
+use crate::readers::{CheckCommits, CheckedCommits};
 use crate::settings::Settings;
 use crate::shard::Shard;
 use crate::share::request::{
@@ -65,7 +65,7 @@ coordinator::requests! {
     DeleteStates(DeleteStates) -> Result<EndStates, Error>;
     StatesDeleted(StatesDeleted) -> ();
     TrackOffsets(TrackOffsets) -> TrackedOffsets;
-    CheckCommits(CheckCommits) -> Vec<CommitStatus>;
+    CheckCommits(CheckCommits) -> CheckedCommits;
     Survey(Survey) -> SurveyPage;
     ReadFeed(ReadFeed) -> Result<FeedPage, NoPage>;
 }
@@ -82,7 +82,7 @@ impl Request {
             | Self::TxnCommitOffsets(_)
             | Self::FetchOffsets(_) => true,
             Self::TrackOffsets(inner) => inner.0.is_quick(state),
-            Self::CheckCommits(_) => state.readers.is_quick(),
+            Self::CheckCommits(request) => state.readers.is_quick(request),
             Self::ConsumerHeartbeat(heartbeat) => matches!(
                 state.groups.get(&heartbeat.group_id),
                 Some(Group::Consumer(group)) if group.only_renews_session(heartbeat)

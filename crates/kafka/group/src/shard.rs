@@ -466,8 +466,8 @@ fn list(state: &State, request: &ListGroups, ctx: &mut Context<'_>) {
 }
 
 fn check_commits(state: &mut State, request: &CheckCommits, ctx: &mut Context<'_>) {
-    let statuses = state.check_commits(request, &**ctx.cluster);
-    ctx.out.answer(Response::CheckCommits(statuses));
+    let checked = state.check_commits(request, &**ctx.cluster);
+    ctx.out.answer(Response::CheckCommits(checked));
 }
 
 fn read_feed(state: &mut State, request: &ReadFeed, ctx: &mut Context<'_>) {

@@ -133,13 +133,17 @@ impl World<'_> {
         found
     }
 
+    /// Sets the start offset of a share group.
+    async fn finish_before(&self, group: &'static str, offset: i64) {
+        let (group, finished) = (Str::from(group), [((TOPIC, 0), offset)].into());
+        let alter = || self.admin.alter_share_group_offsets(&group, &finished);
+        self.cluster.retrying(alter).await.expect("a share group");
+    }
+
     /// Makes `jobs` a queue that trims the topic, and has finished its four records.
     async fn finish_queue(&self) {
         self.fill_segments().await;
-        let finished = [((TOPIC, 0), 4)].into();
-        let jobs = Str::from("jobs");
-        let alter = || self.admin.alter_share_group_offsets(&jobs, &finished);
-        self.cluster.retrying(alter).await.expect("a share group");
+        self.finish_before("jobs", 4).await;
         set_config(&self.cluster, GROUP_RESOURCE, "jobs", "queue.topics", "t").await;
         set_config(&self.cluster, GROUP_RESOURCE, "jobs", "queue.trim.enable", "true").await;
     }
@@ -214,6 +218,18 @@ fn trimming_waits_for_a_group_until_it_expires() {
 }
 
 #[test]
+fn trimming_follows_the_start_offset_of_another_share_group() {
+    with_topic(&[FOREVER], async |world| {
+        world.finish_before("audit", 0).await;
+        world.finish_queue().await;
+        for offset in [0, 3, 4] {
+            world.finish_before("audit", offset).await;
+            assert_eq!(world.start_after_trimming().await, offset);
+        }
+    });
+}
+
+#[test]
 fn trimming_waits_for_no_group_when_the_disk_is_low_on_space() {
     with_topic(&[FOREVER, ("segment.ms", "1000")], async |world| {
         world.commit("audit", 0).await;
@@ -281,6 +297,18 @@ fn a_tombstone_waits_35_days_for_a_group_that_has_not_read_it() {
             world.fill_segments().await;
             assert_eq!(world.tombstones().await, expected, "day {day}");
         }
+    });
+}
+
+#[test]
+fn a_tombstone_waits_for_no_share_group_that_has_finished_it() {
+    with_topic(&COMPACTED, async |world| {
+        write_tombstones(&world).await;
+        world.admin.delete_group(&"monthly".into()).await.expect("a deletion");
+        world.finish_before("workers", 1).await;
+        world.go_to_day(2).await;
+        world.fill_segments().await;
+        assert_eq!(world.tombstones().await, [1]);
     });
 }
 

@@ -3,6 +3,7 @@
 //! Any partition of `__consumer_offsets` may have such a group. So each of their leaders gets one
 //! request, which names the partitions that it has to answer for.
 
+mod share_groups;
 mod unread;
 
 use std::collections::BTreeMap;
@@ -141,7 +142,7 @@ impl Broker {
     }
 
     async fn check_shards(
-        &self,
+        self: &Arc<Self>,
         shards: &[i32],
         offsets: &Arc<[CheckedOffset]>,
         deadline: Instant,
@@ -149,13 +150,20 @@ impl Broker {
         let call = |shard: &i32| self.groups.call_shard(*shard, CheckCommits(Arc::clone(offsets)));
         let answers: Vec<_> = shards.iter().map(call).collect();
         let mut statuses = vec![CommitStatus::NoGroup; offsets.len()];
+        let mut share_groups = Vec::new();
         for answer in answers {
             let answer = tokio::select! {
                 biased;
                 answer = answer => answer.ok(),
                 () = self.env.sleep_until(deadline) => None,
             };
-            combine(&mut statuses, answer);
+            let (of_shard, groups) = answer.map(|it| (it.statuses, it.share_groups)).unzip();
+            combine(&mut statuses, of_shard);
+            share_groups.extend(groups.into_iter().flatten());
+        }
+        share_groups.retain(|(place, _)| statuses[*place] < CommitStatus::Unknown);
+        for (place, status) in self.check_share_groups(share_groups, offsets, deadline).await {
+            statuses[place] = statuses[place].max(status);
         }
         statuses
     }

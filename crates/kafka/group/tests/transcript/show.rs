@@ -57,7 +57,11 @@ pub(crate) fn response(response: &Response) -> String {
         })),
         Response::RestoreOffsets(result) => format!("{result:?}"),
         Response::TrackOffsets(tracked) => format!("{tracked:?}"),
-        Response::CheckCommits(statuses) => format!("{statuses:?}"),
+        Response::CheckCommits(checked) => {
+            let groups = checked.share_groups.iter();
+            groups
+                .fold(format!("{:?}", checked.statuses), |text, (_, id)| format!("{text} and {id}"))
+        }
         Response::ReadFeed(Err(reason)) => format!("{reason:?}"),
         Response::ReadFeed(Ok(page)) => lines(page.groups.iter().map(|group| {
             let offsets: usize = group.topics.iter().map(|topic| topic.offsets.len()).sum();
