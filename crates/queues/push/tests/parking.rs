@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use client_core::AcknowledgeType::{self, Accept, Reject, Release};
 use client_core::{
     AclRule, ConfigChange, ConsumerConfig, NewTopic, Producer, ProducerConfig, ProducerRecord,
-    ResourcePattern, ShareConsumer, Str,
+    ResourcePattern, ShareConsumer, Str, Undone,
 };
 use queue_admin::{Changes, NewQueue, Purge, Redrive, Source};
 
@@ -38,11 +38,16 @@ async fn plain_group(world: &World, partitions: i32, more: &[(&str, &str)]) {
     configure(world, &[&[("share.auto.offset.reset", "earliest")], more].concat()).await;
 }
 
-/// Consumes until no record has come for a while.
-async fn consume(world: &World, decide: impl Fn(&Polled, u32) -> AcknowledgeType) -> Vec<Polled> {
+fn consumer(world: &World) -> ShareConsumer {
     let config = ConsumerConfig { group_id: Some(JOBS), ..ConsumerConfig::default() };
     let mut consumer = ShareConsumer::new(world.admin.cluster(), config, false).expect("settings");
     consumer.subscribe(&[JOBS]);
+    consumer
+}
+
+/// Consumes until no record has come for a while.
+async fn consume(world: &World, decide: impl Fn(&Polled, u32) -> AcknowledgeType) -> Vec<Polled> {
+    let mut consumer = consumer(world);
     let mut polls = Vec::new();
     let mut deadline = world.env.now() + 20 * SECOND;
     while world.env.now() < deadline {
@@ -163,6 +168,75 @@ fn failed_records_stay_parked_through_a_restart_until_they_are_redriven() {
             world.settle("jobs", 0, 0).await;
         });
     }
+}
+
+/// Releases the records of one poll. Returns their delivery counts.
+async fn release_once(world: &World) -> Vec<i16> {
+    let mut consumer = consumer(world);
+    let records = consumer.poll(60 * SECOND).await.expect("records");
+    for record in &records {
+        consumer.acknowledge(record, Release);
+    }
+    consumer.close().await.expect("a clean end");
+    records.iter().filter_map(|it| it.delivery_count).collect()
+}
+
+/// A share partition is also loaded again each time that its only consumer crashes.
+#[test]
+fn the_attempts_of_a_redriven_record_count_through_restarts() {
+    for settings in KINDS {
+        run(15, 1, async |world| {
+            plain_group(world, 1, settings).await;
+            world.produce("jobs", 0..1, 1).await;
+            fail(world, |_| true).await;
+            assert_eq!(redrive(world, None).await, 1);
+            for attempt in 1..=5 {
+                world.settle("jobs", 1, 0).await;
+                assert_eq!(release_once(world).await, [attempt]);
+                world.env.sleep(SECOND).await;
+                world.brokers[0].kill();
+                world.start(0);
+            }
+            world.settle("jobs", 0, 1).await;
+            assert_eq!(redrive(world, None).await, 1);
+            assert_eq!(accept_all(world).await, [(0, 1)]);
+        });
+    }
+}
+
+#[test]
+fn a_redrive_after_an_outage_is_not_locked_for_one_consumer() {
+    run(16, 1, async |world| {
+        plain_group(world, 1, &[]).await;
+        for first in (0..2_500).step_by(100) {
+            world.produce("jobs", first..first + 100, 1).await;
+        }
+        fail(world, |_| true).await;
+        assert_eq!(redrive(world, None).await, 2_500);
+        let mut first = consumer(world);
+        assert!(!first.poll(60 * SECOND).await.expect("records").is_empty());
+        let locked = world.queue("jobs").await.in_flight.expect("a number");
+        assert!(locked <= 1_200, "{locked}");
+        first.close().await.expect("a clean end");
+        let numbers = accept_all(world).await.into_iter().map(|(number, _)| number);
+        assert_eq!(Vec::from_iter(numbers), Vec::from_iter(0..2_500));
+    });
+}
+
+#[test]
+fn a_restore_that_rewinds_a_queue_includes_its_parked_records() {
+    run(17, 1, async |world| {
+        plain_group(world, 1, &[("queue.topics", "jobs")]).await;
+        world.produce("jobs", 0..3, 1).await;
+        fail(world, |number| number == 1).await;
+        world.produce("jobs", 3..4, 1).await;
+        let admin = &world.admin;
+        admin.delete_records([((JOBS, 0), 4)].into()).await.expect("a deletion");
+        world.env.sleep(10 * SECOND).await;
+        let plans = admin.plan_record_restore(Some("jobs"), Undone::All).await.expect("a plan");
+        admin.restore_records(&plans).await.expect("a restore");
+        assert_eq!(accept_all(world).await, [(1, 1), (2, 1), (3, 1)]);
+    });
 }
 
 #[test]

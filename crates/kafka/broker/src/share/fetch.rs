@@ -384,7 +384,9 @@ impl Fetch<'_> {
                     }
                 };
             let Some(range) = &outcome.range else { return Attempt::Found(Found::Nothing) };
-            let until = machine.end_offset().max(offset).saturating_add(left);
+            // After a redrive, the end offset can be any distance ahead.
+            let known = machine.end_offset().min(offset.saturating_add(settings.max_record_locks));
+            let until = known.max(offset).saturating_add(left);
             let reads_markers = self.settings.visibility == Visibility::LastStable;
             let walked = match walk(range, until, reads_markers) {
                 Ok(walked) => walked,

@@ -16,8 +16,8 @@
 //!
 //! **Marks.** Of two stored ranges, the one with the higher delivery count wins, so a stored count
 //! cannot go back to 0. A parked record is therefore stored as available, with a *mark* in place of
-//! its count. An odd mark means parked. A redrive adds one, and an even mark is loaded as a count
-//! of 0. If the record is parked again, it gets the next odd mark.
+//! its count. The lowest four bits of a mark are all set while the record is parked. A redrive adds
+//! one, and from then on those bits count the record's attempts, until it is parked again.
 //!
 //! `stored` reads and changes a stored state without a machine.
 
@@ -33,6 +33,8 @@ use crate::queue::{finished, is_finished, with_listed};
 
 /// The lowest mark. Delivery counts stay below it, unless the group has no limit or a higher one.
 pub const MARK_MIN: i16 = 1 << 14;
+/// The bits of a mark that count the attempts since a redrive. With all of them, it means parked.
+const PARKED: i16 = 0b1111;
 /// With this many ranges of parked records, a share partition delivers no more records. Each
 /// snapshot of its state has them all, and has to fit into one record.
 const RANGES_MAX: usize = 5_000;
@@ -43,7 +45,7 @@ fn is_marked(batch: &StateBatch) -> bool {
 }
 
 fn is_parked(batch: &StateBatch) -> bool {
-    is_marked(batch) && batch.delivery_count % 2 == 1
+    is_marked(batch) && batch.delivery_count & PARKED == PARKED
 }
 
 fn len(batch: &StateBatch) -> i64 {
@@ -73,12 +75,12 @@ pub struct Parking {
 
 impl Parking {
     /// Takes the marks out of a stored state. In what remains, parked records are finished, and
-    /// redriven ones have had no delivery.
+    /// redriven ones have the attempts since their redrive.
     pub fn load(state: &mut ReadState) -> Self {
         let marked = stored::ranges(state).into_iter().filter(is_marked);
         let (parked, redriven): (Vec<_>, Vec<_>) = marked.partition(is_parked);
         if !parked.is_empty() || !redriven.is_empty() {
-            stored::set_counts(state, 0);
+            stored::set_counts(state, |mark| mark & PARKED);
             let hidden = parked.iter().map(|it| finished((it.first_offset, it.last_offset)));
             let batches = state.batches.iter().copied().chain(hidden);
             state.batches = combine(batches, state.start_offset);
@@ -94,6 +96,11 @@ impl Parking {
 
     pub fn is_empty(&self) -> bool {
         self.parked.is_empty()
+    }
+
+    /// The first parked offset from `offset` on.
+    pub fn first_from(&self, offset: i64) -> Option<i64> {
+        overlapping(&self.parked, offset, i64::MAX).next().map(|it| it.first_offset.max(offset))
     }
 
     /// Whether deliveries have to wait for a redrive or a purge.
@@ -118,7 +125,8 @@ impl Parking {
         // A machine does not store what its start offset has passed, such as aborted records.
         let passed = self.around_parked([finished((covered_offset.max(start), machine_start - 1))]);
         self.unwritten = combine(self.unwritten.drain(..).chain(passed), start);
-        let batches = self.around_parked(write.batches.drain(..));
+        let mut batches = self.around_parked(write.batches.drain(..));
+        batches.append(&mut self.marked_attempts(&batches));
         write.batches = combine(batches.into_iter().chain(self.unwritten.iter().copied()), start);
         if let Some(checkpoint) = &mut write.checkpoint {
             *checkpoint = with_listed(checkpoint, |mut listed| {
@@ -150,12 +158,31 @@ impl Parking {
             let earlier = overlapping(&self.redriven, first_offset, last_offset);
             let earlier = earlier.map(|it| it.delivery_count).max().unwrap_or(MARK_MIN);
             let delivery_state = RecordState::Available.id();
-            StateBatch { first_offset, last_offset, delivery_state, delivery_count: earlier | 1 }
+            let delivery_count = earlier | PARKED;
+            StateBatch { first_offset, last_offset, delivery_state, delivery_count }
         };
         let marks: Vec<StateBatch> = exhausted.iter().map(mark).collect();
         self.unwritten.extend(&marks);
         self.parked = combine(self.parked.drain(..).chain(marks), 0);
         self.count = self.parked.iter().map(len).sum();
+    }
+
+    /// The attempts of the redriven records among ranges, as marks. A plain count would lose to the
+    /// stored mark, and a record that crashes its only consumer would never be parked again.
+    fn marked_attempts(&self, batches: &[StateBatch]) -> Vec<StateBatch> {
+        let mut marks = Vec::new();
+        for batch in batches.iter().filter(|it| it.delivery_state == RecordState::Available.id()) {
+            let attempts = batch.delivery_count.clamp(0, PARKED - 1);
+            for redriven in overlapping(&self.redriven, batch.first_offset, batch.last_offset) {
+                marks.push(StateBatch {
+                    first_offset: batch.first_offset.max(redriven.first_offset),
+                    last_offset: batch.last_offset.min(redriven.last_offset),
+                    delivery_count: (redriven.delivery_count & !PARKED) + attempts,
+                    ..*batch
+                });
+            }
+        }
+        marks
     }
 
     /// Cuts the parked offsets out of ranges. Finished ranges get a count that wins over the marks of
@@ -239,7 +266,7 @@ mod tests {
             assert_eq!(list(&state).count(), 0);
             redrives += 1;
         }
-        assert_eq!(redrives, 8_190);
+        assert_eq!(redrives, 1_022);
     }
 
     #[test]

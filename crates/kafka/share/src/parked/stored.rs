@@ -4,13 +4,13 @@ use std::ops::Range;
 
 use wire::parked::{Action, Parked};
 
-use super::{is_marked, is_parked, len, overlapping};
+use super::{PARKED, is_marked, is_parked, len, overlapping};
 use crate::batch::{StateBatch, combine};
 use crate::coordinator::ReadState;
 use crate::queue::{finished, is_finished, listed, with_listed};
 
 /// A record with this mark cannot be redriven: it could not be parked again.
-const LAST_MARK: i16 = i16::MAX - 2;
+const LAST_MARK: i16 = i16::MAX - (PARKED + 1);
 
 /// The ranges of a state, including those in its checkpoint.
 pub(super) fn ranges(state: &ReadState) -> Vec<StateBatch> {
@@ -18,10 +18,14 @@ pub(super) fn ranges(state: &ReadState) -> Vec<StateBatch> {
     combine(earlier.chain(state.batches.iter().copied()), state.start_offset)
 }
 
-/// Replaces all marks by a delivery count.
-pub(super) fn set_counts(state: &mut ReadState, delivery_count: i16) {
+/// Replaces all marks by delivery counts.
+pub(super) fn set_counts(state: &mut ReadState, count_of: impl Fn(i16) -> i16) {
     let counted = |it: StateBatch| {
-        if is_marked(&it) { StateBatch { delivery_count, ..it } } else { it }
+        if is_marked(&it) {
+            StateBatch { delivery_count: count_of(it.delivery_count), ..it }
+        } else {
+            it
+        }
     };
     // A count in the checkpoint from before a mark would win over the new one.
     let all = ranges(state).into_iter().map(counted).collect();
@@ -33,7 +37,7 @@ pub(super) fn set_counts(state: &mut ReadState, delivery_count: i16) {
 /// that have had all their attempts.
 pub fn exhaust(state: &mut ReadState, delivery_count_limit: i16) {
     if ranges(state).iter().any(is_marked) {
-        set_counts(state, delivery_count_limit);
+        set_counts(state, |_| delivery_count_limit);
     }
 }
 

@@ -117,6 +117,15 @@ impl Context<'_> {
         let batch = before.checked_sub(1).and_then(|place| self.fetched.get(place));
         batch.map_or(offset, |batch| batch.last_offset.max(offset))
     }
+
+    /// The last offset to acquire of available records from `first` on. A redrive can make any number
+    /// of them available, so those without a delivery are limited like new ones.
+    fn last_wanted(&self, held: &Held, first: i64, left: i64) -> i64 {
+        if held.delivery_count > 0 {
+            return i64::MAX;
+        }
+        self.end_of_batch(first.saturating_add(left.max(1) - 1))
+    }
 }
 
 impl SharePartition {
@@ -247,7 +256,7 @@ impl SharePartition {
             if !whole.is_available() {
                 return;
             }
-            if !in_parts {
+            if !in_parts && ctx.last_wanted(whole, first, left) >= last {
                 whole.acquire(&ctx.ask.member, ctx.lock_until_ms);
                 acquired.push(AcquiredRange::new(first, last, whole.delivery_count));
                 return;
@@ -389,8 +398,9 @@ fn choose_parts(runs: &[Run], len: i64, ctx: &Context<'_>, left: i64) -> Vec<(i6
             company = Some(len.checked_shr(halvings).unwrap_or(0).max(1));
         }
         let (first, last) = (run.first.max(ctx.first_offset), run.last.min(ctx.last_offset));
-        let mut take = if is_last { 1 } else { last - first + 1 };
-        let mut is_enough = is_last;
+        let last_wanted = ctx.last_wanted(&run.held, first, left - count);
+        let mut take = if is_last { 1 } else { last.min(last_wanted) - first + 1 };
+        let mut is_enough = is_last || last_wanted < last;
         for limit in [ctx.has_record_limit().then_some(left), company] {
             if let Some(limit) = limit.filter(|limit| count < *limit) {
                 take = take.min(limit - count);
@@ -404,4 +414,38 @@ fn choose_parts(runs: &[Run], len: i64, ctx: &Context<'_>, left: i64) -> Vec<(i6
         }
     }
     parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::batch::StateBatch;
+    use crate::coordinator::ReadState;
+
+    #[test]
+    fn a_long_redriven_range_is_acquired_in_parts() {
+        let stored = StateBatch {
+            first_offset: 0,
+            last_offset: 8_999,
+            delivery_state: 0,
+            delivery_count: 0,
+        };
+        let state =
+            ReadState { state_epoch: 0, start_offset: 0, batches: vec![stored], checkpoint: None };
+        let mut partition = SharePartition::new(0, &state, 0).unwrap();
+        let batches = Vec::from_iter((0..9_000).step_by(300).map(|base_offset| FetchedBatch {
+            base_offset,
+            last_offset: base_offset + 299,
+            producer_id: None,
+            is_transactional: false,
+            is_abort_marker: false,
+        }));
+        let mode = AcquireMode::BatchOptimized;
+        let ask = Acquire { member: "m".into(), mode, batch_size: 500, max_records: 500 };
+        for offset in [0, 600] {
+            let fetched = Fetched { offset, batches: &batches, aborted: &[] };
+            let acquired = partition.acquire(&ask, fetched, &Settings::default(), 0);
+            assert_eq!(acquired.ranges, [AcquiredRange::new(offset, offset + 599, 1)]);
+        }
+    }
 }

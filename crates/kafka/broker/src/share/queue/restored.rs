@@ -32,10 +32,15 @@ pub(crate) fn sole_queues(image: &Image) -> BTreeMap<Uuid, Str> {
 pub(crate) fn queue_offset(broker: &Broker, group_id: &Str, replica: &Partition) -> i64 {
     let (topic_id, partition) = (replica.topic_id(), replica.index());
     let shared = broker.shares.get(&ShareKey { group_id: group_id.clone(), topic_id, partition });
-    match shared.map(|it| it.with_queue(broker, |served| served.machine.start_offset())) {
-        Some(Access::Done(offset)) => offset.max(replica.log_start_offset()),
-        _ => replica.log_start_offset(),
-    }
+    let log_start = replica.log_start_offset();
+    let Some(shared) = shared else { return log_start };
+    let Access::Done(offset) = shared.with_queue(broker, |served| served.machine.start_offset())
+    else {
+        return log_start;
+    };
+    // A rewind forgets the parked records, so it has to include them.
+    let parked = shared.parking.lock().first_from(log_start);
+    offset.min(parked.unwrap_or(i64::MAX)).max(log_start)
 }
 
 pub(super) fn awaits_rewind(broker: &Broker, key: &ShareKey) -> bool {
