@@ -4,6 +4,9 @@ use client_core::{Admin, Cluster, Deliveries, Error, GroupOffset, Partitions};
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
 
+/// The state of a group that is only listed on request, and keeps its offsets in case it returns.
+pub(crate) const EXPIRED: &str = "Expired";
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Position {
     pub(crate) offset: i64,
@@ -21,15 +24,21 @@ impl Position {
     }
 }
 
-/// Lists the groups that can have offsets.
+/// Lists the groups that can have offsets, also the expired ones.
 pub(crate) async fn groups(cluster: &Cluster) -> Result<Vec<ListedGroup>, Error> {
-    let mut groups = Admin::new(cluster).list_groups(&[], &[]).await?;
+    let admin = Admin::new(cluster);
+    let mut groups = admin.list_groups(&[], &[]).await?;
+    groups.extend(admin.list_groups(&[Str::from_static(EXPIRED)], &[]).await?);
     groups.retain(can_have_offsets);
     Ok(groups)
 }
 
 pub(crate) fn can_have_offsets(group: &ListedGroup) -> bool {
     matches!(group.protocol_type.as_str(), "" | "consumer" | "streams" | "share")
+}
+
+pub(crate) fn is_idle(group: &ListedGroup) -> bool {
+    matches!(group.group_state.as_str(), "" | "Empty" | "Dead" | EXPIRED)
 }
 
 pub(crate) fn is_share_group(group: &ListedGroup) -> bool {

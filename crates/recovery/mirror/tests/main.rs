@@ -3,6 +3,7 @@
 mod brokers;
 mod cuts;
 mod deletions;
+mod expired_groups;
 mod failbacks;
 mod faults;
 mod figures;

@@ -4,6 +4,7 @@ use clap::Subcommand;
 use client_core::lag::{GroupLag, Member, TimeLag};
 use client_core::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
+use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
 
 use super::lag::{positions, span};
@@ -11,6 +12,9 @@ use super::outcomes::Outcomes;
 use super::show::{Cell, Tint, is_interactive, note_hidden, number, table};
 use super::topic::{END, offsets};
 use super::{Context, Format, seek};
+
+/// The state of the groups that only this filter lists.
+pub(super) const EXPIRED: &str = "Expired";
 
 /// The commands for groups.
 #[derive(Debug, Subcommand)]
@@ -169,13 +173,27 @@ async fn list(context: &mut Context<'_>, all: bool) -> Result<(), Error> {
     Ok(())
 }
 
+/// Finds a group, even if it has expired.
+pub(super) async fn find_listed(admin: &Admin, id: &str) -> Result<Option<ListedGroup>, Error> {
+    for states in [Vec::new(), vec![Str::from_static(EXPIRED)]] {
+        let known = match admin.list_groups(&states, &[]).await {
+            // Apache Kafka before 2.6 has no filter.
+            Err(ClientError::Encode(_)) if !states.is_empty() => break,
+            known => known?,
+        };
+        if let Some(listed) = known.into_iter().find(|it| it.group_id == *id) {
+            return Ok(Some(listed));
+        }
+    }
+    Ok(None)
+}
+
 async fn show(context: &mut Context<'_>, group: &Str, only_members: bool) -> Result<(), Error> {
-    let known = context.admin.list_groups(&[], &[]).await?;
-    let listed = known.iter().find(|listed| listed.group_id == *group);
-    let listed = listed.ok_or_else(|| no_such_group(group))?;
+    let listed = find_listed(&context.admin, group).await?.ok_or_else(|| no_such_group(group))?;
     let partitions = progress(&context.admin, group, &listed.group_type).await?;
     let times = time_lags(&context.admin, Some(std::slice::from_ref(group))).await?.pop();
     let GroupLag { partitions: times, members, .. } = times.unwrap_or_default();
+    let members = members.or_else(|| (listed.group_state.as_str() == EXPIRED).then(Vec::new));
     let unknown = format!("cannot describe the members of group {group}");
     if only_members {
         return show_members(context, &members.ok_or(Error::Refused(unknown))?);

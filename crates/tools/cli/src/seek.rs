@@ -6,7 +6,7 @@ use sorting::CollectMap as _;
 use wire::Str;
 
 use crate::Context;
-use crate::group::{no_such_group, progress};
+use crate::group::{EXPIRED, find_listed, no_such_group, progress};
 use crate::outcomes::Outcomes;
 use crate::record::begin::{Begin, begins, offsets, partitions};
 use crate::show::{Cell, number, table};
@@ -84,12 +84,11 @@ struct Group {
 }
 
 async fn find(admin: &Admin, id: &str) -> Result<Option<Group>, Error> {
-    let known = admin.list_groups(&[], &[]).await?;
-    let Some(listed) = known.iter().find(|it| it.group_id == *id) else { return Ok(None) };
+    let Some(listed) = find_listed(admin, id).await? else { return Ok(None) };
     let found = Box::pin(progress(admin, &listed.group_id, &listed.group_type)).await?;
     Ok(Some(Group {
         is_share: listed.group_type.eq_ignore_ascii_case("share"),
-        has_members: !matches!(listed.group_state.as_str(), "Empty" | "Dead" | ""),
+        has_members: !matches!(listed.group_state.as_str(), "Empty" | "Dead" | EXPIRED | ""),
         offsets: found.into_iter().filter_map(|it| Some((it.partition, it.offset?))).collect_map(),
     }))
 }

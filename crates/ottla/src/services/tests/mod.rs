@@ -8,6 +8,7 @@ mod commands;
 mod conditions;
 mod declarations;
 mod dependents;
+mod expired_groups;
 mod forwarding;
 mod hidden_settings;
 mod history;

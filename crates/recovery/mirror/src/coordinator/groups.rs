@@ -203,7 +203,11 @@ impl Groups {
         notes.problems.extend(lasting.map(|it| format!("cannot list the source's groups: {it}")));
         self.has_read = true;
         self.record(context, &mut views.local).await?;
-        notes.list(self.gone.iter().map(|id| {
+        let local = views.local.groups();
+        let has_expired =
+            |id: &Str| local.group(id).is_some_and(|it| it.state.as_str() == offsets::EXPIRED);
+        let gone = Vec::from_iter(self.gone.iter().filter(|id| !has_expired(id)));
+        notes.list(gone.into_iter().map(|id| {
             format!("group {id} is gone from the source, or excluded; its offsets stay")
         }));
         notes.list(self.unselected.iter().map(|id| {
@@ -296,7 +300,7 @@ impl Groups {
                 self.moved.insert((id.clone(), key.0.detach()), context.now_ms());
             }
         }
-        if matches!(reading.listed.group_state.as_str(), "" | "Empty" | "Dead") {
+        if offsets::is_idle(&reading.listed) {
             self.active.remove(&id);
         } else {
             self.active.insert(id.clone());

@@ -65,7 +65,7 @@ impl View {
             cluster: cluster.clone(),
             metadata,
             replicas: ReplicaFeed::new(cluster, details),
-            groups: GroupFeed::new(cluster),
+            groups: GroupFeed::new(cluster).with_expired(),
             ids: BTreeMap::new(),
             defaults: None,
         }

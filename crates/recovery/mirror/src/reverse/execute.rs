@@ -262,8 +262,7 @@ impl Reversal {
                 Err(error) if offsets::has_members(&error) => return Ok(Err(id.clone())),
                 result => result.during(&step)?,
             }
-            let has_moved = matches!(group.group_state.as_str(), "" | "Empty" | "Dead")
-                || id.contains(system_topics::SQL_PREFIX);
+            let has_moved = offsets::is_idle(&group) || id.contains(system_topics::SQL_PREFIX);
             records.extend(
                 (has_moved && !known.offsets.is_empty())
                     .then(|| Key::Group(id).put(&self.name, &known)),
