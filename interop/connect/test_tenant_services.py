@@ -189,7 +189,7 @@ class Rig:
 
     def delete(self, tenant: str) -> bool:
         """It fails until the sessions of the tenant's consumers have expired."""
-        return "failed" not in self.command("node", "tenant", "delete", tenant, "--erase")
+        return "failed" not in self.command("node", "tenant", "delete", tenant, "--with-topics")
 
     def task(self, tenant: str, connector: str) -> str:
         return str(self.ask(f"{tenant}/admin", "connect", f"GET /connectors/{connector}/status")[1])

@@ -182,8 +182,8 @@ def test_a_tenant_has_its_own_namespace_and_schemas(stack, directory):
     eventually("the rows", lambda: acme.tables()["acme.orders"]["rows"], 1)
     acme("topic delete orders")
     assert "there is no table" in globex.error("table drop acme.orders")
-    assert "--erase" in admin.error("tenant delete acme")
-    admin("tenant delete acme --erase")
+    assert "--with-topics" in admin.error("tenant delete acme")
+    admin("tenant delete acme --with-topics")
     assert list(admin.tables()) == ["globex.orders"]
-    admin("tenant delete globex --erase")
+    admin("tenant delete globex --with-topics")
     assert admin.tables() == {} and not list(lake.node.folder.rglob("*.parquet"))

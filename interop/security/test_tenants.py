@@ -177,13 +177,13 @@ def test_commands(directory: pathlib.Path) -> None:
         (["tenant", "create", "vault", "--encryption-key", "key-1", *operator], ""),
         (["topic", "create", "vault.t", *operator], ""),
         (["config", "get", "topic", "vault.t", "encryption.key", *operator], "key-1"),
-        (["tenant", "delete", "vault", "--erase", *operator], "deleted tenant vault"),
+        (["tenant", "delete", "vault", "--with-topics", *operator], "deleted tenant vault"),
         (["tenant", "suspend", "acme", *operator], "suspended"),
         (["topic", *admin], "tenant acme is not active"),
         (["tenant", "resume", "acme", *operator], "resumed"),
         (["backup", "create", *backup], ""),
-        (["tenant", "delete", "acme", *operator], "add --erase"),
-        (["tenant", "delete", "acme", "--erase", *operator], "deleted tenant acme"),
+        (["tenant", "delete", "acme", *operator], "add --with-topics"),
+        (["tenant", "delete", "acme", "--with-topics", *operator], "deleted tenant acme"),
         (["tenant", "create", "acme", *operator], "was deleted"),
     ]
 

@@ -168,7 +168,7 @@ def tenant_recreated(shop: Shop, _dice: random.Random) -> None:
     """The new tenant has the name of the old one, and none of its records and schemas."""
     site, registry = shop.site, shop[TenantRegistry]
     shop[Access].former.append(site.logins[registry.user])
-    site.ottla("tenant delete acme --erase")
+    site.ottla("tenant delete acme --with-topics")
     for name in ("acme", registry.input):
         site.ledger.forget(name)
     registry.ids.clear()

@@ -163,7 +163,7 @@ def test_after_a_deletion(node: AllPorts, kind: str) -> None:
     wait_for_caches(node, user)
 
 
-@pytest.mark.parametrize("end", [("suspend",), ("delete", "--erase")], ids=lambda it: it[0])
+@pytest.mark.parametrize("end", [("suspend",), ("delete", "--with-topics")], ids=lambda it: it[0])
 def test_a_tenant_sees_nothing_of_the_cluster_and_loses_all_ports(node: AllPorts, end: tuple[str, ...]) -> None:
     tenant, user = f"to-{end[0]}", User(f"to-{end[0]}/admin")
     node.ottla("tenant", "create", tenant)

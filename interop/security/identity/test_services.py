@@ -284,7 +284,7 @@ def expect_empty(cluster: ServiceCluster, login: str) -> None:
 
 def test_a_new_tenant_has_nothing_of_a_deleted_one(cluster: ServiceCluster) -> None:
     fill(cluster, cluster.add_tenant("again"))
-    cluster.run("tenant delete again --erase")
+    cluster.run("tenant delete again --with-topics")
     expect_empty(cluster, cluster.add_tenant("again"))
 
 

@@ -51,6 +51,7 @@ pub(crate) fn create_options(
             .map(|text| Passphrase(text.to_owned())),
         secret_topics: backup.secret_topics,
         full: false,
+        is_periodic: false,
         holdings: None,
         key_store: KeyStore::open(env, &config.encryption).map_err(StartError::Unsupported)?,
     })

@@ -191,7 +191,7 @@ fn no_console_route_takes_a_failed_request_for_nothing() {
 #[test]
 fn a_tenant_stays_while_its_tables_are_unknown() {
     with_world(&[COMMON], async |world| {
-        let delete = "tenant delete acme --erase";
+        let delete = "tenant delete acme --with-topics";
         assert!(world.step(delete, Fault::Containing("with_detached")).await.is_error);
         assert!(!world.step("topic show acme.t", Fault::None).await.is_error);
         assert!(!world.step(delete, Fault::None).await.is_error);

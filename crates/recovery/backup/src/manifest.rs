@@ -63,6 +63,9 @@ pub struct Summary {
     pub has_losses: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_scheduled: bool,
+    /// Whether neither a broker's schedule nor a periodic job has taken it. Older releases left it false.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_manual: bool,
     /// Whether its cluster was restored from another one's backup, and was not activated.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_trial: bool,

@@ -77,6 +77,25 @@ fn deleted_topics_and_records_leave_the_location_with_their_last_backup() {
 }
 
 #[test]
+fn a_periodic_job_spares_manual_backups() {
+    run(2, async |world| {
+        let site = world.site("a", 1, &[]).await;
+        let mut ids = Vec::new();
+        for is_periodic in [false, true, true, false] {
+            let options = CreateOptions { is_periodic, ..CreateOptions::default() };
+            let progress = Progress::default();
+            let created = backup::create(&site.cluster, &world.store, &options, &progress).await;
+            ids.push(created.expect("a backup").summary.id);
+            world.env.sleep(SECOND).await;
+        }
+        let pruned =
+            prune_with(world, &Retention { is_periodic: true, ..Retention::default() }).await;
+        assert_eq!(Vec::from_iter(pruned.deleted.iter().map(|it| &it.id)), [&ids[1]]);
+        assert_eq!(prune(world).await.kept, 1);
+    });
+}
+
+#[test]
 fn a_prune_can_be_killed_at_any_request() {
     run(2, async |world| {
         let (site, _) = with_deleted_topic(world).await;

@@ -44,6 +44,8 @@ pub(super) struct Command {
     pub(super) arguments: Vec<String>,
     /// The variables of [`SCRIPT`] for pruning; empty for none.
     pub(super) keep: [String; 2],
+    /// A CronJob runs it, so its retention spares manual backups.
+    pub(super) is_periodic: bool,
     url: String,
     credentials: Option<String>,
     passphrase: Option<(String, String)>,
@@ -86,6 +88,7 @@ impl Command {
         Self {
             arguments: vec![verb.to_owned()],
             keep: Default::default(),
+            is_periodic: false,
             url: url.unwrap_or_default(),
             credentials: spec.get("credentialsSecret").string(),
             passphrase,
@@ -118,8 +121,9 @@ impl Command {
             variable("KEEP_LAST", &self.keep[0]),
             variable("KEEP_WITHIN", &self.keep[1]),
         ];
-        // It limits the prune. An older image ignores the variable, but would reject the flag.
+        // These limit the prune. An older image ignores a variable, but would reject a flag.
         env.extend(cluster_id.map(|id| variable("OTTLA_BACKUP_CLUSTER_ID", id)));
+        env.extend(self.is_periodic.then(|| variable("OTTLA_BACKUP_PERIODIC", "true")));
         if let Some((name, key)) = &self.passphrase {
             pass.secret_text(name, key)?;
             let source = json!({"secretKeyRef": {"name": name, "key": key}});

@@ -23,6 +23,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     command.option("secret-topic", spec.get("secretTopics").strings());
     command.keep = read_retention(&spec.get("retention").strict());
     let (schedule, time_zone) = (spec.get("schedule").str(), spec.get("timeZone").str());
+    command.is_periodic = schedule.is_some();
     let is_suspended = spec.get("suspend").bool().unwrap_or(false);
     if schedule.is_none() {
         spec.get("suspend").ignore("there is no schedule");

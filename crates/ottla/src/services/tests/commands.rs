@@ -15,8 +15,10 @@ use security::Operation;
 use serde_json::{Value, json};
 use service::Services;
 use wire::extension::Extension;
+use wire::extension::trashed_records::FIND_KEYLESS;
 use wire::extensions::*;
 use wire::messages::{AlterReplicaLogDirsRequest, DescribeClusterRequest, ProduceRequest};
+use wire::parked::{Action, Unpark};
 use wire::{ApiKey, ErrorCode, Str, TaggedFields};
 
 use super::{OF_USERS, SERVICES, World, node_options};
@@ -326,6 +328,52 @@ fn every_command_needs_its_permissions_and_no_others() {
             }
         }
         assert!(shows_topic.contains(&table::LIST_CHANGES.name), "{shows_topic:?}");
+    });
+}
+
+/// The walk above covers only permissions on the cluster, and those do not include these.
+#[test]
+fn parked_records_need_read_on_their_group_and_topic() {
+    with_users(async |world| {
+        let admin = Admin::new(&log_in(&world.env, "root"));
+        let read = [AclRule {
+            principal: "User:nobody".into(),
+            host: "*".into(),
+            operation: Operation::Read.code(),
+            permission: 3,
+        }];
+        let assert_reply = async |user, expected: &str| {
+            for action in [Action::Redrive, Action::Purge] {
+                let (group, topic) = ("g".into(), SECRET_TOPIC.into());
+                let unpark = Unpark { action, group, topic, partition: 99, ranges: Vec::new() };
+                let reply = send_as(&world, user, table::UNPARK, &unpark.encode().unwrap()).await;
+                assert!(reply.contains(expected), "{action:?} as {user}: {reply:?}");
+            }
+        };
+        assert_reply("all", "error=GroupAuthorizationFailed").await;
+        for (denial, resource_type, name) in [
+            ("error=GroupAuthorizationFailed", 3, "g"),
+            ("error=TopicAuthorizationFailed", 2, SECRET_TOPIC),
+        ] {
+            assert_reply("nobody", denial).await;
+            let resource = ResourcePattern { resource_type, name: name.into(), pattern_type: 3 };
+            admin.create_acls(&resource, &read).await.unwrap();
+            world.env.sleep(Duration::from_secs(1)).await;
+        }
+        assert_reply("nobody", "error=UnknownTopicOrPartition").await;
+    });
+}
+
+#[test]
+fn only_a_node_searches_for_records_without_a_key() {
+    with_users(async |world| {
+        let request =
+            encoded(&TrashedRecordsRequest { action: FIND_KEYLESS, ..Default::default() });
+        for user in USERS {
+            let reply = send_as(&world, user, table::TRASHED_RECORDS, &request).await;
+            let is_served = reply.contains("value=<\0\0");
+            assert_eq!(is_served, CLUSTER_ACTION.contains(&user), "{user}: {reply:?}");
+        }
     });
 }
 

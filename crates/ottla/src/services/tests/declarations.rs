@@ -267,7 +267,7 @@ fn a_tenants_topics_have_its_key_and_are_deleted_with_it() {
             assert!(site.has(&case).await && segment.len() > case.value().len(), "{name}");
             assert!(!case.is_in(&segment), "{name}");
         }
-        site.ottla("tenant delete acme --erase").await;
+        site.ottla("tenant delete acme --with-topics").await;
         for case in cases() {
             assert_eq!(site.has(&case).await, !case.is_of_tenant, "{}", case.name);
         }

@@ -152,7 +152,7 @@ fn the_job_of_a_service_is_listed_until_its_tenant_is_deleted() {
         let world = World { env: env.clone(), node, services, tls: None };
         let (_, page) = world.ask(9404, None, (Method::GET, "/metrics"), "").await;
         assert!(page.contains("\nreports{tenant=\"acme\"} 1\n"), "{page}");
-        for words in ["job list", "job list --format json", "tenant delete acme --erase"] {
+        for words in ["job list", "job list --format json", "tenant delete acme --with-topics"] {
             ottla(&env, &format!("{words} --server broker:9092")).await;
         }
         env.sleep(LIMIT).await;

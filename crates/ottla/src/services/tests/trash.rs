@@ -357,15 +357,14 @@ fn more_topics_than_the_trash_holds_are_not_deleted() {
 }
 
 #[test]
-fn the_deletion_of_a_tenant_needs_erase_and_spares_protected_topics() {
+fn the_deletion_of_a_tenant_spares_protected_topics() {
     with_user(async |user| {
         user.expect(0, "config set broker all tenant.acme.state=active").await;
-        user.add_deleted("acme.old").await;
-        assert!(user.expect(1, "tenant delete acme").await.contains("--erase"));
         user.expect(0, "topic create acme.t --set deletion.protection=true").await;
-        assert!(user.expect(1, "tenant delete acme --erase").await.contains("is protected"));
+        assert!(user.expect(1, "tenant delete acme").await.contains("--with-topics"));
+        assert!(user.expect(1, "tenant delete acme --with-topics").await.contains("is protected"));
         user.expect(0, "config set topic acme.t deletion.protection=false").await;
-        user.expect(0, "tenant delete acme --erase").await;
+        user.expect(0, "tenant delete acme --with-topics").await;
     });
 }
 
@@ -383,5 +382,25 @@ fn the_console_rejects_a_deletion_that_the_trash_cannot_keep() {
         for path in ["/api/topics/t/records?erase=true", "/api/topics/t?erase=true"] {
             assert_eq!(delete(path).await.0, 204, "{path}");
         }
+    });
+}
+
+#[test]
+fn the_console_purges_a_queue_past_the_trash_only_with_erase() {
+    let settings = [
+        ("trash.max.disk.percent", "0"),
+        ("share.coordinator.state.topic.replication.factor", "1"),
+        ("share.coordinator.state.topic.min.isr", "1"),
+    ];
+    on_one_node(&settings, async |world, _| {
+        run(&world, "queue create q --partitions 1").await;
+        run(&world, "record write q a").await;
+        let purge = async |path: &str| {
+            world.ask(world.port("console"), None, (Method::POST, path), "{}").await
+        };
+        let (status, text) = purge("/api/queues/q/purge").await;
+        assert!(status >= 400 && text.contains("--erase"), "{status} {text}");
+        let (status, text) = purge("/api/queues/q/purge?erase=true").await;
+        assert!(status == 200 && text.contains(r#""records":1"#), "{status} {text}");
     });
 }

@@ -48,6 +48,8 @@ pub struct CreateOptions {
     pub secret_topics: Vec<String>,
     /// Uploads everything again, so that the backup shares no data with earlier ones.
     pub full: bool,
+    /// A periodic job outside the brokers takes it, and may prune it later.
+    pub is_periodic: bool,
     /// Needed if a topic is encrypted at rest.
     pub key_store: Option<KeyStore>,
     /// In a broker's process: the generated CA and the cluster settings, for an activation.
@@ -147,6 +149,7 @@ async fn attempt(
     let mut described = Box::pin(describe::describe(uploader, options)).await?;
     uploader.manifest.summary.history.clone_from(&base.history.label);
     uploader.manifest.summary.is_scheduled = is_scheduled;
+    uploader.manifest.summary.is_manual = !is_scheduled && !options.is_periodic;
     uploader.manifest.summary.is_trial = is_trial;
     uploader.manifest.summary.new_bytes = base.adopted_bytes;
     let (units, outputs) = describe::jobs(cluster, &uploader.manifest.contents).await;

@@ -30,6 +30,8 @@ pub struct Retention {
     pub scheduled: Option<Summary>,
     /// If set, all backups of clusters with another ID stay.
     pub cluster_id: Option<String>,
+    /// A periodic job prunes: manual backups stay, and replace no others.
+    pub is_periodic: bool,
 }
 
 /// The manifests of complete and of unfinished backups.
@@ -114,11 +116,15 @@ impl Retention {
     /// `newer` are the later backups of its history that stay.
     fn keeps(&self, backup: &Summary, newer: &[Summary], now_ms: i64) -> bool {
         let scheduled = self.scheduled.as_ref();
-        let replaces = |it: &&Summary| it.covers(&backup.selection) || scheduled == Some(*it);
+        let is_exempt = |it: &Summary| self.is_periodic && it.is_manual;
+        let replaces = |it: &&Summary| {
+            (it.covers(&backup.selection) && !is_exempt(it)) || scheduled == Some(*it)
+        };
         let is_own =
             |own: &Summary| backup.is_scheduled && History::from(own) == History::from(backup);
         now_ms.saturating_sub(backup.time_ms) < self.keep_within_ms
             || self.cluster_id.as_ref().is_some_and(|own| *own != backup.cluster_id)
+            || is_exempt(backup)
             || scheduled.is_some_and(|own| !is_own(own))
             || newer.iter().filter(replaces).count() < self.keep_last.max(1)
     }

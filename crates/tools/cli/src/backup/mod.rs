@@ -54,6 +54,8 @@ pub enum BackupCommand {
         /// Uploads everything again, so that the backup shares no data with earlier ones.
         #[arg(long)]
         full: bool,
+        #[command(flatten)]
+        job: Job,
     },
     /// Lists the backups in a location.
     List {
@@ -93,6 +95,8 @@ pub enum BackupCommand {
             allow_hyphen_values = true
         )]
         cluster_id: Option<String>,
+        #[command(flatten)]
+        job: Job,
         /// Deletes only this backup, even if it is the newest. Can be repeated.
         #[arg(long = "backup", value_name = "ID", conflicts_with_all = ["keep_last", "keep_within"])]
         backups: Vec<String>,
@@ -116,6 +120,14 @@ pub struct Location {
     /// Where the backups are: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or
     /// file:///DIRECTORY.
     url: String,
+}
+
+#[derive(Debug, Args)]
+pub struct Job {
+    /// For a periodic job, in both `create` and `prune`: its retention then spares the backups that
+    /// were created without this (or OTTLA_BACKUP_PERIODIC=true).
+    #[arg(long, env = "OTTLA_BACKUP_PERIODIC", hide_env = true)]
+    periodic: bool,
 }
 
 #[derive(Debug, Args)]
@@ -187,7 +199,7 @@ impl Secrets {
 pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Result<(), Error> {
     let env = context.env.clone();
     match command {
-        BackupCommand::Create { location, secrets, topics, excluded, secret_topics, full } => {
+        BackupCommand::Create { location, secrets, topics, excluded, secret_topics, full, job } => {
             let (passphrase, key_store) = (secrets.passphrase(&env)?, secrets.key_store(&env)?);
             let selection = Selection { topics, excluded };
             let options = CreateOptions {
@@ -195,6 +207,7 @@ pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Re
                 passphrase,
                 secret_topics,
                 full,
+                is_periodic: job.periodic,
                 key_store,
                 holdings: None,
             };
@@ -206,10 +219,24 @@ pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Re
             let options = VerifyOptions { backup, passphrase, key_store };
             verify(context, &location.open(&env)?, &options).await
         }
-        BackupCommand::Prune { location, keep_last, keep_within, cluster_id, backups, execute } => {
+        BackupCommand::Prune {
+            location,
+            keep_last,
+            keep_within,
+            cluster_id,
+            job,
+            backups,
+            execute,
+        } => {
             let (keep_last, keep_within_ms) = (keep_last.unwrap_or(1), keep_within.unwrap_or(0));
-            let retention =
-                Retention { keep_last, keep_within_ms, only: backups, scheduled: None, cluster_id };
+            let retention = Retention {
+                keep_last,
+                keep_within_ms,
+                only: backups,
+                scheduled: None,
+                cluster_id,
+                is_periodic: job.periodic,
+            };
             prune(context, &location.open(&env)?, &retention, execute).await
         }
         BackupCommand::Restore { location, restore } => restore.run(context, &location).await,

@@ -49,10 +49,9 @@ pub enum TenantCommand {
     Delete {
         /// The name of the tenant.
         name: String,
-        /// Also erases its topics, its tables and its trash, which cannot be undone. Without this it
-        /// must have none.
+        /// Also deletes its topics with all their records. Without this it must have none.
         #[arg(long)]
-        erase: bool,
+        with_topics: bool,
     },
 }
 
@@ -73,7 +72,7 @@ pub(super) async fn run(command: TenantCommand, context: &mut Context<'_>) -> Re
             change(context, &name, state("suspended"), "suspended").await
         }
         TenantCommand::Resume { name } => change(context, &name, state("active"), "resumed").await,
-        TenantCommand::Delete { name, erase } => delete(context, &name, erase).await,
+        TenantCommand::Delete { name, with_topics } => delete(context, &name, with_topics).await,
     }
 }
 
@@ -117,33 +116,21 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     table(context, &["tenant", "state", "topics", "partitions", "settings"], rows.collect())
 }
 
-async fn delete(context: &mut Context<'_>, name: &str, erase: bool) -> Result<(), Error> {
+async fn delete(context: &mut Context<'_>, name: &str, with_topics: bool) -> Result<(), Error> {
     let tenant = find(&context.admin, name).await?.ok_or_else(|| no_such_tenant(name))?;
-    if !erase && let Some(data) = data_of(context, name, tenant.topics).await? {
+    if tenant.topics > 0 && !with_topics {
         return Err(Error::Refused(format!(
-            "tenant {name} has {data}, and the trash keeps nothing of a deleted tenant; to delete \
-             them for good, add --erase"
+            "tenant {name} has topics; to delete them with all their records, add --with-topics"
+        )));
+    }
+    if !with_topics && !tenant_admin::tables(&context.admin, name).await.map_err(failed)?.is_empty()
+    {
+        return Err(Error::Refused(format!(
+            "tenant {name} has Iceberg tables; to delete them with all their rows, add --with-topics"
         )));
     }
     let progress = |text| context.terminal.print_error(text);
     tenant_admin::delete(&context.admin, tenant, progress).await.map_err(failed)?;
     context.terminal.print_error(format!("deleted tenant {name}"));
     Ok(())
-}
-
-/// Names a kind of data that the tenant's deletion would erase.
-async fn data_of(
-    context: &Context<'_>,
-    name: &str,
-    topics: usize,
-) -> Result<Option<&'static str>, Error> {
-    if topics > 0 {
-        return Ok(Some("topics"));
-    }
-    if !tenant_admin::tables(&context.admin, name).await.map_err(failed)?.is_empty() {
-        return Ok(Some("Iceberg tables"));
-    }
-    let prefix = format!("{name}.");
-    let deleted = context.admin.list_trash().await?.topics;
-    Ok(deleted.iter().any(|it| it.name.starts_with(&prefix)).then_some("topics in the trash"))
 }

@@ -163,11 +163,12 @@ pub(crate) async fn purge(mut call: Call) -> Result<Response, Error> {
         return Err(Error::bad_request("a purge cannot select records"));
     }
     let queue = queue_admin::describe(&admin, &group_id(&call)).await?;
-    let plan = if dead_letters {
+    let mut plan = if dead_letters {
         Purge::plan_dead_letters(&admin, &queue).await?
     } else {
         Purge::plan(&admin, &queue).await?
     };
+    plan.erases = call.flag("erase");
     if !preview {
         plan.execute(&admin).await?;
     }

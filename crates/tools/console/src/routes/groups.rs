@@ -2,7 +2,7 @@
 
 use web::api::Route;
 
-use super::{asking, change, get, paged, text};
+use super::{asking, change, erasable, get, paged, text};
 use crate::api::{groups, queues, reset, streams_topology};
 use crate::call::Action;
 
@@ -81,11 +81,11 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         Some("QueueChange"),
         "Response",
     ),
-    change(
+    erasable(change(
         ("POST", "/api/queues/{queue}/purge"),
         |call| Box::pin(queues::purge(call)),
         "Discard a queue's unfinished records, or its dead letters",
         Some("QueueChange"),
         "Response",
-    ),
+    )),
 ];

@@ -105,7 +105,9 @@ impl Controller {
         let image = &self.image;
         let old = image.trashed_records.static_retention(broker_id);
         if old == new {
-            return Vec::new();
+            // The broker waits for the record. Its image may have a row that this one lacks, after a
+            // snapshot by a release that does not know the row.
+            return vec![new.record(broker_id)];
         }
         let live = image.topics.iter().filter(|topic| {
             topic.partitions().any(|(_, partition)| partition.replicas.contains(&broker_id))
@@ -164,5 +166,35 @@ impl Controller {
             KEYS.into_iter().filter(|_| is_change).filter_map(|key| table::find(TOPIC, key));
         rows.find(|row| row.synonyms.iter().any(|it| it.name == record.name.as_str()))
             .map(|row| row.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use config::{Origin, StaticConfig};
+
+    use super::*;
+    use crate::controller::Settings;
+
+    #[test]
+    fn a_reported_static_retention_is_stored_even_if_the_controller_has_the_same() {
+        let mut file = StaticConfig::new();
+        for (name, value) in [
+            ("process.roles", "controller"),
+            ("node.id", "10"),
+            ("listeners", "CONTROLLER://:9093"),
+            ("controller.listener.names", "CONTROLLER"),
+            ("controller.quorum.voters", "10@a:9093"),
+        ] {
+            file.set(name, value, Origin::CommandLine);
+        }
+        let server = Arc::new(ServerConfig::new(file).expect("a configuration"));
+        let settings =
+            Settings { cluster_id: "c".to_owned(), server, has_case_insensitive_dir: false };
+        let controller = Controller::new(settings, Image::default(), 0);
+        let default = StaticRetention::default();
+        assert_eq!(controller.change_static_retention(1, default, 0), [default.record(1)]);
     }
 }

@@ -1,6 +1,7 @@
 // A queue: its depth, its next records, its dead letters and its push subscription.
 
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { Button, Card, type Column, count, Destroy, duration, exact, Facts, FormDialog, Heading, Notice, type Paged, plural, Properties, send, setQuery, sortsOf, Table, Tabs, time, Title, to, Trouble, useAddress, useData, usePagedData, usePaging, Waiting } from "../ui";
 import { usePreview } from "./preview";
 import { age, DEPTH_SORTS, depthColumns, type PartitionDepth, type Push, PushState, type Queue } from "./queues";
@@ -84,8 +85,13 @@ function Redrive({ queue: { name }, only, ...handlers }: DialogProps & { only: n
 function Purge({ queue, isDead, ...handlers }: DialogProps & { isDead: boolean }): JSX.Element {
   const records = isDead ? plural(queue.dead_letters ?? 0, "dead letter") : plural(queue.depth ?? 0, "unfinished record");
   const verb = isDead ? "Purge dead letters" : "Purge queue";
-  const action = (): Promise<unknown> => send("POST", `${queuePath(queue.name)}/purge`, { dead_letters: isDead });
-  return <Destroy title={verb} name={queue.name} what={`Discards ${records}. They will never be delivered.`} verb={verb} action={action} success={`Discarded ${records}`} {...handlers} />;
+  const [erase, setErase] = useState(false);
+  const action = (): Promise<unknown> => send("POST", `${queuePath(queue.name)}/purge${erase ? "?erase=true" : ""}`, { dead_letters: isDead });
+  return (
+    <Destroy title={verb} name={queue.name} what={`Discards ${records}. They will never be delivered.`} verb={verb} action={action} success={`Discarded ${records}`} {...handlers}>
+      <label class="check"><input type="checkbox" checked={erase} onChange={(event) => setErase(event.currentTarget.checked)} />Bypass the trash, like --erase</label>
+    </Destroy>
+  );
 }
 
 export function QueuePage({ name, tab }: { name: string; tab: string | undefined }): JSX.Element {
