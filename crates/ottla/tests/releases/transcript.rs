@@ -22,6 +22,16 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
+/// Recorded text, and how the same stored fact is reported now. Each has an upgrade step in the
+/// changelog.
+const RESPELLED: [(&str, &str); 1] = [
+    // An AMQP queue's `arguments` are the declared ones, or Terraform would replace the queue.
+    (
+        r#"{"arguments": {"x-max-length": 100, "x-queue-type": "classic"}, "#,
+        r#"{"arguments": {"x-max-length": 100}, "type": "classic", "#,
+    ),
+];
+
 pub(super) struct Section {
     title: String,
     steps: Vec<Step>,
@@ -35,6 +45,7 @@ struct Step {
 
 pub(super) fn read(release: &str) -> Vec<Section> {
     let text = fs::read_to_string(fixture(release).join("transcript.txt")).expect("a transcript");
+    let text = RESPELLED.iter().fold(text, |text, (recorded, now)| text.replace(recorded, now));
     let sections: Vec<_> = text.split("\n## ").skip(1).map(Section::parse).collect();
     assert!(!sections.is_empty(), "the transcript of {release} is empty");
     sections

@@ -44,10 +44,11 @@ pub fn prefix(vhost: &str) -> Str {
     }
 }
 
-/// The name of a virtual host's topic inside its tenant, if it has one.
-pub fn local<'a>(vhost: &str, topic: &'a str) -> &'a str {
-    let inside = |tenant| topic.strip_prefix(tenant)?.strip_prefix('.');
-    tenant_of(vhost).and_then(inside).unwrap_or(topic)
+/// The name of a virtual host's [`resource`] inside its tenant, if it has one. A tenant's name has no
+/// dot.
+pub fn local<'a>(vhost: &str, resource: &'a str) -> &'a str {
+    let inside = tenant_of(vhost).and_then(|_| resource.split_once('.'));
+    inside.map_or(resource, |(_, local)| local)
 }
 
 /// The virtual host of a tenant. Its topics are inside the tenant, where they have the names that

@@ -55,6 +55,8 @@ pub(crate) struct Node {
     pub(crate) dead_letters: mpsc::UnboundedSender<DeadLetter>,
     /// Bounded in the same way.
     pub(crate) parked: mpsc::UnboundedSender<Parked>,
+    /// The dead letters that are to wait for the first time. Bounded in the same way.
+    pub(crate) waiting: mpsc::UnboundedSender<DeadLetter>,
     /// Why the server is on standby, if it is.
     pub(crate) standby: Mutex<Option<String>>,
     /// Lock it before the catalog, never after.
@@ -72,6 +74,7 @@ impl Node {
         config: Config,
         dead_letters: mpsc::UnboundedSender<DeadLetter>,
         parked: mpsc::UnboundedSender<Parked>,
+        waiting: mpsc::UnboundedSender<DeadLetter>,
     ) -> Self {
         let env = system.env().clone();
         Self {
@@ -91,6 +94,7 @@ impl Node {
             transits: Transits::default(),
             dead_letters,
             parked,
+            waiting,
             standby: Mutex::default(),
             locals: Mutex::default(),
             service_accounts: Mutex::default(),

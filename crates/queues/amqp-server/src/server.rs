@@ -148,7 +148,9 @@ impl Server {
     pub fn start(system: &Cluster, access: Access, config: Config) -> Self {
         let (sender, letters) = mpsc::unbounded_channel();
         let (parked, to_park) = mpsc::unbounded_channel();
-        let server = Self::new(system, (access, config), sender, parked, Phase::Starting);
+        let (waiting, to_admit) = mpsc::unbounded_channel();
+        let server = Self::new(system, (access, config), sender, parked, waiting, Phase::Starting);
+        server.spawn("amqp waiting", dead_letters::admit_all(Arc::clone(&server.0.node), to_admit));
         server.spawn("amqp parking", dead_letters::store_all(Arc::clone(&server.0.node), to_park));
         server.spawn(
             "amqp dead letters",
@@ -163,7 +165,8 @@ impl Server {
     pub fn standby(system: &Cluster, access: Access, config: Config) -> Self {
         let letters = mpsc::unbounded_channel().0;
         let parked = mpsc::unbounded_channel().0;
-        Self::new(system, (access, config), letters, parked, Phase::Stopping)
+        let waiting = mpsc::unbounded_channel().0;
+        Self::new(system, (access, config), letters, parked, waiting, Phase::Stopping)
     }
 
     /// Lists bindings, and the ways to alternate and dead-letter exchanges, with their owners.
@@ -211,6 +214,7 @@ impl Server {
         (access, config): (Access, Config),
         sender: mpsc::UnboundedSender<DeadLetter>,
         parked: mpsc::UnboundedSender<dead_letters::Parked>,
+        waiting: mpsc::UnboundedSender<DeadLetter>,
         phase: Phase,
     ) -> Self {
         let env = system.env();
@@ -226,7 +230,7 @@ impl Server {
         };
         let room = Arc::new(Semaphore::new(config.connections_max as usize));
         let system = Cluster::new(env, bounded(system.config().clone()));
-        let node = Arc::new(Node::new(&system, config, sender, parked));
+        let node = Arc::new(Node::new(&system, config, sender, parked, waiting));
         let phase = watch::Sender::new(phase);
         let (start_error, tasks) = Default::default();
         Self(Arc::new(Frontend { node, accounts, phase, start_error, room, tasks }))

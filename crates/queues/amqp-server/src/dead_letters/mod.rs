@@ -4,6 +4,7 @@
 //! topic. Either way a message is accepted only after its dead letter is stored: in its targets, among
 //! those that wait for another attempt, or parked.
 
+mod encryption;
 mod parking;
 mod retry;
 mod transit;
@@ -16,6 +17,7 @@ use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
 use amqp_core::topology::{Queue, Route};
 use tokio::sync::mpsc;
 
+pub(crate) use encryption::admit_all;
 pub(crate) use parking::{Cause, Parked, delete_topic, park, store_all};
 pub(crate) use retry::{resume, source};
 pub(crate) use transit::{Origins, TOPIC, open, read_transit, transit_topic};
@@ -32,12 +34,21 @@ pub(crate) struct DeadLetter {
     message: Message,
     reason: Reason,
     progress: Progress,
+    /// It has come through the transit topic.
+    was_in_transit: bool,
     ticket: Ticket,
 }
 
 impl DeadLetter {
     pub(crate) fn new(queue: Arc<Queue>, message: Message, reason: Reason, ticket: Ticket) -> Self {
-        Self { queue, message, reason, progress: Progress::default(), ticket }
+        Self {
+            queue,
+            message,
+            reason,
+            progress: Progress::default(),
+            was_in_transit: false,
+            ticket,
+        }
     }
 
     /// Drops the message if the queue has no dead-letter exchange. No queue's lock may be held.

@@ -11,12 +11,13 @@ use std::time::Duration;
 
 use amqp_core::topology::Queue;
 use amqp_core::{Message, Schedule, names};
-use client_core::{Error, ErrorCode, Str, TOPIC_RESOURCE, check};
+use client_core::{Error, ErrorCode, Str, check};
 use config::ENCRYPTION_KEY;
 use tokio::sync::mpsc;
 use wire::Uuid;
 use wire::queue::{self, header};
 
+use super::encryption::key_of;
 use crate::error::from_kafka;
 use crate::local::{Entry, Writer};
 use crate::node::Node;
@@ -24,7 +25,7 @@ use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
 use crate::{relay, topics};
 
-/// A message whose topic cannot be created stays where it is, and comes again after this time.
+/// A message that cannot be stored stays where it is, and comes again after this time.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Why a message is parked.
@@ -33,6 +34,7 @@ pub(crate) enum Cause {
     DeliveryLimit { deliveries: u32 },
     NoDeadLetterTarget,
     UncheckedPublisher,
+    WouldWaitInClear,
 }
 
 impl Cause {
@@ -40,6 +42,9 @@ impl Cause {
         match self {
             Self::DeliveryLimit { .. } => queue::DELIVERY_LIMIT,
             Self::NoDeadLetterTarget => "Its dead-letter target is missing, full or in a cycle.",
+            Self::WouldWaitInClear => {
+                "Its dead letter could not be routed, and would have waited without encryption."
+            }
             Self::UncheckedPublisher => {
                 "It was delayed or held on its way to the default exchange."
             }
@@ -99,15 +104,9 @@ async fn store(node: &Node, writers: &mut BTreeMap<Uuid, Writer>, id: Uuid, entr
     };
     if let Err(error) = Box::pin(create(node, &topic, source)).await {
         if node.statistics.may_warn("parking", node.now_ms()) {
-            tracing::warn!("cannot create {topic} for the dead letters of {source}: {error}");
+            tracing::warn!("cannot park the messages of {source} in {topic}: {error}");
         }
-        let failure = Outcome::Failed(from_kafka(&error));
-        let env = node.env.clone();
-        let retry = async move {
-            env.sleep(RETRY_DELAY).await;
-            entries.into_iter().for_each(|it| it.ticket.finish(failure.clone()));
-        };
-        return drop(node.env.spawn("amqp parking retry", Box::pin(retry)));
+        return fail_later(node, entries.into_iter().map(|it| it.ticket).collect(), &error);
     }
     writers.retain(|_, writer| !writer.has_ended());
     let writer = writers.entry(id).or_insert_with(|| Writer::plain(node, topic));
@@ -115,11 +114,21 @@ async fn store(node: &Node, writers: &mut BTreeMap<Uuid, Writer>, id: Uuid, entr
     entries.into_iter().for_each(|entry| writer.send(entry));
 }
 
+pub(super) fn fail_later(node: &Node, tickets: Vec<Ticket>, error: &Error) {
+    let failure = Outcome::Failed(from_kafka(error));
+    let env = node.env.clone();
+    let retry = async move {
+        env.sleep(RETRY_DELAY).await;
+        tickets.into_iter().for_each(|it| it.finish(failure.clone()));
+    };
+    drop(node.env.spawn("amqp parking retry", Box::pin(retry)));
+}
+
 fn topic_of(source: &str) -> Option<Str> {
     system_topics::jobs::amqp_dead_letter_topic(source).map(Str::from)
 }
 
-async fn find(node: &Node, topic: &Str) -> Result<Option<Uuid>, Error> {
+pub(super) async fn find(node: &Node, topic: &Str) -> Result<Option<Uuid>, Error> {
     let cluster = node.system.admin.cluster();
     let metadata = cluster.retrying(|| cluster.metadata(Some(std::slice::from_ref(topic)))).await?;
     let is_absent = |code| code == ErrorCode::UnknownTopicOrPartition.code();
@@ -127,16 +136,24 @@ async fn find(node: &Node, topic: &Str) -> Result<Option<Uuid>, Error> {
     found.map(|it| check(it.error_code, None).map(|()| it.topic_id)).transpose()
 }
 
-/// Creates the dead letter topic of `source` unless it exists.
+/// Creates the dead letter topic of `source` unless it exists. Fails if it would store the messages
+/// of an encrypted queue in clear.
 async fn create(node: &Node, name: &Str, source: &Str) -> Result<(), Error> {
-    if find(node, name).await?.is_some() {
-        return Ok(());
+    let key = key_of(node, source).await?;
+    if find(node, name).await?.is_none() {
+        let mut topic = node.config.queue_topic(name);
+        topic.configs.push((queue::DEAD_LETTER_ENABLE.into(), "true".into()));
+        topic.configs.extend(key.clone().map(|key| (ENCRYPTION_KEY.into(), key)));
+        topics::ensure(&node.system.admin, topic, 1).await?;
     }
-    let mut topic = node.config.queue_topic(name);
-    topic.configs.push((queue::DEAD_LETTER_ENABLE.into(), "true".into()));
-    let key = node.own_settings(TOPIC_RESOURCE, source).await?.remove(ENCRYPTION_KEY);
-    topic.configs.extend(key.map(|key| (ENCRYPTION_KEY.into(), key)));
-    topics::ensure(&node.system.admin, topic, 1).await.map(drop)
+    if key.is_some() && key_of(node, name).await?.is_none() {
+        let message = format!(
+            "the topic has no {ENCRYPTION_KEY}, and would store encrypted messages in clear; \
+             delete it, and it is created again with the queue's key"
+        );
+        return Err(Error::Refused { code: ErrorCode::PolicyViolation, message });
+    }
+    Ok(())
 }
 
 /// Deletes the dead letter topic of a queue's topic, so that a later queue of the same name does not

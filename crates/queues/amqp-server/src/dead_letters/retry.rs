@@ -88,7 +88,17 @@ pub(super) fn hold(node: &Node, letter: DeadLetter) {
     wait(node, letter);
 }
 
-fn wait(node: &Node, DeadLetter { queue, message, reason, progress, ticket }: DeadLetter) {
+/// Before its first pause, it is checked that a dead letter would not wait in clear.
+fn wait(node: &Node, letter: DeadLetter) {
+    if letter.progress.pause_ms == 0 && letter.queue.topic().is_some() {
+        _ = node.waiting.send(letter);
+    } else {
+        store(node, letter);
+    }
+}
+
+pub(super) fn store(node: &Node, letter: DeadLetter) {
+    let DeadLetter { queue, message, reason, progress, ticket, .. } = letter;
     let mut headers = vec![
         relay::ids_header(QUEUE, &[queue.id]),
         relay::ids_header(relay::SERVED, &progress.served),
@@ -128,5 +138,5 @@ pub(crate) fn resume(
             was_tried: relay::text(record, UNTRIED).is_none(),
         },
     );
-    DeadLetter { queue, message, reason, progress, ticket }.send(node);
+    DeadLetter { progress, ..DeadLetter::new(queue, message, reason, ticket) }.send(node);
 }

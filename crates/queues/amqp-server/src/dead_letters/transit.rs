@@ -91,5 +91,6 @@ fn forward(node: &Arc<Node>, mut record: ConsumedRecord, ticket: Ticket) {
     };
     record.headers.retain(|it| !it.key.starts_with(header::DEAD_LETTER_PREFIX.as_bytes()));
     let message = Message::from_record(&queue.name, record.key, record.value, &record.headers);
-    DeadLetter::new(queue, message, reason, ticket).send(node);
+    DeadLetter { was_in_transit: true, ..DeadLetter::new(queue, message, reason, ticket) }
+        .send(node);
 }

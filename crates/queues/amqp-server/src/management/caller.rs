@@ -62,8 +62,13 @@ impl Caller {
     {
         let env = &self.node.env;
         let deadline = env.now() + CHANGE_TIMEOUT;
-        while env.now() < deadline && is_shown().await.is_ok_and(|is_shown| !is_shown) {
-            env.sleep(CHANGE_POLL).await;
+        while env.now() < deadline {
+            match is_shown().await {
+                Ok(true) => return,
+                Ok(false) => env.sleep(CHANGE_POLL).await,
+                // The change itself may have ended the caller's access.
+                Err(failure) => return tracing::debug!("cannot read a change back: {failure:?}"),
+            }
         }
     }
 

@@ -182,6 +182,9 @@ async fn serve(frontend: &Frontend, context: Caller, request: Request) -> Result
         routes::audit(route, &call.arguments);
         let answered = async {
             call.node.catalog.sync().await?;
+            if routes::changes_access(route) {
+                users::check_own_identity(&call).await?;
+            }
             (route.action)(call).await
         };
         answered.await.unwrap_or_else(Response::from)

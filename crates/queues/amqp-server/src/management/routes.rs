@@ -134,6 +134,11 @@ pub(super) fn description() -> String {
     web::api::describe("Ottla AMQP management", JSON, ROUTES, schemas)
 }
 
+/// Whether a route changes users or permissions.
+pub(super) fn changes_access(route: &Route<Action>) -> bool {
+    route.method != "GET" && matches!(route.path.split('/').nth(2), Some("users" | "permissions"))
+}
+
 /// Begins the audit log's action for a request that changes something.
 pub(super) fn audit(route: &Route<Action>, arguments: &[String]) {
     let (kind, at) = match route.path.split('/').nth(2) {

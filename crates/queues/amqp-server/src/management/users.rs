@@ -1,11 +1,12 @@
 //! Users, which are the brokers' SCRAM users.
 
-use client_core::Str;
+use client_core::{ErrorCode, Str, new_user};
 use serde_json::{Value as Json, json};
 use web::Response;
 
 use super::caller::Privilege;
 use super::{Call, Failure, Result, body_with, lists, permissions, saved};
+use crate::error::is_code;
 
 /// The tags that give a user of RabbitMQ more than any login has.
 const PRIVILEGED_TAGS: [&str; 4] = ["administrator", "monitoring", "policymaker", "impersonator"];
@@ -21,6 +22,20 @@ pub(super) fn named(call: &Call, argument: usize) -> Result<Str> {
         name @ ("" | "*") => Err(Failure::invalid(format!("'{name}' is not a valid user name"))),
         name => Ok(Str::copy_from(name)),
     }
+}
+
+/// Clients without a login may share the node's certificate or credentials. Those are lent for AMQP,
+/// and must not become a login or an ACL for the whole cluster.
+pub(super) async fn check_own_identity(call: &Call) -> Result<()> {
+    if call.has_login || call.account.admin.whoami().await?.is_some_and(|it| it.name == "ANONYMOUS")
+    {
+        return Ok(());
+    }
+    Err(Failure::denied(
+        "users and permissions cannot be changed without a login, because this node would do it \
+         under its own name; use `ottla user`, or give the node a SASL listener and remove \
+         authentication.method=NONE",
+    ))
 }
 
 async fn exists(call: &Call, user: &Str) -> Result<bool> {
@@ -72,6 +87,9 @@ pub(super) async fn set(call: Call) -> Result<Response> {
     };
     let admin = &call.account.admin;
     if is_new {
+        if let Some(problem) = new_user::name_problem(&user) {
+            return Err(Failure::invalid(problem));
+        }
         admin.check_user_name(&user).await?;
     }
     admin.set_password(&user, password).await?;
@@ -82,7 +100,16 @@ pub(super) async fn set(call: Call) -> Result<Response> {
 pub(super) async fn delete(call: Call) -> Result<Response> {
     call.require(Privilege::Alter).await?;
     let user = named(&call, 0)?;
-    if !call.account.admin.delete_user(&user).await? {
+    let was_known = exists(&call, &user).await?;
+    let is_found = match call.account.admin.delete_user(&user).await {
+        // Alter suffices for all but the last step, which removes the quotas.
+        Err(error) if is_code(&error, ErrorCode::ClusterAuthorizationFailed) => {
+            call.require(Privilege::Alter).await?;
+            was_known
+        }
+        deleted => deleted?,
+    };
+    if !is_found {
         return Err(Failure::missing());
     }
     call.await_change(|| async { Ok(!exists(&call, &user).await?) }).await;

@@ -80,6 +80,40 @@ fn terraform_reads_back_what_it_has_applied() {
 }
 
 #[test]
+fn only_a_user_with_alter_on_the_cluster_manages_users() {
+    const ALTER: i8 = 7;
+    run(Plan { has_users: true, ..Plan::default() }, async |world| {
+        world.log_in(1, "bob", "bobbob", "/").await.unwrap();
+        allow(world, "ann", ALTER, CLUSTER, "kafka-cluster").await;
+        allow(world, "bob", ALL, TOPIC, "amqp").await;
+        let ann = Api { world, user: "ann" };
+        let bob = Api { world, user: "bob" };
+        let login = json!({"password": "secret"});
+        assert_eq!(bob.put("users/eve", login.clone()).await, 401);
+        assert_eq!(ann.put("users/ANONYMOUS", login.clone()).await, 400);
+        assert_eq!(ann.put("users/eve", login.clone()).await, 201);
+        assert_eq!(bob.put("users/eve", login).await, 401);
+        assert_eq!(bob.status("GET", "users").await, 401);
+        assert_eq!(bob.status("DELETE", "users/eve").await, 401);
+        assert_eq!(ann.status("DELETE", "users/eve").await, 204);
+        assert_eq!(ann.status("DELETE", "users/eve").await, 404);
+    });
+}
+
+#[test]
+fn a_caller_without_a_login_cannot_make_users_with_the_identity_of_the_node() {
+    run(Plan { shared_user: Some("ann"), ..Plan::default() }, async |world| {
+        world.connect(1).await;
+        let api = Api { world, user: "guest" };
+        assert_eq!(api.put("queues/other/q", json!({"durable": true})).await, 201);
+        assert_eq!(api.put("users/eve", json!({"password": "secret"})).await, 401);
+        assert_eq!(api.put("permissions/other/bob", permissions(".*", ".*", ".*")).await, 401);
+        assert_eq!(api.status("DELETE", "users/bob").await, 401);
+        assert_eq!(api.get("users").await, json!([]));
+    });
+}
+
+#[test]
 fn permissions_are_acls_of_their_virtual_host() {
     run(Plan { has_users: true, ..Plan::default() }, async |world| {
         let mut bob = world.log_in(1, "bob", "bobbob", "other").await.unwrap();

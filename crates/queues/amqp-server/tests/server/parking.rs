@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use amqp_codec::{Method, Properties, Table, Value, id};
-use client_core::{Admin, Str};
+use client_core::{Admin, NewTopic, Str, TOPIC_RESOURCE};
+use config::ENCRYPTION_KEY;
 use queue_admin::Redrive;
 
 use crate::access::{ALL, READ, TOPIC, allow, revoke};
@@ -165,6 +166,85 @@ fn the_strategy_only_decides_when_a_dead_letter_for_a_full_target_is_parked() {
             }
             assert_eq!((counts, dropped(world)), (expected.to_vec(), vec![]));
         }
+    });
+}
+
+async fn create_topic(world: &World, name: &'static str, key: Option<&'static str>) {
+    let configs = Vec::from_iter(key.map(|key| (ENCRYPTION_KEY.into(), key.into())));
+    let topic = NewTopic { name: name.into(), configs, ..NewTopic::default() };
+    Admin::new(&world.kafka).create_topic_within_limits(topic, &[]).await.expect("a topic");
+    world.env.sleep(seconds(1)).await;
+}
+
+async fn key_of(world: &World, topic: &'static str) -> Option<Str> {
+    let described =
+        Admin::new(&world.kafka).describe_configs(TOPIC_RESOURCE, &[topic.into()]).await;
+    let (_, entries) = described.expect("a response").pop().expect("a result");
+    entries.expect("a topic").into_iter().find(|it| it.name == ENCRYPTION_KEY)?.value
+}
+
+fn is_in_clear_on_disk(world: &World, directory: &str, text: &str) -> bool {
+    let files = world.hosts[0].disk().files();
+    let directory = format!("/data/{directory}");
+    let entries = files.read_dir(&directory).expect("a partition");
+    entries.into_iter().filter(|it| !it.is_dir).any(|file| {
+        let bytes = files.read(format!("{directory}/{}", file.name)).expect("a file");
+        bytes.windows(text.len()).any(|it| it == text.as_bytes())
+    })
+}
+
+#[test]
+fn a_dead_letter_of_an_encrypted_queue_is_parked_with_its_key_instead_of_waiting_in_clear() {
+    run(Plan { default_key: Some(""), ..Plan::default() }, async |world| {
+        let mut peer = world.connect(1).await;
+        create_topic(world, "amqp.q", Some("k")).await;
+        let endless = ("x-dead-letter-strategy", Value::text("at-least-once"));
+        create_topic(world, "amqp.endless", Some("k")).await;
+        peer.declare("endless", false, [to_later(), endless].into()).await.unwrap();
+        for queue in ["q", "plain"] {
+            peer.declare(queue, false, [to_later()].into()).await.unwrap();
+        }
+        for (queue, body) in [("q", "secret"), ("endless", "secret"), ("plain", "public")] {
+            reject_one(world, &mut peer, queue, body).await;
+        }
+        world.env.sleep(seconds(10)).await;
+        assert!(is_in_clear_on_disk(world, "_ottla_amqp_delayed-0", "public"));
+        assert!(!is_in_clear_on_disk(world, "_ottla_amqp_delayed-0", "secret"));
+        assert!(!is_in_clear_on_disk(world, "dlq.amqp.q-0", "secret"));
+        assert_eq!(key_of(world, "dlq.amqp.q").await.as_deref(), Some("k"));
+        for (group, expected) in [("amqp.q", 1), ("amqp.endless", 1), ("amqp.plain", 0)] {
+            assert_eq!(parked(world, group).await, expected, "{group}");
+        }
+        assert_eq!(redrive(world, "amqp.q").await, 1);
+        assert_eq!(peer.drain("q").await, ["secret"]);
+    });
+}
+
+#[test]
+fn a_dead_letter_is_retried_if_all_topics_are_encrypted() {
+    run(Plan { default_key: Some("k"), ..Plan::default() }, async |world| {
+        let mut peer = world.connect(1).await;
+        peer.declare("q", false, [to_later()].into()).await.unwrap();
+        reject_one(world, &mut peer, "q", "secret").await;
+        world.env.sleep(seconds(10)).await;
+        bind_dead(&mut peer).await;
+        world.env.sleep(seconds(30)).await;
+        assert_eq!(peer.drain("dead").await, ["secret"]);
+        assert!(!is_in_clear_on_disk(world, "_ottla_amqp_delayed-0", "secret"));
+    });
+}
+
+#[test]
+fn a_message_of_an_encrypted_queue_is_not_parked_in_a_topic_without_a_key() {
+    run(Plan { default_key: Some(""), ..Plan::default() }, async |world| {
+        let mut peer = world.connect(1).await;
+        create_topic(world, "amqp.q", Some("k")).await;
+        create_topic(world, "dlq.amqp.q", None).await;
+        peer.declare("q", false, [to_later()].into()).await.unwrap();
+        reject_one(world, &mut peer, "q", "secret").await;
+        world.env.sleep(seconds(300)).await;
+        assert!(!is_in_clear_on_disk(world, "dlq.amqp.q-0", "secret"));
+        assert_eq!(peer.drain("q").await, ["secret"]);
     });
 }
 

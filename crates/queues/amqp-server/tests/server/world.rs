@@ -22,9 +22,13 @@ pub(crate) struct Plan {
     pub(crate) is_cluster: bool,
     /// Users log in, and ACLs apply to them. Their password is their name twice.
     pub(crate) has_users: bool,
+    /// Without users, all clients act as this one.
+    pub(crate) shared_user: Option<&'static str>,
     pub(crate) definitions: Option<&'static str>,
     /// A single node has the replication factor of a cluster.
     pub(crate) lacks_brokers: bool,
+    /// The key store has the key `k`. This is `default.encryption.key`, which may be empty.
+    pub(crate) default_key: Option<&'static str>,
 }
 
 pub(crate) struct World {
@@ -108,14 +112,7 @@ impl World {
 
     /// A Kafka client with the permissions of a user.
     pub(crate) fn kafka_client_of(&self, user: &str) -> Cluster {
-        let login = format!(
-            "org.apache.kafka.common.security.plain.PlainLoginModule required \
-             username=\"{user}\" password=\"{user}{user}\";"
-        );
-        let tls = tls::Settings::default();
-        let security = Security::new("SASL_PLAINTEXT", tls, "PLAIN", "login", Some(&login));
-        let config = ClientConfig::new("n1:9094", "test").expect("an address");
-        Cluster::new(&self.env, ClientConfig { security: security.expect("a login"), ..config })
+        Cluster::new(&self.env, client_of(user))
     }
 
     pub(crate) fn address(&self, id: usize) -> SocketAddr {
@@ -135,6 +132,17 @@ impl World {
     ) -> Result<Peer, u16> {
         Peer::dial(&self.env, self.address(id)).await.open(user, password, vhost).await
     }
+}
+
+fn client_of(user: &str) -> ClientConfig {
+    let login = format!(
+        "org.apache.kafka.common.security.plain.PlainLoginModule required \
+         username=\"{user}\" password=\"{user}{user}\";"
+    );
+    let tls = tls::Settings::default();
+    let security = Security::new("SASL_PLAINTEXT", tls, "PLAIN", "login", Some(&login));
+    let config = ClientConfig::new("n1:9094", "test").expect("an address");
+    ClientConfig { security: security.expect("a login"), ..config }
 }
 
 fn node_config(plan: &Plan, id: usize) -> ServerConfig {
@@ -169,6 +177,10 @@ fn node_config(plan: &Plan, id: usize) -> ServerConfig {
     ] {
         settings.set(name, value, Origin::CommandLine);
     }
+    if let Some(key) = plan.default_key {
+        settings.set("encryption.key.file", "/keys", Origin::CommandLine);
+        settings.set("default.encryption.key", key, Origin::CommandLine);
+    }
     ServerConfig::new(settings).expect("a configuration")
 }
 
@@ -188,6 +200,10 @@ async fn live(
     shared: Arc<Mutex<Option<Server>>>,
     signals: Arc<Signals>,
 ) {
+    if plan.default_key.is_some() {
+        let keys = b"k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+        env.files().write_atomically("/keys", keys).expect("a key file");
+    }
     let (config, cluster_id) = (node_config(&plan, id), Some("cluster".to_owned()));
     let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
     let node = Node::start(&env, options).await.expect("the node starts");
@@ -203,7 +219,7 @@ async fn live(
     let access = if plan.has_users {
         Access::Users(client(9094), logins)
     } else {
-        Access::Open(client(9092))
+        Access::Open(plan.shared_user.map_or_else(|| client(9092), client_of))
     };
     let config = Config {
         node_id: id as i32,
