@@ -21,6 +21,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How long a deletion waits to see its entry, which may have been erased at once.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest that retention waits for the record of a static retention, whatever the controller does.
+const STATIC_RETENTION_TIMEOUT: Duration = Duration::from_hours(1);
 
 impl Broker {
     /// Returns the task that tells the controller of changed retentions. Call it before any retention
@@ -29,7 +31,12 @@ impl Broker {
         let of_file = StaticRetention::of(&self.config());
         self.replicas.set_static_retention(self.node_id, of_file);
         async move {
-            tokio::join!(biased; self.report_static_retention(of_file), self.note_shorter_retentions());
+            let stop_waiting = async {
+                self.env.sleep(STATIC_RETENTION_TIMEOUT).await;
+                self.replicas.apply_static_retention_unrecorded();
+            };
+            let report = self.report_static_retention(of_file);
+            tokio::join!(biased; report, stop_waiting, self.note_shorter_retentions());
         }
     }
 
