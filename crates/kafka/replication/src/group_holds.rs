@@ -40,7 +40,7 @@ impl Partition {
 
     /// The offset from which tombstones wait for a group. Only the tombstones before the first dirty
     /// offset have a delete horizon, so the groups need not have read further.
-    pub async fn first_unread_tombstone(self: &Arc<Self>, first_dirty_offset: i64) -> i64 {
+    pub(crate) async fn first_unread_tombstone(self: &Arc<Self>, first_dirty_offset: i64) -> i64 {
         let offsets = self.holdable_before(first_dirty_offset);
         let Some(readers) = self.context.tombstone_readers.get() else { return i64::MAX };
         let unread = readers.first_unread(self, offsets).await;

@@ -78,7 +78,7 @@ impl Parking {
     /// redriven ones have the attempts since their redrive.
     pub fn load(state: &mut ReadState) -> Self {
         let marked = stored::ranges(state).into_iter().filter(is_marked);
-        let (parked, redriven): (Vec<_>, Vec<_>) = marked.partition(is_parked);
+        let (parked, redriven) = marked.partition::<Vec<_>, _>(is_parked);
         if !parked.is_empty() || !redriven.is_empty() {
             stored::set_counts(state, |mark| mark & PARKED);
             let hidden = parked.iter().map(|it| finished((it.first_offset, it.last_offset)));
