@@ -37,6 +37,8 @@ pub struct QueueStats {
     pub lacks_dead_letter_topic: bool,
     /// The leader has not loaded the partition, so the depth can be too high.
     pub is_estimate: bool,
+    /// The leader has AMQP consumers of the queue, or had some in the last 10 seconds.
+    pub has_amqp_consumers: bool,
 }
 
 impl Admin {
@@ -133,5 +135,6 @@ fn read(
         oldest_timestamp: own.map(|own| own.oldest_timestamp).filter(|time| *time >= 0),
         lacks_dead_letter_topic: own.is_some_and(|own| own.lacks_dead_letter_topic),
         is_estimate: own.is_some_and(|own| own.is_estimate),
+        has_amqp_consumers: own.is_some_and(|own| own.has_consumers),
     }))
 }

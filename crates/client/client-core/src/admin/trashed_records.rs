@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use system_topics::jobs::is_of_amqp;
 use wire::extension::Extension as _;
 use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE, UNDONE};
 use wire::extensions::trashed_records_request::TrashAction;
@@ -261,9 +262,12 @@ impl Admin {
                     continue;
                 }
                 if let Some((queue, _)) = &plan.queue
-                    && !self.describe_share_group(queue).await?.members.is_empty()
+                    && self.has_consumers(queue, &plan.topic).await?
                 {
-                    let text = format!("stop the consumers of queue {queue} first");
+                    let mut text = format!("stop the consumers of queue {queue} first");
+                    if is_of_amqp(queue) {
+                        text.push_str(", and wait 10 seconds");
+                    }
                     return Err(Error::refused(ErrorCode::NonEmptyGroup.code(), Some(&text)));
                 }
                 topics.entry(plan.topic_id).or_default().push(plan);
@@ -322,6 +326,18 @@ impl Admin {
             let text = format!("fewer records were restored than planned:\n{}", losses.join("\n"));
             Err(Error::refused(ErrorCode::PolicyViolation.code(), Some(&text)))
         })
+    }
+
+    /// Whether the rewind of a queue would be rejected. AMQP consumers are no members of its group.
+    async fn has_consumers(&self, queue: &Str, topic: &Str) -> Result<bool, Error> {
+        if !self.describe_share_group(queue).await?.members.is_empty() {
+            return Ok(true);
+        }
+        if !is_of_amqp(queue) {
+            return Ok(false);
+        }
+        let stats = self.queue_stats(queue, std::slice::from_ref(topic)).await?;
+        Ok(stats.values().any(|it| it.has_amqp_consumers))
     }
 
     async fn request_restore(&self, source: i32, action: TrashAction) -> Result<(), Error> {

@@ -438,6 +438,29 @@ fn only_amqp_deletes_a_queue_with_consumers() {
 }
 
 #[test]
+fn a_restore_that_cannot_rewind_the_queue_leaves_the_records_in_the_trash() {
+    on_one_node(async |world| {
+        let mut peer = world.connect(1).await;
+        let admin = Admin::new(&world.kafka);
+        peer.queue("q").await;
+        peer.publish("q", &["a", "b"]).await;
+        peer.call(Method::QueuePurge { queue: "q", no_wait: false }).await.unwrap();
+        peer.consume("q", 1).await.unwrap();
+        world.env.sleep(seconds(1)).await;
+        let removed = admin.list_removed_records(Some("amqp.q")).await.unwrap();
+        let refusal = admin.restore_records(&removed[0].partitions).await.unwrap_err();
+        assert!(refusal.to_string().contains("stop the consumers"), "{refusal}");
+
+        peer.close().await;
+        world.env.sleep(seconds(15)).await;
+        let removed = admin.list_removed_records(Some("amqp.q")).await.unwrap();
+        admin.restore_records(&removed[0].partitions).await.unwrap();
+        world.env.sleep(seconds(1)).await;
+        assert_eq!(world.connect(1).await.drain("q").await, ["a", "b"]);
+    });
+}
+
+#[test]
 fn the_purge_of_a_short_queue_goes_to_the_trash() {
     on_one_node(async |world| {
         let mut peer = world.connect(1).await;
