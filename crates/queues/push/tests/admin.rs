@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client_core::{
-    AcknowledgeType, AclRule, ConsumerConfig, ResourcePattern, ShareEvent, ShareStream, Str,
+    AcknowledgeType, AclRule, ConsumerConfig, GroupOffset, ResourcePattern, ShareEvent,
+    ShareStream, Str,
 };
 use queue_admin::{Changes, Deletion, PartitionDepth, Peeked, Purge, Queue, Redrive, Source};
 
@@ -252,6 +253,22 @@ fn a_queue_whose_group_is_deleted_starts_again_at_its_earliest_record() {
         world.admin.delete_group(&"billing".into()).await.expect("a deletion");
         world.admin.cluster().env().sleep(Duration::from_secs(30)).await;
         world.settle("billing", 2, 0).await;
+    });
+}
+
+#[test]
+fn a_purge_deletes_no_record_that_a_consumer_group_has_not_read() {
+    run(5, 1, async |world| {
+        let admin = &world.admin;
+        world.create("jobs", OWN, changes(&[])).await.expect("a queue");
+        world.produce("jobs", 0..4, 1).await;
+        for (offset, deletes_records) in [(1, false), (4, true)] {
+            let committed = GroupOffset { offset, leader_epoch: -1, metadata: Str::default() };
+            let offsets = [(("jobs".into(), 0), committed)].into();
+            admin.alter_group_offsets(&"audit".into(), &offsets).await.expect("a commit");
+            let purge = Purge::plan(admin, &world.queue("jobs").await).await.expect("a plan");
+            assert_eq!(purge.deletes_records, deletes_records);
+        }
     });
 }
 

@@ -37,12 +37,13 @@ impl Purge {
                 deletes_records &=
                     queue.settings.owns(topic) && other_user(admin, queue, topic).await?.is_none();
             }
+            let spans = reader::spans(admin, &queue.topic_names()).await?;
+            let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
+            deletes_records = deletes_records && !has_group_behind(admin, &ends).await?;
             let is_pushing = queue.push.is_some() && !queue.settings.is_true("push.paused");
             if !deletes_records && (queue.consumers > Some(0) || is_pushing) {
                 return Err(is_active(queue));
             }
-            let spans = reader::spans(admin, &queue.topic_names()).await?;
-            let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
             let records = queue.depth.unwrap_or_default();
             Ok(Purge { queue: queue.clone(), ends, records, deletes_records, erases: false })
         })
@@ -106,6 +107,19 @@ impl Purge {
             }
         })
     }
+}
+
+/// Whether a consumer group, among those that the client may see, has not read up to `ends`.
+async fn has_group_behind(admin: &Admin, ends: &Partitions<i64>) -> Result<bool, Error> {
+    let mut groups = admin.list_groups(&[], &[]).await?;
+    groups.retain(|group| !group.group_type.eq_ignore_ascii_case("share"));
+    for group in groups {
+        let offsets = admin.group_offsets(&group.group_id, None).await?;
+        if ends.iter().any(|(at, end)| offsets.get(at).is_some_and(|it| it.offset < *end)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn is_active(queue: &Queue) -> Error {
