@@ -45,8 +45,7 @@ async fn plan_and_restore(admin: &Admin, removals: &Removals) -> Result<(), Erro
         // Waits for the leaders.
         spans(admin, &Str::copy_from(topic)).await?;
     }
-    let Found { deleted: mut all, expired, missing: mut losses } =
-        removals.find(admin, true).await?;
+    let Found { deleted: mut all, expired, missing: mut losses } = removals.find(admin).await?;
     all.extend(expired.into_iter().flat_map(|it| it.1));
     admin.restore_records(&all).await?;
     all.retain(|it| !it.is_possible() || it.restorable_offset > it.wanted_offset);
@@ -71,9 +70,7 @@ pub(crate) async fn plan(
 ) -> Result<Partitions<i64>, Error> {
     let (removals, of_restored_topics) = removals_of(accident, current, plan);
     let corrects_setting = !plan.steps.is_empty();
-    // These undos are repeated: to finish a period, or to reset the groups afterwards.
-    let ignores_restored = plan.is_period || plan.resets_groups;
-    let Found { deleted, expired, missing } = removals.find(admin, ignores_restored).await?;
+    let Found { deleted, expired, missing } = removals.find(admin).await?;
     let mut starts = Partitions::new();
     for restore in deleted.iter().chain(expired.iter().flat_map(|it| &it.1)) {
         if restore.is_possible() {

@@ -70,8 +70,8 @@ impl Removals {
         purged.chain(shortened.filter_map(|it| it.topic.as_deref())).collect()
     }
 
-    /// With `ignores_restored`, a deletion that is undone already does not count as missing.
-    pub(crate) async fn find(&self, admin: &Admin, ignores_restored: bool) -> Result<Found, Error> {
+    /// A deletion that is undone already does not count as missing.
+    pub(crate) async fn find(&self, admin: &Admin) -> Result<Found, Error> {
         let mut found = Found::default();
         let mut deleted = BTreeMap::new();
         for ((topic, partition), starts) in &self.deletions {
@@ -79,10 +79,7 @@ impl Removals {
             let oldest = starts.first().copied().unwrap_or(-1);
             let is_missing = match &restore {
                 Some(restore) => starts.len() > 1 && restore.wanted_offset > oldest,
-                None if ignores_restored => {
-                    start_offset(admin, &topic.name, *partition).await? > oldest
-                }
-                None => true,
+                None => start_offset(admin, &topic.name, *partition).await? > oldest,
             };
             found.missing.extend(is_missing.then(|| not_in_trash(topic, *partition)));
             deleted.extend(restore.map(|it| ((it.topic_id, it.partition), it)));

@@ -216,7 +216,8 @@ impl History {
         let is_partial = changes.len() > CHANGES_MAX;
         changes.truncate(CHANGES_MAX);
         let is_automatic =
-            changes.iter().all(|it| routine::is_automatic(&author.client, it, intent));
+            changes.iter().all(|it| routine::is_automatic(&author.client, it, intent))
+                || changes.iter().any(routine::ends_restore);
         shared.add(Entry { is_automatic, author, is_partial, changes, ..Entry::default() })
     }
 

@@ -52,6 +52,14 @@ pub(super) fn is_bookkeeping(change: &Change) -> bool {
     }
 }
 
+/// Whether a change lets producers and retention back into a topic that a restore has filled.
+pub(super) fn ends_restore(change: &Change) -> bool {
+    let old = change.old.as_deref().and_then(|value| value.trim().parse::<i64>().ok());
+    matches!(&change.target, Target::TopicSetting { key, .. } if key == "retention.bytes")
+        && old >= Some(settings::RESTORE_MARK_BASE)
+        && old < Some(i64::MAX)
+}
+
 fn moves_forward(change: &Change) -> bool {
     let number = |value: Option<&str>| value?.parse::<i64>().ok();
     number(change.new.as_deref()) > number(change.old.as_deref())

@@ -283,7 +283,11 @@ fn reset_groups_without_an_id_does_not_revert_the_undo() {
 fn a_repeated_undo_does_nothing() {
     with_user(async |user| {
         user.fill("t").await;
-        for mistake in ["config set topic t max.message.bytes=77", "topic delete t"] {
+        for mistake in [
+            "config set topic t max.message.bytes=77",
+            "topic delete t",
+            "topic trim t --offset 2 --execute",
+        ] {
             user.expect(0, mistake).await;
             user.expect(0, "undo --execute").await;
             let text = user.expect(0, "undo --execute").await;
@@ -294,6 +298,17 @@ fn a_repeated_undo_does_nothing() {
         user.expect(0, "config set topic t retention.ms=-1").await;
         user.expect(0, "config unset topic t retention.ms").await;
         assert!(user.expect(0, "undo --execute").await.contains("The change is undone."));
+    });
+}
+
+#[test]
+fn an_undo_after_a_restore_does_not_close_the_topic_again() {
+    with_user(async |user| {
+        user.fill("t").await;
+        user.expect(0, "backup create file:///backups").await;
+        user.expect(0, "backup restore file:///backups --topic t=copy --execute").await;
+        let history = user.expect(0, "history").await;
+        assert!(history.contains("copy") && !history.contains("max.message.bytes"), "{history}");
     });
 }
 
