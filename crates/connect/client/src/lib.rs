@@ -7,6 +7,7 @@ mod address;
 mod client;
 mod connectors;
 mod copies;
+mod slots;
 
 pub use address::RestAddress;
 pub use client::{Client, Reply, connector_path, request};
@@ -17,6 +18,7 @@ pub use connectors::{
 pub use copies::{
     CopiedState, CopiedTable, CopyChange, CopyRule, CopyStatus, Snapshot, TableStatus,
 };
+pub use slots::{ConnectorSlot, ConnectorSlots};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {

@@ -61,6 +61,18 @@ pub struct RetainedLog {
     pub usual_bytes: i64,
     /// How much more it writes before it drops what the source needs; `None` if it never does.
     pub bytes_left: Option<i64>,
+    /// Whether somebody reads it now.
+    pub is_active: bool,
+}
+
+impl RetainedLog {
+    /// The key of the assumption with the [`Self::identity`] of the slot that a task has created.
+    pub const CREATED: &'static str = "created slot";
+
+    /// Names a slot together with its database.
+    pub fn identity(slot: &str, host: &str, port: &str, database: &str) -> String {
+        format!("{slot} in {host}:{port}/{database}")
+    }
 }
 
 /// What a [`CaptureMeter`] shows.

@@ -31,7 +31,7 @@ pub(crate) fn operation(method: &Method, rest: &[&str], exists: bool) -> Operati
     match (method.as_str(), rest) {
         ("GET" | "HEAD", ["status" | "topics"] | ["tasks", _, "status"]) => Operation::Describe,
         ("GET" | "HEAD", _) => Operation::DescribeConfigs,
-        ("DELETE", []) => Operation::Delete,
+        ("DELETE", [] | ["slots"]) => Operation::Delete,
         ("PUT", ["config" | "sql-sink"]) if !exists => Operation::Create,
         (_, [.., "pause" | "resume" | "stop" | "restart" | "reset"]) => Operation::Alter,
         _ => Operation::AlterConfigs,

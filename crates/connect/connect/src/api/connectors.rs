@@ -167,6 +167,19 @@ pub(super) async fn delete(call: Call) -> Answer {
     Ok(empty(204))
 }
 
+pub(super) async fn slots(call: Call) -> Answer {
+    json(200, &Box::pin(call.herder.slots_of(call.argument(0))).await?)
+}
+
+pub(super) async fn drop_slots(call: Call) -> Answer {
+    let keeps = call.flag("keepSlot");
+    let mut dropped = Box::pin(call.herder.drop_left_slots(call.argument(0), keeps)).await?;
+    if !Operation::DescribeConfigs.is_in(own_operations(&call).await?) {
+        dropped.slots.iter_mut().for_each(|it| it.identity.clone_from(&it.name));
+    }
+    json(200, &dropped)
+}
+
 #[derive(Serialize)]
 struct Reviewed {
     #[serde(flatten)]

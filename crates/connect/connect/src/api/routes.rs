@@ -51,6 +51,8 @@ const COPY_DELETION: &[Parameter] = &[
     Parameter { name: "dryRun", kind: "boolean", about: "only list what would be deleted" },
     Parameter { name: "keepSlot", kind: "boolean", about: "keep the slot and the publication" },
 ];
+const SLOT_DELETION: &[Parameter] =
+    &[Parameter { name: "keepSlot", kind: "boolean", about: "only stop reporting the slots" }];
 const SCOPE: &[Parameter] = &[Parameter {
     name: "scope",
     kind: "string",
@@ -125,8 +127,23 @@ pub(super) const ROUTES: &[Route<Action>] = &[
     route(
         ("DELETE", "/connectors/{connector}"),
         action!(connectors::delete),
-        "Delete a connector; its offsets are kept",
+        "Delete a connector; its offsets and its replication slot are kept",
         (None, ""),
+    ),
+    route(
+        ("GET", "/connectors/{connector}/slots"),
+        action!(connectors::slots),
+        "List the replication slots of a connector, which may have been deleted (Ottla extension)",
+        (None, "ConnectorSlots"),
+    ),
+    with_query(
+        route(
+            ("DELETE", "/connectors/{connector}/slots"),
+            action!(connectors::drop_slots),
+            "Drop the replication slots that a deleted connector has created (Ottla extension)",
+            (None, "ConnectorSlots"),
+        ),
+        SLOT_DELETION,
     ),
     route(
         ("GET", "/connectors/{connector}/config"),

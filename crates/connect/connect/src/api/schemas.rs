@@ -53,6 +53,8 @@ fn with_copies(mut all: Value) -> Value {
     all["CopyStatusList"] = list(named("CopyStatus"));
     let part = json!({"type": ["string", "null"]});
     all["CopyExample"] = object(json!({"key": part, "value": part}));
+    let slot = object(json!({"name": text, "identity": text, "is_own": flag, "is_in_use": flag}));
+    all["ConnectorSlots"] = object(json!({"copy": part, "slots": list(slot)}));
     all["CopyParts"] = texts;
     all
 }

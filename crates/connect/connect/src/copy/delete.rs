@@ -8,7 +8,8 @@ use env::{Wait, WaitError};
 use security::Operation;
 use wire::{ErrorCode, Str};
 
-use super::{Copies, DatabaseCopy, configs, in_database};
+use super::{Copies, DatabaseCopy, configs, in_database, source_name};
+use crate::Properties;
 use crate::error::ApiError;
 use crate::store::{State, Target};
 
@@ -64,7 +65,7 @@ impl Copies<'_> {
             Box::pin(self.stop(connector)).await?;
         }
         if !keeps_slot {
-            Box::pin(self.release(&copy)).await.map_err(|error| {
+            Box::pin(self.release(&copy.source)).await.map_err(|error| {
                 let advice = "try again, or keep the replication slot (--keep-slot)";
                 ApiError::new(error.status, format!("{error}. The copy is stopped; {advice}"))
             })?;
@@ -78,6 +79,9 @@ impl Copies<'_> {
                 tracing::warn!("cannot reset the offsets of connector {connector}: {error}");
             }
             Box::pin(self.herder.delete(connector)).await?;
+        }
+        if !keeps_slot {
+            Box::pin(self.herder.forget_slot(&source_name(name), &copy.source)).await?;
         }
         Ok(parts)
     }
@@ -114,8 +118,9 @@ impl Copies<'_> {
         stopped.map_err(|error| ApiError::new(409, format!("{error}; try again")))
     }
 
-    async fn release(self, copy: &DatabaseCopy) -> Result<(), ApiError> {
-        let (source, settings) = self.source(&copy.source)?;
+    /// Drops what the source with this config has in its database.
+    pub(crate) async fn release(self, config: &Properties) -> Result<(), ApiError> {
+        let (source, settings) = self.source(config)?;
         let env = self.herder.worker().env();
         let reason = "the database to release the replication slot";
         let wait = Wait { reason, timeout: RELEASE_TIMEOUT, interval: POLL_INTERVAL };

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use connector::verify::{INTERVAL, Verdict};
 use connector::{Plugin, Settings, reporter};
 use job_status::{Endpoint, JobState, JobStatus, RecordCounts, Viewer};
-use security::{Operation, ServiceResource};
+use security::{Operation, Owner, ServiceResource};
 use system_topics::jobs::SINK_GROUP_PREFIX;
 
 use super::Herder;
@@ -20,22 +20,34 @@ impl Herder {
         if let Some(name) = viewer.only_source() {
             return Vec::from_iter(self.job(name, viewer));
         }
-        self.names().iter().filter_map(|name| self.job(name, viewer)).collect()
+        let mut jobs =
+            Vec::from_iter(self.names().iter().filter_map(|name| self.job(name, viewer)));
+        jobs.extend(self.left_slot_jobs(viewer));
+        jobs
+    }
+
+    /// Whether the viewer has a permission on a connector with this owner.
+    pub(super) fn may(
+        &self,
+        viewer: &dyn Viewer,
+        operation: Operation,
+        name: &str,
+        owner: Option<&Owner>,
+    ) -> bool {
+        let is_own = self.worker().settings().tenancy.is_some()
+            && owner.is_some_and(|it| viewer.may_act_as(it));
+        let implied = implied_operations(&|it| viewer.may_on_cluster(it), is_own);
+        let acl_name = ServiceResource::Connector.acl_name(name);
+        viewer.decided(operation, &acl_name).unwrap_or_else(|| operation.is_in(implied))
     }
 
     fn job(&self, name: &str, viewer: &dyn Viewer) -> Option<JobStatus> {
         let (config, worker) = (self.existing(name).ok()?, self.worker().settings());
         let owner = owner_of(self, &config);
-        let is_own =
-            worker.tenancy.is_some() && owner.as_ref().is_some_and(|it| viewer.may_act_as(it));
-        let implied = implied_operations(&|it| viewer.may_on_cluster(it), is_own);
-        let acl_name = ServiceResource::Connector.acl_name(name);
-        let may =
-            |it: Operation| viewer.decided(it, &acl_name).unwrap_or_else(|| it.is_in(implied));
-        if !may(Operation::Describe) {
+        if !self.may(viewer, Operation::Describe, name, owner.as_ref()) {
             return None;
         }
-        let sees_config = may(Operation::DescribeConfigs);
+        let sees_config = self.may(viewer, Operation::DescribeConfigs, name, owner.as_ref());
         let given = |key: &str| config.get(key).map(|it| it.trim()).filter(|it| !it.is_empty());
         let shown = |key: &str| given(key).filter(|_| sees_config);
         let (plugin, settings) = (self.plugin(&config), Settings::from_iter(config.iter()));

@@ -3,6 +3,7 @@
 mod fencing;
 mod in_group;
 mod jobs;
+mod left_slots;
 mod namesakes;
 mod offsets;
 mod read_rules;
@@ -60,6 +61,7 @@ struct Inner {
     leading: Mutex<()>,
     levels: Changed,
     slots: slots::Slots,
+    left_slots: left_slots::LeftSlots,
     /// What keeps it in its group.
     member_tasks: OnceLock<[Task<()>; 2]>,
 }
@@ -88,6 +90,7 @@ impl Herder {
             leading,
             levels,
             slots,
+            left_slots: left_slots::LeftSlots::default(),
             member_tasks,
         }));
         herder.join_group()?;
@@ -255,6 +258,8 @@ impl Herder {
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), ApiError> {
         let settings = self.existing(name)?;
+        // First, so that no crash leaves a slot of which nothing knows.
+        Box::pin(self.leave_slot(name, &settings)).await?;
         self.worker().configs().remove(name, self.worker().env().random()).await?;
         self.reconcile().await;
         if let Err(error) = self.forget_record(name).await {

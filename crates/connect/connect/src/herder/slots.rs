@@ -117,7 +117,10 @@ impl Herder {
         }
     }
 
-    async fn retained_log(&self, config: &Properties) -> Result<Option<RetainedLog>, Error> {
+    pub(super) async fn retained_log(
+        &self,
+        config: &Properties,
+    ) -> Result<Option<RetainedLog>, Error> {
         let Some(plugin @ Plugin::Source(source)) = self.plugin(config) else { return Ok(None) };
         let settings = self.worker().resolve(config, plugin);
         let settings = settings.map_err(|error| Error::Failed(error.to_string()))?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use connector::{JobRecord, Warnings};
+use connector::{JobRecord, RetainedLog, Warnings};
 
 use super::Herder;
 use crate::error::ApiError;
@@ -71,8 +71,11 @@ impl Herder {
         }
         for (task, part) in parts {
             // A copy whose offsets are reset still has its tables, and its excluded columns.
-            let kept = Some(connector::rule::notes(&part));
-            let kept = kept.filter(|it| !it.is_empty() && self.existing(name).is_ok());
+            let mut kept = connector::rule::notes(&part);
+            // Any source still has its slot.
+            let slot = part.assumptions.get_key_value(RetainedLog::CREATED);
+            kept.assumptions.extend(slot.map(|(key, slot)| (key.clone(), slot.clone())));
+            let kept = Some(kept).filter(|it| !it.is_empty() && self.existing(name).is_ok());
             let task = TaskId { connector: name.to_owned(), task };
             store.write_record_part(&task, kept.as_ref()).await?;
         }

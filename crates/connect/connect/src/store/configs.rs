@@ -316,6 +316,22 @@ impl ConfigStore {
             .ok_or_else(|| ApiError::bad("the sealed config is not one of this connector"))
     }
 
+    /// Encrypts a config for a place that more users can read than the config topic.
+    pub(crate) async fn seal(
+        &self,
+        name: &str,
+        config: &Properties,
+        random: &Random,
+    ) -> Result<String, ApiError> {
+        let _replacing = self.replacing.lock().await;
+        let known = self.state.lock().seal_key.clone();
+        let key = known.clone().unwrap_or_else(|| SealKey::new(random));
+        if known.is_none() {
+            self.write_as_leader(vec![(SEAL_KEY.into(), Some(json(&key)))], Claim::Again).await?;
+        }
+        key.seal(random, name, config).ok_or_else(|| ApiError::internal("cannot seal the config"))
+    }
+
     pub(crate) async fn put_target(&self, name: &str, target: Target) -> Result<(), ApiError> {
         let _replacing = self.replacing.lock().await;
         let old = self.state().connector(name).map(|it| it.1.target);

@@ -4,6 +4,7 @@
 mod configs;
 mod history;
 mod java_file;
+mod left_slots;
 mod log;
 mod offsets;
 mod records;
@@ -14,6 +15,7 @@ pub(crate) use configs::{
     ConfigState, ConfigStore, NODES_MARK, Restart, Target, class_of, removal_records, target_record,
 };
 pub(crate) use history::{SEALED_CONFIG, SealKey, config_change, state_change};
+pub(crate) use left_slots::{LEFT_SLOTS_PART, LeftSlot};
 pub(crate) use log::{Apply, Entry, Log};
 pub(crate) use offsets::OffsetStore;
 pub(crate) use statuses::{State, Status, StatusStore, WorkerKind};

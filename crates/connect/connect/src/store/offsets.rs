@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::records::{self, Records};
-use super::{Apply, Entry, Log, TaskId};
+use super::{Apply, Entry, LEFT_SLOTS_PART, Log, TaskId};
 use crate::error::ApiError;
 use crate::java_order;
 
@@ -87,9 +87,16 @@ impl OffsetStore {
         self.table.lock().records.part(id)
     }
 
-    /// All parts of a connector's record, by task.
+    /// All parts of a connector's record, by task, but for that with the slots of its predecessors.
     pub(crate) fn record_parts(&self, connector: &str) -> BTreeMap<u32, JobRecord> {
-        self.table.lock().records.parts(connector)
+        let mut parts = self.table.lock().records.parts(connector);
+        parts.remove(&LEFT_SLOTS_PART);
+        parts
+    }
+
+    /// The names under which deleted connectors have left replication slots.
+    pub(crate) fn with_left_slots(&self) -> Vec<String> {
+        self.table.lock().records.with_part(LEFT_SLOTS_PART)
     }
 
     /// Stores a task's part; `None` removes it.

@@ -34,6 +34,11 @@ impl Records {
         self.0.get(id).cloned()
     }
 
+    /// The connectors that have a part with this number.
+    pub(super) fn with_part(&self, task: u32) -> Vec<String> {
+        self.0.keys().filter(|id| id.task == task).map(|id| id.connector.clone()).collect()
+    }
+
     /// The parts of a connector's record by task, also of tasks that it no longer has.
     pub(super) fn parts(&self, connector: &str) -> BTreeMap<u32, JobRecord> {
         let id = |task| TaskId { connector: connector.to_owned(), task };

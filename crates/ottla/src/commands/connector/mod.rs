@@ -1,6 +1,7 @@
 //! `ottla connector`: connectors of a worker, over its REST interface.
 
 mod debezium;
+mod delete;
 mod iceberg;
 mod iceberg_config;
 mod json;
@@ -114,8 +115,27 @@ enum ConnectorCommand {
         #[arg(long)]
         execute: bool,
     },
-    /// Deletes a connector. Its topics, its offsets and the data it wrote are kept.
-    Delete { name: String },
+    /// Deletes a connector. Its topics and the data it wrote are kept. So are its offsets, unless it
+    /// has created a replication slot, which is dropped together with them.
+    Delete {
+        name: String,
+        /// Confirms that the replication slot is dropped. Without it, the command only shows that.
+        #[arg(long)]
+        yes: bool,
+        /// Keeps the replication slot and the offsets, for another connector of this name.
+        #[arg(long)]
+        keep_slot: bool,
+    },
+    /// Drops the replication slot that a deleted connector has created, and removes its offsets.
+    DropSlot {
+        name: String,
+        /// Drops the slot. Without it, the command only shows it.
+        #[arg(long)]
+        yes: bool,
+        /// Keeps the slot and stops reporting it, as for a database that is gone.
+        #[arg(long, conflicts_with = "yes")]
+        forget: bool,
+    },
     /// Migrates a connector with its config and offsets between Kafka Connect clusters, such as
     /// from Apache Kafka to Ottla, or back. An Iceberg sink becomes its topic's table, in the cluster
     /// of `--server`.
@@ -239,20 +259,17 @@ impl Worker {
                 let path = connector_path(&name, "/restart?includeTasks=true&onlyFailed=true");
                 self.change(Method::POST, path).await?
             }
-            ConnectorCommand::DismissWarnings { name } => {
-                let status: ConnectorStatus = self.get(&connector_path(&name, "/status")).await?;
-                // Without a task, the worker says why there is nothing to dismiss.
-                for task in 0..status.tasks.len().max(1) {
-                    let path = connector_path(&name, &format!("/tasks/{task}/dismiss-warnings"));
-                    self.change(Method::POST, path).await?;
-                }
-                String::new()
-            }
+            ConnectorCommand::DismissWarnings { name } => self.dismiss_warnings(&name).await?,
             ConnectorCommand::ResetOffsets { name, execute } => {
                 Box::pin(reset::run(self, &name, execute)).await.map_err(|it| it.to_string())?
             }
-            ConnectorCommand::Delete { name } => {
-                self.change(Method::DELETE, connector_path(&name, "")).await?
+            ConnectorCommand::Delete { name, yes, keep_slot } => {
+                let deleted = Box::pin(delete::connector(self, &name, yes, keep_slot)).await;
+                return deleted.map_err(|it| it.to_string());
+            }
+            ConnectorCommand::DropSlot { name, yes, forget } => {
+                let dropped = Box::pin(delete::left_slots(self, &name, yes, forget)).await;
+                return dropped.map_err(|it| it.to_string());
             }
             ConnectorCommand::Move { name, from, to, java } => {
                 let goes_away = to.is_some();
@@ -267,6 +284,16 @@ impl Worker {
             }
         };
         Ok((text, true))
+    }
+
+    async fn dismiss_warnings(&self, name: &str) -> Result<String, String> {
+        let status: ConnectorStatus = self.get(&connector_path(name, "/status")).await?;
+        // Without a task, the worker says why there is nothing to dismiss.
+        for task in 0..status.tasks.len().max(1) {
+            let path = connector_path(name, &format!("/tasks/{task}/dismiss-warnings"));
+            self.change(Method::POST, path).await?;
+        }
+        Ok(String::new())
     }
 
     /// Returns the warnings of each running task that can have some.

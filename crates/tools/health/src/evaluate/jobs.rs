@@ -49,7 +49,8 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations, limits: &T
     if seen.jobs.is_partial || !findings.brokers.is_empty() {
         all_unknown(findings);
     }
-    let mut jobs = seen.jobs.all.clone();
+    let (left_slots, mut jobs): (Vec<_>, Vec<_>) =
+        seen.jobs.all.iter().cloned().partition(|job| job.kind == "slot");
     for job in &mut jobs {
         super::backups::adjust(job, seen);
         let limit_ms = allowed_lag_ms(job, limits);
@@ -74,6 +75,7 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations, limits: &T
             findings.affect(&root, Resource::of_job(job));
         }
     }
+    left_slots.iter().for_each(|job| add_left_slot(findings, job));
     findings.found.retain(|_, it| it.kind != Kind::JobPaused || !it.affects.is_empty());
 }
 
@@ -187,6 +189,18 @@ fn check_erasure(findings: &mut Findings<'_>, job: &JobStatus) {
         }
         findings.add(overdue);
     }
+}
+
+/// Nothing reads the slot of a deleted source, so it is a problem however little it retains yet.
+fn add_left_slot(findings: &mut Findings<'_>, job: &JobStatus) {
+    let resource = Resource::of_job(job);
+    let subject = resource.name().unwrap_or_default();
+    let mut problem = Problem::new(Kind::SlotRetainsWal, &subject, resource, findings.now_ms);
+    problem.title = format!("The replication slot of deleted source {subject} retains WAL");
+    problem.advice =
+        format!("Run ottla connector drop-slot {}, or create the source again.", job.name);
+    problem.cause.clone_from(&job.reason);
+    findings.add(Problem { tenant: job.tenant.clone(), owner: job.owner.clone(), ..problem });
 }
 
 /// Whatever the state of a source, its database keeps the WAL that it has not confirmed.

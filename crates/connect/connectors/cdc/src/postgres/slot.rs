@@ -102,7 +102,7 @@ pub(super) async fn retained(
     let left = if connection.version >= 130_000 { "safe_wal_size" } else { "NULL" };
     let query = format!(
         "SELECT pg_wal_lsn_diff({WAL_END}, restart_lsn)::bigint, \
-         pg_size_bytes(current_setting('max_wal_size')), {left} FROM pg_replication_slots \
+         pg_size_bytes(current_setting('max_wal_size')), {left}, active FROM pg_replication_slots \
          WHERE slot_name = $1 AND database = current_database()"
     );
     let rows = connection.query(&query, &[&config.slot]).await?;
@@ -113,6 +113,7 @@ pub(super) async fn retained(
             bytes: number(0)?.max(0),
             usual_bytes: number(1)?,
             bytes_left: number(2).map(|it| it.max(0)),
+            is_active: catalog::is_true(row, 3),
         })
     }))
 }
@@ -194,6 +195,11 @@ pub(crate) async fn create(
     };
     let command = format!("CREATE_REPLICATION_SLOT {name} LOGICAL pgoutput {options}");
     let rows = connection.simple(&command).await.map_err(explained)?;
+    // Only a slot that the connector has created is dropped together with it.
+    let at = &config.address;
+    let identity =
+        RetainedLog::identity(&config.slot, &at.host, &at.port.to_string(), &at.database);
+    config.options.log.status().assume(RetainedLog::CREATED, &identity);
     let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
     let start = catalog::text(row, 1).and_then(|lsn| read_lsn(&lsn));
     Ok(NewSlot {
@@ -246,7 +252,7 @@ pub(super) async fn enable_failover(
 /// Drops the slot, if it is there.
 pub(crate) async fn remove(connection: &mut Connection, config: &Config) -> Result<(), PgError> {
     let query = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
-                 WHERE slot_name = $1";
+                 WHERE slot_name = $1 AND database = current_database()";
     connection.query(query, &[&config.slot]).await.map(drop)
 }
 

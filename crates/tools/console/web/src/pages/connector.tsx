@@ -2,9 +2,10 @@
 
 import type { JSX } from "preact";
 import { cause, failedRecord, hint } from "../trace";
-import { Button, Card, Chart, type Column, copyText, count, Destroy, Facts, go, Heading, Icon, latest, lazy, Menu, Notice, Properties, RangePicker, rate, send, setQuery, Table, Tabs, Title, to, toast, Trouble, useAction, useAddress, useData, useMetrics } from "../ui";
+import { Button, Card, Chart, type Column, copyText, count, Facts, go, Heading, Icon, latest, lazy, Menu, Notice, Properties, RangePicker, rate, send, setQuery, Table, Tabs, Title, to, toast, Trouble, useAction, useAddress, useData, useMetrics } from "../ui";
 import { type Config, connectorApi, groupOf, masked, type Plugin, PLUGINS, StateBadge, stateOf, type Status, type Task, taskState, toJson, WaitingForConnect } from "./connectors/connect";
 import { type Counters, useCounters } from "./connectors/counters";
+import { DeleteConnector } from "./connectors/delete";
 import { Offsets } from "./connectors/offsets";
 import { connectorTitle, Logo, systemOf } from "./connectors/systems";
 import { isVerifiable, Verification } from "./connectors/verification";
@@ -166,7 +167,7 @@ export function ConnectorPage({ name, tab = "" }: { name: string; tab: string | 
       {current === "offsets" && <Offsets name={name} isSink={status.type === "sink"} isStopped={status.connector.state === "STOPPED"} />}
       {current === "verification" && <Verification name={name} />}
       {current === "config" && <Configuration name={name} config={config} onSaved={saved} />}
-      {query.get("ask") === "delete" && <Destroy title="Delete connector" name={name} what="Its tasks stop. Its topics, its offsets and the data that it wrote remain." verb="Delete connector" success={`Deleted ${name}`} action={() => send("DELETE", path)} onClose={() => setQuery({ ask: null })} onDone={() => go("/connectors")} />}
+      {query.get("ask") === "delete" && <DeleteConnector name={name} onClose={() => setQuery({ ask: null })} />}
     </>
   );
 }
