@@ -46,12 +46,6 @@ pub trait Converter: Send {
         Ok(())
     }
 
-    /// Has it read an explicit null in an optional field as null, whatever default the field has.
-    /// Returns whether it would have replaced such a null.
-    fn keep_nulls(&mut self) -> bool {
-        false
-    }
-
     /// Whether a sink can use it.
     fn can_read(&self) -> bool {
         true

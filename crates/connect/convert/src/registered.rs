@@ -41,7 +41,7 @@ pub(crate) const IGNORE_DEFAULTS: Setting = Setting::boolean(
     "ignore.default.for.nullables",
     "Whether a null field stays null even if its schema has a default value.",
 )
-.default("false");
+.default("true");
 pub(crate) const GENERALIZED: Setting = Setting::boolean(
     "generalized.sum.type.support",
     "Whether enums and unions have the same Connect representation in all schema formats.",

@@ -24,6 +24,11 @@ fn converter(class: &str, settings: Option<&Value>) -> Box<dyn Converter> {
         .expect("the settings are right")
 }
 
+/// With Apache Kafka's default.
+fn replacing_json() -> Box<dyn Converter> {
+    converter("JsonConverter", Some(&json!({"replace.null.with.default": "true"})))
+}
+
 fn text(value: &Value) -> String {
     value.as_str().expect("it is a text").to_owned()
 }
@@ -102,7 +107,7 @@ impl Case {
         let schema = text(&self.row["schema"]);
         converter.learn(response(*request, self.schema_type, &schema)).expect("it helps");
         let data = converter.read("t", Some(bytes)).expect("it can be read");
-        let back = self::converter("JsonConverter", None).write("t", &data).expect("it is JSON");
+        let back = replacing_json().write("t", &data).expect("it is JSON");
         let back = serde_json::from_slice(&back.expect("it is there")).expect("it is JSON");
         assert_eq!(sorted(back), sorted(self.row["back"].clone()));
         for end in 0..bytes.len().min(40) {
@@ -131,12 +136,20 @@ fn check(rows: &[Row<'_>], (row, data): &Row<'_>) {
         "json" => ("JsonSchemaConverter", SchemaType::Json),
         _ => ("ProtobufConverter", SchemaType::Protobuf),
     };
-    let mut converter = converter(class, row.get("settings"));
+    // The lines were recorded with Confluent's defaults.
+    let mut settings = json!({"ignore.default.for.nullables": "false"});
+    if schema_type == SchemaType::Protobuf {
+        settings["optional.for.nullables"] = "false".into();
+    }
+    for (name, value) in row.get("settings").and_then(Value::as_object).into_iter().flatten() {
+        settings[name] = value.clone();
+    }
+    let mut converter = converter(class, Some(&settings));
     let case = Case { row, schema_type };
     let bytes = match data {
         Some(data) => {
             let data = Bytes::copy_from_slice(data.get().as_bytes());
-            let data = self::converter("JsonConverter", None).read("t", Some(&data));
+            let data = replacing_json().read("t", Some(&data));
             case.write(&mut *converter, &data.expect("it is data"))
         }
         None => case.record(),

@@ -2,3 +2,4 @@
 
 mod confluent;
 mod debezium;
+mod nulls;

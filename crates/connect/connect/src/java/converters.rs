@@ -297,7 +297,7 @@ impl Session {
         config.extend(own.values().iter().map(|it| (format!("{prefix}{}", it.0), it.1.clone())));
         let settings = (&server.settings, &Settings::from(config));
         let exact = Settings::from_iter([("replace.null.with.default", "false")]);
-        let keeps_nulls = own.given("ignore.default.for.nullables").unwrap_or_default();
+        let keeps_nulls = own.given("ignore.default.for.nullables").unwrap_or("true");
         Ok(Self {
             conversion: Conversion::new(
                 &Catalogue::new(Vec::new(), &[]),

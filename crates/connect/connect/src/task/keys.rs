@@ -1,11 +1,14 @@
-//! Keeps the bytes of a copy's keys from changing with the metadata of their columns.
+//! Keeps the bytes of a table's keys from changing with the metadata of their columns.
 //!
 //! A key embeds its schema, and compaction compares bytes. After `DROP DEFAULT` or a new enum label, a
-//! tombstone would not remove its row, which would come back when the tombstone expires. So a key's
-//! schema has only what its value is read with. A copy of an earlier release keeps the schema of its
-//! topic's last key. A topic that has several already also keeps its tombstones.
+//! tombstone would not remove its row, which would come back when the tombstone expires. So a topic's
+//! keys keep their schema until the type of a column changes.
+//!
+//! In a copy, that schema has only what the value is read with. Any other source keeps the schema of
+//! its topic's last key, and begins a topic with Debezium's. So does a copy of an earlier release,
+//! whose topics also keep their tombstones if they have several schemas already.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use client_core::{Admin, ConfigChange, StateTopic, TOPIC_RESOURCE};
@@ -15,6 +18,7 @@ use connector::{Data, Error, Field, Kind, Original, Schema, Settings};
 use wire::Str;
 
 use super::source::SourceRun;
+use crate::settings::KEY_CONVERTER;
 
 /// Transaction markers may follow a topic's last record.
 const LOOK_BACK: i64 = 8;
@@ -56,22 +60,28 @@ struct TopicKey {
 #[derive(Default)]
 pub(super) struct KeySchemas {
     is_copy: bool,
-    is_legacy: bool,
+    /// Whether the schema of a topic's last key stays.
+    adopts: bool,
+    /// The topics whose last key was looked for.
+    adopted: HashSet<Arc<str>>,
     topics: HashMap<Arc<str>, TopicKey>,
 }
 
 impl KeySchemas {
-    pub(super) fn of_source(settings: &Settings) -> Self {
-        let is_json =
-            settings.given("key.converter").is_some_and(|it| it.ends_with("JsonConverter"));
-        let is_copy = is_json && settings.given(crate::copy::COPY).is_some();
-        let is_legacy = is_copy && settings.given(FORMAT).is_none();
-        KeySchemas { is_copy, is_legacy, topics: HashMap::new() }
+    pub(super) fn of_source(worker: &Settings, settings: &Settings) -> Self {
+        let own = if settings.given(KEY_CONVERTER.name).is_some() { settings } else { worker };
+        let is_off = |it: &str| it.trim().eq_ignore_ascii_case("false");
+        let embeds_schema =
+            own.required(&KEY_CONVERTER).is_ok_and(|it| it.trim().ends_with("JsonConverter"))
+                && !own.given("key.converter.schemas.enable").is_some_and(is_off);
+        let is_copy = embeds_schema && settings.given(crate::copy::COPY).is_some();
+        let adopts = embeds_schema && (!is_copy || settings.given(FORMAT).is_none());
+        KeySchemas { is_copy, adopts, ..KeySchemas::default() }
     }
 
     /// Returns the key to write; `None` if it stays as it is.
     pub(super) fn stable(&mut self, topic: &Arc<str>, key: &Data) -> Option<Data> {
-        let given = key.schema.as_ref().filter(|_| self.is_copy)?;
+        let given = key.schema.as_ref().filter(|_| self.is_copy || self.adopted.contains(topic))?;
         let known = self.topics.get(topic);
         if let Some(known) =
             known.filter(|it| it.given.as_ref().is_some_and(|it| it.is_identical(given)))
@@ -81,7 +91,8 @@ impl KeySchemas {
         let wanted = canonical(given);
         let written = match known {
             Some(known) if canonical(&known.written) == wanted => Arc::clone(&known.written),
-            _ => Arc::new(wanted),
+            _ if self.is_copy => Arc::new(wanted),
+            _ => Arc::clone(given),
         };
         let chosen = TopicKey { given: Some(Arc::clone(given)), written: Arc::clone(&written) };
         self.topics.insert(Arc::clone(topic), chosen);
@@ -90,28 +101,34 @@ impl KeySchemas {
 }
 
 impl SourceRun<'_> {
-    /// Adopts the key schema of a topic that an earlier release may have written.
+    /// Adopts the key schema of a table's topic, if it has records.
     ///
     /// # Errors
     /// The cluster is away.
     pub(super) async fn adopt_keys(&mut self, topic: &Arc<str>) -> Result<(), Error> {
         let keys = &self.pipeline.keys;
-        if !keys.is_legacy || keys.topics.contains_key(topic) {
+        if !keys.adopts || keys.adopted.contains(topic) {
             return Ok(());
         }
         let stored = StateTopic::new(&self.topics.cluster, Str::copy_from(topic));
-        let keys = match outer_keys(&stored).await {
-            Ok(Some(keys)) => keys,
-            Ok(None) => return Ok(()),
+        let is_copy = keys.is_copy;
+        let found = match outer_keys(&stored).await {
+            Ok(found) => found,
             Err(error) => {
                 let text = format!("cannot read the keys of topic {topic}: {error}");
-                return Err(if error.may_pass() {
-                    Error::Retry(text)
-                } else {
-                    Error::Failed(text)
-                });
+                if error.may_pass() {
+                    return Err(Error::Retry(text));
+                }
+                if is_copy {
+                    return Err(Error::Failed(text));
+                }
+                // As in Kafka Connect, a source needs only the permission to write.
+                tracing::warn!("{text}");
+                None
             }
         };
+        self.pipeline.keys.adopted.insert(Arc::clone(topic));
+        let Some(keys) = found else { return Ok(()) };
         let mut schemas = [None, None];
         for (schema, key) in schemas.iter_mut().zip(keys) {
             let original = Original { key: Some(key), ..Original::default() };
@@ -123,7 +140,10 @@ impl SourceRun<'_> {
         let has_aliases =
             first.is_some_and(|it| it != written && canonical(&it) == canonical(&written));
         self.pipeline.keys.topics.insert(Arc::clone(topic), TopicKey { given: None, written });
-        if has_aliases && let Err(error) = keep_tombstones(&stored).await {
+        if is_copy
+            && has_aliases
+            && let Err(error) = keep_tombstones(&stored).await
+        {
             let text = format!(
                 "deleted rows can come back in topic {topic}, as a key column was altered before the \
                  upgrade; set {TOMBSTONE_RETENTION}={FOREVER_MS} on it ({error})"

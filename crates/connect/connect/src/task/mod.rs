@@ -12,7 +12,6 @@ mod inputs;
 mod keys;
 mod last_headers;
 mod leased;
-mod nulls;
 mod parking;
 mod permissions;
 mod pipeline;
@@ -66,7 +65,6 @@ use crate::worker::Worker;
 use commands::Commands;
 use errors::ErrorPolicy;
 use handover::Handover;
-use nulls::Nulls;
 use permissions::{report_suspension, run_while_permitted};
 use sent::Sent;
 use sink::SinkRun;
@@ -330,7 +328,7 @@ async fn run(
     let settings = worker.resolve(given, plugin)?;
     reject_unsupported(worker, plugin, &settings)?;
     let settings = distortions::with_default(worker, &context.id.connector, settings);
-    let pipeline = pipeline(context, plugin, &settings)?;
+    let pipeline = pipeline(context, &settings)?;
     let class = plugin.connector().description().class;
     let counts = Arc::clone(&context.counts.errors);
     let errors = ErrorPolicy::new((&context.id, class), &settings, counts)?;
@@ -383,16 +381,11 @@ async fn run(
     }
 }
 
-fn pipeline(context: &Context, plugin: &Plugin, settings: &Settings) -> Result<Pipeline, Error> {
-    let worker = context.worker.settings();
-    let make =
-        |it: &Settings| Pipeline::new(context.worker.catalogue(), (worker, it), &context.env);
-    let (nulls, mut pipeline) = match plugin {
-        Plugin::Source(_) => (Nulls::of_source(worker, settings)?, make(settings)?),
-        Plugin::Sink(_) => Nulls::of_sink(worker, settings, make)?,
-    };
-    pipeline.nulls = nulls;
-    pipeline.keys = keys::KeySchemas::of_source(settings);
+fn pipeline(context: &Context, settings: &Settings) -> Result<Pipeline, Error> {
+    let worker = &context.worker;
+    let mut pipeline =
+        Pipeline::new(worker.catalogue(), (worker.settings(), settings), &context.env)?;
+    pipeline.keys = keys::KeySchemas::of_source(&worker.settings().all, settings);
     Ok(pipeline)
 }
 

@@ -13,7 +13,6 @@ use schema_client::{ParsedSchema, Part as SchemaPart, ReadRule, RequestError};
 use super::errors::{Cause, Failure, Stage};
 use super::keys::KeySchemas;
 use super::last_headers::LastHeaders;
-use super::nulls::Nulls;
 use super::read_rules::ReadRules;
 use super::schema_ids::{SchemaIds, Stale, is_unknown};
 use super::versions::SubjectVersions;
@@ -42,7 +41,6 @@ pub(crate) struct Pipeline {
     last: LastHeaders,
     /// Set once a transform has had no effect on a record that it is meant for.
     pub(super) warning: Option<String>,
-    pub(super) nulls: Nulls,
     pub(super) keys: KeySchemas,
 }
 
@@ -95,7 +93,6 @@ impl Pipeline {
             header: side(&settings::HEADER_CONVERTER, Side::Header, Stage::HeaderConverter)?,
             last: LastHeaders::default(),
             warning: None,
-            nulls: Nulls::default(),
             keys: KeySchemas::default(),
         })
     }
@@ -131,11 +128,6 @@ impl Pipeline {
     /// Takes the rules that [`Self::read`] has met and not applied, with their topics.
     pub(super) fn take_read_rules(&mut self) -> impl Iterator<Item = (String, ReadRule)> {
         self.value.read_rules.take().chain(self.key.read_rules.take())
-    }
-
-    /// As [`Converter::keep_nulls`], for the values.
-    pub(super) fn keep_nulls(&mut self) -> bool {
-        self.value.converter.keep_nulls()
     }
 
     /// Applies the transforms; `None` if one of them drops the record.

@@ -443,10 +443,11 @@ impl<'a> SinkRun<'a> {
                 headers: headers.collect(),
             };
             let place = (record.partition, record.timestamp);
-            let found =
-                self.pipeline.read(&origin.topic, place, &original).await.and_then(|read| {
-                    self.pipeline.transform_counting(&self.errors, read, Some(record.offset))
-                });
+            let found = self
+                .pipeline
+                .read(&origin.topic, place, &original)
+                .await
+                .and_then(|read| self.pipeline.transform(read, Some(record.offset)));
             if found.as_ref().is_err_and(|failure| failure.cause == Cause::Unavailable) {
                 batch.interruption = found.err();
                 self.rewind(&records[index..]);

@@ -335,12 +335,11 @@ impl SourceRun<'_> {
 
     /// Transforms, converts and sends a record.
     async fn write(&mut self, record: Record) -> Result<Sending, Error> {
-        let record = match self.pipeline.transform_counting(&self.errors, record, None) {
+        let record = match self.pipeline.transform(record, None) {
             Ok(Some(record)) => record,
             Ok(None) => return Ok(Sending::LeftOut),
             Err(failure) => return Ok(Sending::Failed(failure)),
         };
-        self.pipeline.nulls.check_written(&self.errors, &record);
         let mut outage = None;
         let converted = loop {
             match self.pipeline.write(&record).await {

@@ -20,6 +20,9 @@ pub const ACCEPTED: Setting = Setting::list(
 /// The value of [`ACCEPTED`] that keeps the behavior of releases without this policy.
 pub const LEGACY: &str = "legacy";
 
+/// The names of distortions that cannot happen any more. A config may still have them.
+const RETIRED: &[&str] = &["null-default"];
+
 /// What a connector's config accepts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
@@ -52,6 +55,7 @@ impl Policy {
             match acceptable().find(|it| it.rule().name.eq_ignore_ascii_case(name)) {
                 Some(distortion) => policy.named.push(distortion),
                 None if name.eq_ignore_ascii_case(LEGACY) => policy.is_legacy = true,
+                None if RETIRED.iter().any(|it| it.eq_ignore_ascii_case(name)) => {}
                 None => {
                     let names = Vec::from_iter(acceptable().map(|it| it.rule().name)).join(", ");
                     let reason =

@@ -1,11 +1,63 @@
-//! What the source of a database copy adds to Debezium's events for the copy's target.
+//! Keeps values from changing their meaning in Debezium's types: what the source of a database copy
+//! adds to the events, and what any source does with a value that does not fit.
 
 use connector::fidelity::{
     DECIMAL_PRECISION, DECIMAL_SCALE, ENUM_LABELS, EXACT_VALUES, FORMAT, SCALE_SETTING,
 };
 use connector::{Data, Header, Kind, Schema, SettingError, Settings, Value};
 
-/// All false for a connector with Debezium's config.
+use crate::warning_log::WarningLog;
+
+/// With `warn`, a value that does not fit is published as Debezium does it.
+const FAILURE_HANDLING: &str = "event.converting.failure.handling.mode";
+
+/// A value that would mean something else in the type of its field.
+pub(crate) struct Misfit<'a> {
+    pub(crate) table: &'a str,
+    pub(crate) column: &'a str,
+    /// What the value is, without quoting it, since the column may be masked.
+    pub(crate) what: &'a str,
+    /// What it would be published as.
+    pub(crate) becomes: &'a str,
+    /// How to get it right.
+    pub(crate) remedy: &'a str,
+}
+
+/// Why a [`Misfit`] is not published, and the ways out.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Unfit(String);
+
+impl Misfit<'_> {
+    /// Counts the value if the settings allow the change.
+    ///
+    /// # Errors
+    /// They do not.
+    pub(crate) fn check(&self, is_allowed: bool, log: &WarningLog) -> Result<(), Unfit> {
+        let Misfit { table, column, what, becomes, remedy } = self;
+        if !is_allowed {
+            return Err(Unfit(format!(
+                "{table} has {what} in column {column}, which would be published {becomes}; \
+                 {remedy}. To publish it like that, set {FAILURE_HANDLING}=warn"
+            )));
+        }
+        let warning = format!(
+            "{table} has {what} in column {column}, which is published {becomes}; {remedy}"
+        );
+        let key = format!("value {column} {table}");
+        log.status().set_lasting(&key, &warning);
+        log.status().count(&key);
+        log.once(warning);
+        Ok(())
+    }
+}
+
+/// Whether the config asks for Debezium's handling of a [`Misfit`].
+pub(crate) fn allows_misfits(settings: &Settings) -> bool {
+    settings.given(FAILURE_HANDLING).is_some_and(|it| it.trim().eq_ignore_ascii_case("warn"))
+}
+
+/// How PostgreSQL's values are published.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Fidelity {
     /// Whether a type without a mapping is a string, and not the bytes of its text.
@@ -14,6 +66,13 @@ pub(crate) struct Fidelity {
     pub(crate) has_null_in_enum_arrays: bool,
     /// Whether events have PostgreSQL's types, and the text of the values that they change.
     pub(crate) keeps_types: bool,
+    /// Whether a target takes that text, so that it gets the value anyway.
+    pub(crate) has_exact_target: bool,
+    /// Whether a column without a mapping is an optional string, since the config says nothing of them.
+    pub(crate) adds_unknown_types: bool,
+    pub(crate) allows_misfits: bool,
+    /// Whether the config has chosen how intervals are published, and so what a month is.
+    pub(crate) has_interval_mode: bool,
     decimal_scale: Option<u8>,
 }
 
@@ -32,6 +91,10 @@ impl Fidelity {
             has_unknown_as_text: is_current,
             has_null_in_enum_arrays: is_current,
             keeps_types,
+            has_exact_target: keeps_types && settings.given("ottla.copy.target") != Some("none"),
+            adds_unknown_types: settings.given("include.unknown.datatypes").is_none(),
+            allows_misfits: allows_misfits(settings),
+            has_interval_mode: settings.given("interval.handling.mode").is_some(),
             decimal_scale,
         })
     }

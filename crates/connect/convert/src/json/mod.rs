@@ -43,7 +43,7 @@ const DEFAULTS: Setting = Setting::boolean(
     "replace.null.with.default",
     "Whether to replace a null field with the default value of its schema.",
 )
-.default("true");
+.default("false");
 const CONTENT: Setting = Setting::string(
     "schema.content",
     "Schema for all records that are read, which then need no envelope.",
@@ -55,7 +55,7 @@ const CONTENT: Setting = Setting::string(
 pub(crate) struct Options {
     pub(crate) numeric_decimals: bool,
     pub(crate) replace_null: bool,
-    /// Whether an explicit null in an optional field is read as null, even with `replace_null`.
+    /// Whether an explicit null in an optional field stays null, even with `replace_null`.
     pub(crate) keeps_explicit_null: bool,
 }
 
@@ -63,6 +63,11 @@ impl Options {
     /// For JSON that Ottla reads or writes for itself.
     pub(crate) const EXACT: Options =
         Options { numeric_decimals: true, replace_null: false, keeps_explicit_null: true };
+
+    /// Whether a null of this schema is written as its default.
+    pub(crate) fn writes_default(self, schema: &Schema) -> bool {
+        self.replace_null && !(self.keeps_explicit_null && schema.optional)
+    }
 }
 
 /// The room of longer values is not kept.
@@ -110,10 +115,12 @@ impl EnvelopePrefix {
 
 fn make(settings: &Settings, _: Side) -> Result<Box<dyn Converter>, SettingError> {
     let decimals = settings.required(&DECIMALS)?;
+    let replaces = settings.boolean(&DEFAULTS)?;
     let options = Options {
         numeric_decimals: decimals.eq_ignore_ascii_case("NUMERIC"),
-        replace_null: settings.boolean(&DEFAULTS)?,
-        keeps_explicit_null: false,
+        // Without the setting, a field that is missing or required still gets its default.
+        replace_null: replaces || settings.given(DEFAULTS.name).is_none(),
+        keeps_explicit_null: !replaces,
     };
     let fixed = match settings.text(&CONTENT)?.filter(|text| !text.is_empty()) {
         None => None,
@@ -174,11 +181,6 @@ impl JsonCodec {
 }
 
 impl Converter for JsonConverter {
-    fn keep_nulls(&mut self) -> bool {
-        self.options.keeps_explicit_null = true;
-        self.options.replace_null
-    }
-
     fn write(&mut self, _: &str, data: &Data) -> Result<Option<Bytes>, Error> {
         if data.schema.is_none() && data.value.is_null() {
             return Ok(None);

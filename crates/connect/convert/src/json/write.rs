@@ -19,7 +19,7 @@ pub(crate) fn value(
     let Some(schema) = schema else { return schemaless(out, value) };
     if value.is_null() {
         return match &schema.default {
-            Some(default) if options.replace_null => {
+            Some(default) if options.writes_default(schema) => {
                 self::value(out, Some(schema), default, options)
             }
             _ if schema.optional => {

@@ -91,8 +91,10 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
     let options = Options {
         json: crate::json::Options {
             numeric_decimals,
-            replace_null: !settings.boolean(&IGNORE_DEFAULTS)?,
-            keeps_explicit_null: false,
+            // Without the setting, a required field still gets its default.
+            replace_null: !settings.boolean(&IGNORE_DEFAULTS)?
+                || settings.given(IGNORE_DEFAULTS.name).is_none(),
+            keeps_explicit_null: settings.boolean(&IGNORE_DEFAULTS)?,
         },
         others_allowed: settings.boolean(&OTHERS_ALLOWED)?,
         optional: settings.boolean(&OPTIONAL)?,
@@ -111,11 +113,6 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
 }
 
 impl Converter for JsonSchemaConverter {
-    fn keep_nulls(&mut self) -> bool {
-        self.options.json.keeps_explicit_null = true;
-        true
-    }
-
     fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Error> {
         let Some(schema) = &data.schema else {
             return if data.value.is_null() {

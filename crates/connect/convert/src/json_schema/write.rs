@@ -25,7 +25,7 @@ fn write(
     options: Options,
 ) -> Result<bool, Error> {
     let value = match (value, &schema.default) {
-        (Value::Null, Some(default)) if options.replace_null => default,
+        (Value::Null, Some(default)) if options.writes_default(schema) => default,
         (Value::Null, _) => {
             out.push_str(if schema.optional { "null" } else { "" });
             return Ok(schema.optional);

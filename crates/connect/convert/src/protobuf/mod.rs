@@ -68,9 +68,11 @@ const INT_ENUMS: Setting =
     Setting::boolean("int.for.enums", "Whether to read enums as integers.").default("false");
 const OPTIONAL: Setting = Setting::boolean(
     "optional.for.nullables",
-    "Whether nullable fields, and only those, map to Protobuf's optional fields.",
+    "Whether nullable fields, and only those, map to Protobuf's optional fields. If neither this nor \
+     wrapper.for.nullables is set, the nullable fields of a value are written as optional, and all \
+     fields are read as nullable.",
 )
-.default("false");
+.or_nothing();
 const OPTIONAL_2: Setting = Setting::boolean(
     "optional.for.proto2",
     "Whether a missing optional proto2 field is null instead of its default value.",
@@ -103,13 +105,25 @@ const FLATTEN: Setting = Setting::boolean(
 )
 .default("false");
 
+/// How a null is written in a scalar field that has no wrapper.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Nulls {
+    /// The field is `optional`, so that readers can tell null from zero.
+    Optional,
+    Zero,
+    /// For keys. Another schema has another ID, which would give every row a new key and partition.
+    Rejected,
+}
+
 /// How schemas and data are written and read.
 #[derive(Clone, Copy, Debug)]
 struct Options {
     full_names: bool,
     scrub: bool,
     int_enums: bool,
+    /// Whether only `optional` fields are read as nullable.
     optional: bool,
+    nulls: Nulls,
     optional_in_proto2: bool,
     wrappers: bool,
     raw_wrappers: bool,
@@ -131,11 +145,21 @@ struct ProtobufConverter {
 }
 
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
+    let optional =
+        settings.given(OPTIONAL.name).map(|_| settings.boolean(&OPTIONAL)).transpose()?;
+    let nulls = match optional {
+        Some(true) => Nulls::Optional,
+        Some(false) => Nulls::Zero,
+        None if settings.boolean(&WRAPPERS)? => Nulls::Zero,
+        None if side == Side::Key => Nulls::Rejected,
+        None => Nulls::Optional,
+    };
     let options = Options {
         full_names: settings.boolean(&FULL_NAMES)?,
         scrub: settings.boolean(&SCRUB)?,
         int_enums: settings.boolean(&INT_ENUMS)?,
-        optional: settings.boolean(&OPTIONAL)?,
+        optional: optional == Some(true),
+        nulls,
         optional_in_proto2: settings.boolean(&OPTIONAL_2)?,
         wrappers: settings.boolean(&WRAPPERS)?,
         raw_wrappers: settings.boolean(&RAW_WRAPPERS)?,

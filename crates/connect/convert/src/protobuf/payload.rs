@@ -7,7 +7,7 @@ use connector::{Schema, Value};
 
 use super::read_schema::{self, Count, Record};
 use super::write::{Field, Message, Of};
-use super::{Options, parse, read, write, write_schema};
+use super::{Nulls, Options, parse, read, write, write_schema};
 use crate::payload::Purpose;
 use crate::{Error, Payload};
 
@@ -16,6 +16,7 @@ const OPTIONS: Options = Options {
     scrub: false,
     int_enums: false,
     optional: false,
+    nulls: Nulls::Zero,
     optional_in_proto2: true,
     wrappers: false,
     raw_wrappers: true,
@@ -32,7 +33,8 @@ const OPTIONS: Options = Options {
 /// # Errors
 /// Protobuf cannot represent the schema.
 pub fn protobuf_text(schema: &Schema, optional: bool, wrappers: bool) -> Result<String, Error> {
-    Ok(write_schema::write(schema, Options { optional, wrappers, ..OPTIONS })?.text.to_string())
+    let nulls = if optional { Nulls::Optional } else { Nulls::Zero };
+    Ok(write_schema::write(schema, Options { nulls, wrappers, ..OPTIONS })?.text.to_string())
 }
 
 pub(crate) fn payload(
@@ -90,6 +92,7 @@ fn writer(of: &read_schema::Of, turned: &mut Turned) -> Of {
                 member: field.member.map(|(place, _)| place),
                 default: None,
                 has_presence: field.has_presence,
+                rejects_null: false,
                 of: match (field.count, writer(&field.of, turned)) {
                     (Count::Map, Of::Message(entry)) => Of::Map(entry),
                     (Count::Many, item) => Of::List(item.into()),

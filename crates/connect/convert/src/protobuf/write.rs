@@ -29,6 +29,8 @@ pub(super) struct Field {
     pub(super) default: Option<Value>,
     /// Whether a zero is written, too: the reader tells it from a missing value.
     pub(super) has_presence: bool,
+    /// Whether a null is an error, since it would be read as zero.
+    pub(super) rejects_null: bool,
     pub(super) of: Of,
 }
 
@@ -68,6 +70,13 @@ pub(super) fn content(out: &mut Vec<u8>, of: &Of, value: &Value) -> Result<(), E
                     (Value::Null, None) => field.default.as_ref().unwrap_or(&Value::Null),
                     (value, _) => value,
                 };
+                if field.rejects_null && value.is_null() {
+                    return Err(Error::data(
+                        "a field of the key is null, which Protobuf would write as zero; set \
+                         key.converter.optional.for.nullables=true, which changes the bytes of all \
+                         keys, or false to write the zero",
+                    ));
+                }
                 write_field(out, field.number, &field.of, value, field.has_presence)?;
             }
             Ok(())
@@ -93,7 +102,8 @@ fn write_field(
                 let pair = [key, value];
                 let mut bytes = Vec::new();
                 for field in &entry.fields {
-                    write_field(&mut bytes, field.number, &field.of, pair[field.at], false)?;
+                    let value = pair[field.at];
+                    write_field(&mut bytes, field.number, &field.of, value, field.has_presence)?;
                 }
                 write_bytes(out, number, &bytes);
             }

@@ -9,11 +9,11 @@ use ::schema::protobuf::Schema as ProtobufSchema;
 use connector::{Kind, Schema};
 use sorting::SharedSort as _;
 
-use super::Options;
 use super::read_schema::{ENUM, PRECISION, TAG, TYPE, UNION, WRAPPER};
 use super::scalar::Scalar;
 use super::special::Special;
 use super::write::{Field, Message, Of};
+use super::{Nulls, Options};
 use crate::{Error, registered};
 
 /// Schemas inside each other.
@@ -253,7 +253,7 @@ impl Writer {
             }
             Kind::Array(item) => ("repeated ", &**item),
             Kind::Map(..) => ("repeated ", schema),
-            _ if self.options.optional && schema.optional && member.is_none() => {
+            _ if self.options.nulls == Nulls::Optional && schema.optional && member.is_none() => {
                 ("optional ", schema)
             }
             _ => ("", schema),
@@ -261,8 +261,20 @@ impl Writer {
         let (word, options, of) = self.value(body, item, name, member.is_some())?;
         let of = if matches!(schema.kind, Kind::Array(_)) { Of::List(of.into()) } else { of };
         let has_presence = member.is_some() || label == "optional ";
-        let default = schema.default.clone().filter(|_| self.options.replace_null);
-        body.message.fields.push(Field { number, at, member, default, has_presence, of });
+        let default =
+            schema.default.clone().filter(|_| self.options.replace_null || !schema.optional);
+        let rejects_null = self.options.nulls == Nulls::Rejected
+            && !has_presence
+            && matches!(of, Of::Scalar(_) | Of::Enum(_));
+        body.message.fields.push(Field {
+            number,
+            at,
+            member,
+            default,
+            has_presence,
+            rejects_null,
+            of,
+        });
         Ok(format!("{label}{word} {name} = {number}{options};\n"))
     }
 

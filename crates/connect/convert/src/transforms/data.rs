@@ -48,9 +48,9 @@ pub fn schema_like(schema: &Schema, kind: Kind) -> Schema {
     }
 }
 
-/// The value of a field; its default if it is null and `replace` says so.
+/// The value of a field; its default if it is null, and `replace` says so or the field is required.
 pub fn or_default(field: &Field, value: Value, replace: bool) -> Value {
-    match (&field.schema.default, replace && value.is_null()) {
+    match (&field.schema.default, value.is_null() && (replace || !field.schema.optional)) {
         (Some(default), true) => default.clone(),
         _ => value,
     }

@@ -124,12 +124,13 @@ fn flatten_schema(
 
 /// Appends the values of all fields inside; those of a struct that is null are null.
 fn structs(schema: &Schema, value: Value, flat: &mut Vec<Value>) -> Result<(), TransformError> {
+    let is_null = value.is_null();
     let values = match value {
         Value::Null => vec![Value::Null; schema.fields().len()],
         other => values(other, "flattening")?,
     };
     for (field, value) in schema.fields().iter().zip(values) {
-        let value = or_default(field, value, true);
+        let value = if is_null { value } else { or_default(field, value, false) };
         match &field.schema.kind {
             Kind::Struct(_) => structs(&field.schema, value, flat)?,
             _ => flat.push(value),

@@ -58,7 +58,7 @@ const REPLACE_NULL: Setting = Setting::boolean(
     "replace.null.with.default",
     "Whether to replace a null field with the default value of its schema.",
 )
-.default("true");
+.default("false");
 
 #[cfg(test)]
 mod tests;

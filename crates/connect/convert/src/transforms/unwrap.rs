@@ -70,7 +70,7 @@ const REPLACE_NULL: Setting = Setting::boolean(
     "replace.null.with.default",
     "Whether to replace null fields with their schema's default value when a row is rewritten.",
 )
-.default("true");
+.default("false");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deletes {

@@ -146,25 +146,6 @@ pub(super) fn text_of(value: &Value) -> Result<String> {
     })
 }
 
-/// By default, converters write a column's default in place of NULL, so queries would get other
-/// rows than the database has.
-fn keep_nulls(session: &Session, config: &mut Map<String, Json>) {
-    let Some(converter) = config.get("value.converter").and_then(Json::as_str) else {
-        let message = "the worker's converter may replace NULL with a column's default; to keep NULL, \
-            set 'value.converter' in this statement";
-        return session.notices.push(Severity::Warning, message.to_owned());
-    };
-    if let Some((name, value)) = connector::debezium::null_setting(converter) {
-        config.entry(name).or_insert_with(|| value.into());
-    }
-    if let Some(remedy) =
-        connector::debezium::protobuf_null_remedy(|name| config.get(name).and_then(Json::as_str))
-    {
-        let message = format!("Protobuf replaces NULL with zero or an empty value; {remedy}");
-        session.notices.push(Severity::Warning, message);
-    }
-}
-
 pub(super) async fn create(
     session: &Session,
     (name, is_source): (&str, bool),
@@ -205,7 +186,6 @@ pub(super) async fn create(
         && is_source
         && config.contains_key("database.hostname")
     {
-        keep_nulls(session, &mut config);
         // Events do not tell PostgreSQL's padded `char(n)` or `citext` from `text` otherwise.
         config
             .entry("datatype.propagate.source.type")

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use connector::Distortion;
 use mysql_async::Value as Raw;
 
 use super::binlog::{Cell, Images, RowsEvent, Storage, TableMap};
@@ -20,6 +19,9 @@ use crate::records::Operation;
 /// since.
 const ROW_END_MAX: [i64; 2] =
     [0x7fff_ffff * 1_000_000 + 999_999, 0xffff_ffff * 1_000_000 + 999_999];
+
+/// The character sets with characters beyond Unicode's Basic Multilingual Plane.
+const SUPPLEMENTARY: [&str; 5] = ["utf8mb4", "utf16", "utf16le", "utf32", "gb18030"];
 
 /// A value for each column of the definition, with text in UTF-8; NULL for those that are not read.
 pub(crate) type Row = Vec<Raw>;
@@ -52,7 +54,7 @@ impl RowDecoder {
         map: &TableMap,
     ) -> Result<Self, MySqlError> {
         let is_signal_table = config.is_signal_table(id);
-        let mapped =
+        let mut mapped =
             config.takes(&id.0, &id.1)?.then(|| config.mapped(id, definition)).transpose()?;
         let mut columns = Vec::new();
         for (column, logged) in definition.columns.iter().zip(&map.columns) {
@@ -64,15 +66,12 @@ impl RowDecoder {
                 name if is_read && is_text => Some((name.to_owned(), server.decoder(name).await?)),
                 _ => None,
             };
-            if is_read && logged.labels.is_none() && column.words.iter().any(|it| it.contains('?'))
+            // The server prints definitions in utf8mb3, which has all characters of smaller sets.
+            let has_emoji = column.charset.as_deref().is_none_or(|it| SUPPLEMENTARY.contains(&it));
+            if let Some(mapped) = mapped.as_mut().filter(|_| has_emoji && logged.labels.is_none())
+                && column.words.iter().any(|it| it.contains('?'))
             {
-                let warning = format!(
-                    "{}.{}: the server prints emoji in the labels of column {} as question marks; \
-                     if it has any, set binlog_row_metadata=FULL",
-                    id.0, id.1, column.name
-                );
-                let subject = format!("{} {}.{}", column.name, id.0, id.1);
-                config.options.log.count(Distortion::EnumLabel, &subject, warning);
+                mapped.doubt_labels(&column.name);
             }
             columns.push(ColumnDecoder { name: column.name.clone(), is_read, charset });
         }

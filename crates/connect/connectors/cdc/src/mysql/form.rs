@@ -63,6 +63,9 @@ pub(crate) enum From {
 pub(crate) struct ColumnFormats {
     pub(crate) modes: Modes,
     pub(crate) unsigned_precise: bool,
+    /// Whether the config has chosen the type of a `BIGINT UNSIGNED`, with its range.
+    pub(crate) has_unsigned_mode: bool,
+    pub(crate) allows_misfits: bool,
     /// MariaDB keeps JSON as text.
     json_is_text: bool,
 }
@@ -72,6 +75,8 @@ impl ColumnFormats {
         Ok(ColumnFormats {
             modes: Modes::read(settings, &s::TIMES)?,
             unsigned_precise: settings.required(&s::UNSIGNED)?.eq_ignore_ascii_case("precise"),
+            has_unsigned_mode: settings.given(s::UNSIGNED.name).is_some(),
+            allows_misfits: crate::fidelity::allows_misfits(settings),
             json_is_text: is_mariadb,
         })
     }
@@ -375,8 +380,13 @@ fn date_time(raw: &Raw) -> Option<Option<(i64, i64)>> {
     if month == 0 || day == 0 || month > 12 || day > 31 {
         return Some(None);
     }
+    let days = calendar::days(year, month, day);
+    // With ALLOW_INVALID_DATES, every month has 31 days.
+    if day > 28 && calendar::date(days) != (year, month, day) {
+        return Some(None);
+    }
     let of_day = (hour * 3600 + minute * 60 + second) * 1_000_000 + micros;
-    Some(Some((calendar::days(year, month, day), of_day)))
+    Some(Some((days, of_day)))
 }
 
 fn numbers(text: &str, separator: char) -> Option<[i64; 3]> {
@@ -452,6 +462,7 @@ mod tests {
         let raw = |text: &str| Raw::Bytes(text.into());
         assert_eq!(date_time(&raw("2020-01-02 03:04:05.5")), Some(Some((18_263, 11_045_500_000))));
         assert_eq!(date_time(&raw("0000-00-00")), Some(None));
+        assert_eq!(date_time(&raw("2026-02-31")), Some(None));
         assert_eq!(date_time(&Raw::Date(2020, 0, 15, 0, 0, 0, 0)), Some(None));
         assert_eq!(date_time(&Raw::Int(86_401_000_005)), Some(Some((1, 1_000_005))));
         assert_eq!(time(&raw("-838:59:59")), Some(-3_020_399_000_000));

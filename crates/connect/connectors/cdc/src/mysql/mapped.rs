@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use connector::{Distortion, Schema, Value};
+use connector::{Schema, Value};
 use mysql_async::Value as Raw;
 
 use super::connection::{MySqlError, name};
 use super::definition::{Column as Defined, Definition, NOW};
 use super::form::{ColumnFormat, ColumnFormats, From};
+use crate::fidelity::Misfit;
 use crate::hidden_columns::Additions;
 use crate::modes::{NANOSECONDS_RANGE, TimePrecision};
 use crate::options::Options;
@@ -24,6 +25,8 @@ pub(crate) struct Mapped {
     pub(crate) names: Vec<String>,
     /// Whether each of those is unsigned.
     unsigned: Vec<bool>,
+    /// The places of the columns in whose labels a `?` may stand for another character.
+    unsure_labels: Vec<usize>,
     log: WarningLog,
 }
 
@@ -78,7 +81,14 @@ impl Mapped {
         let table = Table::new(options, source, path, described, definition.key())?;
         let lineage = options.definitions.describe(options, path, &all);
         let table = crate::declared::declare(options, table.defined(options, lineage));
-        Ok(Mapped { table, columns, names, unsigned, log: options.log.clone() })
+        Ok(Mapped {
+            table,
+            columns,
+            names,
+            unsigned,
+            unsure_labels: Vec::new(),
+            log: options.log.clone(),
+        })
     }
 
     /// The select list of a snapshot.
@@ -116,6 +126,23 @@ impl Mapped {
         wanted.map(|((at, form), raw)| self.value(forms, *at, form, raw, From::Log)).collect()
     }
 
+    /// Notes an `ENUM` or `SET` whose labels are known only as the server prints them.
+    pub(crate) fn doubt_labels(&mut self, column: &str) {
+        self.unsure_labels.extend(self.names.iter().position(|name| name == column));
+    }
+
+    #[cold]
+    fn check_misfit(
+        &self,
+        at: usize,
+        [what, becomes, remedy]: [&str; 3],
+        is_allowed: bool,
+    ) -> Result<(), MySqlError> {
+        let table = &self.table.name();
+        let misfit = Misfit { table, column: &self.names[at], what, becomes, remedy };
+        misfit.check(is_allowed, &self.log).map_err(|it| MySqlError::Wrong(it.to_string()))
+    }
+
     fn value(
         &self,
         forms: &ColumnFormats,
@@ -128,29 +155,37 @@ impl Mapped {
             return Ok(self.table.missing(at));
         }
         let column = || format!("{}.{}", self.table.name(), self.names[at]);
-        let subject = || format!("{} {}", self.names[at], self.table.name());
         match forms.value(form, raw, from) {
             Ok(Some(Value::Int64(number))) if number < 0 && self.unsigned[at] => {
-                self.log.count(Distortion::UnsignedOverflow, &subject(), format!(
-                    "{} has a BIGINT UNSIGNED value above 2^63-1, which is published as a negative \
-                     number; set bigint.unsigned.handling.mode=precise",
-                    column()
-                ));
+                let texts = [
+                    "a BIGINT UNSIGNED above 2^63-1",
+                    "as a negative number",
+                    "set bigint.unsigned.handling.mode=precise, which changes the type of the field",
+                ];
+                self.check_misfit(at, texts, forms.allows_misfits || forms.has_unsigned_mode)?;
                 Ok(Value::Int64(number))
+            }
+            Ok(Some(Value::String(label)))
+                if from == From::Log && self.unsure_labels.contains(&at) && label.contains('?') =>
+            {
+                let texts = [
+                    "a label with a question mark, which the server also prints for an emoji,",
+                    "with that question mark",
+                    "set binlog_row_metadata=FULL on the server, which applies to later changes",
+                ];
+                self.check_misfit(at, texts, forms.allows_misfits)?;
+                Ok(Value::String(label))
             }
             Ok(Some(value)) if !value.is_null() => Ok(value),
             Ok(Some(_)) => Ok(self.table.missing(at)),
             Ok(None) => {
-                self.log.count(
-                    Distortion::ZeroDate,
-                    &subject(),
-                    format!(
-                        "{} has a zero or partial date, which is published as null, the column's \
-                     default or 1970-01-01; correct the rows, and add NO_ZERO_DATE and \
-                     NO_ZERO_IN_DATE to the server's sql_mode",
-                        column()
-                    ),
-                );
+                let texts = [
+                    "a zero, partial or invalid date",
+                    "as null, the column's default or 1970-01-01",
+                    "correct the rows, and add NO_ZERO_DATE and NO_ZERO_IN_DATE to the server's \
+                     sql_mode",
+                ];
+                self.check_misfit(at, texts, forms.allows_misfits)?;
                 Ok(self.table.missing(at))
             }
             Err(())
@@ -210,6 +245,7 @@ mod tests {
     #[test]
     fn values_that_do_not_fit_are_logged_or_rejected() {
         let settings = connector::Settings::from_iter([
+            ("event.converting.failure.handling.mode", "warn"),
             ("topic.prefix", "p"),
             ("time.precision.mode", "nanoseconds"),
         ]);
@@ -231,12 +267,12 @@ mod tests {
         assert!(options.log.logged().is_empty());
         assert_eq!(read(u64::MAX, "2026-02-00 00:00:00").unwrap(), [-1, -1, 0].map(Value::Int64));
         let logged = options.log.logged();
-        assert!(logged[0].starts_with("d.t.at has a zero or partial date"));
-        assert!(logged[1].starts_with("d.t.big has a BIGINT UNSIGNED") && logged.len() == 2);
+        assert!(logged[0].starts_with("d.t has a BIGINT UNSIGNED"));
+        assert!(logged[1].starts_with("d.t has a zero, partial") && logged.len() == 2);
         read(u64::MAX, "1960-01-01 00:00:00").unwrap();
         let shown = options.log.status().entries_with_advice("c");
-        assert!(shown["date at d.t"].contains("occurrences: 1)"), "{shown:?}");
-        assert!(shown["unsigned big d.t"].contains("occurrences: 2)"), "{shown:?}");
+        assert!(shown["value at d.t"].contains("occurrences: 1)"), "{shown:?}");
+        assert!(shown["value big d.t"].contains("occurrences: 2)"), "{shown:?}");
         let error = read(1, "9999-12-31 00:00:00").unwrap_err().to_string();
         assert!(error.contains("d.t.at: time.precision.mode=nanoseconds"), "{error}");
     }

@@ -10,6 +10,11 @@ fn has_special_number(text: &[u8]) -> bool {
     text.iter().any(|it| matches!(it, b'N' | b'I'))
 }
 
+/// Whether the text of an array has several dimensions, or bounds of its own.
+pub(super) fn has_shape(array: &[u8]) -> bool {
+    array.starts_with(b"{{") || array.starts_with(b"[")
+}
+
 /// Returns whether a target that got only the event's value might have another text.
 pub(super) fn is_lossy(form: &ColumnFormat, text: &[u8]) -> bool {
     match form {
@@ -21,8 +26,7 @@ pub(super) fn is_lossy(form: &ColumnFormat, text: &[u8]) -> bool {
         // The bytes do not tell the length of a `bit varying`.
         ColumnFormat::Bits => true,
         ColumnFormat::Array(element) => {
-            let has_shape = text.starts_with(b"{{") || text.starts_with(b"[");
-            has_shape
+            has_shape(text)
                 || match **element {
                     ColumnFormat::Decimal(_) => has_special_number(text),
                     ColumnFormat::VariableDecimal | ColumnFormat::ZonedTime => true,

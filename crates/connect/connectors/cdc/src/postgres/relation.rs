@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use connector::definition::Definition;
 use connector::fidelity::PgType;
-use connector::{Decimal, Distortion, Value};
+use connector::{Decimal, Kind, Schema, Value};
 
 use super::capture::CapturedTable;
 use super::catalog::{self, CatalogColumn, CatalogKey, ReplicaIdentity, Types};
@@ -12,7 +12,10 @@ use super::connection::Connection;
 use super::error::PgError;
 use super::form::{CatalogKind, CatalogType, ColumnFormat, ColumnFormats};
 use super::pgoutput::{Cell, OldRow, Relation};
+use super::publication::PublishedColumns;
+use super::text::Interval;
 use super::{defaults, exact, keyless, native, source_type};
+use crate::fidelity::Misfit;
 use crate::hidden_columns::Additions;
 use crate::modes::NANOSECONDS_RANGE;
 use crate::records::RowValues;
@@ -30,7 +33,7 @@ pub(crate) struct Mapped {
     columns: Vec<Option<(usize, ColumnFormat)>>,
     /// The names of the columns that are wanted, as the database has them.
     pub(crate) names: Vec<String>,
-    /// The selected columns that are left out because their type has no mapping.
+    /// The selected columns that `include.unknown.datatypes=false` leaves out.
     pub(crate) unmapped: Vec<String>,
     /// What it was made from, for each column that the server sends.
     pub(super) declared: Vec<CatalogColumn>,
@@ -39,8 +42,9 @@ pub(crate) struct Mapped {
     labels: Vec<(usize, Vec<String>)>,
     /// The same for the declared types that have an enum or a composite type in them.
     growing: Vec<(usize, PgType)>,
-    /// Present if a decimal's `NaN` or infinity becomes null.
-    null_log: Option<WarningLog>,
+    /// Whether a decimal's `NaN` or infinity becomes null.
+    nulls_special_numbers: bool,
+    log: WarningLog,
 }
 
 /// What it takes to describe tables.
@@ -55,6 +59,7 @@ impl Describer<'_> {
     pub(crate) async fn current(&mut self, captured: &CapturedTable) -> Result<Mapped, PgError> {
         let table = &captured.table;
         let mut columns = catalog::columns(self.connection, table.oid).await?;
+        self.check_generated(captured, &columns)?;
         columns.retain(|column| captured.columns.has(column));
         let key = catalog::key(self.connection, table.oid).await?;
         let is_there = |name: &String| columns.iter().any(|column| column.name == *name);
@@ -64,6 +69,32 @@ impl Describer<'_> {
         self.check_name(table.oid, &table.name(), &columns).await?;
         let definition = self.present_definition(captured, &columns).await?;
         self.map([&table.schema, &table.table], columns, &key, true, definition).await
+    }
+
+    /// Fails if the records would lack a generated column that nobody has left out on purpose.
+    fn check_generated(
+        &self,
+        captured: &CapturedTable,
+        columns: &[CatalogColumn],
+    ) -> Result<(), PgError> {
+        let Config { options, forms, .. } = self.config;
+        let table = &captured.table.name();
+        let is_listed = matches!(captured.columns, PublishedColumns::Listed(_));
+        for column in columns.iter().filter(|it| !is_listed && !captured.columns.has(it)) {
+            if options.columns.is_in_value(table, &column.name)? {
+                let misfit = Misfit {
+                    table,
+                    column: &column.name,
+                    what: "generated values, which the server does not send,",
+                    becomes: "without its field",
+                    remedy: "name it in column.exclude.list, or for a copy in --exclude-column. \
+                             PostgreSQL 18 sends a stored column with publish_generated_columns",
+                };
+                let checked = misfit.check(forms.fidelity.allows_misfits, &options.log);
+                checked.map_err(|it| PgError::Value(it.to_string()))?;
+            }
+        }
+        Ok(())
     }
 
     /// Describes a table as replication sends it. The database may already be further, so what it
@@ -192,7 +223,11 @@ impl Describer<'_> {
                 known.extend(others.into_iter().cloned());
                 labels.push((mapped.len(), known.clone()));
             }
-            let Some((form, mut schema)) = forms.of(&of, column.type_modifier) else {
+            let known = forms.of(&of, column.type_modifier);
+            // Consumers may have the topic's records without the field.
+            let is_added = known.is_none() && forms.fidelity.adds_unknown_types;
+            let as_text = is_added.then(|| (ColumnFormat::Text, Schema::new(Kind::String)));
+            let Some((form, mut schema)) = known.or(as_text) else {
                 mapped.push(None);
                 unmapped.push(column.name);
                 continue;
@@ -205,7 +240,7 @@ impl Describer<'_> {
             let default = column.default.as_deref();
             // In Debezium's key schema, a column that the value excludes is plainly optional.
             let is_in_value = options.columns.is_in_value(&path.join("."), &column.name)?;
-            schema.optional = !column.required || !is_in_value;
+            schema.optional = !column.required || !is_in_value || is_added;
             schema.default = default
                 .filter(|_| is_in_value)
                 .and_then(|expression| defaults::default(forms, &of, &form, &schema, expression));
@@ -220,9 +255,10 @@ impl Describer<'_> {
         }
         let table = Table::new(options, &source.schema, path, described, key)?;
         let table = crate::declared::declare(options, table.defined(options, definition));
-        report_unmapped(&options.log, &table.name(), &unmapped);
         Ok(Mapped {
-            null_log: options.nulls_special_numbers.then(|| options.log.clone()),
+            nulls_special_numbers: forms.fidelity.allows_misfits
+                || (forms.fidelity.has_exact_target && options.nulls_special_numbers),
+            log: options.log.clone(),
             table,
             columns: mapped,
             names,
@@ -244,17 +280,6 @@ fn exact_text(
 ) -> Option<(Value, Value)> {
     (forms.fidelity.keeps_types && exact::is_lossy(form, text))
         .then(|| (Value::Int64(place as i64), Value::text(String::from_utf8_lossy(text))))
-}
-
-fn report_unmapped(log: &WarningLog, table: &str, columns: &[String]) {
-    let warning = (!columns.is_empty()).then(|| {
-        format!(
-            "the records of {table} lack columns whose type has no mapping: {}; set \
-             include.unknown.datatypes=true, or name them in column.exclude.list",
-            crate::check::some(columns)
-        )
-    });
-    log.report_condition(&format!("unmapped {table}"), warning.as_slice());
 }
 
 /// Returns whether the replica identity is an index without this column.
@@ -359,7 +384,7 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
         self.columns.iter().flatten().zip(row).filter_map(move |((place, form), cell)| {
             let text = cell.as_deref()?;
             let is_lossy = match form {
-                ColumnFormat::Array(_) => text.starts_with(b"{{") || text.starts_with(b"["),
+                ColumnFormat::Array(_) => exact::has_shape(text),
                 _ => !forms.fidelity.keeps_types && forms.is_special_number(form, text),
             };
             is_lossy.then(|| self.names[*place].as_str())
@@ -406,21 +431,6 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
         Ok(row)
     }
 
-    /// Null for a decimal's `NaN` or infinity, if the settings and the column allow that.
-    #[cold]
-    fn null_instead(&self, place: usize) -> Option<Value> {
-        let is_key = self.table.key.as_ref().is_some_and(|key| key.places.contains(&place));
-        let log =
-            self.null_log.as_ref().filter(|_| self.table.column(place).optional && !is_key)?;
-        let (table, column) = (self.table.name(), &self.names[place]);
-        let warning = format!(
-            "{table} has NaN or infinity in column {column}, which is published as null; set \
-             decimal.handling.mode to string or double, or correct the rows"
-        );
-        log.count(Distortion::SpecialNumber, &format!("{column} {table}"), warning);
-        Some(Value::Null)
-    }
-
     fn value(
         &self,
         forms: &ColumnFormats,
@@ -428,34 +438,89 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
         form: &ColumnFormat,
         text: &Bytes,
     ) -> Result<Value, PgError> {
-        let read = forms.value(form, text);
-        let read =
-            read.map(|value| if value.is_null() { self.table.missing(place) } else { value });
-        let null = || forms.is_special_number(form, text).then(|| self.null_instead(place))?;
-        let with_nulls = || {
-            let text = exact::without_special_numbers(form, text)
-                .filter(|_| forms.fidelity.keeps_types)?;
-            forms.value(form, &text).filter(|_| self.null_instead(place).is_some())
+        let Some(value) = forms.value(form, text) else {
+            return self.unreadable(forms, place, form, text);
         };
-        read.or_else(null).or_else(with_nulls).ok_or_else(|| {
-            let column = &self.names[place];
-            let table = self.table.name();
-            let shown: String = String::from_utf8_lossy(text).chars().take(40).collect();
-            PgError::Value(match forms.is_special_number(form, text) {
-                true => format!(
-                    "{table} has {shown} in column {column}, which a decimal cannot represent; \
-                     set decimal.handling.mode to string or double, or correct the row. If the \
-                     column is nullable, event.converting.failure.handling.mode=warn publishes null"
-                ),
-                false if forms.is_nano_timestamp(form) => {
-                    format!("{table} has {shown} in column {column}, but {NANOSECONDS_RANGE}")
-                }
-                false => format!(
-                    "{table}: cannot decode the value {shown} of column {column}; exclude the \
-                     column with column.exclude.list, or correct the row"
-                ),
-            })
-        })
+        self.check_fit(forms, place, form, text, &value)?;
+        Ok(if value.is_null() { self.table.missing(place) } else { value })
+    }
+
+    /// Fails for a value that was read, but means something else now.
+    fn check_fit(
+        &self,
+        forms: &ColumnFormats,
+        place: usize,
+        form: &ColumnFormat,
+        text: &[u8],
+        value: &Value,
+    ) -> Result<(), PgError> {
+        let fidelity = &forms.fidelity;
+        let [what, becomes, remedy] = match form {
+            ColumnFormat::Array(_) if exact::has_shape(text) && !fidelity.has_exact_target => [
+                "an array with several dimensions or its own bounds",
+                "as a flat array",
+                "exclude the column, or store it as jsonb",
+            ],
+            ColumnFormat::Interval
+                if !fidelity.has_interval_mode
+                    && matches!(value, Value::Int64(_))
+                    && !str::from_utf8(text)
+                        .ok()
+                        .and_then(Interval::read)
+                        .is_some_and(|it| it.is_duration()) =>
+            {
+                [
+                    "an interval with months, or one that is too long",
+                    "in microseconds, with 30.4375 days to a month",
+                    "set interval.handling.mode=string, which changes the type of the field",
+                ]
+            }
+            _ => return Ok(()),
+        };
+        let table = &self.table.name();
+        let misfit = Misfit { table, column: &self.names[place], what, becomes, remedy };
+        misfit
+            .check(fidelity.allows_misfits, &self.log)
+            .map_err(|it| PgError::Value(it.to_string()))
+    }
+
+    /// Null for a decimal's `NaN` or infinity, if the settings and the column allow that.
+    #[cold]
+    fn unreadable(
+        &self,
+        forms: &ColumnFormats,
+        place: usize,
+        form: &ColumnFormat,
+        text: &Bytes,
+    ) -> Result<Value, PgError> {
+        let column = &self.names[place];
+        let table = &self.table.name();
+        let shown: String = String::from_utf8_lossy(text).chars().take(40).collect();
+        let with_nulls = || forms.value(form, &exact::without_special_numbers(form, text)?);
+        let (value, what) = if forms.is_special_number(form, text) {
+            (Value::Null, shown.as_str())
+        } else if let Some(array) = with_nulls() {
+            self.check_fit(forms, place, form, text, &array)?;
+            (array, "NaN or infinity")
+        } else if forms.is_nano_timestamp(form) {
+            let cause = format!("{table} has {shown} in column {column}, but {NANOSECONDS_RANGE}");
+            return Err(PgError::Value(cause));
+        } else {
+            return Err(PgError::Value(format!(
+                "{table}: cannot decode the value {shown} of column {column}; exclude the column \
+                 with column.exclude.list, or correct the row"
+            )));
+        };
+        let remedy = "set decimal.handling.mode to string or double, or correct the row";
+        let is_key = self.table.key.as_ref().is_some_and(|key| key.places.contains(&place));
+        if is_key || (value.is_null() && !self.table.column(place).optional) {
+            return Err(PgError::Value(format!(
+                "{table} has {what} in column {column}, which a decimal cannot represent; {remedy}"
+            )));
+        }
+        let misfit = Misfit { table, column, what, becomes: "as null", remedy };
+        let checked = misfit.check(self.nulls_special_numbers, &self.log);
+        checked.map(|()| value).map_err(|it| PgError::Value(it.to_string()))
     }
 }
 

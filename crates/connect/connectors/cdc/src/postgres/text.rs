@@ -128,6 +128,11 @@ impl Interval {
         Some(interval)
     }
 
+    /// Whether [`Self::total_micros`] is its length. A month has no fixed one.
+    pub(super) fn is_duration(&self) -> bool {
+        self.years == 0 && self.months == 0 && !matches!(self.total_micros(), i64::MIN | i64::MAX)
+    }
+
     /// All in microseconds, as far as that fits.
     pub(super) fn total_micros(&self) -> i64 {
         let months = i128::from(self.years) * 12 + i128::from(self.months);
