@@ -25,7 +25,7 @@ def database(sql: Connection, directory: pathlib.Path, stack: contextlib.ExitSta
     sql.execute(f"""CREATE SOURCE CONNECTOR shop WITH ('key.converter' = '{AVRO}', 'value.converter' = '{AVRO}',
         'connector.class' = 'io.debezium.connector.postgresql.PostgresConnector', 'database.hostname' = '127.0.0.1',
         'database.port' = '{server.port}', 'database.user' = 'postgres', 'database.dbname' = 'postgres',
-        'topic.prefix' = 'shop', 'snapshot.mode' = 'no_data')""")
+        'topic.prefix' = 'shop', 'snapshot.mode' = 'no_data', 'event.converting.failure.handling.mode' = 'warn')""")
     sql.execute("ASSERT TOPIC 'shop.public.t' TIMEOUT 1 MINUTE")
     return connection
 

@@ -109,9 +109,12 @@ class PostgresGenerator(Generator):
     def definition(self, column: Column, may_be_required: bool) -> str:
         return f"{self.quote(column.name)} {column.type.sql}{self.constraints(column, may_be_required)}"
 
+    def has_generated_columns(self) -> bool:
+        return True
+
     def create_table(self, table: Table) -> None:
         columns = "".join(tagged(it.tag, f", {self.definition(it, True)}") for it in table.columns)
-        if self.chance(0.08):
+        if self.chance(0.08) and self.has_generated_columns():
             column = self.register(table, Column(self.tag("c"), self.tag("generated"), Type("bigint generated")))
             columns += tagged(column.tag, f", {column.name} bigint GENERATED ALWAYS AS (id * 2) STORED")
         create = f"CREATE TABLE {self.path(table)} (id integer NOT NULL, rev integer{columns}{self.primary_key(table)})"

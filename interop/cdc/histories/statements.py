@@ -164,6 +164,10 @@ class Statements(Generator):
 class PostgresStatements(Statements, PostgresGenerator):
     LARGE_TYPE = "text"
 
+    def has_generated_columns(self) -> bool:
+        """PostgreSQL 15 does not send them, so a copy would reject their tables."""
+        return self.database != "postgres15"
+
     def create_table(self, table: Table) -> None:
         """Keeps the default replica identity. Only a migration changes it."""
         super().create_table(table)
