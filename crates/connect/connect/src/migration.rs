@@ -1,7 +1,7 @@
 //! Registers the schema of a captured table after a migration that the registry calls incompatible.
 //!
-//! The database has accepted the migration already, so the registry's default level gives way. A level
-//! of the subject itself is somebody's decision, and stays.
+//! The database has accepted the migration already, so the registry's default level gives way for that
+//! one version. A level of the subject itself is somebody's decision, and stays.
 
 use schema_client::{Client, NewSchema, RequestError, WriterId};
 use serde_json::Value;
@@ -18,11 +18,21 @@ pub(crate) async fn register(
 ) -> Result<WriterId, RequestError> {
     let (subject, path) = (new.subject, format!("/config/{}", encode(new.subject)));
     let obstacle = match relax(client, &path).await {
-        Ok(None) => {
-            tracing::warn!("subject {subject} has the compatibility NONE after a migration");
-            return client.writer(new, true).await;
+        Ok(Relaxed::From(before)) => {
+            tracing::warn!("subject {subject} gets an incompatible version after a migration");
+            let written = client.writer(new, true).await;
+            // A retry would find the version registered, and leave the subject unchecked.
+            restore(client, &path, &before).await.map_err(|error| {
+                let message = format!(
+                    "subject {subject} still has the compatibility NONE after a migration \
+                     ({error}); send DELETE {path} to Schema Registry, and restart the task"
+                );
+                RequestError::Status { status: 403, message }
+            })?;
+            return written;
         }
-        Ok(Some(level)) => format!("has the compatibility {level}"),
+        Ok(Relaxed::Already) => return client.writer(new, true).await,
+        Ok(Relaxed::Kept(level)) => format!("has the compatibility {level}"),
         Err(error) if error.is_retriable() => return Err(error),
         Err(error) => format!("cannot be configured by the connector ({error})"),
     };
@@ -37,18 +47,41 @@ pub(crate) async fn register(
     Err(RequestError::Status { status: 409, message })
 }
 
-/// Turns a subject's checks off, or returns the level that it has of its own.
-async fn relax(client: &Client, path: &str) -> Result<Option<String>, RequestError> {
+enum Relaxed {
+    /// The subject's config before, which is null if it had none.
+    From(Value),
+    Already,
+    /// The subject's own level.
+    Kept(String),
+}
+
+/// Turns a subject's checks off, unless it has a level of its own.
+async fn relax(client: &Client, path: &str) -> Result<Relaxed, RequestError> {
     let config: Value = match client.send(Method::GET, path, String::new()).await {
         Err(error) if error.status() == Some(404) => Value::Null,
         body => serde_json::from_slice(&body?)
             .map_err(|error| RequestError::InvalidResponse(error.to_string()))?,
     };
     match config["compatibilityLevel"].as_str() {
-        Some("NONE") => Ok(None),
-        Some(level) => Ok(Some(level.to_owned())),
-        None => client.send(Method::PUT, path, UNCHECKED.to_owned()).await.map(|_| None),
+        Some("NONE") => Ok(Relaxed::Already),
+        Some(level) => Ok(Relaxed::Kept(level.to_owned())),
+        None => {
+            client.send(Method::PUT, path, UNCHECKED.to_owned()).await?;
+            Ok(Relaxed::From(config))
+        }
     }
+}
+
+/// The level can be removed only together with the rest of the subject's config.
+async fn restore(client: &Client, path: &str, before: &Value) -> Result<(), RequestError> {
+    match client.send(Method::DELETE, path, String::new()).await {
+        Err(error) if error.status() != Some(404) => return Err(error),
+        _ => {}
+    }
+    if before.as_object().is_some_and(|it| !it.is_empty()) {
+        client.send(Method::PUT, path, before.to_string()).await?;
+    }
+    Ok(())
 }
 
 /// Compares two Avro schemas, for which the registry's message points only at the whole row.
