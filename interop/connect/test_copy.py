@@ -81,9 +81,11 @@ def check_user(here: Here, postgres: Postgres) -> None:
     create = f"create team.shop {SHOP} {REPORTS} --config ann.properties"
     assert "denied" in copy(here, create.replace("ann.", "bob."), fails=True)
     assert "no primary key" in copy(here, f"{create} --table log", fails=True)
+    assert "public.log cannot be copied" in copy(here, create, fails=True)
+    create += " --exclude-table log"
     assert "would save" in copy(here, f"{create} --dry-run")
     assert not postgres.sql("reports", "SELECT to_regclass('orders')").strip()
-    assert "public.log cannot be copied" in copy(here, create)
+    copy(here, create)
     rows = "TABLE orders; TABLE refunds;"
     assert postgres.sql("reports", rows) == postgres.sql("shop", rows)
     assert "unchanged" in copy(here, create.replace(f":{PASSWORD}", ""))

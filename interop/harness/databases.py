@@ -31,7 +31,8 @@ class PostgresSource(Postgres):
             "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": prefix,
             "database.hostname": self.address, "database.port": str(self.port), "database.dbname": "postgres",
             "database.user": "postgres", "database.password": "unused", "plugin.name": "pgoutput", "slot.name": prefix,
-            "publication.name": "cdc", "provide.transaction.metadata": "true", "skipped.operations": "none",
+            "publication.name": "cdc", "publication.autocreate.mode": "all_tables",
+            "provide.transaction.metadata": "true", "skipped.operations": "none",
         }
 
 

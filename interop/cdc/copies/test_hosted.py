@@ -5,7 +5,8 @@ import pwd
 
 import psycopg
 import pytest
-from copy_rig import NAME
+from copy_rig import NAME, Rig
+from startup_proxy import NEON, SUPAVISOR, StartupProxy
 
 from harness.certificates import Authority, openssl
 from harness.databases import start_binlog_source
@@ -126,6 +127,53 @@ def test_enums_and_types_of_extensions_are_read_behind_a_pooler(rig, pooler):
 def test_a_source_behind_a_pooler_is_told_to_connect_directly(rig, pooler):
     rig.source(ITEMS)
     assert "direct address" in rig.copy(f"create {NAME} {pooler.url('source')} {rig.target.url}", fails=True)
+
+
+def test_a_pooler_that_drops_startup_parameters_is_recognized(rig: Rig) -> None:
+    rig.source(ITEMS)
+    proxy = StartupProxy(rig.postgres.port, SUPAVISOR)
+    rig.stack.callback(proxy.close)
+    assert "direct address" in rig.copy(f"create {NAME} {proxy.url('source')} {rig.target.url} --dry-run", fails=True)
+    # Other applications would get these sessions next.
+    assert b"SET " not in proxy.requests
+
+
+def test_a_proxy_that_drops_the_formats_changes_no_value(rig: Rig) -> None:
+    rig.source("""ALTER DATABASE source SET DateStyle = 'German'; ALTER DATABASE source SET extra_float_digits = -5;
+        ALTER DATABASE source SET bytea_output = 'escape'; ALTER DATABASE source SET TimeZone = 'Asia/Kolkata';
+        CREATE TABLE spans (id int PRIMARY KEY, span interval DEFAULT '1 day', day date DEFAULT '2020-02-03',
+            at timestamptz DEFAULT '2020-02-03 04:05+06', pi float8 DEFAULT pi(), data bytea DEFAULT '\\x00ff');
+        INSERT INTO spans VALUES (1)""")
+    proxy = StartupProxy(rig.postgres.port, NEON)
+    rig.stack.callback(proxy.close)
+    rig.copy(f"create {NAME} {proxy.url('source')} {rig.target.url}")
+    rig.source("INSERT INTO spans VALUES (2)")
+    rig.equal("spans")
+
+
+def test_the_parameters_of_libpq_are_taken(rig: Rig) -> None:
+    rig.source(ITEMS)
+    serve_tls(rig, Authority(rig.directory / "certificates").sign("server"))
+
+    def create(source: str, target: str, fails: bool) -> str:
+        return rig.copy(f"create {NAME} {rig.source.url}?{source} {rig.target.url}?{target}", fails)
+
+    # The test's CA is not one of the system's.
+    for ends in (("sslrootcert=system", ""), ("", "sslrootcert=system")):
+        assert "UnknownIssuer" in create(*ends, fails=True)
+        assert "verify-full" in create(*(it and f"{it}&sslmode=require" for it in ends), fails=True)
+    assert "takes only the parameters" in create("options=-csearch_path%3Dx", "", fails=True)
+    usual = "sslmode=require&sslnegotiation=direct&connect_timeout=10&application_name=app"
+    create(usual, usual, fails=False)
+    rig.equal("items")
+
+
+@pytest.mark.requires("mariadbd")
+def test_a_missing_replication_client_privilege_is_named(rig: Rig) -> None:
+    rig.mariadb.query("CREATE TABLE items (id int PRIMARY KEY); REVOKE ALL ON *.* FROM cdc;"
+                      "GRANT SELECT, RELOAD, REPLICATION SLAVE ON *.* TO cdc")
+    printed = rig.copy(f"create {NAME} {rig.mariadb_url} {rig.target.url} --dry-run", fails=True)
+    assert "GRANT REPLICATION CLIENT" in printed
 
 
 def test_channel_binding_works_at_both_ends_and_is_enforced(rig):

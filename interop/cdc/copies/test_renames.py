@@ -83,9 +83,10 @@ def test_renames_after_an_alter_of_a_paused_source(rig: Rig, source: Source) -> 
 
 def test_a_column_of_a_table_that_joins_later(rig: Rig) -> None:
     source = with_secrets(Source(rig.source.url, rig.source))
-    rig.source("CREATE TABLE a (id int PRIMARY KEY); ALTER TABLE users DROP CONSTRAINT users_pkey")
-    assert "public.users cannot be copied" in rig.create(EXCLUSIONS)
-    rig.source("ALTER TABLE users RENAME password TO digest; ALTER TABLE users ADD PRIMARY KEY (id)")
+    rig.source("CREATE TABLE a (id int PRIMARY KEY)")
+    rig.create(f"{EXCLUSIONS} --table a")
+    rig.source("ALTER TABLE users RENAME password TO digest")
+    rig.copy("alter shop --table '*'")
     expect_only(rig, source, ["a", "users"])
 
 

@@ -166,9 +166,10 @@ def assert_iceberg_keys(rig, table, key):
 def test_an_applications_migrations_leave_every_output_equal(rig):
     first, *later = migrations()
     rig.source(BANK)
-    rig.source(first.read_text())
     rig.create()
     rig.copy(f"create lake {rig.source.url} iceberg")
+    # Some of its tables get their keys only later, and `create` would reject them.
+    rig.source(first.read_text())
     query(rig, f"""CREATE MATERIALIZED VIEW total AS SELECT sum(balance) AS total FROM
         (SELECT balance FROM {NAME}.public.bank_accounts
          UNION ALL SELECT balance FROM {NAME}.public.bank_reserve) it""")

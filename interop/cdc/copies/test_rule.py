@@ -87,7 +87,8 @@ def test_a_copy_without_a_rule_keeps_its_tables(rig: Rig) -> None:
 def test_a_table_without_a_replica_identity_leaves_the_publication(rig: Rig) -> None:
     rig.source("""CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 1), (2, 2);
                   CREATE TABLE parts (id int) PARTITION BY HASH (id); ALTER TABLE parts REPLICA IDENTITY FULL""")
-    assert "public.parts cannot be copied" in rig.create()
+    assert "public.parts cannot be copied" in rig.create(fails=True)
+    rig.create("--exclude-table parts")
     rig.source("ALTER TABLE a REPLICA IDENTITY NOTHING")
     eventually("the publication", lambda: rig.source(PUBLISHED), [])
     rig.source("UPDATE a SET n = 3; DELETE FROM a WHERE id = 1")
@@ -114,8 +115,9 @@ def test_a_table_leaves_the_publication_while_another_waits_to_join(rig: Rig) ->
     rig.create()
     ((publication,),) = rig.source("SELECT pubname FROM pg_publication")
     writer = rig.source.connect()
-    writer.execute("BEGIN; INSERT INTO b VALUES (1)")
-    rig.source(f"ALTER PUBLICATION {publication} DROP TABLE b; ALTER TABLE a REPLICA IDENTITY NOTHING")
+    # `CREATE INDEX CONCURRENTLY` holds this lock too.
+    writer.execute(f"""BEGIN; ALTER PUBLICATION {publication} DROP TABLE b; ALTER TABLE a REPLICA IDENTITY NOTHING;
+        COMMIT; BEGIN; LOCK b IN SHARE UPDATE EXCLUSIVE MODE; INSERT INTO b VALUES (1)""".encode())
     eventually("the publication", lambda: rig.source(PUBLISHED), [])
     writer.execute("COMMIT")
     rig.equal("b")
@@ -205,10 +207,12 @@ def test_the_publication_of_an_administrator(rig: Rig) -> None:
     assert "--publication" in rig.copy(create, fails=True)
     assert "publication typo does not exist" in rig.copy(f"{create} --publication typo", fails=True)
     rig.source("CREATE TABLE d (id int PRIMARY KEY)")
-    printed = rig.copy(f"{create} --publication reports")
+    printed = rig.copy(f"{create} --publication reports", fails=True)
     assert "public.c cannot be copied: the user lacks the SELECT" in printed
     assert "public.d" not in printed
-    rig.source("ALTER PUBLICATION reports ADD TABLE d")
+    rig.source("ALTER PUBLICATION reports DROP TABLE c")
+    rig.copy(f"{create} --publication reports")
+    rig.source("ALTER PUBLICATION reports ADD TABLE c, d")
     until("the warning", lambda: "public.d; the user lacks the SELECT" in problems(rig))
     # The server describes this table before the copy has it, and never again.
     writer = rig.source.connect()
@@ -235,7 +239,8 @@ def test_tables_without_a_key(rig: Rig) -> None:
                   ALTER TABLE log REPLICA IDENTITY FULL; ALTER TABLE twice REPLICA IDENTITY FULL;
                   INSERT INTO log VALUES (1, 'a', '{}'), (1, NULL, NULL), (2, 'b', NULL);
                   INSERT INTO twice VALUES (1), (1)""")
-    assert "public.twice cannot be copied: it has no key, and rows that are equal" in rig.create()
+    assert "public.twice cannot be copied: it has no key, and rows that are equal" in rig.create(fails=True)
+    rig.create("--exclude-table twice")
 
     def equal() -> None:
         rows = "SELECT to_jsonb(log) - '_ottla_row' FROM log ORDER BY 1"

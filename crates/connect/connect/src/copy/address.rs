@@ -19,6 +19,34 @@ pub(crate) enum AddressError {
     Parameter(&'static str, &'static str),
 }
 
+/// libpq's parameters that change neither the server, the data nor the protection of a connection, each
+/// with the values that do not; none stands for any. A server that takes `sslnegotiation=direct` also
+/// takes the usual way to TLS. `pgbouncer` asks a client to keep no state in the session, which a sink
+/// never does.
+const HARMLESS: &[(&str, &[&str])] = &[
+    ("application_name", &[]),
+    ("client_encoding", &[]),
+    ("connect_timeout", &[]),
+    ("fallback_application_name", &[]),
+    ("gssencmode", &["disable", "prefer"]),
+    ("keepalives", &[]),
+    ("keepalives_count", &[]),
+    ("keepalives_idle", &[]),
+    ("keepalives_interval", &[]),
+    ("pgbouncer", &[]),
+    ("sslcompression", &[]),
+    ("sslnegotiation", &["direct", "postgres"]),
+    ("sslsni", &["1"]),
+    ("target_session_attrs", &["any"]),
+    ("tcp_user_timeout", &[]),
+];
+
+fn is_harmless(name: &str, value: &str) -> bool {
+    HARMLESS
+        .iter()
+        .any(|(own, values)| *own == name && (values.is_empty() || values.contains(&value)))
+}
+
 pub(super) struct Address {
     pub(super) system: System,
     pub(super) host: String,
@@ -46,7 +74,9 @@ impl System {
 
     fn url_parameters(self) -> &'static str {
         match self {
-            System::Postgres => "sslmode, sslrootcert and channel_binding",
+            System::Postgres => {
+                "sslmode, sslrootcert and channel_binding, and harmless ones such as connect_timeout"
+            }
             System::MySql | System::MariaDb => "ssl-mode and sslrootcert",
             _ => "ssl and sslrootcert",
         }
@@ -104,13 +134,15 @@ impl Address {
                 Some(("channel_binding", value)) if is_postgres => {
                     channel_binding = Some(value.to_lowercase());
                 }
-                // Asks a client to keep no state in the session, which a sink never does.
-                Some(("pgbouncer", _)) if is_postgres => {}
+                Some((name, value)) if is_postgres && is_harmless(name, value) => {}
                 _ => return Err(AddressError::Parameter(system.scheme(), system.url_parameters())),
             }
         }
         if system == System::ClickHouse && root_certificate.is_some() {
             tls.get_or_insert_with(|| "true".to_owned());
+        }
+        if is_postgres && root_certificate.as_deref() == Some("system") {
+            tls.get_or_insert_with(|| "verify-full".to_owned());
         }
         let default_port = match system {
             System::Postgres => 5432,

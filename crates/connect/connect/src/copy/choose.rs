@@ -6,12 +6,15 @@ use connector::{FoundTable, Record};
 
 use super::added::hide_later_names;
 use super::draft::Draft;
-use super::plan::{Additions, Naming};
+use super::plan::{Additions, Naming, Refusal};
 use super::removal::{Removal, columns_by_table, release_columns};
 use super::rule::{is_column_match, is_for, is_match, split_column};
-use super::{CopiedTable, DatabaseCopy, System, configs, new_tables, types};
+use super::{CopiedTable, DatabaseCopy, System, configs, types};
 use crate::Properties;
 use crate::error::ApiError;
+
+/// How many tables an error explains.
+const REFUSALS_MAX: usize = 20;
 
 /// What a request does to the tables of a copy.
 pub(super) struct Choice {
@@ -85,15 +88,11 @@ impl Draft {
             configs::begin_escaping(&mut self.source, &copied);
         }
         // A table that leaves keeps its names until it is deleted.
-        let mut new =
+        let new =
             Naming::of(&self.source, self.sink.as_ref()).additions(&known, &self.rule, &copied);
         self.check_additions(&new, &kept)?;
-        // These were left out on purpose. One that is published later gets its own checks and warning.
-        new.refused.retain(|it| !it.is_withheld());
         removal.leaving.iter().for_each(|it| self.remove(&it.0));
         new.tables.iter().for_each(|it| self.add(it));
-        new_tables::omit(&mut self.source, &new.refused);
-        warnings.extend(new.refused.iter().map(ToString::to_string));
         warnings.extend(self.changed_meanings(&new));
         let is_narrowed = |it: &&FoundTable| {
             removal.narrowed.iter().any(|own| own.0.source == it.qualified_name())
@@ -112,7 +111,6 @@ impl Draft {
         let name = table.qualified_name();
         let is_known = self.rule.names(&name)
             || self.old_rule.excludes(&name)
-            || new_tables::is_omitted(&self.source, &name)
             || copied.iter().any(|it| it.source == name);
         self.old_rule.has_exclusions() && self.rule.admits(&name) && !is_known
     }
@@ -130,10 +128,14 @@ impl Draft {
         copied
     }
 
-    /// A table that cannot be copied is an error only if the request spells it out.
+    /// Each table that the rule selects has to be copied.
     fn check_additions(&self, new: &Additions, kept: &[CopiedTable]) -> Result<(), ApiError> {
-        if let Some(named) = new.refused.iter().find(|it| self.change.tables.contains(&it.table)) {
-            return Err(ApiError::bad(named.to_string()));
+        // A withheld table that is published later gets its own checks.
+        let is_selected =
+            |it: &&Refusal| !it.is_withheld() || self.change.tables.contains(&it.table);
+        let refused = Vec::from_iter(new.refused.iter().filter(is_selected));
+        if !refused.is_empty() {
+            return Err(uncopyable(&refused));
         }
         if !kept.is_empty() || !new.tables.is_empty() {
             return Ok(());
@@ -200,6 +202,24 @@ impl Draft {
         let tables = new.tables.iter().zip(&new.examples).filter(|_| self.target != System::Topics);
         tables.flat_map(|(table, example)| route.changed_columns(&table.source, example)).collect()
     }
+}
+
+fn uncopyable(refused: &[&Refusal]) -> ApiError {
+    let mut lines = Vec::from_iter(refused.iter().take(REFUSALS_MAX).map(ToString::to_string));
+    let more = refused.len().saturating_sub(REFUSALS_MAX);
+    lines.extend((more > 0).then(|| format!("and {more} more")));
+    let names = Vec::from_iter(refused.iter().take(REFUSALS_MAX).map(|it| it.table.as_str()));
+    ApiError::bad(format!(
+        "nothing was changed, because the copy would lack tables:\n  {}\nRemove the cause, or leave \
+         them out with --exclude-table '{}'",
+        lines.join("\n  "),
+        Vec::from_iter(names.iter().map(|it| exclusion(it))).join(",")
+    ))
+}
+
+/// A pattern for a table, with a `*` for each character that a pattern cannot have or a shell would read.
+fn exclusion(table: &str) -> String {
+    table.replace(|sign: char| sign.is_control() || ",\\'$".contains(sign), "*")
 }
 
 fn postponed(table: &str) -> String {

@@ -23,7 +23,7 @@ use wire::{ErrorCode, Str};
 
 use super::added::{current_source, stored_record};
 use super::iceberg::CommitIntervals;
-use super::new_tables::{WARNING, candidates, is_omitted, report};
+use super::new_tables::{WARNING, candidates, report};
 use super::plan::{Naming, Refusal};
 use super::rule::{Rule, UNKNOWN_NAME};
 use super::target::Target;
@@ -159,8 +159,7 @@ impl<'a> Follower<'a> {
                 return Err(failed(exclusions::TOO_MANY_TABLES));
             }
             // Without IDs, only the stream can tell a new table from a renamed one.
-            let mut new = candidates(&copy, &self.record(), &survey);
-            new.retain(|it| !is_omitted(&copy.source, it));
+            let new = candidates(&copy, &self.record(), &survey);
             let has_ids = survey.iter().all(|it| it.id.is_some());
             if !new.is_empty() && rule.has_exclusions() && !has_ids && !self.catch_up(stream).await
             {
@@ -175,11 +174,10 @@ impl<'a> Follower<'a> {
             self.doubt_new_tables(&copy, &survey)?;
         }
         let names = candidates(&copy, &self.record(), &survey);
-        let mut refused = match Rule::read(&copy.source, &self.record()) {
+        let refused: Vec<Refusal> = match Rule::read(&copy.source, &self.record()) {
             Some(rule) if !names.is_empty() => self.admit(&copy, &rule, &names).await?,
             _ => names.iter().map(|it| Refusal::new(it, "run `ottla copy create` again")).collect(),
         };
-        refused.retain(|it| !is_omitted(&copy.source, &it.table));
         report(&self.task.counts.warnings, &refused);
         self.retry_at = (!refused.is_empty()).then(|| env.now() + RETRY_INTERVAL);
         self.known = survey;
@@ -201,9 +199,7 @@ impl<'a> Follower<'a> {
     fn doubt_new_tables(&self, copy: &DatabaseCopy, survey: &[SurveyedTable]) -> Result<(), Error> {
         let notes = self.task.counts.errors.warnings();
         for name in candidates(copy, &self.record(), survey) {
-            if !is_omitted(&copy.source, &name) {
-                Note::FormerTable.set(&notes, &name, UNKNOWN_NAME)?;
-            }
+            Note::FormerTable.set(&notes, &name, UNKNOWN_NAME)?;
         }
         Note::LogGap.remove(&notes, "");
         Ok(())

@@ -4,29 +4,15 @@ use std::collections::BTreeSet;
 
 use connector::verify::{SurveyedTable, TableReader};
 use connector::{Error, JobRecord, Plugin, Source, Warnings};
-use web::url::encode;
 
 use super::plan::Refusal;
 use super::rule::Rule;
 use super::{COPY, DatabaseCopy, configs};
-use crate::Properties;
 use crate::verify::Verifier;
 
-/// The tables that the last `create` has said it leaves out, percent-encoded.
-const OMITTED: &str = "ottla.copy.omitted";
 pub(super) const WARNING: &str = "new-tables";
 /// How many tables a warning names.
 const NAMED_MAX: usize = 5;
-
-pub(super) fn is_omitted(source: &Properties, table: &str) -> bool {
-    configs::items(source, OMITTED).contains(&encode(table).as_str())
-}
-
-/// Records that the user has been told of these tables.
-pub(super) fn omit(source: &mut Properties, refused: &[Refusal]) {
-    let omitted: BTreeSet<String> = refused.iter().map(|it| encode(&it.table)).collect();
-    configs::set_list(source, OMITTED, &Vec::from_iter(omitted));
-}
 
 /// The tables that a copy lacks, and that its rule admits if it has one.
 pub(super) fn candidates(
@@ -66,9 +52,7 @@ impl Verifier {
     pub(crate) fn new_tables(&self, survey: &[SurveyedTable], record: &JobRecord) -> Vec<String> {
         let copy = self.settings.given(COPY).and_then(|it| DatabaseCopy::stored(&self.worker, it));
         let Some(copy) = copy.map(|it| it.with_added(record)) else { return Vec::new() };
-        let mut names = candidates(&copy, record, survey);
-        names.retain(|it| !is_omitted(&copy.source, it));
-        names
+        candidates(&copy, record, survey)
     }
 
     pub(crate) fn lacks_target(&self) -> bool {
@@ -84,6 +68,7 @@ mod tests {
     use connector::rule::Note;
 
     use super::*;
+    use crate::Properties;
 
     fn new_tables(settings: &[(&str, &str)], record: &JobRecord, names: &[&str]) -> Vec<String> {
         let mut source = Properties::new();
@@ -103,10 +88,6 @@ mod tests {
         let listed = [(configs::TABLES, r"s\.a\(1\),s\.old")];
         let found = new_tables(&listed, &JobRecord::default(), &["s.a(1)", "s.renamed"]);
         assert_eq!(found, ["s.renamed"]);
-        let mut source = Properties::new();
-        omit(&mut source, &[Refusal::new("s.${b},c", "")]);
-        assert_eq!(source[OMITTED], "s.%24%7Bb%7D%2Cc");
-        assert!(is_omitted(&source, "s.${b},c"));
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(super) struct Naming<'a> {
     pub(super) container: Option<&'a str>,
 }
 
-/// The tables to add, each with a made-up insert, and why others are left out.
+/// The tables to add, each with a made-up insert, and why others cannot be copied.
 #[derive(Default)]
 pub(super) struct Additions {
     pub(super) tables: Vec<CopiedTable>,
@@ -42,9 +42,11 @@ impl Refusal {
         Refusal { table: table.to_owned(), reason: reason.to_owned() }
     }
 
-    /// Whether an administrator's publication leaves the table out. The words are the source's.
+    /// Whether a `*` does not select the table: an administrator's publication leaves it out, or it is an
+    /// extension's. The words are the source's.
     pub(super) fn is_withheld(&self) -> bool {
-        self.reason == "the publication does not include it"
+        ["the publication does not include it", "it belongs to an extension"]
+            .contains(&&*self.reason)
     }
 }
 

@@ -95,7 +95,7 @@ fn the_ends_and_tables_are_read_back_from_the_connectors() {
 }
 
 #[test]
-fn a_table_that_cannot_be_copied_is_an_error_only_if_it_is_named() {
+fn a_table_that_cannot_be_copied_is_an_error_until_it_is_excluded() {
     let naming = naming(System::ClickHouse, Some("x"));
     let found = found(&["public.s_a", "public.log", "s.a", "s.b", "s.B", "s.c,d", "s.e"]);
     let all = naming.additions(&found, &all_tables(), &[]);
@@ -106,7 +106,12 @@ fn a_table_that_cannot_be_copied_is_an_error_only_if_it_is_named() {
         let choice = draft(None, json!({"tables": [name]})).choose(&found, None, false);
         choice.ok().map(|it| it.new.tables.len())
     };
-    assert_eq!(["s_a", "s.*", "log", "e"].map(count), [Some(1), Some(2), None, None]);
+    assert_eq!(["s_a", "s.*", "log", "e"].map(count), [Some(1), None, None, None]);
+    let request = json!({"exclude_tables": ["s.a"]});
+    let error = draft(None, request).choose(&found, None, false).err().unwrap().message;
+    assert!(error.ends_with("--exclude-table 'public.log,s.b,s.B,s.c*d'"), "{error}");
+    let request = json!({"exclude_tables": ["public.log", "s.b", "s.B", "s.c*d"]});
+    assert_eq!(draft(None, request).choose(&found, None, false).unwrap().new.tables.len(), 3);
 }
 
 #[test]

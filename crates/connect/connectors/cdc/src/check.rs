@@ -79,13 +79,17 @@ pub(crate) fn tables(names: &[String], form: &str, report: &mut Report) -> Resul
 /// Turns the last step into a warning, if there are any.
 pub(crate) fn warn(report: &mut Report, warnings: Vec<String>) {
     if let Some(step) = report.steps.last_mut().filter(|_| !warnings.is_empty()) {
-        let more = warnings.len().saturating_sub(NAMES_MAX);
-        let more = (more > 0).then(|| format!("And {more} more"));
         let earlier = matches!(step.outcome, Outcome::Warning).then(|| step.detail.clone());
-        let added = warnings.into_iter().take(NAMES_MAX).chain(more);
-        let shown: Vec<String> = earlier.into_iter().chain(added).collect();
+        let shown: Vec<String> = earlier.into_iter().chain([joined(warnings)]).collect();
         (step.outcome, step.detail) = (Outcome::Warning, shown.join(". "));
     }
+}
+
+/// Joins the first of some sentences.
+pub(crate) fn joined(sentences: Vec<String>) -> String {
+    let more = sentences.len().saturating_sub(NAMES_MAX);
+    let more = (more > 0).then(|| format!("And {more} more"));
+    Vec::from_iter(sentences.into_iter().take(NAMES_MAX).chain(more)).join(". ")
 }
 
 /// Lists the first of some names.

@@ -40,8 +40,15 @@ fn flag(url: &Url, name: &str) -> Option<bool> {
 
 pub(crate) fn postgres_tls(url: &Url) -> Result<Tls, String> {
     let root = url.parameter("sslrootcert").map(str::to_owned);
-    let default = if flag(url, "ssl") == Some(true) { "verify-full" } else { "prefer" };
+    // libpq's name for the system's CA certificates, with which only the host name tells.
+    let is_system = root.as_deref() == Some("system");
+    let default =
+        if is_system || flag(url, "ssl") == Some(true) { "verify-full" } else { "prefer" };
     let tls = match url.parameter("sslmode").unwrap_or(default).to_ascii_lowercase().as_str() {
+        "verify-full" if is_system => Tls::Full(None),
+        _ if is_system => {
+            return Err("needs sslmode=verify-full with sslrootcert=system".to_owned());
+        }
         "disable" => Tls::Never,
         "allow" | "prefer" => Tls::Prefer,
         "require" if root.is_some() => Tls::Authority(root),

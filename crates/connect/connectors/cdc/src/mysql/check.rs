@@ -19,6 +19,9 @@ use crate::options::SnapshotMode;
 use crate::records::Recorder;
 use crate::settings as common;
 
+/// `ER_SPECIFIC_ACCESS_DENIED_ERROR`.
+const PRIVILEGE_MISSING: u16 = 1227;
+
 const STEPS: [&str; 8] =
     ["settings", "address", "login", "binary log", "rights", "server id", "tables", "samples"];
 
@@ -197,6 +200,15 @@ async fn rights(connection: &mut Conn, report: &mut Report) -> Result<(), MySqlE
         let text = "the user cannot read the binlog; run GRANT SELECT, RELOAD, REPLICATION SLAVE, \
                     REPLICATION CLIENT ON *.* TO …";
         return Err(MySqlError::Wrong(text.to_owned()));
+    }
+    // The privilege has another name in each server.
+    match server::log_status(connection).await {
+        Err(MySqlError::Driver(error)) if server::has_code(&error, PRIVILEGE_MISSING) => {
+            let text = "the user cannot read the binlog's position; run GRANT REPLICATION CLIENT ON \
+                        *.* TO …";
+            return Err(MySqlError::Wrong(text.to_owned()));
+        }
+        status => drop(status?),
     }
     if has("RELOAD") {
         report.good("rights", "the user can read the binlog and lock tables")

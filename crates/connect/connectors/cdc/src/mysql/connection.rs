@@ -134,7 +134,9 @@ impl Address {
         let mode = settings.required(&s::SSL_MODE)?.to_ascii_lowercase().replace('-', "_");
         let root = settings.text(&s::SSL_ROOT_CERT)?.filter(|path| !path.trim().is_empty());
         let roots = root.map(|path| std::path::PathBuf::from(path).into()).into_iter().collect();
-        let checked = SslOpts::default().with_root_certs(roots);
+        // With a CA of its own, a public CA's certificate is not the server's.
+        let checked =
+            SslOpts::default().with_root_certs(roots).with_disable_built_in_roots(root.is_some());
         let encryption = match mode.as_str() {
             "disable" | "disabled" => None,
             "verify_ca" => Some(checked.with_danger_skip_domain_validation(true)),
@@ -176,11 +178,7 @@ impl Address {
                     let options = Opts::from(self.options.clone());
                     let tls = options.ssl_opts().filter(|it| it.skip_domain_validation());
                     let Some(tls) = tls.cloned() else { return Err(error) };
-                    // Without the name, a public CA would vouch for anybody.
-                    let has_own_root = !tls.root_certs().is_empty();
-                    let any_name = tls
-                        .with_disable_built_in_roots(has_own_root)
-                        .with_danger_tls_hostname_override(Some(UNCHECKED_NAME));
+                    let any_name = tls.with_danger_tls_hostname_override(Some(UNCHECKED_NAME));
                     Conn::new(Opts::from(self.options.clone().ssl_opts(any_name))).await
                 }
                 connected => connected,
@@ -240,6 +238,20 @@ pub(crate) async fn one(connection: &mut Conn, query: &str) -> Result<Option<Str
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_given_ca_is_the_only_one() {
+        for mode in ["verify_ca", "verify_identity"] {
+            let settings = Settings::from_iter([
+                (common::HOSTNAME.name, "db"),
+                (common::USER.name, "cdc"),
+                (s::SSL_MODE.name, mode),
+                (s::SSL_ROOT_CERT.name, "ca.pem"),
+            ]);
+            let options = Opts::from(Address::read(&settings).unwrap().options);
+            assert!(options.ssl_opts().unwrap().disable_built_in_roots(), "{mode}");
+        }
+    }
 
     #[test]
     fn a_purged_binlog_names_the_retention() {

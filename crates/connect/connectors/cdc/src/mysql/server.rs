@@ -20,6 +20,7 @@ const TABLES: &str = "SELECT table_schema, table_name FROM information_schema.ta
     ('mysql', 'information_schema', 'performance_schema', 'sys')";
 /// Unknown database, and unknown table.
 const MISSING_CODES: [u16; 2] = [1049, 1146];
+const SYNTAX_ERROR: u16 = 1064;
 
 /// Facts that do not change while the server runs.
 #[derive(Debug)]
@@ -240,12 +241,18 @@ pub(crate) async fn check_log(queries: &mut Conn) -> Result<(), MySqlError> {
     Err(MySqlError::Wrong(hint.to_owned()))
 }
 
+pub(super) fn has_code(error: &mysql_async::Error, code: u16) -> bool {
+    matches!(error, mysql_async::Error::Server(refused) if refused.code == code)
+}
+
 /// Returns the file and position of the binlog's end, its database filters, and in MySQL its GTIDs.
 pub(crate) async fn log_status(queries: &mut Conn) -> Result<Row, MySqlError> {
     // The newer words come first; MariaDB and MySQL before 8.2 have only the older.
     let row: Option<Row> = match queries.query_first("SHOW BINARY LOG STATUS").await {
-        Ok(row) => row,
-        Err(_) => queries.query_first("SHOW MASTER STATUS").await?,
+        Err(error) if has_code(&error, SYNTAX_ERROR) => {
+            queries.query_first("SHOW MASTER STATUS").await?
+        }
+        row => row?,
     };
     row.ok_or_else(|| MySqlError::Wrong("the binlog is disabled".to_owned()))
 }

@@ -1,5 +1,7 @@
 //! Where the database is, who logs in, and how much the connection is protected.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -8,8 +10,12 @@ use connector::{SettingError, Settings};
 use connector_io::Trust;
 use env::Env;
 
+use super::error::PgError;
 use super::settings as s;
 use crate::settings as common;
+
+/// As `sslrootcert`, libpq's name for the system's CA certificates.
+const SYSTEM_ROOTS: &str = "system";
 
 /// What a connection needs.
 #[derive(Clone)]
@@ -25,6 +31,8 @@ pub(crate) struct Address {
     pub(crate) initial_statements: Vec<String>,
     /// For each step of connecting.
     pub(crate) timeout: Duration,
+    /// Whether a proxy at this address has turned out to be no pooler.
+    pub(crate) is_direct: Arc<AtomicBool>,
 }
 
 /// Leaves the password out.
@@ -76,7 +84,12 @@ impl Address {
                 settings.text(&s::INITIAL_STATEMENTS)?.unwrap_or_default(),
             ),
             timeout: Duration::from_secs(10),
+            is_direct: Arc::default(),
         })
+    }
+
+    pub(super) fn pooler(&self) -> PgError {
+        PgError::Pooler(format!("{}:{}", self.host, self.port))
     }
 }
 
@@ -90,6 +103,14 @@ fn statements(text: &str) -> Vec<String> {
 fn encryption(env: &Env, settings: &Settings) -> Result<Encryption, SettingError> {
     let mode = settings.required(&s::SSL_MODE)?.to_ascii_lowercase();
     let root = settings.text(&s::SSL_ROOT_CERT)?.filter(|path| !path.trim().is_empty());
+    if root == Some(SYSTEM_ROOTS) {
+        // As in libpq. Anybody gets a certificate from a public CA, so only the name tells.
+        if mode != "verify-full" && settings.given(s::SSL_MODE.name).is_some() {
+            let reason = format!("must be verify-full with {}=system", s::SSL_ROOT_CERT.name);
+            return Err(SettingError::new(s::SSL_MODE.name, reason));
+        }
+        return Ok(Encryption::Always(checked(env, settings, true)?));
+    }
     let trust = match mode.as_str() {
         "disable" => return Ok(Encryption::Never),
         "verify-ca" | "verify-full" => checked(env, settings, mode == "verify-full")?,
@@ -112,6 +133,7 @@ fn checked(env: &Env, settings: &Settings, with_name: bool) -> Result<Trust, Set
     let password = settings.text(&s::SSL_PASSWORD)?.filter(|password| !password.is_empty());
     let content = |setting: &connector::Setting| match settings.text(setting)? {
         None | Some("") => Ok(None),
+        Some(SYSTEM_ROOTS) if setting.name == s::SSL_ROOT_CERT.name => Ok(None),
         Some(path) => match env.files().read(path).map(String::from_utf8) {
             Ok(Ok(text)) => Ok(Some(text)),
             Ok(Err(der)) if setting.name == s::SSL_KEY.name => {

@@ -8,6 +8,7 @@ use super::connection::{Connection, Row};
 use super::error::PgError;
 use super::form::{CatalogKind, CatalogType};
 use super::quote;
+use super::row_security::HIDES_ROWS;
 
 /// Types with smaller numbers are PostgreSQL's own, and never change.
 pub(super) const FIRST_OWN_TYPE: u32 = 16_384;
@@ -45,15 +46,30 @@ const TYPE_BY_NAME: &str = "SELECT t.oid FROM pg_type t JOIN pg_namespace n ON n
     AND t.typtype <> 'd'";
 
 /// `spatial_ref_sys` belongs to PostGIS, and Debezium leaves it out, too.
-const TABLES: &str = "SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', n.oid, \
-    (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid AND c.relispartition), \
-    c.relpersistence = 'u', c.relreplident, (SELECT x.relname FROM pg_index i JOIN pg_class x \
-    ON x.oid = i.indexrelid WHERE i.indrelid = c.oid AND i.indisreplident), \
-    EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) \
-    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-    WHERE c.relkind IN ('r', 'p') AND n.nspname <> 'information_schema' \
-    AND n.nspname NOT LIKE 'pg\\_%' AND c.relname <> 'spatial_ref_sys' \
-    ORDER BY n.nspname COLLATE \"C\", c.relname COLLATE \"C\"";
+fn tables_query() -> String {
+    format!(
+        "SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', n.oid, \
+         (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid AND c.relispartition), \
+         c.relpersistence = 'u', c.relreplident, (SELECT x.relname FROM pg_index i JOIN pg_class x \
+         ON x.oid = i.indexrelid WHERE i.indrelid = c.oid AND i.indisreplident), \
+         EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate), \
+         {HIDES_ROWS}, {IS_INHERITED}, {IS_OF_EXTENSION}, \
+         EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated = 'v' \
+         AND NOT attisdropped) \
+         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+         WHERE c.relkind IN ('r', 'p') AND n.nspname <> 'information_schema' \
+         AND n.nspname NOT LIKE 'pg\\_%' AND c.relname <> 'spatial_ref_sys' \
+         ORDER BY n.nspname COLLATE \"C\", c.relname COLLATE \"C\""
+    )
+}
+
+/// The rows of a temporary table are not part of its parent for any other session.
+const IS_INHERITED: &str = "c.relkind = 'r' AND c.relhassubclass AND EXISTS (SELECT FROM pg_inherits \
+    JOIN pg_class h ON h.oid = inhrelid WHERE inhparent = c.oid AND h.relpersistence <> 't')";
+/// An extension creates some tables later, in a schema of its own, as TimescaleDB does its chunks.
+const IS_OF_EXTENSION: &str = "EXISTS (SELECT FROM pg_depend WHERE deptype = 'e' \
+    AND classid = 'pg_class'::regclass AND objid = c.oid) OR EXISTS (SELECT FROM pg_depend \
+    WHERE deptype = 'e' AND classid = 'pg_namespace'::regclass AND objid = n.oid)";
 
 /// A column of a table as it is now.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -87,6 +103,12 @@ pub(crate) struct CatalogTable {
     pub(crate) identity: ReplicaIdentity,
     /// Whether it has a primary key that can serve as its replica identity.
     pub(crate) has_primary_key: bool,
+    /// Whether row-level security may hide rows from the connector's queries.
+    pub(crate) hides_rows: bool,
+    /// Whether other tables than partitions inherit from it.
+    pub(crate) is_inherited: bool,
+    pub(crate) is_of_extension: bool,
+    pub(crate) has_virtual_column: bool,
 }
 
 /// Which columns of the old row an update or delete logs.
@@ -141,7 +163,7 @@ impl Catalog {
     }
 
     pub(crate) async fn read(connection: &mut Connection) -> Result<Self, PgError> {
-        let rows = connection.query(TABLES, &[]).await?;
+        let rows = connection.query(&tables_query(), &[]).await?;
         let table = |row: Row| {
             Ok(CatalogTable {
                 oid: number(&row, 0)?,
@@ -158,6 +180,10 @@ impl Catalog {
                     _ => ReplicaIdentity::Nothing,
                 },
                 has_primary_key: is_true(&row, 9),
+                hides_rows: is_true(&row, 10),
+                is_inherited: is_true(&row, 11),
+                is_of_extension: is_true(&row, 12),
+                has_virtual_column: is_true(&row, 13),
             })
         };
         rows.into_iter().map(table).collect::<Result<_, PgError>>().map(Catalog::new)
@@ -169,21 +195,6 @@ impl Catalog {
 
     pub(crate) fn get(&self, oid: u32) -> Option<&CatalogTable> {
         self.by_oid.get(&oid).map(|at| &self.tables[*at])
-    }
-
-    /// The tables whose updates and deletes PostgreSQL rejects once they are published, and their roots.
-    /// A new partition does not inherit a replica identity, so a root needs a primary key.
-    pub(crate) fn unidentified(&self) -> std::collections::BTreeSet<u32> {
-        let lacks_identity = |table: &&CatalogTable| match table.identity {
-            _ if table.is_partitioned => {
-                !table.has_primary_key && !matches!(table.identity, ReplicaIdentity::Index(_))
-            }
-            ReplicaIdentity::Default => !table.has_primary_key,
-            ReplicaIdentity::Nothing => true,
-            ReplicaIdentity::Full | ReplicaIdentity::Index(_) => false,
-        };
-        let lacking = self.tables().filter(lacks_identity);
-        lacking.flat_map(|table| self.lineage(table)).map(|table| table.oid).collect()
     }
 
     /// The table, then the partitioned tables above it up to the root.

@@ -6,7 +6,7 @@ use env::Env;
 use super::address::{Address, Encryption};
 use super::capture::{CapturedTable, Plan, Selection};
 use super::catalog::{self, Catalog, CatalogTable, Types};
-use super::config::{Config, PublicationMode};
+use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::identity::Identities;
@@ -14,7 +14,7 @@ use super::position::PgPosition;
 use super::publication::Publication;
 use super::relation::Describer;
 use super::slot::{self, Slot};
-use super::{TABLES, snapshot, warnings};
+use super::{TABLES, setup, snapshot, warnings};
 use crate::check;
 use crate::records::Recorder;
 use crate::settings as common;
@@ -33,7 +33,7 @@ const STEPS: [&str; 11] = [
     "samples",
 ];
 
-/// Tests a connector's settings. It changes nothing in the database.
+/// Tests a connector's settings. What it tries in the database is rolled back.
 pub(super) async fn check(env: &Env, settings: &Settings) -> Report {
     let mut report = Report::default();
     let steps = steps(env, settings, &mut report);
@@ -79,6 +79,8 @@ async fn tables(
         Ok(plan) => selection.capture(&plan.publication),
         Err(_) => selection.capture(&Publication::default()),
     };
+    // A copy that has such a table already parks it.
+    capture.reject(|gap| gap.obstacle.is_some() && !config.options.is_copy)?;
     let names: Vec<String> = capture.tables.iter().map(|captured| captured.table.name()).collect();
     check::tables(&names, "schema.table", report).map_err(PgError::Value)?;
     check::warn(report, warnings::tables(connection, config, &selection, &capture).await?);
@@ -112,16 +114,23 @@ fn logged_in(connection: &Connection, address: &Address) -> String {
 }
 
 async fn wal_level(connection: &mut Connection, report: &mut Report) -> Result<(), PgError> {
-    let rows = connection.query("SHOW wal_level", &[]).await?;
-    match rows.first().and_then(|row| catalog::text(row, 0)) {
-        Some(level) if level == "logical" => report.good("wal_level", "logical"),
-        level => {
-            return Err(PgError::Value(format!(
-                "is {}; {}",
-                level.unwrap_or_default(),
-                slot::SET_WAL_LEVEL
-            )));
+    let query = "SELECT current_setting('wal_level'), current_setting('effective_wal_level', true), \
+                 pg_is_in_recovery()";
+    let row = connection.query(query, &[]).await?.pop().unwrap_or_default();
+    let level = catalog::text(&row, 0).unwrap_or_default();
+    // Since PostgreSQL 19, the first logical slot of a primary raises the effective level.
+    match catalog::text(&row, 1).as_deref() {
+        None if level == "logical" => report.good("wal_level", "logical"),
+        Some("logical") => report.good("wal_level", "logical"),
+        Some("replica") if !catalog::is_true(&row, 2) => {
+            report.good("wal_level", "replica; the slot will turn logical decoding on");
         }
+        Some("replica") => {
+            let text = "is replica on the primary; create a logical replication slot there, or set \
+                        wal_level = logical";
+            return Err(PgError::Value(text.to_owned()));
+        }
+        _ => return Err(PgError::Value(format!("is {level}; {}", slot::SET_WAL_LEVEL))),
     }
     Ok(())
 }
@@ -191,46 +200,18 @@ async fn publication(
         report.good("publication", format!("{name} {state}"));
         return Ok(());
     }
-    let before = existing.map(|existing| &existing.members);
-    let added = plan
-        .publication
-        .members
-        .keys()
-        .filter(|oid| !before.is_some_and(|before| before.contains_key(oid)));
-    let added = format!("{{{}}}", added.map(u32::to_string).collect::<Vec<_>>().join(","));
-    // The administrators of managed services may publish all tables, too.
-    let query = "SELECT rolsuper OR EXISTS (SELECT FROM pg_roles r WHERE r.rolname IN \
-                 ('rds_superuser', 'cloudsqlsuperuser', 'neon_superuser') AND \
-                 pg_has_role(r.oid, 'MEMBER')), \
-                 has_database_privilege(current_database(), 'CREATE'), \
-                 (SELECT pg_has_role(pubowner, 'USAGE') FROM pg_publication WHERE pubname = $1), \
-                 (SELECT min(oid::regclass::text) FROM pg_class WHERE oid = ANY ($2::oid[]) AND \
-                 NOT pg_has_role(relowner, 'USAGE')) FROM pg_roles WHERE rolname = current_user";
-    let rows = connection.query(query, &[name, &added]).await?;
-    let row = rows.first().ok_or_else(|| PgError::malformed("answer"))?;
-    let is = |at| catalog::is_true(row, at);
-    let refused = match (existing, catalog::text(row, 3)) {
-        (None, _) if config.publication_mode == PublicationMode::AllTables && !is(0) => {
-            "can be created for all tables only by a superuser; set publication.autocreate.mode \
-             to filtered, or run CREATE PUBLICATION as a superuser"
-                .to_owned()
+    let statements = plan.statements.join("; ");
+    match (setup::trial(connection, &statements).await?, existing) {
+        (Some(error), _) if error.is("42501") => {
+            return Err(setup::denied(config, &error, &statements));
         }
-        (None, _) if !is(1) => {
-            "cannot be created; the user needs the CREATE privilege on the database".to_owned()
-        }
-        (Some(_), _) if !is(2) => "has to be altered, but the user does not own it".to_owned(),
-        (_, Some(table)) => format!("cannot include {table}, which the user does not own"),
-        (None, None) => {
-            report.good("publication", format!("{name} will be created"));
-            return Ok(());
-        }
-        (Some(_), None) => {
-            let statements = plan.statements.join("; ");
+        (Some(error), _) => return Err(error),
+        (None, None) => report.good("publication", format!("{name} will be created")),
+        (None, Some(_)) => {
             report.good("publication", format!("{name} exists and will be altered: {statements}"));
-            return Ok(());
         }
-    };
-    Err(PgError::Value(format!("{name} {refused}")))
+    }
+    Ok(())
 }
 
 /// Reads a few rows as the connector would write them.

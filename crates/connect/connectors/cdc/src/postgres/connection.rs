@@ -3,6 +3,7 @@
 //! Values come as text, both from queries and from replication, so that one decoder serves both.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::address::{Address, Encryption};
 use super::error::PgError;
 use super::prefetch::Prefetched;
+use super::quote;
 
 /// A longer message is none: PostgreSQL's own limit for a value is 1 GB.
 const MESSAGE_BYTES_MAX: usize = (1 << 30) + (64 << 20);
@@ -23,6 +25,8 @@ const MESSAGE_BYTES_MAX: usize = (1 << 30) + (64 << 20);
 const READ: usize = 64 << 10;
 /// The request for authentication by SASL, which is SCRAM.
 const SASL: u32 = 10;
+/// The SQLSTATE `syntax_error`, which is all that an ordinary session says to a replication command.
+const SYNTAX_ERROR: &str = "42601";
 
 /// How values look, whatever the server's settings are.
 const FORMATS: &[(&str, &str)] = &[
@@ -52,6 +56,8 @@ pub(crate) struct Connection {
     /// How long the server may be silent during a query.
     pub(crate) response_timeout: Option<Duration>,
     pub(super) prefetched: Prefetched,
+    /// For each of [`FORMATS`], whether the server has last reported another value.
+    other_formats: [bool; FORMATS.len()],
 }
 
 /// A message of the server.
@@ -70,6 +76,74 @@ impl Connection {
         address: &Address,
         replication: bool,
     ) -> Result<Self, PgError> {
+        let mut connection = Self::connect(env, address, replication).await?;
+        if replication {
+            connection.expect_replication(address).await?;
+        } else if connection.other_formats.contains(&true) {
+            Box::pin(Self::expect_direct(env, address)).await?;
+        }
+        // A proxy such as Neon's drops these from the startup message.
+        connection.set(&[FORMATS, SESSION].concat(), address).await?;
+        if !replication && !address.initial_statements.is_empty() {
+            for statement in &address.initial_statements {
+                connection.simple(statement).await?;
+            }
+            // The statements must not change how values look.
+            connection.set(FORMATS, address).await?;
+        }
+        Ok(connection)
+    }
+
+    /// Supavisor drops `replication` from the startup message without an error.
+    async fn expect_replication(&mut self, address: &Address) -> Result<(), PgError> {
+        match self.login_query("IDENTIFY_SYSTEM", address).await {
+            Err(error) if error.is(SYNTAX_ERROR) => Err(address.pooler()),
+            // A compatible service may refuse the command.
+            Err(error) if error.is_refusal() => Ok(()),
+            identified => identified,
+        }
+    }
+
+    /// Whatever has dropped startup parameters may be a pooler, whose sessions other applications get
+    /// next. So nothing is set in a session until a replication connection has shown that it is none.
+    async fn expect_direct(env: &Env, address: &Address) -> Result<(), PgError> {
+        if address.is_direct.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        match Self::connect(env, address, true).await {
+            Ok(mut connection) => connection.expect_replication(address).await?,
+            // Only the server itself refuses replication, as for a missing permission.
+            Err(PgError::Server { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        address.is_direct.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    async fn set(&mut self, settings: &[(&str, &str)], address: &Address) -> Result<(), PgError> {
+        let mut statements = String::new();
+        for (name, value) in settings {
+            statements += &format!("SET {name} TO {}; ", quote::text(value));
+        }
+        self.login_query(&statements, address).await?;
+        match FORMATS.iter().zip(self.other_formats).find(|(_, is_other)| *is_other) {
+            Some(((name, value), _)) => Err(PgError::Value(format!(
+                "the server does not keep {name} at {value}, so its values cannot be read; use the \
+                 database's direct address"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs a command within the time limit for connecting.
+    async fn login_query(&mut self, sql: &str, address: &Address) -> Result<(), PgError> {
+        self.response_timeout = Some(address.timeout);
+        let result = self.simple(sql).await;
+        self.response_timeout = None;
+        result.map(drop)
+    }
+
+    async fn connect(env: &Env, address: &Address, replication: bool) -> Result<Self, PgError> {
         match Self::try_open(env, address, replication, &address.encryption).await {
             // `prefer` and `allow` try the other way if the server wants that.
             Err(PgError::Server { code, .. })
@@ -82,7 +156,7 @@ impl Connection {
             Err(PgError::Server { code, message })
                 if code == "08P01" && message.contains("unsupported startup parameter") =>
             {
-                Err(PgError::Pooler(format!("{}:{}", address.host, address.port)))
+                Err(address.pooler())
             }
             opened => opened,
         }
@@ -104,19 +178,11 @@ impl Connection {
             version: 0,
             response_timeout: None,
             prefetched: Prefetched::default(),
+            other_formats: [false; FORMATS.len()],
         };
         let login = connection.log_in(address, replication);
         let late = || PgError::Broken("authentication timed out".to_owned());
         tokio::time::timeout(timeout, login).await.unwrap_or_else(|_| Err(late()))?;
-        if !replication {
-            for statement in &address.initial_statements {
-                connection.simple(statement).await?;
-            }
-            // The statements must not change how values look.
-            for (name, value) in FORMATS.iter().filter(|_| !address.initial_statements.is_empty()) {
-                connection.query("SELECT set_config($1, $2, false)", &[name, value]).await?;
-            }
-        }
         Ok(connection)
     }
 
@@ -149,8 +215,14 @@ impl Connection {
 
     fn note_parameter(&mut self, body: &[u8]) {
         let mut parts = body.split(|byte| *byte == 0);
-        if parts.next() == Some(b"server_version") {
-            let text = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
+        let name = parts.next().unwrap_or_default();
+        let text = String::from_utf8_lossy(parts.next().unwrap_or_default());
+        for ((format, value), is_other) in FORMATS.iter().zip(&mut self.other_formats) {
+            if name == format.as_bytes() {
+                *is_other = !text.eq_ignore_ascii_case(value);
+            }
+        }
+        if name == b"server_version" {
             let digits = |part: &str| part.chars().take_while(char::is_ascii_digit).collect();
             let mut numbers = text.split('.').map(digits).map(|part: String| part.parse().ok());
             let major: u32 = numbers.next().flatten().unwrap_or_default();
@@ -355,6 +427,7 @@ impl Connection {
             match message.tag {
                 tag if wanted.contains(&tag) => return Ok(Some(message)),
                 b'Z' => return Ok(None),
+                b'S' => self.note_parameter(&message.body),
                 _ => {}
             }
         }

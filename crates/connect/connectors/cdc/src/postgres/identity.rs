@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use connector::SettingError;
+
 use super::capture::Selection;
 use super::catalog::{self, Catalog, CatalogTable, ReplicaIdentity};
 use super::config::Config;
@@ -112,11 +114,11 @@ async fn partly_published(
 
 /// Lists what `replica.identity.autoset.values` changes. Partitions log their own changes, so they
 /// follow the rule of their root.
-fn identity_changes<'a>(
+pub(super) fn identity_changes<'a>(
     config: &'a Config,
     catalog: &'a Catalog,
     selection: &Selection<'_>,
-) -> Result<Vec<(&'a CatalogTable, &'a ReplicaIdentity)>, PgError> {
+) -> Result<Vec<(&'a CatalogTable, &'a ReplicaIdentity)>, SettingError> {
     let mut changes = Vec::new();
     for table in catalog.tables() {
         let mut wanted = None;

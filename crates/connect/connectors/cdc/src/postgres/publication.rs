@@ -12,9 +12,14 @@ use super::error::PgError;
 pub(crate) const OPERATIONS: [(&str, char); 4] =
     [("insert", 'c'), ("update", 'u'), ("delete", 'd'), ("truncate", 't')];
 
+/// Marks a publication that a connector has created for its tables. It is stored in the database.
+pub(super) const OWN_COMMENT: &str = "Ottla adds and removes the tables of this publication";
+
+/// The view `pg_publication_tables` would lock each table, and so wait for every migration.
+/// `prexcept` came with PostgreSQL 19.
 const MEMBERS: &str = "SELECT prrelid, pg_get_expr(prqual, prrelid), (SELECT json_agg(attname) \
-    FROM pg_attribute WHERE attrelid = prrelid AND attnum = ANY (prattrs)) FROM pg_publication_rel \
-    WHERE prpubid = $1::oid";
+    FROM pg_attribute WHERE attrelid = prrelid AND attnum = ANY (prattrs)), \
+    (to_json(r) ->> 'prexcept')::boolean FROM pg_publication_rel r WHERE prpubid = $1::oid";
 /// Row filters, column lists and schemas came with PostgreSQL 15.
 const MEMBERS_BEFORE_15: &str = "SELECT prrelid FROM pg_publication_rel WHERE prpubid = $1::oid";
 const SCHEMAS: &str = "SELECT pnnspid FROM pg_publication_namespace WHERE pnpubid = $1::oid";
@@ -31,6 +36,12 @@ pub(crate) struct Publication {
     pub(crate) members: BTreeMap<u32, Member>,
     /// The schemas that it lists, by OID.
     pub(crate) schemas: BTreeSet<u32>,
+    /// The tables of its `EXCEPT` clause, by OID.
+    pub(crate) excepted: BTreeSet<u32>,
+    /// Whether it has [`OWN_COMMENT`].
+    pub(crate) is_own: bool,
+    /// Whether it is only planned so far.
+    pub(crate) is_new: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -66,7 +77,8 @@ impl Publication {
         name: &str,
     ) -> Result<Option<Self>, PgError> {
         // As JSON, because the columns depend on the version.
-        let query = "SELECT p.oid, to_json(p) FROM pg_publication p WHERE pubname = $1";
+        let query = "SELECT p.oid, to_json(p), obj_description(p.oid, 'pg_publication') \
+                     FROM pg_publication p WHERE pubname = $1";
         let rows = connection.query(query, &[name]).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let oid = catalog::text(row, 0).unwrap_or_default();
@@ -77,12 +89,17 @@ impl Publication {
             via_root: options["pubviaroot"] == true,
             omits: OPERATIONS.map(|(name, _)| options[format!("pub{name}")] != true),
             has_generated: options["pubgencols"] == "s",
+            is_own: catalog::text(row, 2).as_deref() == Some(OWN_COMMENT),
             ..Publication::default()
         };
         let is_15 = connection.version >= 150_000;
         for row in
             connection.query(if is_15 { MEMBERS } else { MEMBERS_BEFORE_15 }, &[&oid]).await?
         {
+            if catalog::is_true(&row, 3) {
+                publication.excepted.insert(catalog::number(&row, 0)?);
+                continue;
+            }
             let columns = catalog::text(&row, 2).map(|names| serde_json::from_str(&names));
             let columns = columns.transpose().map_err(|_| PgError::malformed("catalog row"))?;
             let member = Member { row_filter: catalog::text(&row, 1), columns };
@@ -108,7 +125,13 @@ impl Publication {
                 || self.schemas.contains(&table.schema_oid)
         };
         let topmost = catalog.lineage(table).filter(is_member).last();
-        topmost.filter(|_| !table.is_unlogged).map(|root| if self.via_root { root } else { table })
+        let topmost = topmost.filter(|_| !table.is_unlogged && !self.excepts(catalog, table));
+        topmost.map(|root| if self.via_root { root } else { table })
+    }
+
+    /// Whether the `EXCEPT` clause has the table, or its root.
+    pub(crate) fn excepts(&self, catalog: &Catalog, table: &CatalogTable) -> bool {
+        catalog.lineage(table).any(|it| self.excepted.contains(&it.oid))
     }
 
     /// The condition for the rows that are sent. The server ignores it if it sends the whole schema.

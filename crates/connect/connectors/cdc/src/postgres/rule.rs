@@ -6,7 +6,7 @@ use connector::TablePhase;
 
 use super::capture::Capture;
 use super::catalog::CatalogTable;
-use super::config::{Config, PublicationMode};
+use super::config::Config;
 use super::connection::Connection;
 use super::error::{LOCK_NOT_AVAILABLE, PgError};
 use super::pgoutput::Change;
@@ -28,7 +28,7 @@ async fn watch(
     now.check()?;
     let mut is_locked = false;
     let mut refusal = None;
-    if config.publication_mode == PublicationMode::Filtered && now.needs_publishing {
+    if now.needs_publishing {
         let alteration = Alteration { may_remove: false, waits_for_writers: true };
         match setup::publish(connection, config, alteration).await {
             Ok(published) => {

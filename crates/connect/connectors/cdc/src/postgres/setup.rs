@@ -1,10 +1,12 @@
 //! Creates and alters the publication and replica identities, and watches the publication.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
-use super::capture::{Capture, Selection};
+use connector::TablePhase;
+
+use super::capture::{Capture, Gap, Selection};
 use super::catalog::{self, Catalog, CatalogTable};
-use super::config::{Config, PublicationMode};
+use super::config::Config;
 use super::connection::Connection;
 use super::error::{LOCK_NOT_AVAILABLE, PgError};
 use super::identity::Identities;
@@ -17,6 +19,11 @@ const ATTEMPTS: usize = 3;
 const CONFLICTS: [&str; 2] = ["42710", "23505"];
 /// Other sessions queue behind a statement that waits for a lock, so it gives up and is retried.
 const LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout = '2s'";
+/// Shorter than `deadlock_timeout`, after which the server would cancel an autovacuum for a trial.
+const TRIAL_LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout = '100ms'";
+/// The releases of May 2025. In earlier ones, a transaction that is writing a table while it is added
+/// makes the server skip its later changes too.
+const SAFE_ADDITION: [u32; 5] = [130_021, 140_018, 150_013, 160_009, 170_005];
 
 /// What [`publish`] may do to an existing publication.
 #[derive(Clone, Copy, Debug)]
@@ -53,14 +60,14 @@ pub(crate) async fn publish(
     config: &Config,
     alteration: Alteration,
 ) -> Result<Published, PgError> {
+    withdraw(connection, config).await?;
     let mut attempt = 0;
     loop {
         attempt += 1;
         let catalog = Catalog::read(connection).await?;
         let existing = Publication::read(connection, &config.publication).await?;
         let selection = Selection::new(config, &catalog)?;
-        let mut plan =
-            selection.plan(existing.as_ref(), connection.version, alteration.may_remove)?;
+        let plan = selection.plan(existing.as_ref(), connection.version, alteration.may_remove)?;
         let capture = selection.capture(&plan.publication);
         capture.check()?;
         let identities =
@@ -73,86 +80,187 @@ pub(crate) async fn publish(
             let statement = format!("ALTER TABLE {table} REPLICA IDENTITY {identity}");
             connection.simple(&format!("{LOCK_TIMEOUT}; {statement}")).await?;
         }
-        // By itself, because a table without a replica identity rejects updates until it has left, and
-        // a table that is added may be locked for long.
-        if let Some(removal) =
-            plan.statements.pop_if(|_| plan.has_removal && config.options.is_copy)
-        {
-            connection.simple(&format!("{LOCK_TIMEOUT}; {removal}")).await?;
-        }
         let before = existing.map(|existing| selection.capture(&existing)).unwrap_or_default();
         let tables = capture.tables.iter().map(|captured| &captured.table);
         let added = tables.filter(|table| before.lacks(table.oid) && !capture.lacks(table.oid));
         let added: Vec<CatalogTable> = added.cloned().collect();
-        let locks = added.iter().filter(|_| alteration.waits_for_writers).map(|table| {
+        // The read of an added table waits for its writers without a lock, and they pass that of ADD TABLE.
+        let needs_lock = alteration.waits_for_writers && !adds_safely(connection.version);
+        let locks = added.iter().filter(|_| needs_lock).map(|table| {
             format!("LOCK TABLE {} IN SHARE MODE; ", quote::table(&table.schema, &table.table))
         });
         // The statements of one query are one transaction.
         let (locks, statements) = (locks.collect::<String>(), plan.statements.join("; "));
         match connection.simple(&format!("{LOCK_TIMEOUT}; {locks}{statements}")).await {
             Err(error) if CONFLICTS.iter().any(|code| error.is(code)) && attempt < ATTEMPTS => {}
-            Err(error) if error.is("42501") => {
-                return Err(PgError::Value(format!(
-                    "the user cannot set up publication {}: {error}. Run this as a superuser: \
-                     {statements}",
-                    config.publication
-                )));
+            Err(error) if error.is("42501") => return Err(denied(config, &error, &statements)),
+            Err(error) => return Err(error),
+            Ok(_) => {
+                report_failed(config, &capture, None);
+                return Ok(Published { capture, added });
             }
-            done => return done.map(|_| Published { capture, added }),
         }
     }
 }
 
-/// Checks while streaming that the publication still sends what is captured, and adds new tables
+/// Takes out the tables that have lost their replica identity. It is a transaction of its own, because
+/// their updates fail until then, while the rest of a plan may wait for a lock or be rejected.
+async fn withdraw(connection: &mut Connection, config: &Config) -> Result<(), PgError> {
+    let Some(existing) = Publication::read(connection, &config.publication).await? else {
+        return Ok(());
+    };
+    let catalog = Catalog::read(connection).await?;
+    let Some(statement) = Selection::new(config, &catalog)?.withdrawal(&existing) else {
+        return Ok(());
+    };
+    match connection.simple(&format!("{LOCK_TIMEOUT}; {statement}")).await {
+        // Another connector has done it, or the table is gone.
+        Err(error) if error.is("42704") || error.is("42P01") => Ok(()),
+        Err(error) if error.is("42501") => Err(denied(config, &error, &statement)),
+        done => done.map(drop),
+    }
+}
+
+fn adds_safely(version: u32) -> bool {
+    let is_fixed = |fix: &u32| fix / 10_000 == version / 10_000 && *fix <= version;
+    version >= 180_000 || SAFE_ADDITION.iter().any(is_fixed)
+}
+
+pub(super) fn denied(config: &Config, error: &PgError, statements: &str) -> PgError {
+    PgError::Value(format!(
+        "the user cannot set up publication {}: {error}. If it does not own the tables, or lacks CREATE \
+         on the database, run this as a superuser: {statements}",
+        config.publication
+    ))
+}
+
+/// Runs statements in a transaction that is rolled back, and returns the server's refusal. Hosted
+/// services let roles do more than the catalog shows, so only an attempt tells.
+pub(super) async fn trial(
+    connection: &mut Connection,
+    statements: &str,
+) -> Result<Option<PgError>, PgError> {
+    let tried = connection.simple(&format!("BEGIN; {TRIAL_LOCK_TIMEOUT}; {statements}")).await;
+    connection.simple("ROLLBACK").await?;
+    Ok(tried.err().filter(|error| error.is_refusal() && !CONFLICTS.iter().any(|it| error.is(it))))
+}
+
+/// Shows the tables that a source runs without as failed. A copy parks them instead.
+fn report_failed(config: &Config, capture: &Capture, refusal: Option<&PgError>) {
+    let options = &config.options;
+    if options.is_copy {
+        return;
+    }
+    let mut failed = BTreeMap::new();
+    for gap in &capture.gaps {
+        if let Some([schema, table]) = &gap.failed {
+            failed.insert(options.topic(schema, table), (format!("{schema}.{table}"), gap));
+        }
+    }
+    let states = options.log.status().tables();
+    for (topic, _) in states.in_phase(TablePhase::Failed) {
+        if !failed.contains_key(&topic) {
+            states.forget(&topic);
+        }
+    }
+    for (topic, (table, gap)) in failed {
+        states.fail(&topic, &table, &cause(gap, refusal));
+    }
+}
+
+/// The message of a gap, with the reason why the publication could not be altered.
+fn cause(gap: &Gap, refusal: Option<&PgError>) -> String {
+    match refusal.filter(|_| gap.obstacle.is_none() && gap.failed.is_some()) {
+        Some(refusal) => format!("{}. The connector has tried: {refusal}", gap.message),
+        None => gap.message.clone(),
+    }
+}
+
+/// Checks while a source streams that the publication still sends what is captured, and adds new tables
 /// to a filtered one. Returns the tables whose first rows came before they were added.
 pub(crate) async fn watch(
     connection: &mut Connection,
     config: &Config,
     known: &mut Capture,
 ) -> Result<Vec<CatalogTable>, PgError> {
-    let now = capture(connection, config).await?;
-    let is_filtered = config.publication_mode == PublicationMode::Filtered;
-    let reported: HashSet<&str> = known.gaps.iter().map(|gap| gap.message.as_str()).collect();
-    for gap in now.gaps.iter().filter(|gap| gap.is_fatal || !reported.contains(&*gap.message)) {
-        // Detaching a partition takes it out of the publication, too.
-        let was_captured = |oid| {
-            let (then, now) = (known.table(oid), now.table(oid));
-            then.zip(now).is_some_and(|(then, now)| then.table.parent == now.table.parent)
-        };
+    let mut now = capture(connection, config).await?;
+    check_removals(known, &now)?;
+    let mut lacked = HashSet::new();
+    let mut refusal = None;
+    if now.needs_publishing {
+        let alteration = Alteration { may_remove: false, waits_for_writers: true };
+        match publish(connection, config, alteration).await {
+            Ok(published) => {
+                lacked.extend(published.added.iter().map(|table| table.oid));
+                now = published.capture;
+            }
+            Err(error) if error.is(LOCK_NOT_AVAILABLE) => return Ok(Vec::new()),
+            Err(error) if error.is_of_table() => {
+                refusal = Some(error);
+                now = capture(connection, config).await?;
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    for gap in &now.gaps {
         match gap.unpublished {
-            Some(oid) if was_captured(oid) && !known.lacks(oid) => {
-                return Err(PgError::Value(format!(
-                    "a table was removed from the publication while it was captured: {}. Give each \
-                     connector its own publication.name",
-                    gap.message
-                )));
-            }
-            Some(_) if is_filtered && config.options.converge.is_enabled => {}
-            Some(oid) if is_filtered => {
-                let name = now.table(oid).map(|it| it.table.name()).unwrap_or_default();
-                if known.tables.iter().any(|it| it.table.oid != oid && it.table.name() == name) {
-                    let reason = "it is now another table, which gets a snapshot; rows that only the \
-                                  former one had, or that were deleted meanwhile, get no delete event";
-                    crate::converge::report_difference(&config.options, &name, reason);
-                }
-            }
-            // A migration may be about to add its new table.
-            Some(oid) if gap.is_fatal && catalog::is_empty(connection, oid).await? => {}
-            _ if gap.is_fatal => return Err(PgError::Value(gap.message.clone())),
-            _ => config.options.log.once(gap.message.clone()),
+            _ if !gap.is_fatal => config.options.log.once(gap.message.clone()),
+            // A migration may be about to complete its new table, or to publish it.
+            Some(oid) if catalog::is_empty(connection, oid).await? => {}
+            _ => return Err(PgError::Value(cause(gap, refusal.as_ref()))),
         }
     }
+    report_failed(config, &now, refusal.as_ref());
+    // Another connector that shares the publication may have been first.
+    let failed = known.gaps.iter().filter(|gap| gap.failed.is_some());
+    lacked.extend(failed.filter_map(|gap| gap.unpublished));
+    lacked.extend(now.added.difference(&known.added));
+    let tables = now.tables.iter().map(|it| &it.table);
+    let added = tables.filter(|table| lacked.contains(&table.oid) && !now.lacks(table.oid));
+    let added: Vec<CatalogTable> = added.cloned().collect();
+    report_replaced(config, known, &added);
     *known = now;
-    if !is_filtered || known.gaps.iter().all(|gap| gap.unpublished.is_none()) {
-        return Ok(Vec::new());
-    }
-    let alteration = Alteration { may_remove: false, waits_for_writers: true };
-    match publish(connection, config, alteration).await {
-        Ok(published) => {
-            *known = published.capture;
-            Ok(published.added)
+    Ok(added)
+}
+
+/// Fails if somebody has taken a captured table out of the publication.
+fn check_removals(known: &Capture, now: &Capture) -> Result<(), PgError> {
+    for gap in now.gaps.iter().filter(|gap| gap.obstacle.is_none()) {
+        let Some(then) = gap.unpublished.and_then(|oid| known.table(oid)) else { continue };
+        // Detaching a partition takes it out of the publication, too.
+        let is_detached =
+            now.table(then.table.oid).is_some_and(|it| it.table.parent != then.table.parent);
+        if !known.lacks(then.table.oid) && !is_detached {
+            return Err(PgError::Value(format!(
+                "a table was removed from the publication while it was captured: {}. Give each \
+                 connector its own publication.name",
+                gap.message
+            )));
         }
-        Err(error) if error.is(LOCK_NOT_AVAILABLE) => Ok(Vec::new()),
-        Err(error) => Err(error),
+    }
+    Ok(())
+}
+
+/// Without convergence, the rows of a table whose name another one has taken stay in the topic.
+fn report_replaced(config: &Config, known: &Capture, added: &[CatalogTable]) {
+    for table in added.iter().filter(|_| !config.options.converge.is_enabled) {
+        if known
+            .tables
+            .iter()
+            .any(|it| it.table.oid != table.oid && it.table.path() == table.path())
+        {
+            let reason = "it is now another table, which gets a snapshot; rows that only the former \
+                          one had, or that were deleted meanwhile, get no delete event";
+            crate::converge::report_difference(&config.options, &table.name(), reason);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_releases_before_may_2025_need_a_lock() {
+        let versions = [120_022, 150_012, 150_013, 160_000, 170_010, 190_000];
+        assert_eq!(versions.map(super::adds_safely), [false, false, true, false, true, true]);
     }
 }

@@ -1,6 +1,6 @@
 //! What a database copy needs outside a task: the tables that it could capture, and the cleanup.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use connector::verify::{SurveyedColumn, SurveyedTable};
 use connector::{FoundTable, Refused, Settings};
@@ -14,7 +14,7 @@ use super::error::PgError;
 use super::identity::Identities;
 use super::publication::Publication;
 use super::relation::Describer;
-use super::{keyless, quote, slot};
+use super::{keyless, quote, setup, slot};
 
 /// Of each table: whether the user may read it, whether it owns it, and its unique indexes.
 const PRIVILEGES: &str = "SELECT c.oid, has_any_column_privilege(c.oid, 'SELECT') AND \
@@ -31,6 +31,14 @@ const COLUMNS: &str = "SELECT nspname || '.' || relname, attname, c.oid::text ||
 const PARTIAL: &str = "its replica identity is FULL, but a publication leaves out one of its columns, \
     so PostgreSQL would reject its updates";
 
+/// The copy knows these two by their words, and leaves such a table out without an error.
+const WITHHELD: &str = "the publication does not include it";
+const OF_EXTENSION: &str = "it belongs to an extension";
+const NOT_OWNED: &str = "the user does not own it; have an administrator create a publication, and \
+    name that with --publication";
+/// The tables and patterns of a copy's rule.
+const RULE_TABLES: &str = "ottla.copy.tables";
+
 struct Access {
     may_read: bool,
     is_owner: bool,
@@ -43,7 +51,6 @@ struct Survey<'a> {
     catalog: Catalog,
     publication: Option<Publication>,
     access: BTreeMap<u32, Access>,
-    unidentified: BTreeSet<u32>,
 }
 
 impl<'a> Survey<'a> {
@@ -59,8 +66,7 @@ impl<'a> Survey<'a> {
             };
             access.insert(catalog::number(&row, 0)?, found);
         }
-        let unidentified = catalog.unidentified();
-        Ok(Survey { config, catalog, publication, access, unidentified })
+        Ok(Survey { config, catalog, publication, access })
     }
 
     fn is_published(&self, table: &CatalogTable) -> bool {
@@ -72,29 +78,43 @@ impl<'a> Survey<'a> {
         self.config.publication_mode == PublicationMode::Disabled && !self.is_published(table)
     }
 
-    fn obstacle(&self, table: &CatalogTable) -> Option<&'static str> {
-        let Some(access) = self.access.get(&table.oid) else { return Some("it was just dropped") };
-        let is_via_root = self.publication.as_ref().is_none_or(|it| it.via_root);
-        Some(match &table.identity {
+    fn obstacle(&self, selection: &Selection<'_>, table: &CatalogTable) -> Option<String> {
+        let Some(access) = self.access.get(&table.oid) else {
+            return Some("it was just dropped".to_owned());
+        };
+        let planned = Publication { via_root: true, ..Publication::default() };
+        let publication = self.publication.as_ref().unwrap_or(&planned);
+        let reason = match selection.obstacle(table, publication) {
+            _ if self.is_withheld(table) => WITHHELD,
             _ if table.is_unlogged => "it is unlogged",
-            _ if self.is_withheld(table) => "the publication does not include it",
-            ReplicaIdentity::Nothing if table.has_primary_key => "its replica identity is NOTHING",
-            _ if table.is_partitioned && self.unidentified.contains(&table.oid) => {
-                "it or one of its partitions has no primary key as its replica identity"
-            }
-            _ if self.unidentified.contains(&table.oid) => {
-                "it has no primary key, or a deferrable one; add one, or set REPLICA IDENTITY FULL"
-            }
-            _ if table.is_partitioned && !is_via_root => {
+            Some(obstacle) => return Some(obstacle.to_string()),
+            None if table.is_partitioned && !publication.via_root => {
                 "it is partitioned, so the publication needs publish_via_partition_root = true"
             }
-            _ if !access.may_read => "the user lacks the SELECT privilege",
-            _ if !access.is_owner && !self.is_published(table) => {
-                "the user does not own it; have an administrator create a publication, and name that \
-                 with --publication"
-            }
-            _ => return None,
-        })
+            None if !access.may_read => "the user lacks the SELECT privilege",
+            None => return None,
+        };
+        Some(reason.to_owned())
+    }
+
+    /// Whether the user would have to publish a table that it does not own.
+    fn is_foreign(&self, table: &CatalogTable) -> bool {
+        !self.is_published(table) && self.access.get(&table.oid).is_some_and(|it| !it.is_owner)
+    }
+
+    /// Whether the server lets the user publish a table, as Supabase does for those of any owner.
+    async fn may_publish(
+        &self,
+        connection: &mut Connection,
+        table: &CatalogTable,
+    ) -> Result<bool, PgError> {
+        let name = quote::name(&self.config.publication);
+        let table = quote::table(&table.schema, &table.table);
+        let statement = match self.publication {
+            Some(_) => format!("ALTER PUBLICATION {name} ADD TABLE ONLY {table}"),
+            None => format!("CREATE PUBLICATION {name} FOR TABLE ONLY {table}"),
+        };
+        Ok(setup::trial(connection, &statement).await?.is_none())
     }
 }
 
@@ -103,13 +123,16 @@ pub(super) async fn survey(
     config: &Config,
 ) -> Result<Vec<SurveyedTable>, PgError> {
     let survey = Survey::read(connection, config).await?;
+    let selection = Selection::new(config, &survey.catalog)?;
     let surveyed = |table: &CatalogTable| {
         let indexes = survey.access.get(&table.oid).map(|it| it.unique_indexes);
-        let state = (survey.obstacle(table), survey.is_published(table), &table.identity, indexes);
+        let obstacle = survey.obstacle(&selection, table);
+        let is_published = survey.is_published(table);
+        let state = (obstacle, is_published, survey.is_foreign(table), &table.identity, indexes);
         SurveyedTable {
             name: table.name(),
             id: Some(table.oid.to_string()),
-            is_withheld: survey.is_withheld(table),
+            is_withheld: survey.is_withheld(table) || table.is_of_extension,
             version: format!("{state:?}"),
         }
     };
@@ -141,6 +164,21 @@ pub(super) async fn find(env: &Env, settings: &Settings) -> Result<Vec<FoundTabl
         Box::pin(Identities::plan(connection, config, &survey.catalog, &selection, &planned))
             .await?;
     catalog::prefetch(connection, &Vec::from_iter(tables.iter().map(|it| it.oid))).await?;
+    let named = Vec::from_iter(settings.given(RULE_TABLES).unwrap_or_default().split(','));
+    let obstacle = |table: &CatalogTable| {
+        let is_copied =
+            survey.is_published(table) && config.publication_mode != PublicationMode::Disabled;
+        if table.is_of_extension && !is_copied && !named.contains(&table.name().as_str()) {
+            return Some(OF_EXTENSION.to_owned());
+        }
+        survey.obstacle(&selection, table)
+    };
+    // One table tells for all that the user does not own.
+    let may_publish_foreign =
+        match tables.iter().find(|it| survey.is_foreign(it) && obstacle(it).is_none()) {
+            Some(table) => survey.may_publish(connection, table).await?,
+            None => true,
+        };
     let mut found = Vec::new();
     let mut describer = Describer { connection, types: &mut Types::default(), config };
     for table in tables {
@@ -151,8 +189,11 @@ pub(super) async fn find(env: &Env, settings: &Settings) -> Result<Vec<FoundTabl
             columns: planned.columns(table),
             row_filter: planned.row_filter(table),
         };
-        let example = match survey.obstacle(table) {
-            Some(reason) => Err(Refused(reason.to_owned())),
+        let example = match obstacle(table) {
+            Some(reason) => Err(Refused(reason)),
+            None if survey.is_foreign(table) && !may_publish_foreign => {
+                Err(Refused(NOT_OWNED.to_owned()))
+            }
             None if is_partial => Err(Refused(PARTIAL.to_owned())),
             None => match describe(&mut describer, &captured).await {
                 Ok(()) => config.options.declared.take_example(),

@@ -1,16 +1,27 @@
 //! Decides from the settings, the catalog and the publication which tables are captured, how the
 //! publication has to change, and which changes it would leave out.
 
-use std::collections::BTreeSet;
+mod obstacle;
+mod plan;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use connector::SettingError;
 
+pub(crate) use self::obstacle::Obstacle;
+pub(crate) use self::plan::Plan;
 use super::catalog::{Catalog, CatalogTable};
 use super::config::{Config, PublicationMode};
 use super::error::PgError;
-use super::publication::{Member, OPERATIONS, Publication, PublishedColumns};
+use super::identity::identity_changes;
+use super::publication::{OPERATIONS, Publication, PublishedColumns};
 use super::quote;
+use crate::check::joined;
 use crate::options::SnapshotMode;
+
+fn is_mode_given(_: &Config) -> bool {
+    true
+}
 
 /// The tables that the settings select, by OID.
 #[derive(Debug)]
@@ -18,8 +29,10 @@ pub(crate) struct Selection<'a> {
     config: &'a Config,
     catalog: &'a Catalog,
     oids: BTreeSet<u32>,
-    /// The tables that a copy must not publish, because PostgreSQL would reject their updates.
-    unidentified: BTreeSet<u32>,
+    /// The tables that must not be published, because PostgreSQL would reject their updates.
+    unidentified: BTreeMap<u32, Obstacle>,
+    /// Whether a table still lacks the identity that `replica.identity.autoset.values` gives it.
+    needs_identity: bool,
 }
 
 /// A table under whose name records are written.
@@ -46,38 +59,34 @@ pub(crate) struct Capture {
     pub(crate) gaps: Vec<Gap>,
     /// Whether a filtered publication lacks a table, or has one that it must not have.
     pub(crate) needs_publishing: bool,
+    /// The tables that connectors have added to their publication, each some time after its creation.
+    pub(crate) added: BTreeSet<u32>,
 }
 
-/// Changes that the settings select and the publication does not send.
-#[derive(Debug)]
+/// Rows or changes that the settings select, and that the connector would not get.
+#[derive(Debug, Default)]
 pub(crate) struct Gap {
     pub(crate) message: String,
-    /// Whether the settings ask for them explicitly, so that the task must not run without them.
+    /// Whether the task must not run without them.
     pub(crate) is_fatal: bool,
-    /// The OID of the table, if the gap is that the publication lacks it.
+    /// The OID of the table, if the publication lacks it or has to.
     pub(crate) unpublished: Option<u32>,
-}
-
-/// The statements that create or alter a publication, and their result.
-#[derive(Debug)]
-pub(crate) struct Plan {
-    pub(crate) statements: Vec<String>,
-    pub(crate) publication: Publication,
-    /// Whether the last statement removes tables.
-    pub(crate) has_removal: bool,
-}
-
-impl Plan {
-    fn unchanged(publication: &Publication) -> Self {
-        Plan { statements: Vec::new(), publication: publication.clone(), has_removal: false }
-    }
+    /// The schema and name of that table, unless the publication's owner has left it out.
+    pub(crate) failed: Option<[String; 2]>,
+    pub(crate) obstacle: Option<Obstacle>,
 }
 
 impl Capture {
-    /// Fails at the first gap that the task must not run with.
+    /// Fails with the gaps that the task must not run with.
     pub(crate) fn check(&self) -> Result<(), PgError> {
-        let fatal = self.gaps.iter().find(|gap| gap.is_fatal);
-        fatal.map_or(Ok(()), |gap| Err(PgError::Value(gap.message.clone())))
+        self.reject(|gap| gap.is_fatal)
+    }
+
+    /// Fails with the messages of some gaps, if there are any.
+    pub(crate) fn reject(&self, is_rejected: impl Fn(&Gap) -> bool) -> Result<(), PgError> {
+        let gaps = self.gaps.iter().filter(|gap| is_rejected(gap));
+        let messages = Vec::from_iter(gaps.map(|gap| gap.message.clone()));
+        if messages.is_empty() { Ok(()) } else { Err(PgError::Value(joined(messages))) }
     }
 
     pub(crate) fn table(&self, oid: u32) -> Option<&CapturedTable> {
@@ -102,9 +111,18 @@ impl<'a> Selection<'a> {
                 oids.insert(table.oid);
             }
         }
-        let unidentified =
-            if config.options.is_copy { catalog.unidentified() } else { BTreeSet::new() };
-        Ok(Selection { config, catalog, oids, unidentified })
+        let unidentified = Obstacle::of_identities(catalog, &BTreeMap::new());
+        let mut selection =
+            Selection { config, catalog, oids, unidentified, needs_identity: false };
+        if !config.identities.is_empty() {
+            let changes = identity_changes(config, catalog, &selection)?;
+            let planned = changes.into_iter().map(|(table, to)| (table.oid, to)).collect();
+            let later = Obstacle::of_identities(catalog, &planned);
+            selection.needs_identity =
+                selection.unidentified.keys().any(|oid| !later.contains_key(oid));
+            selection.unidentified = later;
+        }
+        Ok(selection)
     }
 
     pub(crate) fn tables(&self) -> impl Iterator<Item = &'a CatalogTable> {
@@ -120,128 +138,122 @@ impl<'a> Selection<'a> {
         self.catalog.tables().find(|table| table.name() == *name)
     }
 
-    /// Plans the publication as `publication.autocreate.mode` says. Other connectors may share it,
-    /// so it loses tables only with `may_remove`.
-    pub(crate) fn plan(
+    fn is_snapshot_only(&self) -> bool {
+        self.config.options.snapshot == SnapshotMode::InitialOnly
+    }
+
+    /// Whether the connector keeps the publication equal to its tables. Unless the config says so, it
+    /// does not touch one that an administrator or Debezium has created.
+    fn maintains(&self, publication: &Publication) -> bool {
+        self.config.publication_mode == PublicationMode::Filtered
+            && (publication.is_own || is_mode_given(self.config))
+    }
+
+    /// Whether nobody else has decided to publish a table without a replica identity.
+    fn owns(&self, publication: &Publication) -> bool {
+        publication.is_own || self.config.options.is_copy
+    }
+
+    /// Whether a table is captured only if it is published anyway: that of an extension, which no
+    /// include list asks for.
+    fn is_optional(&self, table: &CatalogTable) -> bool {
+        let options = &self.config.options;
+        let is_listed = options.tables.include.is_some() || self.config.schemas.include.is_some();
+        table.is_of_extension && !is_listed && !options.is_copy && !self.is_snapshot_only()
+    }
+
+    /// Returns why a table cannot be captured under its name.
+    pub(crate) fn obstacle(
         &self,
-        existing: Option<&Publication>,
-        version: u32,
-        may_remove: bool,
-    ) -> Result<Plan, PgError> {
-        let Config { publication: name, publication_mode: mode, .. } = self.config;
-        let is_snapshot_only = self.config.options.snapshot == SnapshotMode::InitialOnly;
-        let mut plan = match existing {
-            Some(existing) => Plan::unchanged(existing),
-            None if *mode == PublicationMode::Disabled && !is_snapshot_only => {
-                return Err(PgError::Value(format!(
-                    "publication {name} does not exist, and publication.autocreate.mode is \
-                     disabled; create it with CREATE PUBLICATION {} FOR TABLE …",
-                    quote::name(name)
-                )));
-            }
-            None => self.creation(version),
-        };
-        if *mode == PublicationMode::Filtered {
-            // A copy waits for new tables.
-            if self.oids.is_empty() && !self.config.options.is_copy {
-                let text = "no table matches table.include.list, so there is nothing to capture";
-                return Err(PgError::Value(text.to_owned()));
-            }
-            self.filter(&mut plan, may_remove);
+        table: &CatalogTable,
+        publication: &Publication,
+    ) -> Option<Obstacle> {
+        let options = &self.config.options;
+        // The user has said which rows it has.
+        let has_statement =
+            || options.statements.iter().any(|(name, _)| name.eq_ignore_ascii_case(&table.name()));
+        if table.is_partitioned && !publication.via_root && !self.is_snapshot_only() {
+            // Its partitions are captured instead.
+            None
+        } else if table.hides_rows && options.snapshot != SnapshotMode::Never {
+            Some(Obstacle::RowSecurity)
+        } else if table.is_inherited && !has_statement() {
+            Some(Obstacle::Inheritance)
+        } else {
+            self.identity_obstacle(table, publication)
         }
-        if is_snapshot_only {
-            plan.statements.clear();
-        }
-        Ok(plan)
     }
 
-    fn creation(&self, version: u32) -> Plan {
-        let publication = Publication {
-            all_tables: self.config.publication_mode == PublicationMode::AllTables,
-            via_root: self.config.via_root && version >= 130_000,
-            has_generated: version >= 180_000,
-            ..Publication::default()
-        };
-        let options = [
-            publication.via_root.then_some("publish_via_partition_root = true"),
-            publication.has_generated.then_some("publish_generated_columns = stored"),
-        ];
-        let options = options.into_iter().flatten().collect::<Vec<_>>().join(", ");
-        let statement = format!(
-            "CREATE PUBLICATION {}{}{}",
-            quote::name(&self.config.publication),
-            if publication.all_tables { " FOR ALL TABLES" } else { "" },
-            if options.is_empty() { options } else { format!(" WITH ({options})") }
-        );
-        Plan { statements: vec![statement], publication, has_removal: false }
+    /// A table that only gets inserts needs no replica identity, so a source takes one that somebody
+    /// else has published.
+    fn identity_obstacle(
+        &self,
+        table: &CatalogTable,
+        publication: &Publication,
+    ) -> Option<Obstacle> {
+        let obstacle = *self.unidentified.get(&table.oid)?;
+        let is_unpublished = publication.sends_as(self.catalog, table).is_none();
+        let would_publish = self.maintains(publication) && (publication.is_own || is_unpublished);
+        (self.config.options.is_copy || would_publish && !self.is_snapshot_only())
+            .then_some(obstacle)
     }
 
-    /// Makes the publication list the selected tables. A partitioned table is listed itself, so
-    /// that later partitions are published from their first row.
-    fn filter(&self, plan: &mut Plan, may_remove: bool) {
-        let is_fit =
-            |table: &&CatalogTable| !table.is_unlogged && !self.unidentified.contains(&table.oid);
-        let wanted = || self.tables().chain(self.signal_table()).filter(is_fit);
-        // The publication of a copy is named as its slot is, and nobody else reads it.
-        let is_own = self.config.options.is_copy && self.config.publication == self.config.slot;
-        let may_remove = may_remove || is_own;
-        let is_missing =
-            |table: &&CatalogTable| plan.publication.sends_as(self.catalog, table).is_none();
-        let added: BTreeSet<u32> = wanted().filter(is_missing).map(|table| table.oid).collect();
-        let needed = wanted().flat_map(|table| self.catalog.lineage(table));
-        let needed: BTreeSet<u32> = needed.map(|table| table.oid).collect();
-        let members = plan.publication.members.keys().copied();
-        let removed: BTreeSet<u32> =
-            members.filter(|oid| may_remove && !needed.contains(oid)).collect();
-        for (verb, oids) in [("ADD", &added), ("DROP", &removed)] {
-            let tables = oids.iter().filter_map(|oid| self.catalog.get(*oid));
-            // Without ONLY, tables that inherit would be published, too.
-            let name = |t: &CatalogTable| format!("ONLY {}", quote::table(&t.schema, &t.table));
-            let list = tables.map(name).collect::<Vec<_>>().join(", ");
-            if !list.is_empty() {
-                let name = quote::name(&self.config.publication);
-                plan.statements.push(format!("ALTER PUBLICATION {name} {verb} TABLE {list}"));
-                plan.has_removal = verb == "DROP";
-            }
-        }
-        plan.publication.members.retain(|oid, _| !removed.contains(oid));
-        plan.publication.members.extend(added.iter().map(|oid| (*oid, Member::default())));
+    /// Whether a partition's changes belong to a root that cannot be captured.
+    fn has_failed_root(&self, table: &CatalogTable, publication: &Publication) -> bool {
+        let mut roots = self.catalog.lineage(table).skip(1).filter(|root| self.has(root));
+        publication.via_root && roots.any(|root| self.obstacle(root, publication).is_some())
     }
 
     /// Finds the tables whose rows and changes the connector gets. Whether those are partitions or
     /// their root is up to the publication.
     pub(crate) fn capture(&self, publication: &Publication) -> Capture {
-        let is_snapshot_only = self.config.options.snapshot == SnapshotMode::InitialOnly;
+        let is_snapshot_only = self.is_snapshot_only();
         let parents = |tables: &mut dyn Iterator<Item = &'a CatalogTable>| -> BTreeSet<u32> {
             let ancestors = tables.flat_map(|table| self.catalog.lineage(table).skip(1));
             ancestors.map(|table| table.oid).collect()
         };
-        let (with_partitions, with_selected) =
-            (parents(&mut self.catalog.tables()), parents(&mut self.tables()));
+        let with_partitions = parents(&mut self.catalog.tables());
+        let with_selected = parents(&mut self.tables());
         let mut capture = Capture::default();
-        for table in self.tables() {
+        for table in self.tables().filter(|table| !self.has_failed_root(table, publication)) {
             let gap = match publication.sends_as(self.catalog, table) {
+                None if self.is_optional(table) => continue,
                 _ if table.is_unlogged => Some(self.unlogged(table)),
-                _ if self.unidentified.contains(&table.oid) => Some(Self::without_identity(table)),
                 Some(root) if root.oid != table.oid && self.has(root) => continue,
                 Some(root) if root.oid != table.oid => Some(self.root_not_selected(table, root)),
                 Some(_) if publication.via_root || !table.is_partitioned => None,
-                _ if with_selected.contains(&table.oid) => continue,
+                _ if with_selected.contains(&table.oid)
+                    && !(publication.via_root && self.obstacle(table, publication).is_some()) =>
+                {
+                    continue;
+                }
                 _ if table.is_partitioned && !publication.via_root => {
                     if !with_partitions.contains(&table.oid) {
                         continue;
                     }
                     Some(self.partitions_not_selected(table))
                 }
-                _ => Some(self.unpublished(table)),
+                _ => Some(self.unpublished(table, publication)),
             };
-            let columns =
-                if is_snapshot_only { PublishedColumns::All } else { publication.columns(table) };
-            if is_snapshot_only || !table.is_unlogged {
-                let row_filter = publication.row_filter(table).filter(|_| !is_snapshot_only);
+            let gap = gap.filter(|_| !is_snapshot_only);
+            let gap = if table.is_unlogged && !is_snapshot_only {
+                gap
+            } else {
+                self.obstructed(table, publication).or(gap)
+            };
+            if is_snapshot_only {
+                let columns = PublishedColumns::All;
+                capture.tables.push(CapturedTable {
+                    table: table.clone(),
+                    columns,
+                    row_filter: None,
+                });
+            } else if self.is_read(table, publication, gap.as_ref()) {
+                let columns = publication.columns(table);
+                let row_filter = publication.row_filter(table);
                 capture.tables.push(CapturedTable { table: table.clone(), columns, row_filter });
             }
-            capture.gaps.extend(gap.filter(|_| !is_snapshot_only));
+            capture.gaps.extend(gap);
         }
         let order =
             |captured: &CapturedTable| self.config.options.tables.order(&captured.table.name());
@@ -249,25 +261,55 @@ impl<'a> Selection<'a> {
         if self.config.options.is_copy {
             // A copy parks these tables, and goes on with the others.
             capture.gaps.iter_mut().for_each(|gap| gap.is_fatal = false);
-            let mut plan = Plan::unchanged(publication);
-            self.filter(&mut plan, false);
-            capture.needs_publishing = !plan.statements.is_empty();
         }
         if !is_snapshot_only {
-            capture.gaps.extend(self.omitted_operations(publication));
-            let signals = self.signal_table().filter(|table| !self.has(table));
-            let signals =
-                signals.filter(|table| publication.sends_as(self.catalog, table).is_none());
-            capture
-                .gaps
-                .extend(signals.map(|table| Gap { is_fatal: false, ..self.unpublished(table) }));
+            self.add_publication_gaps(publication, &mut capture);
         }
         capture
     }
 
+    /// Whether a snapshot reads a table. No change would follow the rows of one with a gap, so a
+    /// source reads that only if the settings ask for it.
+    fn is_read(&self, table: &CatalogTable, publication: &Publication, gap: Option<&Gap>) -> bool {
+        let options = &self.config.options;
+        match gap.filter(|gap| gap.unpublished.is_some()) {
+            _ if table.is_unlogged => false,
+            None => true,
+            Some(_) if options.is_copy => true,
+            Some(gap) if gap.obstacle.is_some() => false,
+            Some(_) if publication.excepts(self.catalog, table) => false,
+            Some(_) => {
+                options.tables.include.is_some()
+                    || self.maintains(publication)
+                    || self.config.publication_mode == PublicationMode::NoTables
+            }
+        }
+    }
+
+    /// Adds what is not about one captured table.
+    fn add_publication_gaps(&self, publication: &Publication, capture: &mut Capture) {
+        if self.maintains(publication) {
+            let mut plan = Plan::unchanged(publication);
+            self.filter(&mut plan, false);
+            capture.needs_publishing = self.needs_identity || !plan.statements.is_empty();
+            capture.added.extend(publication.members.keys().filter(|_| publication.is_own));
+        }
+        let options = &self.config.options;
+        if self.oids.is_empty() && options.tables.include.is_some() && !options.is_copy {
+            let message = "no table matches table.include.list yet".to_owned();
+            capture.gaps.push(Gap { message, ..Gap::default() });
+        }
+        capture.gaps.extend(self.omitted_operations(publication));
+        let signals = self.signal_table().filter(|table| !self.has(table));
+        if let Some(table) = signals.filter(|it| publication.sends_as(self.catalog, it).is_none()) {
+            let gap = self.unpublished(table, publication);
+            capture.gaps.push(Gap { is_fatal: false, failed: None, ..gap });
+        }
+    }
+
     /// Without an include list, the publication is what chooses the tables.
     fn gap(&self, message: String) -> Gap {
-        Gap { message, is_fatal: self.config.options.tables.include.is_some(), unpublished: None }
+        Gap { message, is_fatal: self.config.options.tables.include.is_some(), ..Gap::default() }
     }
 
     /// A wildcard also matches tables that nobody wants, such as a copy made for a migration.
@@ -276,33 +318,58 @@ impl<'a> Selection<'a> {
         include.is_some_and(|names| names.has_literal(&table.name()))
     }
 
-    fn unpublished(&self, table: &CatalogTable) -> Gap {
-        let publication = &self.config.publication;
-        let exclusion = if self.config.options.is_copy {
+    /// How to do without a table.
+    fn exclusion(&self) -> &'static str {
+        let options = &self.config.options;
+        if options.is_copy {
             "exclude the table with `ottla copy alter`"
-        } else {
+        } else if options.tables.include.is_some() {
             "leave the table out of table.include.list"
+        } else {
+            "add the table to table.exclude.list"
+        }
+    }
+
+    fn unpublished(&self, table: &CatalogTable, publication: &Publication) -> Gap {
+        let name = &self.config.publication;
+        let remedy = if publication.all_tables {
+            "take it out of the publication's EXCEPT clause".to_owned()
+        } else {
+            let table = quote::table(&table.schema, &table.table);
+            format!("run ALTER PUBLICATION {} ADD TABLE {table}", quote::name(name))
         };
-        let gap = self.gap(format!(
-            "publication {publication} does not include {}, so its changes are not captured; run \
-             ALTER PUBLICATION {} ADD TABLE {}, or {exclusion}",
+        let message = format!(
+            "publication {name} does not include {}, so its changes are not captured; {remedy}, or {}",
             table.name(),
-            quote::name(publication),
-            quote::table(&table.schema, &table.table)
-        ));
+            self.exclusion()
+        );
         // With no_tables, the tables are meant to be added later.
         let is_fatal =
             self.is_named(table) && self.config.publication_mode != PublicationMode::NoTables;
-        Gap { is_fatal, unpublished: Some(table.oid), ..gap }
+        let failed = self.maintains(publication).then(|| table.path());
+        Gap { message, is_fatal, unpublished: Some(table.oid), failed, obstacle: None }
     }
 
-    fn without_identity(table: &CatalogTable) -> Gap {
+    /// A table that a wildcard matches later fails alone, as long as none of its changes arrive.
+    fn obstructed(&self, table: &CatalogTable, publication: &Publication) -> Option<Gap> {
+        let obstacle = self.obstacle(table, publication)?;
+        let is_published = publication.sends_as(self.catalog, table).is_some();
+        let is_wanted = is_published || self.maintains(publication) || self.is_snapshot_only();
         let message = format!(
-            "{} has no replica identity, and PostgreSQL rejects the updates of such a table while it \
-             is published; add a primary key",
-            table.name()
+            "{} cannot be captured: {obstacle}. To do without it, {}",
+            table.name(),
+            self.exclusion()
         );
-        Gap { message, is_fatal: false, unpublished: Some(table.oid) }
+        is_wanted.then(|| Gap {
+            message,
+            is_fatal: is_published
+                || publication.is_new
+                || self.is_named(table)
+                || self.is_snapshot_only(),
+            unpublished: Some(table.oid),
+            failed: Some(table.path()),
+            obstacle: Some(obstacle),
+        })
     }
 
     fn unlogged(&self, table: &CatalogTable) -> Gap {
@@ -348,17 +415,16 @@ impl<'a> Selection<'a> {
             names.join(", "),
             letters.join(",")
         );
-        (!names.is_empty()).then_some(Gap { message, is_fatal: true, unpublished: None })
+        (!names.is_empty()).then_some(Gap { message, is_fatal: true, ..Gap::default() })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use connector::Settings;
     use env::Env;
 
+    use super::super::publication::Member;
     use super::*;
 
     fn config(given: &[(&str, &str)]) -> Config {
@@ -378,6 +444,7 @@ mod tests {
             is_partitioned: name == "t",
             parent: (name == "t_1").then_some(3),
             is_unlogged: name == "u",
+            has_primary_key: true,
             ..CatalogTable::default()
         };
         Catalog::new((1..).zip(["a", "b", "t", "t_1", "u"]).map(table).collect())
@@ -427,7 +494,7 @@ mod tests {
         assert_eq!(captured(&[("table.include.list", "s.[abu]")], &listing(&[1], false)), "a b");
         let inserts = Publication { omits: [false, true, true, true], ..listing(&[1], false) };
         assert!(captured(&[], &inserts).contains("does not publish update, delete;"));
-        assert_eq!(captured(&[("skipped.operations", "u,d,t")], &inserts), "a b t_1");
+        assert_eq!(captured(&[("skipped.operations", "u,d,t")], &inserts), "a");
     }
 
     #[test]
@@ -455,5 +522,15 @@ mod tests {
             created[0],
             r#"CREATE PUBLICATION "p" WITH (publish_generated_columns = stored)"#
         );
+    }
+
+    #[test]
+    fn a_table_that_the_publication_excepts_is_not_read() {
+        let excepted = BTreeSet::from([2, 3]);
+        let publication = Publication { all_tables: true, excepted, ..Publication::default() };
+        assert_eq!(captured(&[], &publication), "a");
+        assert_eq!(captured(&[("table.include.list", "s.[ab]")], &publication), "a");
+        let named = captured(&[("table.include.list", "s.b")], &publication);
+        assert!(named.contains("out of the publication's EXCEPT clause"), "{named}");
     }
 }
