@@ -95,3 +95,19 @@ def test_topic_recreated_during_a_stop_is_copied_from_its_start(flow: Flow) -> N
         process.terminate()
         assert process.wait(TIMEOUT_SECONDS) == 0
         assert ("t-0 was re-created" in flow.log.read_text()) == is_recreated
+
+
+def test_aborted_records_are_not_copied(flow: Flow) -> None:
+    flow.topic("--create", "--partitions", 1)
+    producer = Producer({"bootstrap.servers": flow.a.bootstrap, "transactional.id": "writer"})
+    producer.init_transactions(TIMEOUT_SECONDS)
+    for value, end in [(b"aborted", producer.abort_transaction), (b"committed", producer.commit_transaction)]:
+        producer.begin_transaction()
+        producer.produce("t", value)
+        assert producer.flush(TIMEOUT_SECONDS) == 0
+        end(TIMEOUT_SECONDS)
+    flow.start()
+    eventually("a record on B", lambda: flow.copied() > 0, True)
+    with group(flow.b) as target:
+        target.assign([TopicPartition("A.t", 0, 0)])
+        assert target.poll(TIMEOUT_SECONDS).value() == b"committed"
