@@ -78,9 +78,9 @@ class Ledger:
         else:
             self.acknowledged[message.partition()].append(message.key())
 
-    def write(self, size: int = 100, age_seconds: int = 0) -> bytes:
+    def write(self, size: int = 100, ahead_seconds: int = 0) -> bytes:
         """Writes a record to each partition, waits for all acknowledgements, and returns the key."""
-        key, timestamp = b"%d" % next(self.numbers), int((time.time() - age_seconds) * 1000)
+        key, timestamp = b"%d" % next(self.numbers), int((time.time() + ahead_seconds) * 1000)
         for partition in PARTITIONS:
             self.producer.produce(self.topic, b"." * size, key, partition, self.delivered, timestamp=timestamp)
         left = self.producer.flush(TIMEOUT_SECONDS)

@@ -26,8 +26,8 @@ from harness.nodes import Apache, Ottla
 from harness.waiting import Failure, until
 
 DISK_BYTES = 24 * MIB
-#: Between the runbook's retention and the default one.
-OLD_SECONDS = 24 * 3600
+#: Records that are dated this far ahead outlast `in_a_second`. Brokers accept up to an hour.
+AHEAD_SECONDS = 3000
 #: Latency is normal once no write has taken SLOW_SECONDS for CALM_SECONDS, which span three stalls.
 SLOW_SECONDS, CALM_SECONDS = 1, 10
 #: The aim is 15 s. This leaves room for a loaded host.
@@ -42,6 +42,12 @@ def follow(cluster: LocalCluster[Ottla], block: str) -> str:
         assert program == "ottla"
         printed += ottla(*words) if cluster.bootstrap in words else cluster.ottla(*words)
     return printed
+
+
+def in_a_second(retention: str) -> str:
+    """Shortens the runbook's retention, since age counts from a record's arrival, which no test can backdate."""
+    assert "retention.ms=3600000" in retention
+    return retention.replace("3600000", "1000")
 
 
 def verify(cluster: LocalCluster[Ottla], ledger: Ledger, expired: int = 0) -> None:
@@ -75,15 +81,15 @@ class FullDisk:
     def write_old_records(self, share_of_disk: float) -> None:
         self.expired = round(share_of_disk * DISK_BYTES / (LARGE * len(PARTITIONS)))
         for _ in range(self.expired):
-            self.clicks.write(LARGE, OLD_SECONDS)
-        self.clicks.write()
+            self.clicks.write(LARGE)
+        self.clicks.write(ahead_seconds=AHEAD_SECONDS)
 
     def recover(self, remedy: str) -> None:
         look, retention, deletion = blocks("A disk is full")
         until("broker 3 is degraded", lambda: "low disk space" in degraded(self.cluster).get(3, ""))
         shown = follow(self.cluster, look)
         assert f"low disk space in {self.disks[-1]}" in shown and "clicks" in shown
-        follow(self.cluster, retention if remedy == "retention" else deletion)
+        follow(self.cluster, in_a_second(retention) if remedy == "retention" else f"{deletion.strip()} --erase")
         until("space is free", lambda: all(shutil.disk_usage(disk).free > DISK_BYTES / 10 for disk in self.disks))
 
     def verify(self, remedy: str) -> None:

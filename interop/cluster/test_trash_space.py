@@ -15,7 +15,7 @@ import disks
 import pytest
 from confluent_kafka.admin import AdminClient
 from ledger import MIB, Ledger
-from test_disks import OLD_SECONDS, follow, verify
+from test_disks import AHEAD_SECONDS, follow, in_a_second, verify
 from test_runbooks import blocks
 
 from harness.local_cluster import LocalCluster, error_of, retry
@@ -74,11 +74,11 @@ class SixBrokers:
     def used(self) -> list[float]:
         return [1 - shutil.disk_usage(disk).free / DISK_BYTES for disk in self.disks]
 
-    def fill(self, share_of_disk: float, age_seconds: int = 0) -> int:
+    def fill(self, share_of_disk: float, ahead_seconds: int = 0) -> int:
         """Writes to `clicks` until every disk is that full, and returns the number of records per partition."""
         count = 0
         while min(self.used()) < share_of_disk:
-            self.clicks.write(RECORD_BYTES, age_seconds)
+            self.clicks.write(RECORD_BYTES, ahead_seconds)
             count += 1
         return count
 
@@ -108,12 +108,12 @@ class TestSpace:
         _, retention, _ = blocks("A disk is full")
         six = SixBrokers(directory, stack)
         with six.orders.load():
-            expired = six.fill(max(six.used()) + 0.2, OLD_SECONDS)
-            six.fill(0.93)
-            until("doctor warns", lambda: "is almost full" in run(six.cluster, "doctor"))
-            follow(six.cluster, retention)
+            expired = six.fill(max(six.used()) + 0.2)
+            six.fill(0.93, AHEAD_SECONDS)
+            until("doctor warns", lambda: "almost full" in run(six.cluster, "doctor"))
+            follow(six.cluster, in_a_second(retention))
             six.wait_for_space(0.9, RETENTION_CHECK_SECONDS + EVICTION_SECONDS)
-            until("doctor is content", lambda: "is almost full" not in run(six.cluster, "doctor"))
+            until("doctor is content", lambda: "almost full" not in run(six.cluster, "doctor"))
         verify(six.cluster, six.clicks, expired)
         verify(six.cluster, six.orders)
 
