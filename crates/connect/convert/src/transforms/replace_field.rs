@@ -4,6 +4,7 @@ use connector::{Compat, Field, Kind, Record, Schema, Setting, SettingError, Sett
 
 use super::REPLACE_NULL;
 use super::data::{SchemaCache, data_of, data_of_mut, or_default, pairs, schema_like, values};
+use super::mask_field::event_rows::{change_rows, row_fields, without_row_fields};
 use crate::{Part, Transform, TransformError, TransformPlugin};
 
 pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
@@ -15,7 +16,11 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
     make,
 };
 
-const EXCLUDE: Setting = Setting::list("exclude", "Fields to exclude.").default("");
+const EXCLUDE: Setting = Setting::list(
+    "exclude",
+    "Fields to exclude. In a change event, also columns of before and after.",
+)
+.default("");
 const INCLUDE: Setting =
     Setting::list("include", "Fields to include. All fields if empty.").default("");
 const RENAMES: Setting =
@@ -63,11 +68,26 @@ impl ReplaceField {
         stays.then(|| renamed.map_or(old, |(_, to)| to))
     }
 
-    fn schema(&self, schema: &Schema) -> Schema {
+    /// `columns` are excluded from the rows of a change event.
+    fn schema(&self, schema: &Schema, columns: &[&str]) -> Schema {
+        let schema = &without_row_fields(schema, columns);
         let fields = schema.fields().iter().filter_map(|field| {
             Some(Field { name: self.name(&field.name)?.into(), schema: field.schema.clone() })
         });
         schema_like(schema, Kind::Struct(fields.collect()))
+    }
+}
+
+fn exclude_columns(columns: &[&str], schema: Option<&Schema>, row: &mut Value) {
+    match (schema, row) {
+        (Some(schema), Value::Struct(values)) => {
+            let mut fields = schema.fields().iter();
+            values.retain(|_| fields.next().is_some_and(|it| !columns.contains(&&*it.name)));
+        }
+        (_, Value::Map(pairs)) => {
+            pairs.retain(|(key, _)| key.as_text().is_none_or(|name| !columns.contains(&name)));
+        }
+        _ => {}
     }
 }
 
@@ -81,6 +101,13 @@ impl Transform for ReplaceField {
             return Ok(Some(record));
         }
         let data = data_of_mut(&mut record, self.part);
+        let columns = row_fields(data, &self.exclude);
+        if !columns.is_empty() {
+            change_rows(data, |schema, row| {
+                exclude_columns(&columns, schema, row);
+                Ok(())
+            })?;
+        }
         let value = std::mem::replace(&mut data.value, Value::Null);
         match data.schema.clone() {
             None => {
@@ -96,7 +123,8 @@ impl Transform for ReplaceField {
                 let kept = kept.map(|(field, value)| or_default(field, value, self.replace_null));
                 data.value = Value::Struct(kept.collect());
                 let mut schemas = std::mem::take(&mut self.schemas);
-                data.schema = Some(schemas.get(&schema, |schema| Ok(self.schema(schema)))?);
+                data.schema =
+                    Some(schemas.get(&schema, |schema| Ok(self.schema(schema, &columns)))?);
                 self.schemas = schemas;
             }
         }

@@ -1,7 +1,10 @@
 //! MaskField: nothing, or a fixed value, in place of what is in fields.
 
+pub(super) mod event_rows;
+
 use connector::{Decimal, Importance, Record, Schema, Setting, SettingError, Settings, Value};
 
+use self::event_rows::{change_rows, row_fields};
 use super::REPLACE_NULL;
 use super::data::{data_of_mut, or_default, pairs, put, values};
 use crate::text::{decimal, logical_time};
@@ -16,7 +19,9 @@ pub(super) const PLUGIN: TransformPlugin = TransformPlugin {
 };
 
 const FIELDS: Setting =
-    Setting::list("fields", "Fields to mask.").not_empty().importance(Importance::High);
+    Setting::list("fields", "Fields to mask. In a change event, also columns of before and after.")
+        .not_empty()
+        .importance(Importance::High);
 const REPLACEMENT: Setting = Setting::string(
     "replacement",
     "Replacement for numeric and string fields. Defaults to 0 or an empty string.",
@@ -51,11 +56,18 @@ impl Transform for MaskField {
         _: Option<i64>,
     ) -> Result<Option<Record>, TransformError> {
         let data = data_of_mut(&mut record, self.part);
+        if data.value.is_null() {
+            return Ok(Some(record));
+        }
+        let columns = row_fields(data, &self.fields);
+        if !columns.is_empty() {
+            change_rows(data, |schema, row| self.mask_row(&columns, schema, row))?;
+        }
         let value = std::mem::replace(&mut data.value, Value::Null);
         match &data.schema {
             None => {
                 let mut pairs = pairs(value, "mask fields")?;
-                for field in &self.fields {
+                for field in self.fields.iter().filter(|it| !columns.contains(&it.as_str())) {
                     let found = pairs.iter().find(|(key, _)| key.as_text() == Some(field));
                     let found = found.map_or(Value::Null, |(_, value)| value.clone());
                     put(&mut pairs, field, self.masked(None, found)?);
@@ -80,6 +92,32 @@ impl Transform for MaskField {
 }
 
 impl MaskField {
+    fn mask_row(
+        &self,
+        columns: &[&str],
+        schema: Option<&Schema>,
+        row: &mut Value,
+    ) -> Result<(), TransformError> {
+        match (schema, row) {
+            (Some(schema), Value::Struct(values)) => {
+                for (field, value) in schema.fields().iter().zip(values) {
+                    if columns.contains(&&*field.name) {
+                        *value = self.masked(Some(&field.schema), value.clone())?;
+                    }
+                }
+            }
+            (_, Value::Map(pairs)) => {
+                for (key, value) in pairs {
+                    if key.as_text().is_some_and(|name| columns.contains(&name)) {
+                        *value = self.masked(None, value.clone())?;
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
     fn masked(&self, schema: Option<&Schema>, value: Value) -> Result<Value, TransformError> {
         let Some(text) = &self.replacement else { return nothing(schema, &value) };
         let wrong = || TransformError(format!("Unable to convert {text} to the type of the field"));
