@@ -227,8 +227,9 @@ class Generator(abc.ABC):
         return tagged(table.key.tag, f", {name} {table.key.type.sql} NOT NULL") + f", PRIMARY KEY ({columns})"
 
     def pick(self, table: Table, count: int = 1) -> list[Column]:
-        """Columns that DDL may change; none if there are too few."""
-        columns = [column for column in table.columns if not column.is_generated]
+        """Columns that DDL may change; none if there are too few. Debezium publishes a renamed hidden column."""
+        hidden = tuple(name for name, setting in SELECTED_COLUMNS.items() if setting in dict(self.profile.settings))
+        columns = [it for it in table.columns if not it.is_generated and not it.name.startswith(hidden)]
         return self.random.sample(columns, count) if len(columns) >= count else []
 
     def rename(self, table: Table, column: Column) -> tuple[str, str]:

@@ -71,8 +71,12 @@ class LazyWorker(Worker):
 
     def create(self, name: str, config: Settings) -> None:
         if self.kind == "ottla":
-            # Generated migrations rename masked columns, which Debezium then publishes.
-            config = {**config, "errors.accepted.distortions": "legacy,renamed-masked-column,masked-key"}
+            # The masks are for columns that a case may have, also in a key.
+            config = {**config, "errors.accepted.distortions": "legacy,unmatched-mask,masked-key,excluded-key"}
+            # Generated rows have values that Debezium changes, and columns that it leaves out.
+            config.setdefault("event.converting.failure.handling.mode", "warn")
+            if self.database == "postgres":
+                config.setdefault("include.unknown.datatypes", "false")
         if not self.process or self.process.poll() is not None:
             self.plugins = [jars.debezium(self.database)] if self.kind == "apache" else []
             self.start()

@@ -1,14 +1,16 @@
-//! What the source of a database copy remembers while it follows its rule.
+//! What a CDC source remembers of the columns that it hides, and a copy's source of its rule.
 //!
 //! These are assumptions in the task's [`JobRecord`], which the runtime and the connector share. Unlike
 //! the others, they outlast a reset of the offsets: without them, a new snapshot would lack tables, and
-//! have excluded columns.
+//! have excluded columns, or masked ones in clear text.
 
 use crate::{Error, JobRecord, Warnings};
 
 /// The rule's lists of columns to copy, and to leave out. `column.exclude.list` follows from them.
 pub const COLUMNS: &str = "ottla.copy.columns";
 pub const EXCLUDED_COLUMNS: &str = "ottla.copy.exclude.columns";
+/// Never stored: the notes of [`Note::MaskedName`] as a JSON object, for a reader beside the task.
+pub const MASKED_NAMES: &str = "ottla.masked.columns";
 
 const PREFIX: &str = "copy ";
 
@@ -24,6 +26,14 @@ pub enum Note {
     ColumnName,
     /// `TABLE_OID NUMBER` of an excluded column in PostgreSQL, with the name that excluded it.
     ColumnNumber,
+    /// As [`Note::ColumnName`], with the names that a mask or a transform hides, one on each line.
+    MaskedName,
+    /// The same for [`Note::ColumnNumber`].
+    MaskedNumber,
+    /// The fingerprint of a mask's or an exclusion's expression that has matched a column.
+    MatchedMask,
+    /// A table of MySQL, with the positions of its hidden columns by name, as a JSON object.
+    HiddenPositions,
     /// A table without a key that has lost rows since it was last checked for equal rows.
     UncheckedTable,
     /// A table of the copy that the source no longer has under its name.
@@ -51,6 +61,10 @@ impl Note {
             Note::FormerTable => "former",
             Note::ColumnName => "column",
             Note::ColumnNumber => "number",
+            Note::MaskedName => "masked",
+            Note::MaskedNumber => "masked-number",
+            Note::MatchedMask => "matched",
+            Note::HiddenPositions => "hidden",
             Note::UncheckedTable => "unchecked",
             Note::DroppedTable => "dropped",
             Note::LogPosition => "position",

@@ -362,7 +362,7 @@ fn check_config(remote: &Remote, config: &Value) -> Result<(), ApiError> {
             return Err(ApiError::bad(format!("{name}: {reason}")));
         }
     }
-    Ok(())
+    if remote.is_attached() { Ok(()) } else { placement::check_masks(config) }
 }
 
 /// Removes what needs DescribeConfigs: settings, and errors, which can quote them.

@@ -2,11 +2,12 @@
 
 use std::fmt;
 
-use connector::{Review, Settings};
+use connector::{Distortion, Policy, Review, Settings};
 use convert::{ConverterPlugin, names_class};
 use serde_json::{Value, json};
 
 use super::{Remote, text};
+use crate::error::ApiError;
 use crate::java::{JavaWorker, RUNTIME};
 use crate::missing_class::Kind;
 use crate::worker::Worker;
@@ -172,6 +173,31 @@ impl Placement {
     }
 }
 
+/// Debezium's jar hides columns by name only, and says nothing of a name that matches none.
+///
+/// # Errors
+/// The config hides a column, and does not accept that.
+pub(super) fn check_masks(config: &Value) -> Result<(), ApiError> {
+    let settings = settings_of(config);
+    let hides = |name: &str| {
+        name == "column.exclude.list"
+            || name.starts_with("column.mask.")
+            || name.starts_with("column.truncate.")
+    };
+    let mut given = settings.values().iter().filter(|(_, value)| !value.trim().is_empty());
+    let Some((name, _)) = given.find(|(name, _)| hides(name)) else { return Ok(()) };
+    if !text(&config["connector.class"]).trim().starts_with("io.debezium.") {
+        return Ok(());
+    }
+    let cause = format!(
+        "{}: the Java worker publishes the column in clear text if this has a typo, or if the column is \
+         renamed; use a connector that has only built-in classes",
+        name.split(".with.salt.").next().unwrap_or(name)
+    );
+    let checked = Policy::read(&settings)?.check(Distortion::RenamedMaskedColumn, &cause);
+    checked.map_err(|stop| ApiError::bad(stop.to_string()))
+}
+
 /// A warning for each setting of a Java connector that has no effect.
 pub(super) fn ignored_settings(java: &JavaWorker, config: &Value) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -184,7 +210,9 @@ pub(super) fn ignored_settings(java: &JavaWorker, config: &Value) -> Vec<String>
     let settings = settings_of(config);
     for BuiltInOnly { name, consequence } in BUILT_IN_ONLY {
         let value = settings.given(name).unwrap_or_default().trim().to_ascii_lowercase();
-        if !["", "false", "0"].contains(&value.as_str()) {
+        if !["", "false", "0", Distortion::RenamedMaskedColumn.rule().name]
+            .contains(&value.as_str())
+        {
             warn(name, consequence);
         }
     }
@@ -228,6 +256,18 @@ fn settings_of(config: &Value) -> Settings {
 mod tests {
     use super::*;
     use crate::settings::WorkerSettings;
+
+    #[test]
+    fn a_mask_in_a_jar_has_to_be_accepted_by_name() {
+        let mut config = json!({
+            "connector.class": "io.debezium.connector.oracle.OracleConnector",
+            "column.mask.hash.MD5.with.salt.secret": "s.t.email",
+        });
+        let message = check_masks(&config).unwrap_err().message;
+        assert!(message.ends_with("=renamed-masked-column") && !message.contains("secret"));
+        config["errors.accepted.distortions"] = "renamed-masked-column".into();
+        check_masks(&config).unwrap();
+    }
 
     #[test]
     fn a_setting_that_only_the_built_in_class_has_is_a_warning_if_it_asks_for_something() {

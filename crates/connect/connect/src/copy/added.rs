@@ -91,6 +91,8 @@ pub(crate) fn current_source(settings: &Settings, record: &JobRecord) -> Setting
         }
     }
     hide_later_names(&mut source, record);
+    let masked = std::collections::BTreeMap::from_iter(Note::MaskedName.all(record));
+    source.insert(connector::rule::MASKED_NAMES.to_owned(), serde_json::json!(masked).to_string());
     Settings::from_iter(source)
 }
 

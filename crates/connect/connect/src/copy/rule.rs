@@ -13,6 +13,7 @@ use serde::Deserialize;
 
 use super::configs::{self, items, literal, set_list};
 use crate::Properties;
+use crate::error::ApiError;
 
 const TABLES: &str = "ottla.copy.tables";
 const EXCLUDED_TABLES: &str = "ottla.copy.exclude.tables";
@@ -314,6 +315,32 @@ impl Rule {
             exclude_columns: self.excluded_columns.clone(),
             publication: None,
         }
+    }
+}
+
+/// Checks a user's new config for the source of a copy.
+///
+/// # Errors
+/// It changes which columns are copied, which would leave the values of excluded ones in the target.
+#[allow(dead_code)] // TEMPORARY
+pub(crate) fn check_columns(old: &Properties, new: &Properties) -> Result<(), ApiError> {
+    let Some(copy) = old.get(super::COPY) else { return Ok(()) };
+    let rule = Rule::read(old, &JobRecord::default()).unwrap_or_default();
+    let before = items(old, configs::HIDDEN_COLUMNS);
+    let after = items(new, configs::HIDDEN_COLUMNS);
+    let is_derived = |entry: &str| rule.expressions().iter().any(|it| it == entry);
+    let has_changed = after.iter().any(|it| !before.contains(it))
+        || before.iter().any(|it| is_derived(it) && !after.contains(it));
+    let is_other =
+        |name: &&str| !items(new, name).is_empty() && items(old, name) != items(new, name);
+    let other = ["column.include.list", COLUMNS, EXCLUDED_COLUMNS].into_iter().find(is_other);
+    match other.or_else(|| has_changed.then_some(configs::HIDDEN_COLUMNS)) {
+        Some(setting) => Err(ApiError::bad(format!(
+            "{setting}: cannot be changed in the source of copy {copy}, whose topics and target would \
+             keep the values that they have; run `ottla copy alter {copy}` with --exclude-column, \
+             --column or --forget"
+        ))),
+        None => Ok(()),
     }
 }
 

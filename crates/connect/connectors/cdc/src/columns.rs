@@ -1,10 +1,15 @@
 //! The settings that select, mask and annotate columns, and that choose the record key.
 
-use connector::rule::{self, Note};
-use connector::{Kind, Schema, SettingError, Settings, Warnings};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use connector::rule::{self, RecordFull};
+use connector::{Distortion, Kind, Schema, SettingError, Settings, Warnings};
+use parking_lot::Mutex;
 use sorting::SharedSort as _;
 
 use crate::filter::{IncludeExclude, Names};
+use crate::hidden_columns::{BY_NAME, BY_NUMBER, Binding, Dropped, Expression, TransformFields};
 use crate::mask::{Hash, Mask};
 use crate::settings as s;
 
@@ -33,10 +38,21 @@ pub(crate) struct ColumnRules {
     masks: Vec<(Names, Mask)>,
     propagate_columns: Option<Names>,
     propagate_types: Option<Names>,
-    /// The record of a copy that excludes columns. It has their later names.
-    record: Option<Warnings>,
+    transformed: TransformFields,
+    /// The job's record, which has the [origins](crate::hidden_columns) of hidden columns.
+    record: Warnings,
+    pub(crate) dropped: Arc<Mutex<Dropped>>,
     /// Whether the exclusions are those of a copy's rule.
     pub(crate) has_rule: bool,
+}
+
+/// How the settings hide a column.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Treatment {
+    is_excluded: bool,
+    /// The index of its mask.
+    mask: Option<usize>,
+    is_transformed: bool,
 }
 
 /// One column expression of `message.key.columns`.
@@ -56,6 +72,8 @@ impl ColumnRules {
                 masks.push((Names::parse(name, list)?, mask));
             }
         }
+        let is_copy = settings.given("ottla.copy").is_some();
+        let rule_lists = [rule::COLUMNS, rule::EXCLUDED_COLUMNS];
         masks.shared_sort_by_key(|(_, mask)| mask.rank());
         Ok(ColumnRules {
             selection: IncludeExclude::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?,
@@ -63,36 +81,128 @@ impl ColumnRules {
             masks,
             propagate_columns: Names::read(settings, &s::PROPAGATE_COLUMNS)?,
             propagate_types: Names::read(settings, &s::PROPAGATE_TYPES)?,
-            record: None,
-            has_rule: false,
+            transformed: TransformFields::read(settings)?,
+            record: Warnings::default(),
+            dropped: Arc::default(),
+            has_rule: is_copy && rule_lists.iter().any(|it| settings.given(it).is_some()),
         })
     }
 
-    /// Has the exclusions of a database copy follow renames.
-    pub(crate) fn of_copy(mut self, settings: &Settings, record: Warnings) -> Self {
-        if settings.given("ottla.copy").is_some() && self.selection.exclude.is_some() {
-            let lists = [rule::COLUMNS, rule::EXCLUDED_COLUMNS];
-            self.has_rule = lists.iter().any(|it| settings.given(it).is_some());
-            self.record = Some(record);
+    /// Takes the job's record. A reader beside the task gets the notes for it in its settings.
+    pub(crate) fn with_record(self, settings: &Settings, record: Warnings) -> Self {
+        let given = settings.given(rule::MASKED_NAMES).unwrap_or_default();
+        let given: BTreeMap<String, String> = serde_json::from_str(given).unwrap_or_default();
+        for (name, origins) in given {
+            record.assume(&BY_NAME.masked.key(&name), &origins);
         }
-        self
+        ColumnRules { record, ..self }
     }
 
-    pub(crate) fn follows_renames(&self) -> bool {
-        self.record.is_some()
+    /// TEMPORARY
+    #[allow(dead_code)]
+    pub(crate) fn of_copy(self, settings: &Settings, record: Warnings) -> Self {
+        self.with_record(settings, record)
     }
 
-    /// Whether each hidden column is one that is followed through renames.
-    pub(crate) fn follows_all_hidden(&self) -> bool {
-        self.follows_renames() && self.masks.is_empty()
+    /// TEMPORARY
+    #[allow(dead_code)]
+    pub(crate) fn unused(&self, _: &[String], _: &str) -> Vec<String> {
+        Vec::new()
     }
 
-    /// Returns the name by which a copy excludes a column: its own, or an earlier one.
-    pub(crate) fn origin(&self, table: &str, column: &str) -> Result<Option<String>, SettingError> {
-        let Some(record) = &self.record else { return Ok(None) };
+    /// What hides a column that has all these names. Of several masks, the one that hides most applies.
+    fn treatment(&self, names: &[impl AsRef<str>]) -> Result<Treatment, SettingError> {
+        let mut found = Treatment::default();
+        for name in names.iter().map(AsRef::as_ref) {
+            if let Some(excluded) = &self.selection.exclude {
+                found.is_excluded |= excluded.matches(name)?;
+            }
+            let stronger = &self.masks[..found.mask.unwrap_or(self.masks.len())];
+            for (index, (masked, _)) in stronger.iter().enumerate() {
+                if masked.matches(name)? {
+                    found.mask = Some(index);
+                    break;
+                }
+            }
+            found.is_transformed |= self.transformed.setting_for(name).is_some();
+        }
+        Ok(found)
+    }
+
+    /// Returns whether one more origin would hide more of a column.
+    pub(crate) fn adds_to(&self, origins: &[String], origin: &str) -> Result<bool, SettingError> {
+        let all = Vec::from_iter(origins.iter().map(String::as_str).chain([origin]));
+        Ok(self.treatment(&all)? != self.treatment(origins)?)
+    }
+
+    /// Returns whether only a mask for `.*` hides an origin, so that no rename matters.
+    pub(crate) fn hides_any_name(&self, origin: &str) -> Result<bool, SettingError> {
+        let Treatment { is_excluded, mask, is_transformed } = self.treatment(&[origin])?;
+        let mask = mask.map(|index| &self.masks[index]);
+        Ok(!is_excluded && !is_transformed && mask.is_some_and(|(names, _)| names.has_catch_all()))
+    }
+
+    /// Returns the noted origins of a column that the settings still hide.
+    pub(crate) fn noted(
+        &self,
+        binding: Binding,
+        subject: &str,
+    ) -> Result<Vec<String>, SettingError> {
+        let masked = binding.masked.get(&self.record, subject).unwrap_or_default();
+        let excluded = binding.excluded.get(&self.record, subject);
+        let mut origins = Vec::new();
+        for origin in excluded.as_deref().into_iter().chain(masked.lines()) {
+            origins.extend(self.adds_to(&[], origin)?.then(|| origin.to_owned()));
+        }
+        Ok(origins)
+    }
+
+    /// Returns the names under which the settings hide a column; none if it is in clear text.
+    pub(crate) fn origins(&self, table: &str, column: &str) -> Result<Vec<String>, SettingError> {
+        if !self.hides_columns() {
+            return Ok(Vec::new());
+        }
         let name = format!("{table}.{column}");
-        let earlier = Note::ColumnName.get(record, &name.to_ascii_lowercase());
-        Ok(if self.selection.takes(&name)? { earlier } else { Some(name) })
+        let mut origins = self.noted(BY_NAME, &name.to_ascii_lowercase())?;
+        origins.extend(self.adds_to(&[], &name)?.then_some(name));
+        Ok(origins)
+    }
+
+    /// Notes a further origin of a column.
+    pub(crate) fn bind(
+        &self,
+        binding: Binding,
+        subject: &str,
+        origin: &str,
+    ) -> Result<Result<(), RecordFull>, SettingError> {
+        let mut origins = self.noted(binding, subject)?;
+        let was_excluded = self.treatment(&origins)?.is_excluded;
+        if !was_excluded && self.treatment(&[origin])?.is_excluded {
+            return Ok(binding.excluded.set(&self.record, subject, origin));
+        }
+        let before = binding.masked.get(&self.record, subject);
+        origins.push(origin.to_owned());
+        let noted = binding.masked.set(&self.record, subject, &origins.join("\n"));
+        // A value that does not fit takes the earlier one with it.
+        Ok(match before.filter(|_| noted.is_err()) {
+            Some(before) => binding.masked.set(&self.record, subject, &before).and(noted),
+            None => noted,
+        })
+    }
+
+    /// Forgets the origins of the column with this name or ID.
+    pub(crate) fn unbind(&self, subject: &str) {
+        for Binding { excluded, masked } in [BY_NAME, BY_NUMBER] {
+            excluded.remove(&self.record, subject);
+            masked.remove(&self.record, subject);
+        }
+    }
+
+    /// The columns that have noted origins.
+    pub(crate) fn subjects(&self, binding: Binding) -> Vec<String> {
+        let record = self.record.record();
+        let notes = binding.excluded.all(&record).into_iter().chain(binding.masked.all(&record));
+        notes.map(|(subject, _)| subject.to_owned()).collect()
     }
 
     /// Returns whether a column has to be decoded: it is in the value, or may be in the key.
@@ -114,8 +224,8 @@ impl ColumnRules {
 
     /// Returns whether `before` and `after` have a column.
     pub(crate) fn is_in_value(&self, table: &str, column: &str) -> Result<bool, SettingError> {
-        if self.follows_renames() {
-            return Ok(self.origin(table, column)?.is_none());
+        if self.selection.exclude.is_some() {
+            return Ok(!self.excludes(table, column)?);
         }
         self.selection.takes(&format!("{table}.{column}"))
     }
@@ -164,13 +274,16 @@ impl ColumnRules {
         column: &Column,
     ) -> Result<(Schema, Option<Mask>), SettingError> {
         let name = format!("{table}.{}", column.name);
-        if let Some((names, mask)) = self.mask(&name)? {
+        if let Some((names, mask)) = self.mask(table, &column.name)? {
             return masked(column, mask).ok_or_else(|| {
-                names.error(format!(
-                    "matches {name}, but only character columns can be masked and its type is \
+                SettingError::new(
+                    names.setting(),
+                    format!(
+                        "matches {name}, but only character columns can be masked and its type is \
                          {}; narrow the expression, or use column.exclude.list",
-                    column.source.name
-                ))
+                        column.source.name
+                    ),
+                )
             });
         }
         let matches = |names: &Option<Names>, name: &str| {
@@ -181,31 +294,57 @@ impl ColumnRules {
         Ok((if is_propagated { with_source_type(column) } else { column.schema.clone() }, None))
     }
 
-    /// Returns a warning for each expression that should hide a column but matches none of these.
-    pub(crate) fn unused(&self, columns: &[String], kind: &str) -> Vec<String> {
+    /// Returns the entries of the settings that hide columns, and whether each matches one of these.
+    pub(crate) fn expressions(&self, columns: &[String]) -> Vec<Expression> {
         // A rule was checked when it was given, and outlasts its columns.
         let exclusions = self.selection.exclude.iter().filter(|_| !self.has_rule);
-        let lists = self.masks.iter().map(|(names, _)| names).chain(exclusions);
-        lists.flat_map(|names| names.unused(columns, kind)).collect()
+        let mut expressions = Vec::from_iter(self.transformed.expressions(columns));
+        for names in self.masks.iter().map(|(names, _)| names).chain(exclusions) {
+            expressions.extend(names.usage(columns).map(|(text, has_match)| Expression {
+                setting: names.setting(),
+                text: text.to_owned(),
+                has_match,
+                advice: "write it as SCHEMA.TABLE.COLUMN, or in MySQL as DATABASE.TABLE.COLUMN",
+            }));
+        }
+        expressions
     }
 
     /// Returns whether `column.exclude.list` has a column.
     pub(crate) fn excludes(&self, table: &str, column: &str) -> Result<bool, SettingError> {
-        Ok(self.selection.exclude.is_some() && !self.is_in_value(table, column)?)
+        Ok(self.treatment(&self.origins(table, column)?)?.is_excluded)
     }
 
-    /// Returns whether a mask, a truncation or an exclusion matches a column.
+    /// Returns whether a mask, a truncation, an exclusion or a transform is meant for a column.
     pub(crate) fn hides(&self, table: &str, column: &str) -> Result<bool, SettingError> {
-        Ok(self.mask(&format!("{table}.{column}"))?.is_some() || self.excludes(table, column)?)
+        Ok(!self.origins(table, column)?.is_empty())
     }
 
-    /// Returns a column of the record key that a constant or a hash masks in the value.
-    pub(crate) fn masked_key<'a>(
+    /// Returns the cause and the remedy, if a transform hides a column only under an earlier name.
+    pub(crate) fn escapes_transform(
+        &self,
+        table: &str,
+        column: &str,
+    ) -> Result<Option<String>, SettingError> {
+        if self.transformed.is_empty()
+            || self.transformed.setting_for(&format!("{table}.{column}")).is_some()
+            || matches!(self.mask(table, column)?, Some((_, Mask::Constant(_) | Mask::Hash(_))))
+        {
+            return Ok(None);
+        }
+        Ok(self.origins(table, column)?.iter().find_map(|origin| {
+            let setting = self.transformed.setting_for(origin)?;
+            Some(format!("{origin} is now {table}.{column}; add {column} to {setting}"))
+        }))
+    }
+
+    /// Returns the columns of the record key that the value excludes, or masks by a constant or a hash.
+    pub(crate) fn hidden_key<'a>(
         &self,
         table: &str,
         columns: &'a [String],
         primary: &'a [String],
-    ) -> Result<Option<&'a String>, SettingError> {
+    ) -> Result<Vec<(Distortion, &'a String)>, SettingError> {
         let mut key: Vec<&String> = Vec::new();
         for pattern in &self.keys {
             for column in columns {
@@ -215,30 +354,29 @@ impl ColumnRules {
         if key.is_empty() {
             key.extend(primary);
         }
+        let mut hidden = Vec::new();
         for column in key {
-            let mask = self.mask(&format!("{table}.{column}"))?;
-            if matches!(mask, Some((_, Mask::Constant(_) | Mask::Hash(_))))
-                && self.is_in_value(table, column)?
+            if self.excludes(table, column)? {
+                hidden.push((Distortion::ExcludedKey, column));
+            } else if matches!(
+                self.mask(table, column)?,
+                Some((_, Mask::Constant(_) | Mask::Hash(_)))
+            ) && self.is_in_value(table, column)?
             {
-                return Ok(Some(column));
+                hidden.push((Distortion::MaskedKey, column));
             }
         }
-        Ok(None)
+        Ok(hidden)
     }
 
-    /// Returns the mask or truncation that applies to `schema.table.column`.
-    fn mask(&self, name: &str) -> Result<Option<&(Names, Mask)>, SettingError> {
-        for entry @ (names, _) in &self.masks {
-            if names.matches(name)? {
-                return Ok(Some(entry));
-            }
-        }
-        Ok(None)
+    /// Returns the mask or truncation that applies to a column.
+    fn mask(&self, table: &str, column: &str) -> Result<Option<&(Names, Mask)>, SettingError> {
+        Ok(self.treatment(&self.origins(table, column)?)?.mask.map(|index| &self.masks[index]))
     }
 
-    /// Returns whether there is a mask, a truncation or an exclusion.
+    /// Returns whether there is a mask, a truncation, an exclusion, or a transform that hides a column.
     pub(crate) fn hides_columns(&self) -> bool {
-        !self.masks.is_empty() || self.selection.exclude.is_some()
+        !self.masks.is_empty() || self.selection.exclude.is_some() || !self.transformed.is_empty()
     }
 }
 

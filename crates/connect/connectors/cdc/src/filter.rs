@@ -77,18 +77,30 @@ impl Names {
         self.patterns.iter().any(is_name)
     }
 
+    /// Returns whether an expression is `.*`.
+    pub(crate) fn has_catch_all(&self) -> bool {
+        self.patterns.iter().any(|it| it.as_str() == ".*")
+    }
+
+    /// Returns each expression, and whether it matches one of the names.
+    pub(crate) fn usage(&self, names: &[String]) -> impl Iterator<Item = (&str, bool)> {
+        self.patterns.iter().map(move |pattern| {
+            (pattern.as_str(), names.iter().any(|name| pattern.matches(name) != Ok(false)))
+        })
+    }
+
     /// Returns a warning for each expression that matches none of the names, which are of `kind`.
     pub(crate) fn unused(&self, names: &[String], kind: &str) -> Vec<String> {
-        let is_unused =
-            |pattern: &&Regex| names.iter().all(|name| pattern.matches(name) == Ok(false));
-        // The name of a hash setting contains its salt, which must stay out of the log.
-        let setting = match self.setting.split_once(".with.salt.") {
+        let unused = self.usage(names).filter(|(_, has_match)| !has_match);
+        unused.map(|(text, _)| format!("{}: {text} matches no {kind}", self.setting())).collect()
+    }
+
+    /// The name of a hash setting contains its salt, which must stay out of messages.
+    pub(crate) fn setting(&self) -> String {
+        match self.setting.split_once(".with.salt.") {
             Some((hash, _)) => format!("{hash}.with.salt.*"),
             None => self.setting.clone(),
-        };
-        let warning =
-            |pattern: &Regex| format!("{setting}: {} matches no {kind}", pattern.as_str());
-        self.patterns.iter().filter(is_unused).map(warning).collect()
+        }
     }
 
     /// An error at the setting that has this list.

@@ -395,6 +395,7 @@ mod tests {
             PLAIN[0],
             ("skip.messages.without.change", "true"),
             ("column.exclude.list", "public.t.id"),
+            ("errors.accepted.distortions", "excluded-key"),
         ];
         assert_eq!(change(&settings, Operation::Update, Some([5, 1]), Some([5, 2])).len(), 3);
     }

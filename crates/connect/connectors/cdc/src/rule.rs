@@ -1,5 +1,5 @@
-//! The connector's side of a copy's rule: the tables that were added while it runs, and the later names
-//! of excluded columns. Both are [notes](Note) in the task's record.
+//! The connector's side of a copy's rule: the tables that were added while it runs. They are
+//! [notes](Note) in the task's record.
 
 use std::collections::HashSet;
 
@@ -36,25 +36,7 @@ pub(crate) fn take_added(options: &Options) -> Vec<String> {
     new
 }
 
-/// An excluded column that cannot be remembered must not be described.
+/// A hidden column that cannot be remembered must not be described.
 pub(crate) fn unremembered(error: RecordFull) -> SettingError {
     SettingError::new(COLUMN_EXCLUDE.name, error.to_string())
-}
-
-/// Excludes a column as the one that was excluded as `origin`. Returns whether that is new.
-pub(crate) fn exclude_as(
-    options: &Options,
-    table: &str,
-    column: &str,
-    origin: &str,
-) -> Result<bool, SettingError> {
-    if options.columns.origin(table, column)?.is_some() {
-        return Ok(false);
-    }
-    let name = format!("{table}.{column}");
-    Note::ColumnName
-        .set(&options.log.status(), &name.to_ascii_lowercase(), origin)
-        .map_err(unremembered)?;
-    tracing::info!("column {name} stays excluded, as the former {origin}");
-    Ok(true)
 }

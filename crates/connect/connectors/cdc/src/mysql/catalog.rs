@@ -19,7 +19,6 @@ use super::mapped::Mapped;
 use super::position::BinlogPosition;
 use super::server::{self, Current, Server};
 use super::verify::{is_sequence, verify};
-use crate::options::Options;
 
 /// The most table map events whose verdict is remembered.
 const DECODERS_MAX: usize = 16_384;
@@ -76,7 +75,6 @@ impl<'a> Catalog<'a> {
         let mut kept = Vec::new();
         for change in self.schemas.apply(statement) {
             self.decoders.clear();
-            self.follow_masks(&change)?;
             let is_kept = match (&change, change.table()) {
                 (Change::Database(name, _) | Change::DatabaseDropped(name), _) => {
                     self.config.remembers_database(name)?
@@ -106,32 +104,6 @@ impl<'a> Catalog<'a> {
             }
         }
         Ok(kept)
-    }
-
-    /// Notes what a change does to the names of masked and excluded columns, for the table's next record.
-    fn follow_masks(&self, change: &Change) -> Result<(), MySqlError> {
-        let Options { columns: rules, log, .. } = &*self.config.options;
-        let name = |(database, table): &TableId| format!("{database}.{table}");
-        let columns =
-            |table: &Definition| Vec::from_iter(table.columns.iter().map(|it| it.name.clone()));
-        match change {
-            Change::Altered(id, table) => log.altered(&name(id), &columns(table)),
-            Change::Renamed(from, to, table) => {
-                let mut former = log.former_name(&name(from));
-                if former.is_none() && self.config.takes(&from.0, &from.1)? {
-                    for column in &table.columns {
-                        if rules.hides(&name(from), &column.name)? {
-                            former = Some(name(from));
-                        }
-                    }
-                }
-                log.set_former_name(&name(from), None);
-                log.set_former_name(&name(to), former.as_deref());
-            }
-            Change::Created(id, _) | Change::Dropped(id) => log.set_former_name(&name(id), None),
-            _ => {}
-        }
-        Ok(())
     }
 
     /// MySQL logs CREATE TABLE IF NOT EXISTS also for a table that exists. Returns that table, if
@@ -372,6 +344,9 @@ impl<'a> Catalog<'a> {
         change: Change,
         at: At<'_>,
     ) -> Result<(), MySqlError> {
+        if let Change::Created(id, table) = &change {
+            super::renames::check_positions(&self.config.options, id, Some(table))?;
+        }
         self.schemas.replay(&change);
         self.decoders.clear();
         self.store(&Entry { database, ddl, changes: &[change] }, at.position).await

@@ -1,5 +1,6 @@
-//! Follows the rule of a copy in the binlog: takes up added tables, and notes the later names of what
-//! the rule excludes.
+//! Follows the binlog's DDL for what must stay out of the topics: notes the later names of
+//! [hidden columns](crate::hidden_columns), and of the tables that a copy's rule excludes. It also takes up
+//! the tables that were added to a copy.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +11,10 @@ use super::config::Config;
 use super::connection::MySqlError;
 use super::ddl::{Body, Schemas, Statement, TableId};
 use super::output::Output;
+use super::renames::note_positions;
+use crate::hidden_columns::{BY_NAME, hide_as};
 use crate::options::Options;
-use crate::rule::{exclude_as, take_added, unremembered};
+use crate::rule::{take_added, unremembered};
 
 pub(super) fn name(id: &TableId) -> String {
     format!("{}.{}", id.0, id.1)
@@ -42,30 +45,34 @@ pub(super) fn follow_statement(
     schemas: &Schemas,
 ) -> Result<(), MySqlError> {
     let options = &config.options;
-    if !options.is_copy {
+    if !options.is_copy && !options.columns.hides_columns() {
         return Ok(());
     }
-    let columns = |id: &TableId| {
-        let columns = schemas.tables.get(id).map(|it| &it.columns[..]).unwrap_or_default();
-        Vec::from_iter(columns.iter().map(|it| it.name.clone()))
-    };
+    let columns = |id: &TableId| column_names(options, schemas, id);
     match statement {
         Statement::AlterTable(id, edit) => {
             let renames = edit.renames();
             // One statement can swap names, so all origins are looked up first.
-            let mut excluded = Vec::new();
+            let mut hidden = Vec::new();
+            for (old, new) in &renames {
+                hidden.push(((*new).to_owned(), options.columns.origins(&name(id), old)?));
+            }
             for column in columns(id) {
-                let renamed = renames.iter().find(|it| it.0.eq_ignore_ascii_case(&column));
-                let origin = options.columns.origin(&name(id), &column)?;
-                excluded
-                    .extend(origin.map(|it| (renamed.map_or(column, |it| it.1.to_owned()), it)));
+                if renames.iter().all(|(old, _)| !old.eq_ignore_ascii_case(&column)) {
+                    let origins = options.columns.origins(&name(id), &column)?;
+                    hidden.push((column, origins));
+                }
             }
             let to = edit.new_name.as_ref().unwrap_or(id);
-            for (column, origin) in excluded {
-                exclude_as(options, &name(to), &column, &origin)?;
+            for (column, origins) in hidden {
+                hide_as(options, &name(to), &column, &origins)?;
             }
             if to != id {
                 note_rename(config, id, to)?;
+            }
+            if let Some(other) = &edit.exchanged {
+                inherit(options, id, other, &columns(id))?;
+                inherit(options, other, id, &columns(other))?;
             }
         }
         Statement::RenameTables(pairs) => {
@@ -91,19 +98,41 @@ pub(super) fn follow_statement(
     Ok(())
 }
 
-/// Follows a statement that was applied. It has told a rename from a drop and an addition.
+/// The schema history may lack a table that is not captured. Its noted names are known all the same.
+fn column_names(options: &Options, schemas: &Schemas, id: &TableId) -> Vec<String> {
+    if let Some(table) = schemas.tables.get(id) {
+        return table.columns.iter().map(|it| it.name.clone()).collect();
+    }
+    let prefix = format!("{}.", name(id)).to_ascii_lowercase();
+    let noted = options.columns.subjects(BY_NAME);
+    noted.iter().filter_map(|it| it.strip_prefix(&prefix)).map(str::to_owned).collect()
+}
+
+/// Follows a statement that was applied. Returns the tables whose chunks have to be read again: one that
+/// was read ahead of the stream may have a hidden column under its new name.
 pub(super) fn accept_statement(
     config: &Config,
     statement: &Statement,
     schemas: &Schemas,
-) -> Result<(), MySqlError> {
-    let Statement::AlterTable(id, edit) = statement else { return Ok(()) };
-    let id = edit.new_name.as_ref().unwrap_or(id);
-    if let Some(table) = schemas.tables.get(id) {
-        let names = Vec::from_iter(table.columns.iter().map(|it| it.name.clone()));
-        config.options.log.accept_definition(&config.options.columns, &name(id), &names)?;
+) -> Result<Vec<[String; 2]>, MySqlError> {
+    if !config.options.columns.hides_columns() {
+        return Ok(Vec::new());
     }
-    Ok(())
+    let tables = match statement {
+        Statement::CreateTable { id, .. } => vec![id],
+        Statement::AlterTable(id, edit) => {
+            edit.new_name.iter().chain(&edit.exchanged).chain([id]).collect()
+        }
+        Statement::RenameTables(pairs) => pairs.iter().flat_map(|(from, to)| [from, to]).collect(),
+        Statement::DropTables(ids) => ids.iter().collect(),
+        _ => Vec::new(),
+    };
+    for id in tables.iter().copied() {
+        let table = schemas.tables.get(id);
+        let names = table.iter().flat_map(|it| &it.columns).map(|it| it.name.clone());
+        note_positions(config, id, &Vec::from_iter(names))?;
+    }
+    Ok(tables.into_iter().cloned().map(<[String; 2]>::from).collect())
 }
 
 fn inherit(
@@ -113,9 +142,7 @@ fn inherit(
     columns: &[String],
 ) -> Result<(), MySqlError> {
     for column in columns {
-        if let Some(origin) = options.columns.origin(&name(from), column)? {
-            exclude_as(options, &name(to), column, &origin)?;
-        }
+        hide_as(options, &name(to), column, &options.columns.origins(&name(from), column)?)?;
     }
     Ok(())
 }
@@ -137,7 +164,7 @@ pub(super) fn add_former_name(
     let matters = config.takes_database(&from.0)?
         || config.takes_database(&to.0)?
         || Note::FormerTable.get(&record, &name(from)).is_some();
-    if !matters || config.takes(&from.0, &from.1)? {
+    if !config.options.is_copy || !matters || config.takes(&from.0, &from.1)? {
         return Ok(());
     }
     let mut names = BTreeSet::from([name(from)]);

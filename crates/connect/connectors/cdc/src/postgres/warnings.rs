@@ -1,5 +1,7 @@
 //! Warnings about setups that run, but lose or distort data or harm the application.
 
+use std::collections::BTreeMap;
+
 use connector::Settings;
 
 use super::capture::{Capture, CapturedTable, Plan, Selection};
@@ -7,11 +9,13 @@ use super::catalog::{self, Catalog, CatalogTable, ReplicaIdentity, Types};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
+use super::excluded;
 use super::identity::Identities;
 use super::publication::Publication;
 use super::relation::{Describer, Mapped};
 use super::row_security;
 use crate::check::some;
+use crate::hidden_columns::check_settings;
 use crate::options::SnapshotMode;
 use crate::settings as common;
 
@@ -115,14 +119,14 @@ pub(super) struct Tables<'a> {
 /// Columns that deserve a warning, as `schema.table.column`.
 #[derive(Default)]
 struct Findings {
-    all: Vec<String>,
+    /// The names of all columns, by table.
+    all: BTreeMap<String, Vec<String>>,
+    /// The names under which the settings hide them.
+    origins: Vec<String>,
     toasted: Vec<String>,
     /// The tables with such columns, or with unlogged keys, that must not have `FULL`.
     partly_published: Vec<String>,
     unlogged_keys: Vec<String>,
-    nullable: Vec<String>,
-    defaults: Vec<String>,
-    unmapped: Vec<String>,
     unpublished: Vec<String>,
 }
 
@@ -172,7 +176,7 @@ impl Tables<'_> {
     pub(super) async fn describe(
         &self,
         connection: &mut Connection,
-        settings: &Settings,
+        _: &Settings,
         identity: &mut Vec<String>,
         columns: &mut Vec<String>,
     ) -> Result<(), PgError> {
@@ -202,11 +206,17 @@ impl Tables<'_> {
                 found.partly_published.push(table.name());
             }
         }
-        columns.extend(self.config.options.columns.unused(&found.all, "captured column"));
+        let options = &self.config.options;
+        check_settings(
+            &options.log,
+            &options.columns,
+            &found.all,
+            std::mem::take(&mut found.origins),
+        )?;
         if self.config.options.converge.is_enabled {
             found.toasted.clear();
         }
-        found.report(settings, identity, columns);
+        found.report(identity, columns);
         Ok(())
     }
 
@@ -218,23 +228,18 @@ impl Tables<'_> {
         found: &mut Findings,
     ) -> Result<(), PgError> {
         let table = captured.table.name();
+        let options = &self.config.options;
+        found
+            .origins
+            .extend(excluded::follow(connection, options, captured.table.oid, &table, &[]).await?);
         for column in catalog::columns(connection, captured.table.oid).await? {
             let name = format!("{table}.{}", column.name);
-            found.all.push(name.clone());
+            found.all.entry(table.clone()).or_default().push(column.name.clone());
             if !self.config.options.columns.is_in_value(&table, &column.name)? {
                 continue;
             }
-            let place = mapped.names.iter().position(|name| *name == column.name);
-            match place.map(|place| mapped.table.column(place)) {
-                Some(schema) if schema.optional => {
-                    if schema.default.is_some() {
-                        found.defaults.push(name.clone());
-                    }
-                    found.nullable.push(name);
-                }
-                Some(_) => {}
-                None if mapped.unmapped.contains(&column.name) => found.unmapped.push(name),
-                None => found.unpublished.push(name),
+            if !mapped.names.contains(&column.name) && !mapped.unmapped.contains(&column.name) {
+                found.unpublished.push(name);
             }
         }
         Ok(())
@@ -262,22 +267,8 @@ async fn unlogged(
     Ok(())
 }
 
-/// How to keep the value converter from replacing NULL, unless it keeps NULL already.
-fn null_remedy(settings: &Settings) -> Option<String> {
-    let converter = settings.given("value.converter");
-    let (name, value) = connector::debezium::null_setting(converter.unwrap_or("Json"))?;
-    if converter.is_none() {
-        // The worker's converter ignores the connector's settings.
-        return Some(format!(
-            "set value.converter, and for JSON {name}={value}, here and in sinks"
-        ));
-    }
-    let is_set = settings.given(name).is_some_and(|it| it.trim().eq_ignore_ascii_case(value));
-    (!is_set).then(|| format!("set {name}={value} here and in sinks"))
-}
-
 impl Findings {
-    fn report(&self, settings: &Settings, identity: &mut Vec<String>, columns: &mut Vec<String>) {
+    fn report(&self, identity: &mut Vec<String>, columns: &mut Vec<String>) {
         let full_or = |other: &str| match &self.partly_published[..] {
             [] => "run ALTER TABLE … REPLICA IDENTITY FULL".to_owned(),
             tables => format!("{other}, because FULL would make updates of {} fail", some(tables)),
@@ -290,48 +281,8 @@ impl Findings {
         let problem =
             "Updates of other columns replace large (TOASTed) values with a placeholder in";
         identity.extend(warning(&self.toasted, problem, &full_or("set converge.enabled=true")));
-        let problem = "Converters replace NULL with the column's default in";
-        columns.extend(null_remedy(settings).and_then(|it| warning(&self.defaults, problem, &it)));
-        let problem = "Protobuf replaces NULL with zero or an empty value in";
-        let remedy = connector::debezium::protobuf_null_remedy(|name| settings.given(name));
-        columns.extend(remedy.and_then(|it| warning(&self.nullable, problem, it)));
-        let problem = "Left out because their type has no mapping";
-        columns.extend(warning(&self.unmapped, problem, "set include.unknown.datatypes=true"));
         let problem = "Left out because the publication does not send them";
         let remedy = "generated columns need PostgreSQL 18 and publish_generated_columns";
         columns.extend(warning(&self.unpublished, problem, remedy));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nullable_columns_are_reported_if_protobuf_cannot_keep_null() {
-        let found = Findings { nullable: vec!["public.t.n".to_owned()], ..Findings::default() };
-        for (class, setting, count) in [
-            ("ProtobufConverter", "value.converter.ignore.default.for.nullables", 1),
-            ("ProtobufConverter", "value.converter.optional.for.nullables", 0),
-            ("ProtobufConverter", "value.converter.wrapper.for.nullables", 0),
-            ("AvroConverter", "value.converter.ignore.default.for.nullables", 0),
-        ] {
-            let settings = Settings::from_iter([("value.converter", class), (setting, "true")]);
-            let mut columns = Vec::new();
-            found.report(&settings, &mut Vec::new(), &mut columns);
-            assert_eq!(columns.len(), count, "{class} with {setting}");
-        }
-    }
-
-    #[test]
-    fn the_remedy_for_nulls_is_that_of_the_converter_in_use() {
-        let json = ("value.converter.replace.null.with.default", "false");
-        let avro = ("value.converter.ignore.default.for.nullables", "true");
-        let remedy = |class: &'static str, setting: (&'static str, &'static str)| {
-            null_remedy(&Settings::from_iter([("value.converter", class), setting]))
-        };
-        assert!(remedy("io.confluent.connect.avro.AvroConverter", json).unwrap().contains(avro.0));
-        assert_eq!((remedy("AvroConverter", avro), remedy("JsonConverter", json)), (None, None));
-        assert!(null_remedy(&Settings::from_iter([json])).is_some());
     }
 }

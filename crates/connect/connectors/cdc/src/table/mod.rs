@@ -8,6 +8,7 @@ use std::sync::Arc;
 use connector::{Distortion, Field, Header, Kind, Schema, SettingError, Value};
 
 pub(crate) use crate::columns::{Column, SourceType};
+use crate::hidden_columns::lost_track;
 use crate::keyless::{self, DIGEST};
 use crate::mask::Mask;
 use crate::modes::zero;
@@ -74,6 +75,9 @@ impl Table {
             if !options.columns.is_in_value(&name, &column.name)? {
                 excluded.push(place);
                 continue;
+            }
+            if let Some(cause) = options.columns.escapes_transform(&name, &column.name)? {
+                lost_track(options, &name, cause)?;
             }
             let (schema, mask) = options.columns.value_field(&name, column)?;
             masks.extend(mask.map(|mask| (place, mask)));

@@ -63,14 +63,16 @@ fn parameters(given: &[(&str, &str)], column: &str) -> Vec<String> {
 }
 
 #[test]
-fn an_excluded_column_stays_in_the_key_with_a_warning() {
+fn an_excluded_column_stays_in_the_key_only_if_that_is_accepted_by_name() {
     let excluded = ("column.exclude.list", "public.t.shop,public.t.a");
-    let warnings = |given: &[(&str, &str)]| insert(given, "x").unwrap().0.warnings.len();
-    assert_eq!(warnings(&[excluded]), 1);
-    assert_eq!(warnings(&[excluded, (ACCEPTED, "excluded-key")]), 0);
-    assert_eq!(shown(&[excluded], "x"), "shop=1 id=2 | id=2 b=x");
+    for given in [&[excluded][..], &[excluded, (ACCEPTED, "legacy")]] {
+        assert!(insert(given, "x").unwrap_err().reason.contains("is excluded from the value"));
+    }
+    let accepted = (ACCEPTED, "excluded-key");
+    assert_eq!(insert(&[excluded, accepted], "x").unwrap().0.warnings, [""; 0]);
+    assert_eq!(shown(&[excluded, accepted], "x"), "shop=1 id=2 | id=2 b=x");
     let custom = ("message.key.columns", "public.t:a");
-    assert_eq!(shown(&[excluded, custom], "x"), "a=secret | id=2 b=x");
+    assert_eq!(shown(&[excluded, accepted, custom], "x"), "a=secret | id=2 b=x");
 }
 
 #[test]

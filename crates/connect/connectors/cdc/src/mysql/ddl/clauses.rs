@@ -117,6 +117,11 @@ pub(super) fn alter(cursor: &mut Cursor, session: &Session<'_>) -> Option<Edit> 
                     edit.exchanged = session.table(cursor);
                 }
             }
+            if cursor.take_all(&["CONVERT", "PARTITION"]) {
+                cursor.skip();
+                edit.removes_rows = cursor.take_all(&["TO", "TABLE"]);
+                edit.exchanged = session.table(cursor);
+            }
             if edit.removes_rows || cursor.has(1, &["PARTITION"]) {
                 break;
             }

@@ -27,7 +27,7 @@ pub(crate) struct Edit {
     pub(super) convert_to: Option<String>,
     pub(super) is_versioned: Option<bool>,
     pub(crate) new_name: Option<TableId>,
-    /// The other table of `EXCHANGE PARTITION`.
+    /// The other table of `EXCHANGE PARTITION`, or of MariaDB's `CONVERT PARTITION`.
     pub(crate) exchanged: Option<TableId>,
     /// It drops, truncates or exchanges partitions, for which the binlog has no row events.
     pub(crate) removes_rows: bool,
