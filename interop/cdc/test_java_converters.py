@@ -125,11 +125,11 @@ def test_debezium_writes_avro_for_the_built_in_jdbc_sink(cluster: OneNode, stack
 def test_a_null_with_a_default_can_stay_null(cluster: OneNode, stack: ExitStack, directory: Path) -> None:
     database = started(stack, PostgresSource(directory / "postgres"))
     database.query("CREATE TABLE t (id int PRIMARY KEY, state text DEFAULT 'new'); INSERT INTO t VALUES (1, NULL)")
-    for name, ignores, expected in (("kept", "true", None), ("replaced", "false", "new")):
+    for name, ignores, expected in (("kept", None, None), ("replaced", "false", "new")):
         create(cluster, name, database.connector(name, "") | JSON | {
             "ottla.runtime": "java", "snapshot.mode": "initial_only", "value.converter": AVRO,
-            "value.converter.ignore.default.for.nullables": ignores,
-        })
+        } | ({"value.converter.ignore.default.for.nullables": ignores} if ignores else {}))
+        assert cluster.connectors("GET", f"{name}/config")["offset.mismatch.strategy"] == "trust_offset"
         read = f"record read {name}.public.t --format json"
         record = until("it has the row", functools.partial(cluster.ottla, read), tolerate=(Failure,))
         assert json.loads(json.loads(record)["value"])["after"] == {"id": 1, "state": expected}

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use web::Response;
 use web::audit::ChangeRecorder;
 
+use super::reports::may_skip_changes;
 use super::{Attached, Call, Remote};
 use crate::api::denied;
 use crate::error::ApiError;
@@ -17,6 +18,19 @@ fn offline_change(call: &Call) -> Option<OfflineChange> {
         ("PUT", [_, _, action]) if action == "pause" => Some(OfflineChange::Pause),
         _ => None,
     }
+}
+
+/// Makes Debezium's jar stop at a slot that is ahead of its offset, unless the config decides that.
+fn with_slot_check(call: Call) -> Call {
+    let mut body = call.json();
+    let config = match (call.method.as_str(), call.segments.as_slice()) {
+        ("POST", [_]) => body.get_mut("config"),
+        ("PUT", [_, _, part]) if part == "config" => Some(&mut body),
+        _ => None,
+    };
+    let Some(Value::Object(config)) = config.filter(|it| may_skip_changes(it)) else { return call };
+    config.insert("offset.mismatch.strategy".to_owned(), "trust_offset".into());
+    Call { body: body.to_string().into(), ..call }
 }
 
 impl Attached {
@@ -36,7 +50,7 @@ impl Attached {
         let Some(worker) = remote.worker().filter(|_| !call.method.is_safe()) else {
             return call.send(remote).await;
         };
-        let call = self.unsealed(call, worker, name).await?;
+        let call = with_slot_check(self.unsealed(call, worker, name).await?);
         // What others change while the JVM starts is not this caller's change.
         let offline = match worker.address().await {
             Ok(_) => None,

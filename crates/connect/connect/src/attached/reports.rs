@@ -20,7 +20,7 @@ const UNCHECKED_SLOT: &str = "after a restore or failover, this jar skips change
     set offset.mismatch.strategy=trust_offset, and if there has been one, reset its offsets";
 
 /// Whether Debezium would go on from a slot that is ahead of its offset, though nobody has chosen that.
-fn may_skip_changes(config: &Value) -> bool {
+pub(super) fn may_skip_changes(config: &Value) -> bool {
     let value = |name: &str| text(&config[name]).trim().to_ascii_lowercase();
     convert::names_class(POSTGRES, text(&config["connector.class"]).trim())
         && value("offset.mismatch.strategy").is_empty()
