@@ -11,7 +11,6 @@ CREATE SOURCE CONNECTOR shop WITH (
   'slot.name' = 'example_shop',
   'topic.prefix' = 'shop',
   -- The topics also follow TRUNCATE and schema changes.
-  'converge.enabled' = 'true',
   -- Compaction keeps the latest version of every row, however old it is.
   'topic.creation.default.cleanup.policy' = 'compact',
   'topic.creation.default.partitions' = '1',

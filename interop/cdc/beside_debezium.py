@@ -23,7 +23,13 @@ HERE = pathlib.Path(__file__).parent
 def start_worker(stack, folder, bootstrap, name, prefix, connector, schemas="true"):
     """A standalone worker with one connector: Debezium's if the prefix is `theirs`."""
     kind = {"kind": "apache", "plugins": [jars.debezium(name)]} if prefix == "theirs" else {}
-    worker = Worker(folder / prefix, bootstrap, {"value.converter.schemas.enable": schemas}, connectors={prefix: connector}, **kind)
+    # Ottla's defaults differ in these, because Debezium's change or leave out values.
+    connector = {"event.converting.failure.handling.mode": "warn", **connector}
+    if name == "postgres":
+        connector.setdefault("include.unknown.datatypes", "false")
+    converters = {"value.converter.schemas.enable": schemas,
+                  **{f"{part}.converter.replace.null.with.default": "true" for part in ("key", "value")}}
+    worker = Worker(folder / prefix, bootstrap, converters, connectors={prefix: connector}, **kind)
     worker.name = prefix
     started(stack, worker).wait_running(prefix)
     return worker
@@ -78,7 +84,10 @@ def deliberate(name):
 def run(name, folder, stack):
     database, ottla = start_source(stack, folder, name), start_broker(stack, folder)
     load(database, "before")
-    workers = [start_worker(stack, folder, ottla.bootstrap, name, prefix, database.connector(prefix, ottla.bootstrap))
+    # Debezium ignores the setting, and never reads a table again.
+    same = {"converge.enabled": "false"}
+    workers = [start_worker(stack, folder, ottla.bootstrap, name, prefix,
+                            database.connector(prefix, ottla.bootstrap) | same)
                for prefix in ("theirs", "ours")]
     first = settled(ottla.bootstrap, ["theirs", "ours"], [5, 5])
     load(database, "after")

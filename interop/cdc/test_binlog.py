@@ -38,6 +38,8 @@ def with_lower_case_names() -> None:
 def run(rig: Rig, request: pytest.FixtureRequest) -> Iterator[Run]:
     options = ("--lower-case-table-names=1",) if "with_lower_case_names" in request.fixturenames else ()
     run = Run(rig, request.node.originalname.removeprefix("test_"), options)
+    # These cases list the events that the binlog has. test_converge.py has the tables that are read again.
+    run.settings["converge.enabled"] = "false"
     yield run
     run.delete()
 
@@ -109,7 +111,8 @@ def all_types(run: Run) -> None:
     types |= {"varchar(9) charset greek": ["'α'"], "smallint unsigned": ["65535"]}
     columns = ", ".join(f"{at}c {name}" for at, name in enumerate(types))
     rows = ", ".join(f"({n}, {', '.join(it[n % len(it)] for it in types.values())})" for n in range(6))
-    run.start()
+    # Some of the dates are zero.
+    run.start({"event.converting.failure.handling.mode": "warn"})
     # The table is gone when its rows are read, so only the statement can have defined it.
     run.stop()
     run.sql(f"""SET sql_mode = ''; CREATE TABLE t (id int PRIMARY KEY, {columns}); INSERT INTO t VALUES {rows};

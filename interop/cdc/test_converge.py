@@ -1,10 +1,10 @@
-"""With converge.enabled, the last record of each key equals the table's row."""
+"""By default, the last record of each key equals the table's row, and a message is sent once."""
 
 import itertools
 import json
 import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import pytest
@@ -21,7 +21,8 @@ from harness.worker import Worker, start_broker
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat")
 
-ON = {"converge.enabled": "true", "snapshot.mode": "when_needed"}
+WHEN_NEEDED = {"snapshot.mode": "when_needed"}
+OFF = {"converge.enabled": "false"}
 SERIAL = itertools.count()
 LARGE = "UPDATE t SET b = (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 500) i)"
 
@@ -76,14 +77,14 @@ def stored_warnings(connector: Connector) -> str:
 
 
 def test_new_snapshot_deletes_only_missing_keys(it: Case) -> None:
-    connector = it.connector(ON).start()
+    connector = it.connector(WHEN_NEEDED).start()
     lose(connector, "DELETE FROM t WHERE id = 1")
     connector.has("r1 r2 r2 d1")
     converges(connector)
 
 
 def test_keys_are_compared_by_value(it: Case) -> None:
-    connector = it.connector(ON).start()
+    connector = it.connector().start()
     it.sql("ALTER TABLE t ALTER id TYPE bigint USING id + 1")
     connector.has("r1 r2 r2 r3 d1 r2")
     converges(connector)
@@ -99,7 +100,7 @@ def test_keys_are_compared_by_value(it: Case) -> None:
 
 def test_transformed_records(it: Case) -> None:
     connector = it.connector({
-        **ON, "transforms": "row,key", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState",
+        **WHEN_NEEDED, "transforms": "row,key", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState",
         "transforms.key.type": "org.apache.kafka.connect.transforms.ExtractField$Key", "transforms.key.field": "id",
     }).start()
     lose(connector, "DELETE FROM t WHERE id = 1")
@@ -107,7 +108,7 @@ def test_transformed_records(it: Case) -> None:
 
 
 def test_filtered_snapshot_deletes_nothing(it: Case) -> None:
-    connector, setting = it.connector(ON).start(), "snapshot.select.statement.overrides"
+    connector, setting = it.connector(WHEN_NEEDED).start(), "snapshot.select.statement.overrides"
     lose(connector, "DELETE FROM t WHERE id = 1",
          {setting: "public.t", f"{setting}.public.t": "SELECT * FROM t WHERE false"})
     warns(connector, "its snapshot does not read all rows")
@@ -116,7 +117,7 @@ def test_filtered_snapshot_deletes_nothing(it: Case) -> None:
 
 
 def test_shared_topic_gets_no_deletes(it: Case) -> None:
-    connector = it.connector(ON).start()
+    connector = it.connector().start()
     connector.has("r1 r2")
     other = connector.records("public.t")[0]
     other["value"]["payload"]["source"]["table"] = "other"
@@ -130,7 +131,7 @@ def test_shared_topic_gets_no_deletes(it: Case) -> None:
 
 @pytest.mark.parametrize("is_stopped", [False, True])
 def test_ddl_and_truncate(it: Case, is_stopped: bool) -> None:
-    connector = it.connector(ON).start()
+    connector = it.connector().start()
     for sql in ["ALTER TABLE t ADD state text NOT NULL DEFAULT 'open'",
                 "UPDATE t SET a = a || 'x'; ALTER TABLE t RENAME a TO name",
                 "ALTER TABLE t ALTER b TYPE text USING upper(b)",
@@ -152,7 +153,7 @@ def test_ddl_and_truncate(it: Case, is_stopped: bool) -> None:
 
 
 def test_warning_outlasts_a_restart_until_it_is_dismissed(it: Case) -> None:
-    connector = it.connector().start()
+    connector = it.connector(OFF).start()
     it.sql("TRUNCATE t")
     assert "skipping TRUNCATE" in stored_warnings(connector)
     connector.stop()
@@ -164,7 +165,7 @@ def test_warning_outlasts_a_restart_until_it_is_dismissed(it: Case) -> None:
 def test_partitions(it: Case) -> None:
     it.sql("CREATE TABLE p (LIKE t INCLUDING ALL) PARTITION BY LIST (id);"
            "CREATE TABLE p9 PARTITION OF p FOR VALUES IN (9); INSERT INTO p VALUES (9)")
-    connector = it.connector({**ON, "table.include.list": "public.p", "publish.via.partition.root": "true"}).start()
+    connector = it.connector({"table.include.list": "public.p", "publish.via.partition.root": "true"}).start()
     for sql in ["ALTER TABLE p ATTACH PARTITION t FOR VALUES IN (1, 2)", "TRUNCATE p9",
                 "ALTER TABLE p DETACH PARTITION t"]:
         it.sql(sql)
@@ -173,22 +174,22 @@ def test_partitions(it: Case) -> None:
 
 def test_unchanged_toast_values(it: Case) -> None:
     it.sql(LARGE)
-    connector = it.connector(ON).start()
+    connector = it.connector().start()
     it.sql("BEGIN; UPDATE t SET a = 'new'; UPDATE t SET id = 3 WHERE id = 1; COMMIT")
     converges(connector)
 
 
 def test_requested_keys(it: Case) -> None:
-    connector = it.connector(ON).start()
+    connector = it.connector().start()
     connector.request("POST", "/tasks/0/reread", {"table": "public.t", "keys": [{"id": "2"}, {"id": "7"}]})
     connector.has("r1 r2 r2 d7")
     connector.request("POST", "/tasks/0/reread", {"table": "public.t", "keys": [{"a": "a"}]})
     warns(connector, "exactly the columns of the record key")
 
 
-def test_without_the_setting_there_are_only_warnings(it: Case) -> None:
+def test_turned_off_there_are_only_warnings(it: Case) -> None:
     it.sql(LARGE)
-    connector = it.connector({"snapshot.mode": "when_needed"}).start()
+    connector = it.connector(OFF | WHEN_NEEDED).start()
     it.sql("UPDATE t SET a = 'new' WHERE id = 1")
     warns(connector, "a placeholder for an unchanged TOAST value")
     it.sql("ALTER TABLE t RENAME a TO name")
@@ -199,6 +200,123 @@ def test_without_the_setting_there_are_only_warnings(it: Case) -> None:
     connector.has("r1 r2 u1 r2")
 
 
+@contextmanager
+def open_transaction(it: Case, statement: str) -> Iterator[None]:
+    with subprocess.Popen(it.server.client(it.name), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as session:
+        assert session.stdin and session.stdout
+        session.stdin.write(f"BEGIN; {statement}; SELECT 1;\n".encode())
+        session.stdin.flush()
+        session.stdout.readline()
+        yield
+        session.communicate(b"COMMIT;\n")
+
+
+def test_stream_goes_on_while_a_table_is_read_again(it: Case) -> None:
+    """The open transaction holds the load up. The connector then restarts in the middle of the table."""
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(3, 2000)")
+    connector = it.connector({"incremental.snapshot.chunk.size": "4"}).start()
+    connector.store_offset()
+    connector.stop()
+    it.sql("ALTER TABLE t ADD state text DEFAULT 'open'")
+    with open_transaction(it, "DELETE FROM t WHERE id = 1"):
+        connector.resume()
+        until("the load", lambda: '"load' in str(connector.request("GET", "/offsets")))
+        it.insert(1, "u")
+        connector.has("c1", "u")
+    until("a stored chunk", lambda: "ranges" in str(connector.request("GET", "/offsets")))
+    connector.stop()
+    it.sql("DELETE FROM t WHERE id % 7 = 0; UPDATE t SET a = 'new' WHERE id % 5 = 0")
+    converges(connector.resume())
+    assert {change["op"] for change in connector.changes()} == {"r", "u", "d"}
+    assert "ottla" not in json.dumps(connector.records("public.t")[-1])
+
+
+def test_outbox_sends_each_message_once(it: Case) -> None:
+    it.sql("CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype text, aggregateid text, payload text)")
+    connector = it.connector({
+        "table.include.list": "public.outbox", "transforms": "box",
+        "transforms.box.type": "io.debezium.transforms.outbox.EventRouter",
+        "transforms.box.route.topic.replacement": f"{it.name}.sent",
+    }).start()
+    for number, sql in enumerate(["ALTER TABLE outbox ADD n int DEFAULT 1", "TRUNCATE outbox", "SELECT"]):
+        it.sql(f"INSERT INTO outbox VALUES ({number}, 'a', 'k', 'm{number}'); {sql}")
+        connector.store_offset()
+        connector.store_offset()
+    assert [record["value"]["payload"] for record in connector.records("sent")] == ["m0", "m1", "m2"]
+    assert "TRUNCATE" not in stored_warnings(connector)
+
+
+@pytest.mark.parametrize(("settings", "sql", "events"), [
+    ({"snapshot.mode": "no_data"}, "SELECT", "u t"),
+    ({}, "ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL", "r r u t"),
+], ids=["no_data", "no_key"])
+def test_truncate_without_deletes_is_published(it: Case, settings: dict[str, str], sql: str, events: str) -> None:
+    it.sql(f"{LARGE}; {sql}")
+    connector = it.connector(settings).start()
+    it.sql("UPDATE t SET a = 'new' WHERE id = 1")
+    until("the update", lambda: any(change["op"] == "u" for change in connector.changes()))
+    assert connector.changes()[-1]["after"]["b"] == it.sql("SELECT b FROM t WHERE id = 1")
+    it.sql("TRUNCATE t")
+    eventually("the events", lambda: " ".join(change["op"] for change in connector.changes()), events)
+
+
+def test_added_table_is_read_once(it: Case) -> None:
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    connector = it.connector({"table.include.list": "public.t"}).start()
+    connector.store_offset()
+    connector.stop()
+    connector.resume({"table.include.list": "public.t,public.u"}).has("r1", "u")
+    connector.store_offset()
+    it.insert(2, "u")
+    connector.has("r1 c2", "u")
+    connector.has("r1 r2")
+
+
+def test_offset_of_debezium_starts_no_read(it: Case) -> None:
+    connector = it.connector().start()
+    stored = connector.store_offset()["offsets"][0]
+    connector.stop()
+    it.sql("ALTER TABLE t ADD n int DEFAULT 1")
+    offset = {name: stored["offset"][name] for name in ("lsn", "lsn_commit")}
+    connector.request("PATCH", "/offsets", {"offsets": [stored | {"offset": offset}]})
+    connector.resume().store_offset()
+    connector.store_offset()
+    it.insert(3)
+    connector.has("r1 r2 c3")
+
+
+def test_first_snapshot_into_a_merged_topic_has_no_warning(it: Case) -> None:
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (7)")
+    connector = it.connector({
+        "transforms": "all", "transforms.all.type": "org.apache.kafka.connect.transforms.RegexRouter",
+        "transforms.all.regex": r"(.*)\.[tu]", "transforms.all.replacement": "$1.all",
+    }).start()
+    connector.has("r1 r2 r7", "all")
+    assert not stored_warnings(connector)
+
+
+def reader(it: Case) -> dict[str, str]:
+    """The settings of a user who may only read."""
+    it.sql(f"CREATE TABLE s (id text PRIMARY KEY, type text, data text); CREATE PUBLICATION own FOR TABLE t, s;"
+           f"CREATE ROLE {it.name} LOGIN REPLICATION; GRANT SELECT ON t, s TO {it.name}")
+    return {"database.user": it.name, "publication.name": "own", "publication.autocreate.mode": "disabled"}
+
+
+def test_table_that_cannot_be_read_again_stops_the_task(it: Case) -> None:
+    connector = it.connector(reader(it)).start()
+    it.sql(f"REVOKE SELECT ON t FROM {it.name}; TRUNCATE t")
+    connector.fails_with("cannot read public.t")
+    connector.stop()
+    it.sql(f"GRANT SELECT ON t TO {it.name}")
+    converges(connector.resume())
+
+
+def test_signal_needs_no_write(it: Case) -> None:
+    connector = it.connector(reader(it) | {"signal.data.collection": "public.s"}).start()
+    it.sql("""INSERT INTO s VALUES ('1', 'execute-snapshot', '{"data-collections": ["public.t"]}')""")
+    connector.has("r1 r2 r1 r2")
+
+
 @pytest.fixture(params=[
     pytest.param(name, marks=pytest.mark.requires(*REQUIREMENTS[name])) for name in ("mariadb", "mysql")
 ])
@@ -207,9 +325,23 @@ def run(request: pytest.FixtureRequest) -> Iterator[Run]:
         yield Run(Rig(request.param, directory, stack), "store", ())
 
 
+def becomes(run: Run, table: str, *expected: str) -> None:
+    """A load runs beside the stream, so its events may follow later changes."""
+    until(f"the events of {table}", lambda: len(run.events(table)) >= len(expected) or run.trace())
+    run.has(table, *expected)
+
+
+def equals(run: Run, table: str) -> None:
+    def keys() -> list[int]:
+        last = {(it["after"] or it["before"])["id"]: it["after"] for it in run.events(table)}
+        return sorted(key for key, row in last.items() if row)
+
+    eventually(f"the keys of {table}", keys, [int(it) for it in run.sql(f"SELECT id FROM {table} ORDER BY id").split()])
+
+
 def test_binlog(run: Run) -> None:
     run.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)")
-    run.start(ON | {"skipped.operations": "t"})
+    run.start({"skipped.operations": "t"})
     run.stop()
     run.sql("SET sql_log_bin = 0; DELETE FROM t WHERE id = 1")
     run.start({"snapshot.mode": "always"})
@@ -221,11 +353,26 @@ def test_binlog(run: Run) -> None:
                        ("ALTER TABLE t RENAME COLUMN id TO k", ["d id=2 n=5", "r k=2 n=5"])]:
         run.sql(sql)
         events += added
-        run.has("t", *events)
+        becomes(run, "t", *events)
     run.sql("RENAME TABLE t TO u")
-    run.has("u", "r k=2 n=5")
+    becomes(run, "u", "r k=2 n=5")
     run.has("t", *events)
     run.sql("CREATE TABLE t LIKE u")
-    run.has("t", *events, "d k=2 n=5")
+    becomes(run, "t", *events, "d k=2 n=5")
     run.sql("TRUNCATE u")
-    run.has("u", "r k=2 n=5", "d k=2 n=5")
+    becomes(run, "u", "r k=2 n=5", "d k=2 n=5")
+
+
+def test_changes_that_the_binlog_lacks(run: Run) -> None:
+    run.sql("""CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1), (2), (3);
+        CREATE TABLE t (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE);
+        INSERT INTO t SELECT id FROM p; CREATE VIEW v AS SELECT * FROM t""")
+    run.start({"table.include.list": "store.marks,store.t"})
+    for sql in ["DELETE FROM p WHERE id = 1", "SET binlog_format = STATEMENT; DELETE FROM v WHERE id = 2"]:
+        run.sql(sql)
+        equals(run, "t")
+    run.stop()
+    run.start({"table.include.list": "store.marks,store.t,store.p,store.n"})
+    becomes(run, "p", "r id=2", "r id=3")
+    run.sql("CREATE TABLE n (id int PRIMARY KEY); INSERT INTO n VALUES (1)")
+    run.has("n", "c id=1")

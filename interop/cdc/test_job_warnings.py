@@ -21,6 +21,7 @@ pytestmark = pytest.mark.requires("PostgreSQL", "kcat")
 
 SERIAL = itertools.count()
 OWN = {"publication.autocreate.mode": "disabled", "publication.name": "own"}
+OFF = {"converge.enabled": "false"}
 SIGNALS = {"signal.data.collection": "public.signals", "table.include.list": "public.t"}
 SIGNAL = """INSERT INTO signals VALUES ('{}', 'execute-snapshot', '{{"data-collections": ["public.t"]{}}}')"""
 
@@ -74,7 +75,7 @@ def ends(api, name):
 def test_snapshots_apply_the_row_filter(it, api):
     it.sql(f"CREATE TABLE signals {beside_debezium.SIGNALS}; INSERT INTO t (id) VALUES (2), (3);"
            "CREATE PUBLICATION own FOR TABLE t WHERE (id = 1 OR id > 2), signals")
-    connector = it.connector(OWN | SIGNALS | {"converge.enabled": "true", "incremental.snapshot.chunk.size": "1"})
+    connector = it.connector(OWN | SIGNALS | {"incremental.snapshot.chunk.size": "1"})
     connector.start().has("r1 r3")
     it.sql(SIGNAL.format(1, ""))
     connector.has("r1 r3 r1 r3")
@@ -87,7 +88,7 @@ def test_snapshots_apply_the_row_filter(it, api):
 
 def test_another_row_filter(it, api):
     it.sql("CREATE PUBLICATION own FOR TABLE t WHERE (id < 9)")
-    it.connector(OWN).start()
+    it.connector(OWN | OFF).start()
     it.sql("ALTER PUBLICATION own SET TABLE t")
     warns(api, it.name, "another row filter")
 
@@ -101,15 +102,6 @@ def test_table_that_loses_changes(it, api, cause, text, remedy):
     warns(api, it.name, text)
     it.sql(remedy)
     until("the warning ends", lambda: text not in warnings(api, it.name))
-
-
-def test_unmapped_column(it, api):
-    it.sql("ALTER TABLE t ADD shape box")
-    connector = it.connector().start()
-    warns(api, it.name, "no mapping: shape")
-    connector.stop()
-    connector.resume({"column.exclude.list": "public.t.shape"}).wait_streaming()
-    ends(api, it.name)
 
 
 def test_rows_that_a_policy_hid_stay_missing_until_a_snapshot(it, api):
@@ -156,7 +148,7 @@ def test_binlog_lacks_changes(binlog, api):
         CREATE TABLE c (id int PRIMARY KEY, b int, FOREIGN KEY (b) REFERENCES other.b (id) ON DELETE CASCADE);
         CREATE TABLE marks (id int PRIMARY KEY); INSERT INTO marks VALUES (0); CREATE VIEW v AS SELECT * FROM marks;
         INSERT INTO other.a VALUES (0, 1), (0, 2); INSERT INTO other.b VALUES (1, 1); INSERT INTO c VALUES (1, 1)""")
-    api.create(name, server.connector(name, api.bootstrap) | {"table.include.list": "shop.c,shop.d,shop.marks"})
+    api.create(name, server.connector(name, api.bootstrap) | OFF | {"table.include.list": "shop.c,shop.d,shop.marks"})
     marks = itertools.count(1)
 
     def after(statement):
@@ -286,7 +278,7 @@ def test_sink_misses_the_records_of_a_deleted_topic(api, directory, action):
 
 
 def test_dismissal_outlasts_a_restart_of_an_idle_source(it, api):
-    connector = it.connector().start()
+    connector = it.connector(OFF).start()
     it.sql("TRUNCATE t")
     warns(api, it.name, "skipping TRUNCATE")
     assert "skipping TRUNCATE" in str(connector.store_offset())

@@ -148,8 +148,9 @@ def test_changed_table_list(it: Case) -> None:
     connector.stop()
     connector.resume({"table.include.list": "public.u"}).wait_streaming()
     assert it.sql("SELECT tablename FROM pg_publication_tables") == "u"
+    connector.has("r1", "u")
     it.insert(2, "u")
-    connector.has("c2", "u")
+    connector.has("r1 c2", "u")
 
 
 def test_new_table_in_filtered_publication(it: Case) -> None:
@@ -199,7 +200,7 @@ def test_partition_root_by_publication(it: Case) -> None:
 
 def test_partitions(it: Case) -> None:
     it.sql(PARTITIONED)
-    connector = it.connector(FILTERED | {"table.include.list": "public.p"})
+    connector = it.connector(FILTERED | {"table.include.list": "public.p", "converge.enabled": "false"})
     connector.create().fails_with("under the names of its partitions")
     connector.stop()
     connector.resume({"table.include.list": "public.p.*", "replica.identity.autoset.values": "public.p:FULL"})
@@ -217,7 +218,8 @@ def test_partitions(it: Case) -> None:
 def test_snapshot_has_the_published_columns(it: Case) -> None:
     it.sql("ALTER TABLE t ADD twice int GENERATED ALWAYS AS (id * 2) STORED;"
            "CREATE PUBLICATION own FOR TABLE t (id, a)")
-    generated, listed = it.connector(FILTERED, "_1").start(), it.connector(OWN, "_2").start()
+    unsent = {} if it.server.version >= 18 else {"column.exclude.list": "public.t.twice"}
+    generated, listed = it.connector(FILTERED | unsent, "_1").start(), it.connector(OWN, "_2").start()
     it.insert(2)
     stored = ["twice"] if it.server.version >= 18 else []
     for connector, columns in ((generated, ["id", "a", "b", *stored]), (listed, ["id", "a"])):
@@ -227,7 +229,7 @@ def test_snapshot_has_the_published_columns(it: Case) -> None:
 
 def test_key_that_cannot_be_captured(it: Case) -> None:
     it.sql("CREATE TABLE u (id int, at pg_lsn, PRIMARY KEY (id, at)); INSERT INTO u VALUES (1, '0/1')")
-    connector = it.connector()
+    connector = it.connector({"include.unknown.datatypes": "false"})
     says(connector.test()["columns"], "bad", "key column at cannot be captured")
     connector.create().fails_with("key column at cannot be captured")
 
@@ -305,7 +307,7 @@ def test_connection_test_warns(it: Case) -> None:
     says(steps["tables"], "warning", "public.typo matches no")
     says(steps["publication"], "warning", "FOR ALL TABLES")
     says(steps["replica identity"], "warning", "public.keyless", "wrong key: public.t.a;", "TOAST", "public.t.b")
-    says(steps["columns"], "warning", "t.a matches no", "NULL", "public.t.state", "no mapping: public.t.shape")
+    says(steps["columns"], "warning", "t.a matches no")
     steps = it.connector(FILTERED | {
         "replica.identity.autoset.values": "public.t:FULL", "column.exclude.list": "public.t.shape",
         "value.converter": "org.apache.kafka.connect.json.JsonConverter",
@@ -344,7 +346,7 @@ def test_offsets_of_debezium(it: Case) -> None:
 
 def equal_to_debezium(it: Case, settings: Settings, script: str, topics: dict[str, int]) -> None:
     it.sql("CREATE PUBLICATION own FOR ALL TABLES")
-    both = [it.connector(OWN | settings, f"_{worker}", worker).start() for worker in ("debezium", "ottla")]
+    both = [it.connector(OWN | {"converge.enabled": "false"} | settings, f"_{worker}", worker).start() for worker in ("debezium", "ottla")]
     it.sql(script)
     found = []
     for connector in both:
@@ -420,7 +422,7 @@ def test_shutdown(it: Case) -> None:
 def test_migration_before_events_are_read(it: Case) -> None:
     it.sql("CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TYPE gone AS ENUM ('x'); CREATE DOMAIN age AS int;"
            "CREATE TABLE m (id int PRIMARY KEY, m mood, g gone[], a age, n int, d date, s text)")
-    connector = it.connector().start()
+    connector = it.connector({"converge.enabled": "false"}).start()
     connector.stop()
     it.sql("INSERT INTO m VALUES (1, 'sad', '{x}', 7)")
     it.sql("""UPDATE m SET m = 'ok', n = 1, d = '1970-01-02', s = 's';

@@ -14,6 +14,7 @@ from postgres_rig import Case, Connector, Server
 from harness import install
 from harness.databases import REQUIREMENTS, MariaDb
 from harness.eventually import eventually
+from harness.local_cluster import ottla
 from harness.plugin import kept_after_failure
 from harness.servers import started
 from harness.waiting import until
@@ -107,6 +108,18 @@ def test_promoted_standby(it: Case, stack: ExitStack, is_lagging: bool, has_slot
     connector.resume().has(f"r1 c2 {events} c4")
 
 
+def test_stale_standby_deletes_nothing_until_a_command_accepts_it(it: Case, stack: ExitStack) -> None:
+    connector = it.connector({"snapshot.mode": "when_needed"}).start()
+    standby = start_standby(it.server, stack, it.server.directory.with_name("standby"))
+    fail_over(connector, standby, is_lagging=True)
+    it.sql(f"SELECT pg_drop_replication_slot('{it.name}')")
+    connector.resume({"database.port": str(standby.port)}).fails_with(f"reset-offsets {it.name} --execute")
+    assert [change["op"] for change in connector.changes()] == ["r", "c"]
+    ottla("connector", "--connect", connector.worker.url, "reset-offsets", it.name, "--execute")
+    connector.wait_streaming()
+    connector.has("r1 c2 r1 r3 d2")
+
+
 @on_18
 def test_existing_slot_becomes_a_failover_slot(it: Case) -> None:
     connector = it.connector().start()
@@ -125,7 +138,8 @@ def test_existing_slot_becomes_a_failover_slot(it: Case) -> None:
 ], ids=["list", "other_publication", "stored", "virtual"], indirect=["it"])
 def test_full_identity_never_breaks_updates(it: Case, sql: str) -> None:
     it.sql(f"CREATE PUBLICATION own FOR TABLE t; {sql}")
-    connector = it.connector(OWN | FULL).start()
+    unsent = {"column.exclude.list": "public.t.g"} if "GENERATED" in sql else {}
+    connector = it.connector(OWN | FULL | unsent).start()
     step = connector.test()["replica identity"]
     assert "FULL is not set on public.t" in step and "IDENTITY FULL" not in step, step
     it.sql("UPDATE t SET a = 'new'")

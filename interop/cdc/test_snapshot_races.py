@@ -115,7 +115,7 @@ def test_truncation_after_the_read(it: Case) -> None:
                   AS 'BEGIN TRUNCATE t; INSERT INTO t VALUES (3); RETURN NEW; END';
               CREATE TRIGGER closing BEFORE INSERT ON s FOR EACH ROW WHEN (NEW.type = 'snapshot-window-close')
                   EXECUTE FUNCTION replace_rows()""")
-    connector = it.connector(SETTINGS).start()
+    connector = it.connector(SETTINGS | {"skipped.operations": "t"}).start()
     it.sql(signal("public.t"))
     until("the truncation", connector.changes)
     it.insert(4)
@@ -208,7 +208,7 @@ def test_idle(run: Run, statement: str) -> None:
 @pytest.mark.parametrize("rig", [("mysql", ("--binlog-order-commits=OFF",))], ids=["mysql"], indirect=True)
 @pytest.mark.requires(*REQUIREMENTS["mysql"])
 def test_commits_out_of_order(run: Run) -> None:
-    """A transaction that owns its GTID looks like one that the window's first row has overtaken."""
+    """A transaction that owns its GTID looks like one that a later commit has overtaken."""
     run.start({"signal.data.collection": f"{run.name}.s"})
     with subprocess.Popen([*run.server.client(), run.name], stdin=subprocess.PIPE, bufsize=0) as session:
         session.stdin.write(f"SET gtid_next = '{uuid.UUID(int=1)}:1'; BEGIN; {UPDATE}\n".encode())
@@ -242,7 +242,7 @@ def test_blocking_snapshot(run: Run) -> None:
 
 def test_truncation_in_the_binlog(run: Run) -> None:
     run.sql("CREATE TRIGGER closing BEFORE INSERT ON s FOR EACH ROW DO GET_LOCK(NEW.type, 600)")
-    run.start({"signal.data.collection": f"{run.name}.s", "skipped.operations": "t"})
+    run.start({"signal.data.collection": f"{run.name}.s", "skipped.operations": "t", "converge.enabled": "false"})
     with subprocess.Popen(run.server.client(), stdin=subprocess.PIPE, bufsize=0) as session:
         session.stdin.write(b"DO GET_LOCK('snapshot-window-close', 0);\n")
         until("the lock", lambda: run.sql("SELECT IS_FREE_LOCK('snapshot-window-close')").strip() == "0")

@@ -15,8 +15,9 @@ from harness.worker import RequestFailed
 #: Namespaces and connectors have six digits, so that normalization can find them in any text.
 NUMBERS = itertools.count(1)
 MARKS = itertools.count(1)
+#: Debezium ignores `converge.enabled`, and never reads a table again.
 SHARED_SETTINGS = {"table.include.list": r"ns\d+\.t.*,control\.marks", "skipped.operations": "none",
-                   "poll.interval.ms": "20"}
+                   "poll.interval.ms": "20", "converge.enabled": "false"}
 #: Debezium would otherwise retry an error forever, and wait for seconds at each start.
 DEBEZIUM_SETTINGS = {"errors.max.retries": "0", "slot.retry.delay.ms": "100", "slot.max.retries": "100",
                      "status.update.interval.ms": "500"}

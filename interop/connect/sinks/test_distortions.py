@@ -21,14 +21,13 @@ from harness.nodes import ROOT
 from harness.plugin import kept_after_failure
 from harness.servers import output, started
 from harness.waiting import until
-from harness.worker import JSON, STRING, count_records, start_built_in, strings
+from harness.worker import STRING, count_records, start_built_in, strings
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat", *databases.REQUIREMENTS["mariadb"])
 
 ACCEPTED = "errors.accepted.distortions"
 PLACEHOLDER = "__debezium_unavailable_value"
-KEEPS_NULL = {"value.converter": JSON, "value.converter.replace.null.with.default": "false"}
-CONVERGE = {"converge.enabled": "true"}
+NO_REPAIR = {"converge.enabled": "false"}
 TABLE = """CREATE TABLE t (id int PRIMARY KEY, big text, state varchar(9) DEFAULT 'open');
     ALTER TABLE t ALTER big SET STORAGE EXTERNAL;
     INSERT INTO t VALUES (1, repeat('x', 3000), 'a'), (2, repeat('y', 3000), 'b');"""
@@ -56,22 +55,23 @@ class Case(NamedTuple):
 
 #: The source goes on, so that each sink has to cope.
 THROUGH_SINKS = {
-    "toast": Case("toast-placeholder", "UPDATE t SET state = 'c' WHERE id = 1"),
-    "toast_new_key": Case("toast-placeholder", "UPDATE t SET id = 3 WHERE id = 1"),
+    "toast": Case("toast-placeholder", "UPDATE t SET state = 'c' WHERE id = 1", NO_REPAIR),
+    "toast_new_key": Case("toast-placeholder", "UPDATE t SET id = 3 WHERE id = 1", NO_REPAIR),
     "toast_of_deleted_row": Case("toast-placeholder", "BEGIN; UPDATE t SET state = 'c'; DELETE FROM t WHERE id = 2; "
-                                 "COMMIT", CONVERGE),
-    "kept_null": Case("null-default", "INSERT INTO t VALUES (3, 'z', NULL)"),
-    "shifted_keys": Case("deferrable-key", "UPDATE t SET id = id + 1", CONVERGE, DEFERRABLE),
-    "wrong_key": Case("unlogged-key", "DELETE FROM t WHERE id = 1", CONVERGE, INDEXED),
-    "cascaded": Case("cascade", "DELETE FROM parent WHERE id = 1; DELETE FROM parent WHERE id = 2", CONVERGE,
-                     is_binlog=True),
-    "refiltered": Case("", "ALTER PUBLICATION own SET TABLE t", CONVERGE,
+                                 "COMMIT"),
+    "kept_null": Case("", "INSERT INTO t VALUES (3, 'z', NULL)"),
+    "shifted_keys": Case("deferrable-key", "UPDATE t SET id = id + 1", {}, DEFERRABLE),
+    "wrong_key": Case("unlogged-key", "DELETE FROM t WHERE id = 1", {}, INDEXED),
+    "cascaded": Case("cascade", "DELETE FROM parent WHERE id = 1; DELETE FROM parent WHERE id = 2", is_binlog=True),
+    "through_view": Case("logged-statement", "CREATE VIEW v AS SELECT * FROM t; SET binlog_format = STATEMENT; "
+                         "DELETE FROM v WHERE id = 1", is_binlog=True),
+    "refiltered": Case("", "ALTER PUBLICATION own SET TABLE t", {},
                        "ALTER PUBLICATION own SET TABLE t WHERE (id < 2)", is_offline=True),
 }
 #: The source stops, so that no sink gets the change.
 STOPPING = {
-    "shifted": Case("deferrable-key", "UPDATE t SET id = id + 1", {}, DEFERRABLE),
-    "unlogged": Case("unlogged-key", "DELETE FROM t WHERE id = 1", {}, INDEXED),
+    "shifted": Case("deferrable-key", "UPDATE t SET id = id + 1", NO_REPAIR, DEFERRABLE),
+    "unlogged": Case("unlogged-key", "DELETE FROM t WHERE id = 1", NO_REPAIR, INDEXED),
     "renamed": Case("renamed-masked-column", f"{RENAME}; UPDATE t SET status = concat('secret', id)", MASK),
     "renamed_offline": Case("renamed-masked-column", f"{RENAME}; UPDATE t SET status = concat('secret', id)",
                             MASK | {ACCEPTED: "legacy"}, is_offline=True),
@@ -83,14 +83,13 @@ STOPPING = {
 STATE_AS_KEY = {"message.key.columns": "public.t:state"}
 #: The source can neither repair it nor prevent it, and says so: by case, the warning.
 COUNTED = {
-    "replaced_null": (Case("null-default", "INSERT INTO t VALUES (3, 'z', NULL)",
-                           {"value.converter.replace.null.with.default": None}), "replaces NULL with a default"),
     "excluded_key": (Case("excluded-key", "INSERT INTO t VALUES (3, 'z', 'new')",
                           {"column.exclude.list": "public.t.state"} | STATE_AS_KEY), "is excluded from the value"),
-    "lost_cascade": (Case("cascade", "DELETE FROM parent", is_binlog=True), "a foreign key has CASCADE"),
-    "other_filter": (Case("", "ALTER PUBLICATION own SET TABLE t WHERE (id < 2)", is_offline=True),
+    "lost_cascade": (Case("cascade", "DELETE FROM parent", NO_REPAIR, is_binlog=True), "a foreign key has CASCADE"),
+    "other_filter": (Case("", "ALTER PUBLICATION own SET TABLE t WHERE (id < 2)", NO_REPAIR, is_offline=True),
                      "another row filter"),
-    "other_column": (Case("", "ALTER TABLE t ADD n int DEFAULT 1", is_offline=True), "DDL changed its rows"),
+    "other_column": (Case("", "ALTER TABLE t ADD n int DEFAULT 1", NO_REPAIR, is_offline=True),
+                     "DDL changed its rows"),
 }
 
 
@@ -120,7 +119,7 @@ class Site:
                 "database.server.id": 100 + len(self.cases)} if case.is_binlog else
                {"database.dbname": name, "publication.name": "own", "publication.autocreate.mode": "disabled",
                 "status.update.interval.ms": 300})
-        config = server.connector(name, self.api.bootstrap) | own | KEEPS_NULL | case.settings
+        config = server.connector(name, self.api.bootstrap) | own | case.settings
         config |= {"provide.transaction.metadata": None, "skipped.operations": None}
         self.api.create(name, {setting: value for setting, value in config.items() if value is not None})
 
@@ -187,7 +186,6 @@ def transforms(*aliases):
     kafka = "org.apache.kafka.connect.transforms"
     settings = {
         "row": {"type": "io.debezium.transforms.ExtractNewRecordState"},
-        # Like most transforms, this one has Kafka's default for NULL.
         "copy": {"type": f"{kafka}.ReplaceField$Value", "exclude": "nothing"},
         "id": {"type": f"{kafka}.ExtractField$Key", "field": "id"},
     }
@@ -385,17 +383,8 @@ def test_a_sink_of_an_earlier_release_goes_on_with_a_warning(sources, directory,
         send(site.api.bootstrap, "connect-configs", [(f"connector-{name}", stored)])
         stack.callback(site.delete, name)
     site.warns("old_toast", "has a placeholder for an unchanged TOAST value")
-    site.warns("old_null", "replaces NULL with a default in column state")
     eventually("the old result", lambda: redis.read("old_toast").get(1), (PLACEHOLDER, "c"))
-    eventually("the old result", lambda: jdbc.read("old_null").get(3), ("z", "open"))
-    # Another config does not make it a new connector, but the setting does.
-    for changed, state in [({"errors.log.enable": "true"}, "open"), ({ACCEPTED: ""}, None)]:
-        site.stop("old_null")
-        site.api.create("old_null", configs["old_null"] | changed)
-        until("the offsets are reset", lambda: site.api.ask("DELETE", "/connectors/old_null/offsets")[0] == 200)
-        site.postgres.query("TRUNCATE old_null")
-        site.api.request("PUT", "/connectors/old_null/resume")
-        eventually("the row", lambda: jdbc.read("old_null").get(3), ("z", state))
+    eventually("the NULL", lambda: jdbc.read("old_null").get(3), ("z", None))
 
 
 @pytest.mark.parametrize("name", STOPPING)

@@ -110,7 +110,10 @@ pub struct Reread {
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RereadError {
-    #[error("the connector needs converge.enabled=true, and must stream changes")]
+    #[error(
+        "the connector does not stream changes, or reads no rows again; where rows are messages, that \
+         needs converge.enabled=true"
+    )]
     Disabled,
     #[error("at most {0} keys can wait to be read; send fewer, or try again later")]
     Full(usize),

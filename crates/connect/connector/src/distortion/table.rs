@@ -34,7 +34,7 @@ const COUNTED: Rule = Rule {
     response: Response::Count,
     may_be_intended: false,
 };
-const READ_AGAIN: Option<&str> = Some("With `converge.enabled`, the table is read again");
+const READ_AGAIN: Option<&str> = Some("The table is read again, unless its rows are messages");
 
 /// Defines the enum and its table together, so that neither can lack an entry.
 macro_rules! distortions {
@@ -64,20 +64,19 @@ distortions! {
         cause: "A sink would replace a value with the placeholder for an unchanged TOAST value",
         response: Response::Stop,
     }
-    NullDefault {
-        name: "null-default",
-        key: "null-default ",
-        cause: "A converter or transform replaces NULL with the column's default, or Protobuf \
-                with zero",
-        repair: Some("Sinks keep the NULL"),
-        may_be_intended: true,
-    }
     RenamedMaskedColumn {
         name: "renamed-masked-column",
         key: "mask ",
-        cause: "A table has lost a masked, truncated or excluded column and has gained one in \
-                clear text, as after a rename",
+        cause: "A masked, truncated or excluded column may have a name that no setting hides, and \
+                the source cannot follow it there",
         response: Response::AlwaysStop,
+    }
+    UnmatchedMask {
+        name: "unmatched-mask",
+        key: "unmatched-mask ",
+        cause: "A mask, truncation or exclusion has never matched a captured column",
+        response: Response::AlwaysStop,
+        may_be_intended: true,
     }
     MaskedKey {
         name: "masked-key",
@@ -86,11 +85,11 @@ distortions! {
         response: Response::AlwaysStop,
         may_be_intended: true,
     }
-    // Debezium documents this as a way to keep the key out of the value, so it is often no secret.
     ExcludedKey {
         name: "excluded-key",
         key: "excluded-key ",
         cause: "The record key has a column of `column.exclude.list` in clear text",
+        response: Response::AlwaysStop,
         may_be_intended: true,
     }
     DeferrableKey {
@@ -126,13 +125,13 @@ distortions! {
     UnchangedToast {
         name: "unchanged-toast",
         key: "toast ",
-        cause: "PostgreSQL: without `converge.enabled`, an update is published with the \
-                placeholder for an unchanged TOAST value",
+        cause: "PostgreSQL: an update is published with the placeholder for an unchanged TOAST \
+                value, as with `converge.enabled=false`",
     }
     SkippedTruncate {
         name: "skipped-truncate",
         key: "truncate ",
-        cause: "Without `converge.enabled`, a `TRUNCATE` is skipped, and targets keep the rows",
+        cause: "The settings skip a `TRUNCATE` that gets no deletes, so targets keep the rows",
     }
     UnloggedChange {
         name: "unlogged-change",
@@ -143,7 +142,7 @@ distortions! {
     NewSnapshot {
         name: "new-snapshot",
         key: "new snapshot",
-        cause: "Without `converge.enabled`, a new snapshot has no events for deleted rows",
+        cause: "Where no table is read again, a new snapshot has no events for deleted rows",
     }
     MissingSnapshot {
         name: "missing-snapshot",
@@ -155,53 +154,23 @@ distortions! {
         key: "signal",
         cause: "An invalid signal is ignored",
     }
-    HiddenRows {
-        name: "hidden-rows",
-        key: "policy ",
-        cause: "PostgreSQL: row-level security hides rows from a snapshot",
-    }
     DoubtfulFailover {
         name: "doubtful-failover",
         key: "failover",
-        cause: "PostgreSQL: a failover may have lost changes that the topics have",
-    }
-    SpecialNumber {
-        name: "special-number",
-        key: "null ",
-        cause: "PostgreSQL: `NaN` or infinity in a decimal becomes NULL",
-    }
-    UnsignedOverflow {
-        name: "unsigned-overflow",
-        key: "unsigned ",
-        cause: "MySQL, MariaDB: a `BIGINT UNSIGNED` above 2^63-1 becomes negative",
-    }
-    ZeroDate {
-        name: "zero-date",
-        key: "date ",
-        cause: "MySQL, MariaDB: a zero or partial date becomes NULL, the default or 1970-01-01",
-    }
-    EnumLabel {
-        name: "enum-label",
-        key: "labels ",
-        cause: "MySQL, MariaDB: without `binlog_row_metadata=FULL`, a `?` in an `ENUM` or `SET` \
-                label may stand for an emoji",
+        cause: "PostgreSQL: a failover that the settings trust may have lost changes, or the slot is ahead \
+                of Debezium's offset",
     }
     LoggedStatement {
         name: "logged-statement",
         key: "statement",
         cause: "MySQL, MariaDB: a write is logged as a statement, so its changes through a \
                 trigger or a view are missing",
+        repair: READ_AGAIN,
     }
     SkippedEvents {
         name: "skipped-events",
         key: "unreadable",
         cause: "MySQL, MariaDB: a `handling.mode=warn` setting skips changes",
-    }
-    CommitOrder {
-        name: "commit-order",
-        key: "commit order",
-        cause: "MySQL: without GTIDs and with `binlog_order_commits=OFF`, a snapshot may lack a \
-                slow commit",
     }
     IgnoredDelete {
         name: "ignored-delete",

@@ -1,23 +1,27 @@
-//! `converge.enabled` for all databases: the steps around a snapshot that delete stale keys, the
-//! requests to read rows again, and the warnings where a topic differs from its table.
+//! Keeps each topic equal to its table, for all databases: decides which tables are read again, passes
+//! the requests for that, and has the runtime delete stale keys.
+//!
+//! A table is only ever read again by a [load](crate::load). Where rows are messages, as in an outbox,
+//! nothing is read again, since that would send them twice.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use connector::converge::{Converge, Reread, RereadError, SnapshotTable, Step, StepOutcome};
-use connector::{Distortion, Record, Schema, Value};
+use connector::{Distortion, Record, Schema, SettingError, Settings, Value};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::feed::Outbox;
 use crate::incremental::{Incremental, PendingTable};
 use crate::modes::zero;
-use crate::options::{Options, SnapshotMode};
+use crate::options::{Options, Skipped, SnapshotMode};
 use crate::records::{Operation, Recorder};
+use crate::settings as s;
 use crate::table::Table;
 
-/// Stands for the signal of a snapshot that `converge.enabled` starts.
+/// Stands for the signal of a load.
 pub(crate) const SIGNAL: &str = "converge";
 pub(crate) const NO_KEY: &str = "it has no key; add a primary key, or set message.key.columns";
 /// Its topic may have the only rows that are left, and a migration may be about to put it back.
@@ -26,13 +30,22 @@ pub(crate) const FILTERED: &str = "its snapshot does not read all rows";
 pub(crate) const NOT_CAPTURED: &str = "the table is not captured";
 pub(crate) const UNPUBLISHED: &str = "the publication lacks it";
 pub(crate) const WRONG_KEY: &str = "a key does not have exactly the columns of the record key";
+const OWN_STATEMENT: &str =
+    "its snapshot has a SELECT statement of its own, so it is not read again";
 const KEYS_MAX: usize = 10_000;
 
 /// Shared by a task's reader and the runtime.
 #[derive(Debug)]
 pub(crate) struct Convergence {
+    /// Whether tables are read again.
     pub(crate) is_enabled: bool,
+    /// The value of `converge.enabled`, if the config has one.
+    pub(crate) given: Option<bool>,
     is_streaming: bool,
+    /// The connector's name, for the commands in messages.
+    connector: String,
+    /// Whether this task's snapshot replaces an earlier one.
+    replaces_snapshot: AtomicBool,
     /// Wakes the reader for a [`Reread`] or a barrier.
     pub(crate) requested: Notify,
     /// The numbers of the last barrier that was set, and of the last one that was passed.
@@ -95,17 +108,39 @@ impl Converge for Convergence {
 }
 
 impl Convergence {
-    pub(crate) fn new(is_enabled: bool, mode: SnapshotMode) -> Self {
-        let is_streaming = mode != SnapshotMode::InitialOnly;
-        Self {
-            is_enabled,
-            is_streaming,
+    pub(crate) fn read(
+        settings: &Settings,
+        mode: SnapshotMode,
+        skipped: Skipped,
+    ) -> Result<Self, SettingError> {
+        let given =
+            settings.text(&s::CONVERGE)?.map(|_| settings.boolean(&s::CONVERGE)).transpose()?;
+        let has_messages = matches!(mode, SnapshotMode::Never | SnapshotMode::Recovery)
+            || skipped.inserts
+            || skipped.updates
+            || has_outbox(settings);
+        Ok(Self {
+            is_enabled: given.unwrap_or(!has_messages),
+            given,
+            is_streaming: mode != SnapshotMode::InitialOnly,
+            connector: settings.given("name").unwrap_or("NAME").to_owned(),
+            replaces_snapshot: AtomicBool::new(false),
             requested: Notify::new(),
             barrier_set: AtomicU64::new(0),
             barrier_passed: AtomicU64::new(0),
             is_rule_due: AtomicBool::new(false),
             state: Mutex::default(),
-        }
+        })
+    }
+
+    /// Whether the config has asked for Debezium's behavior.
+    pub(crate) fn is_turned_off(&self) -> bool {
+        self.given == Some(false)
+    }
+
+    /// Whether the config has asked for convergence at any price.
+    pub(crate) fn is_forced(&self) -> bool {
+        self.given == Some(true)
     }
 
     /// Returns the side of the runtime, which runs the steps from now on.
@@ -181,6 +216,13 @@ impl Convergence {
     }
 }
 
+fn has_outbox(settings: &Settings) -> bool {
+    let aliases = settings.given("transforms").unwrap_or_default().split(',');
+    let mut classes =
+        aliases.filter_map(|it| settings.given(&format!("transforms.{}.type", it.trim())));
+    classes.any(|class| class.trim().ends_with("EventRouter"))
+}
+
 pub(crate) fn topic(options: &Options, path: &[String; 2]) -> Arc<str> {
     options.topic(&path[0], &path[1]).into()
 }
@@ -209,26 +251,42 @@ pub(crate) fn report_request(options: &Options, table: &str, failure: Option<&st
     }
 }
 
+/// What a server lacks, if the stream cannot continue at its offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Gap {
+    /// Whether it has taken over from the offset's server.
+    pub(crate) is_failover: bool,
+    /// Whether its tables may be older than the topics, like those of a stale replica or a restored
+    /// backup. Otherwise it only lacks a part of its log.
+    pub(crate) may_be_stale: bool,
+}
+
+/// Returns whether a snapshot of this server could delete live rows that nobody has agreed to lose.
+pub(crate) fn needs_acceptance(options: &Options, gap: Gap) -> bool {
+    gap.may_be_stale && writes_deletes(options) && !options.converge.is_forced()
+}
+
 /// Returns whether a new snapshot replaces changes that cannot be streamed.
-pub(crate) fn takes_new_snapshot(options: &Options, is_failover: bool) -> bool {
+pub(crate) fn takes_new_snapshot(options: &Options, gap: Gap) -> bool {
     match options.snapshot {
-        SnapshotMode::WhenNeeded => true,
+        SnapshotMode::WhenNeeded => !needs_acceptance(options, gap),
         SnapshotMode::Never | SnapshotMode::Recovery => false,
-        _ => is_failover && options.converge.is_enabled,
+        _ => gap.is_failover && options.converge.is_forced(),
     }
 }
 
-/// Ends the error of a task that does not take that snapshot.
-pub(crate) fn failover_advice(options: &Options, is_failover: bool) -> &'static str {
-    if is_failover && !options.converge.is_enabled {
-        ". With converge.enabled=true, the snapshot also deletes the rows that the failover lost"
-    } else {
-        ""
-    }
+/// The way out for a task that has stopped because it [`needs_acceptance`].
+pub(crate) fn acceptance_advice(options: &Options) -> String {
+    let name = &options.converge.connector;
+    format!(
+        "Check that database.hostname names the right server. To make the topics equal to its tables, \
+         which deletes the rows that it lacks, run `ottla connector reset-offsets {name} --execute`"
+    )
 }
 
-/// Warns of a snapshot that replaces an earlier one, unless it writes deletes.
+/// Precedes a snapshot that replaces an earlier one, and warns unless it writes deletes.
 pub(crate) fn report_new_snapshot(options: &Options) {
+    options.converge.replaces_snapshot.store(true, Ordering::SeqCst);
     if !options.converge.is_enabled {
         let warning = "a new snapshot has no events for deleted rows, so consumers may keep them; set \
                        converge.enabled=true and read the tables again";
@@ -250,24 +308,48 @@ pub(crate) async fn check_topics<P>(options: &Options, out: &mut Outbox<P>) {
     }
 }
 
-/// Queues a snapshot or a [load](crate::load) of a table whose rows changed without events, or warns of it.
-pub(crate) fn table_changed<M: AsRef<Table>>(
-    options: &Options,
-    incremental: &mut Incremental<M>,
-    path: [String; 2],
-) {
-    if options.converge.is_enabled {
-        tracing::info!("reading {} again", path.join("."));
-        if options.load.is_some() {
-            // Its topic is outdated from here on, though the load begins after this transaction.
-            crate::parking::queued(options, &path);
-        }
-        incremental.block_instead(PendingTable::new(SIGNAL, path));
+/// A load would publish the rows and columns that such a statement leaves out.
+fn has_statement(options: &Options, table: &str) -> bool {
+    options.statements.iter().any(|(name, _)| name.eq_ignore_ascii_case(table))
+}
+
+/// Returns whether the initial snapshot would read a table.
+pub(crate) fn has_snapshot(options: &Options, table: &str) -> bool {
+    !matches!(options.snapshot, SnapshotMode::Never | SnapshotMode::Recovery)
+        && options.snapshot_tables.as_ref().is_none_or(|it| it.matches(table) == Ok(true))
+}
+
+/// Returns whether a table is read again after changes without events.
+pub(crate) fn reads_again(options: &Options, table: &str) -> bool {
+    let converge = &options.converge;
+    converge.is_enabled
+        && !has_statement(options, table)
+        && (converge.is_forced() || has_snapshot(options, table))
+}
+
+/// Queues a [load](crate::load) of a table whose rows changed without events, or warns of it.
+pub(crate) fn table_changed(options: &Options, incremental: &mut Incremental, path: [String; 2]) {
+    let name = path.join(".");
+    if reads_again(options, &name) || has_statement(options, &name) {
+        queue_load(options, incremental, path);
     } else {
         let reason =
             "DDL changed its rows or names; set converge.enabled=true and read the table again";
-        report_difference(options, &path.join("."), reason);
+        report_difference(options, &name, reason);
     }
+}
+
+/// Queues a load that somebody has asked for.
+pub(crate) fn queue_load(options: &Options, incremental: &mut Incremental, path: [String; 2]) {
+    let name = path.join(".");
+    if has_statement(options, &name) {
+        report_difference(options, &name, OWN_STATEMENT);
+        return;
+    }
+    tracing::info!("reading {name} again");
+    // Its topic is outdated from here on, though the load begins after this transaction.
+    crate::parking::queued(options, &path);
+    incremental.block_instead(PendingTable::new(SIGNAL, path));
 }
 
 pub(crate) fn writes_deletes(options: &Options) -> bool {
@@ -276,7 +358,18 @@ pub(crate) fn writes_deletes(options: &Options) -> bool {
 
 /// Returns whether a `TRUNCATE` of this table becomes deletes.
 pub(crate) fn follows_truncate(options: &Options, table: &Table) -> bool {
-    writes_deletes(options) && table.key.is_some()
+    table.key.is_some() && writes_deletes(options) && reads_again(options, &table.name())
+}
+
+/// Returns whether a `TRUNCATE` of this table has an event. By default it has one if no deletes follow.
+pub(crate) fn publishes_truncate(options: &Options, table: &Table) -> bool {
+    let is_unchosen = options.skipped.is_default && options.converge.given.is_none();
+    // This is called for each record, and most connectors read every table with a key again.
+    let has_exceptions = options.snapshot_tables.is_some() || !options.statements.is_empty();
+    let is_followed = table.key.is_some()
+        && options.converge.is_enabled
+        && (!has_exceptions || reads_again(options, &table.name()));
+    !options.skipped.truncates || is_unchosen && !is_followed
 }
 
 /// Returns the place in the row and the text of each column of a requested key, if it fits the table.
@@ -328,9 +421,20 @@ impl Sweep {
         name: String,
         example: Record,
     ) -> Option<Self> {
-        let (captured, has_tombstones) = (options.converge.captured(), options.tombstones);
-        let table = Arc::new(SnapshotTable { example, captured, has_tombstones });
-        let outcome = options.converge.run(out, Step::Begin(Arc::clone(&table))).await;
+        let converge = &options.converge;
+        let check = Step::Check(Arc::from([Arc::clone(&example.topic)]));
+        let has_tombstones = options.tombstones;
+        let table =
+            Arc::new(SnapshotTable { example, captured: converge.captured(), has_tombstones });
+        let outcome = converge.run(out, Step::Begin(Arc::clone(&table))).await;
+        // A first snapshot has nothing to delete, also if transforms filter its rows or merge its tables.
+        if matches!(outcome, StepOutcome::Refused(_))
+            && !converge.is_forced()
+            && !converge.replaces_snapshot.load(Ordering::SeqCst)
+            && converge.run(out, check).await == StepOutcome::Clean
+        {
+            return None;
+        }
         let start = report(options, &name, outcome)?;
         Some(Self { name, table, start })
     }
@@ -381,4 +485,46 @@ pub(crate) fn report(
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use env::Env;
+
+    use super::*;
+
+    fn options(given: &[(&str, &str)]) -> Options {
+        let settings = Settings::from_iter([("topic.prefix", "p")].iter().chain(given).copied());
+        Options::read(&Env::sim(1), &settings, "postgresql").unwrap()
+    }
+
+    #[test]
+    fn a_table_is_read_again_unless_its_rows_are_messages_or_were_left_out() {
+        let router = ("transforms.box.type", "io.debezium.transforms.outbox.EventRouter");
+        let statement = ("snapshot.select.statement.overrides.s.t", "SELECT 1");
+        let cases: [(&[(&str, &str)], bool); 9] = [
+            (&[], true),
+            (&[router], true),
+            (&[("transforms", "other, box"), router], false),
+            (&[("snapshot.mode", "no_data")], false),
+            (&[("snapshot.mode", "no_data"), ("converge.enabled", "true")], true),
+            (&[("skipped.operations", "u")], false),
+            (&[("snapshot.include.collection.list", "s.u")], false),
+            (&[("snapshot.select.statement.overrides", "s.t"), statement], false),
+            (&[("converge.enabled", "false")], false),
+        ];
+        for (given, expected) in cases {
+            assert_eq!(reads_again(&options(given), "s.t"), expected, "{given:?}");
+        }
+    }
+
+    #[test]
+    fn a_server_that_may_be_stale_gets_no_snapshot_by_itself() {
+        let when_needed = ("snapshot.mode", "when_needed");
+        let stale = Gap { is_failover: true, may_be_stale: true };
+        assert!(!takes_new_snapshot(&options(&[]), stale));
+        assert!(!takes_new_snapshot(&options(&[when_needed]), stale));
+        assert!(takes_new_snapshot(&options(&[when_needed]), Gap { may_be_stale: false, ..stale }));
+        assert!(takes_new_snapshot(&options(&[("converge.enabled", "true")]), stale));
+    }
 }

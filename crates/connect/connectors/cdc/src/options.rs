@@ -84,7 +84,7 @@ pub(crate) struct Options {
     pub(crate) headers: Vec<Header>,
     /// Whether this is the source of a database copy.
     pub(crate) is_copy: bool,
-    /// Present if whole tables are read in chunks beside the stream.
+    /// Present for a copy whose first read of each table is a load, and whose failed tables are parked.
     pub(crate) load: Option<LoadLimits>,
     pub(crate) log: WarningLog,
     pub(crate) repairs: Arc<Repairs>,
@@ -105,6 +105,8 @@ pub(crate) struct Skipped {
     pub(crate) updates: bool,
     pub(crate) deletes: bool,
     pub(crate) truncates: bool,
+    /// Whether the config leaves the setting out, so that it has not chosen to lose a `TRUNCATE`.
+    pub(crate) is_default: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -130,6 +132,7 @@ impl Options {
             Vec::new()
         };
         let snapshot = SnapshotMode::read(settings)?;
+        let skipped = skipped(settings)?;
         let log = WarningLog::new(Policy::read(settings)?);
         let options = Options {
             load: None,
@@ -138,7 +141,7 @@ impl Options {
             columns: ColumnRules::read(settings)?.of_copy(settings, log.status()),
             placeholder: placeholder(settings)?,
             snapshot,
-            converge: Arc::new(Convergence::new(settings.boolean(&s::CONVERGE)?, snapshot)),
+            converge: Arc::new(Convergence::read(settings, snapshot, skipped)?),
             snapshot_tables: Names::read(settings, &s::SNAPSHOT_TABLES)?,
             snapshot_connections: settings
                 .text(&s::SNAPSHOT_THREADS)?
@@ -150,7 +153,7 @@ impl Options {
             chunk: settings.integer(&s::CHUNK)? as usize,
             notifications: Notifications::read(settings)?,
             tombstones: settings.boolean(&s::TOMBSTONES)?,
-            skipped: skipped(settings)?,
+            skipped,
             skip_unchanged: settings.boolean(&s::SKIP_UNCHANGED)?,
             schema_names: Adjustment::parse(settings.required(&s::SCHEMA_NAMES)?),
             field_names: Adjustment::parse(settings.required(&s::FIELD_NAMES)?),
@@ -174,7 +177,7 @@ impl Options {
             prefix: prefix.into(),
             delimiter,
         };
-        Ok(Options { load: LoadLimits::read(&options, settings), ..options })
+        Ok(Options { load: LoadLimits::of_copy(&options, settings), ..options })
     }
 
     /// The topic of a table in a schema or database.
@@ -224,7 +227,8 @@ fn unquoted(table: &str) -> String {
 }
 
 fn skipped(settings: &Settings) -> Result<Skipped, SettingError> {
-    let mut skipped = Skipped::default();
+    let is_default = settings.given(s::SKIPPED.name).is_none();
+    let mut skipped = Skipped { is_default, ..Skipped::default() };
     for operation in settings.list(&s::SKIPPED)? {
         match operation.to_ascii_lowercase().as_str() {
             "c" => skipped.inserts = true,

@@ -5,7 +5,7 @@
 //! shows only in such an attempt, and one that fails late has written most rows in vain. So the pause
 //! doubles, up to a limit that grows with those rows.
 //!
-//! For a connector that is not a copy's, nothing is parked.
+//! Any other connector parks nothing, and only notes which tables are loading.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -61,45 +61,41 @@ struct Entry {
     name: String,
 }
 
+/// The states, if the connector parks tables.
 fn states(options: &Options) -> Option<TableStates> {
-    // Without loads, nothing would bring a table back.
     options.load.is_some().then(|| options.log.status().tables())
 }
 
-fn entry(options: &Options, path: &[impl AsRef<str>; 2]) -> Option<Entry> {
-    let states = states(options)?;
+fn entry(options: &Options, path: &[impl AsRef<str>; 2]) -> Entry {
+    let states = options.log.status().tables();
     let [container, table] = path.each_ref().map(|it| it.as_ref());
     let name = format!("{container}.{table}");
     let topic = options.topic(container, table);
-    Some(Entry { states, topic, name })
+    Entry { states, topic, name }
 }
 
 /// Notes that a read from the table's first row waits for its turn. A parked table gets an attempt.
 pub(crate) fn queued(options: &Options, path: &[impl AsRef<str>; 2]) {
-    if let Some(it) = entry(options, path) {
-        it.states.queued(&it.topic, &it.name);
-    }
+    let it = entry(options, path);
+    it.states.queued(&it.topic, &it.name);
 }
 
 /// Notes that a read of the whole table begins, or resumes.
 pub(crate) fn loading(options: &Options, path: &[impl AsRef<str>; 2]) {
-    if let Some(it) = entry(options, path) {
-        it.states.loading(&it.topic, &it.name);
-    }
+    let it = entry(options, path);
+    it.states.loading(&it.topic, &it.name);
 }
 
 /// Notes how many rows the read has had so far.
 pub(crate) fn progress(options: &Options, path: &[impl AsRef<str>; 2], rows: u64) {
-    if let Some(it) = entry(options, path) {
-        it.states.set_rows(&it.topic, rows);
-    }
+    let it = entry(options, path);
+    it.states.set_rows(&it.topic, rows);
 }
 
 /// Ends a read whose rows and deletes are acknowledged.
 pub(crate) fn live(options: &Options, path: &[impl AsRef<str>; 2], position: &str) {
-    if let Some(it) = entry(options, path)
-        && it.states.live(&it.topic, position)
-    {
+    let it = entry(options, path);
+    if it.states.live(&it.topic, position) {
         tracing::info!("table {} is live again", it.name);
         options.retries.0.lock().remove(&it.topic);
     }
@@ -107,7 +103,10 @@ pub(crate) fn live(options: &Options, path: &[impl AsRef<str>; 2], position: &st
 
 /// Parks a table. Returns false if the connector is not a copy's, and so has to stop instead.
 pub(crate) fn fail(options: &Options, path: &[impl AsRef<str>; 2], cause: &dyn Display) -> bool {
-    let Some(it) = entry(options, path) else { return false };
+    if options.load.is_none() {
+        return false;
+    }
+    let it = entry(options, path);
     if it.states.fail(&it.topic, &it.name, &cause.to_string()) {
         tracing::warn!("table {} has failed, and the others go on: {cause}", it.name);
     }
@@ -123,7 +122,8 @@ pub(crate) fn fail_at(
 ) -> bool {
     let was_parked = is_parked(options, path);
     let is_parked = fail(options, path, cause);
-    if let Some(it) = entry(options, path).filter(|_| is_parked && !was_parked) {
+    if is_parked && !was_parked {
+        let it = entry(options, path);
         it.states.set_position(&it.topic, position);
     }
     is_parked
@@ -131,7 +131,7 @@ pub(crate) fn fail_at(
 
 /// Whether a read of the table has to be dropped, without its deletes.
 pub(crate) fn is_parked(options: &Options, path: &[impl AsRef<str>; 2]) -> bool {
-    entry(options, path).is_some_and(|it| it.states.is_parked(&it.topic))
+    states(options).is_some_and(|states| states.is_parked(&entry(options, path).topic))
 }
 
 /// Returns whether a change of the table is published.
@@ -146,14 +146,12 @@ pub(crate) fn admits(options: &Options, table: &Table) -> bool {
 
 /// Notes DDL that may have removed the cause of a failure.
 pub(crate) fn touch(options: &Options, path: &[impl AsRef<str>; 2]) {
-    if let Some(it) = entry(options, path) {
-        options.retries.0.lock().remove(&it.topic);
-    }
+    options.retries.0.lock().remove(&entry(options, path).topic);
 }
 
 /// Forgets a failed or loading table that is gone. Returns whether there was one.
 pub(crate) fn forget_stale(options: &Options, table: &str) -> bool {
-    let Some(states) = states(options) else { return false };
+    let states = options.log.status().tables();
     let stale = [TablePhase::Failed, TablePhase::Loading].map(|it| states.in_phase(it)).concat();
     let Some((topic, _)) = stale.iter().find(|it| it.1.table == table) else { return false };
     states.forget(topic);

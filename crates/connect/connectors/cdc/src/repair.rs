@@ -13,12 +13,16 @@ use connector::{Distortion, TablePhase};
 use env::Instant;
 use parking_lot::Mutex;
 
-use crate::converge::writes_deletes;
+use crate::converge::{reads_again, writes_deletes};
 use crate::options::Options;
 
 /// The distortions that a snapshot with deletes repairs.
-const REPAIRED: [Distortion; 3] =
-    [Distortion::Cascade, Distortion::DeferrableKey, Distortion::UnloggedKey];
+const REPAIRED: [Distortion; 4] = [
+    Distortion::Cascade,
+    Distortion::DeferrableKey,
+    Distortion::UnloggedKey,
+    Distortion::LoggedStatement,
+];
 /// Precedes the table in the key of an assumption, whose value is the distortion's name or empty.
 const DUE: &str = "repair ";
 /// The stream runs so many times as long as the last repairs took, before the next ones.
@@ -39,8 +43,8 @@ struct State {
     not_before: Option<Instant>,
 }
 
-fn repairs(options: &Options, distortion: Distortion) -> bool {
-    writes_deletes(options) && !options.log.accepts(distortion)
+fn repairs(options: &Options, distortion: Distortion, table: &str) -> bool {
+    writes_deletes(options) && reads_again(options, table) && !options.log.accepts(distortion)
 }
 
 /// Handles a change after which the topic of a table may differ from it: queues its repair if the
@@ -52,7 +56,7 @@ pub(crate) fn report(
     cause: &str,
 ) -> Result<(), Unaccepted> {
     let warning = format!("the topic of {table} may differ from the table");
-    if repairs(options, distortion) {
+    if repairs(options, distortion, table) {
         options.log.count(distortion, table, format!("{warning} until it is read again: {cause}"));
         options.log.status().assume(&format!("{DUE}{table}"), distortion.rule().name);
         options.repairs.0.lock().waiting.insert(table.to_owned());
@@ -71,7 +75,7 @@ pub(crate) fn report(
 /// Ends the repair and the warnings of a table whose topic is known to equal it.
 pub(crate) fn finish(options: &Options, table: &str) {
     // The stream goes on during a load, so a change may have hit rows that were read already.
-    if options.load.is_some() && options.repairs.0.lock().waiting.contains(table) {
+    if options.repairs.0.lock().waiting.contains(table) {
         return;
     }
     let (status, key) = (options.log.status(), format!("{DUE}{table}"));
@@ -94,8 +98,10 @@ fn request_repairs(options: &Options, now: Instant) -> Option<Instant> {
     let state = &mut *options.repairs.0.lock();
     if !std::mem::replace(&mut state.has_restored, true) {
         for (key, name) in options.log.status().record().assumptions {
-            let is_due = REPAIRED.iter().any(|it| it.rule().name == name && repairs(options, *it));
-            state.waiting.extend(key.strip_prefix(DUE).filter(|_| is_due).map(str::to_owned));
+            let Some(table) = key.strip_prefix(DUE) else { continue };
+            if REPAIRED.iter().any(|it| it.rule().name == name && repairs(options, *it, table)) {
+                state.waiting.insert(table.to_owned());
+            }
         }
     }
     if state.began.is_none() && state.waiting.is_empty() {
@@ -139,11 +145,8 @@ mod tests {
     use super::*;
 
     fn options(env: &Env, accepted: &str) -> Options {
-        let settings = Settings::from_iter([
-            ("topic.prefix", "p"),
-            ("converge.enabled", "true"),
-            ("errors.accepted.distortions", accepted),
-        ]);
+        let settings =
+            Settings::from_iter([("topic.prefix", "p"), ("errors.accepted.distortions", accepted)]);
         Options::read(env, &settings, "mysql").unwrap()
     }
 

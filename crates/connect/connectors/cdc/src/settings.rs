@@ -102,10 +102,12 @@ pub(crate) const PLACEHOLDER: Setting = Setting::string(
 
 pub(crate) const CONVERGE: Setting = Setting::boolean(
     "converge.enabled",
-    "Whether to keep each topic equal to its table, with events that Debezium does not write: deletes \
-     after a snapshot or TRUNCATE, a snapshot after DDL, and unchanged TOAST values.",
+    "Whether a table is read again, with deletes, after changes that have no events, such as TRUNCATE. \
+     By default it is, unless its rows are messages: with an outbox, without a snapshot, or with skipped \
+     inserts or updates. true also reads those, and follows a failover that has lost changes. false \
+     also leaves placeholders for unchanged TOAST values.",
 )
-.default("false")
+.or_nothing()
 .group("Records");
 pub(crate) const TOMBSTONES: Setting = Setting::boolean(
     "tombstones.on.delete",
@@ -265,8 +267,8 @@ pub(crate) const SIGNAL_TABLE: Setting = Setting::string(
 .group("Snapshot");
 pub(crate) const CHUNK: Setting = Setting::int(
     "incremental.snapshot.chunk.size",
-    "Number of rows in each chunk of an incremental snapshot. A database copy takes 8192 if it is \
-     not set.",
+    "Number of rows in each chunk of an incremental snapshot, or of a table that is read again. A \
+     database copy takes 8192 if it is not set.",
 )
 .default("1024")
 .between(1, 1_000_000)

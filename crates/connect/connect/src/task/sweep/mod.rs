@@ -66,8 +66,9 @@ impl From<Failure> for SweepError {
 
 impl From<client_core::Error> for SweepError {
     fn from(error: client_core::Error) -> Self {
-        let text =
-            format!("cannot read a topic, or delete its rows, for converge.enabled: {error}");
+        let text = format!(
+            "cannot read a topic, or delete the rows that its table no longer has: {error}"
+        );
         Self::Task(if error.may_pass() { Error::Retry(text) } else { Error::Failed(text) })
     }
 }

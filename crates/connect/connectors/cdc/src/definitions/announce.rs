@@ -33,11 +33,11 @@ pub(crate) struct Announcer {
 
 impl Announcer {
     /// Returns the table whose turn it is.
-    pub(crate) fn next<M: AsRef<Table>>(
+    pub(crate) fn next(
         &mut self,
         env: &Env,
         options: &Options,
-        incremental: &Incremental<M>,
+        incremental: &Incremental,
         position: u64,
     ) -> Option<Path> {
         let now = env.now();
@@ -74,10 +74,7 @@ impl Announcer {
 
 /// Returns a table that waits for the end of its loading or for an announcement, and not for a read.
 /// During a read, an announcement would keep a deleted row from the sweep.
-pub(crate) fn next_due<M: AsRef<Table>>(
-    options: &Options,
-    incremental: &Incremental<M>,
-) -> Option<Path> {
+pub(crate) fn next_due(options: &Options, incremental: &Incremental) -> Option<Path> {
     let is_due = |path: &Path| !incremental.is_pending(path) && !parking::is_parked(options, path);
     options.definitions.unsettled().into_iter().find(is_due)
 }

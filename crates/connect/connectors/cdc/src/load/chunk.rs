@@ -46,6 +46,19 @@ pub(crate) struct ChunkRequest {
     pub(crate) streamed: Vec<u32>,
     /// That of the load's last [`ChunkError::Writers`].
     pub(crate) horizon: Option<u64>,
+    pub(crate) signal: Option<SignalRequest>,
+}
+
+/// What a signal adds to the request for a chunk.
+#[derive(Debug)]
+pub(crate) struct SignalRequest {
+    /// What the rows have to fulfil, in SQL.
+    pub(crate) condition: Option<String>,
+    /// The column by which a table without a primary key is read.
+    pub(crate) surrogate_key: Option<String>,
+    /// The IDs and types of the rows that Debezium leaves in the signal table for each chunk. People
+    /// follow a snapshot by them; the connector does not depend on them.
+    pub(crate) marks: [[String; 2]; 2],
 }
 
 #[derive(Debug)]
@@ -55,6 +68,9 @@ pub(crate) struct Chunk {
     /// Names the table's identity and the order of its rows.
     pub(crate) order: String,
     pub(crate) rows: Vec<RowValues>,
+    /// The columns by which they were read, and their texts in the last row. Empty for pages.
+    pub(crate) key: Vec<String>,
+    pub(crate) last: Vec<String>,
     /// The average size of a row.
     pub(crate) row_bytes: usize,
     /// What is left of the range.
@@ -79,6 +95,12 @@ pub(crate) enum ChunkError {
     Reordered,
     /// No captured table has the name.
     Missing { is_wanted: bool },
+    /// Nothing tells its rows apart.
+    NoKey,
+    /// The stream lacks its changes, for this cause.
+    Unpublished(String),
+    /// The server rejects the query of a signal.
+    Rejected(String),
     /// The table cannot be read, for this cause.
     Failed(String),
 }
@@ -86,6 +108,32 @@ pub(crate) enum ChunkError {
 impl ChunkRequest {
     pub(crate) fn is_in(&self, order: &str) -> bool {
         self.order.as_deref().is_none_or(|it| it == order)
+    }
+
+    pub(crate) fn is_first(&self) -> bool {
+        self.order.is_none() && self.range.after.is_empty()
+    }
+
+    pub(crate) fn condition(&self) -> Option<&str> {
+        self.signal.as_ref()?.condition.as_deref()
+    }
+
+    /// Returns the columns by which a table without a primary key is read. Nothing ensures that they
+    /// are unique.
+    pub(crate) fn substitute_key(&self, table: &Table) -> Vec<String> {
+        let surrogate = self.signal.as_ref().and_then(|it| it.surrogate_key.clone());
+        surrogate.map_or_else(|| table.identity_names(), |name| vec![name])
+    }
+
+    /// Returns a query that has a row if chunks by these quoted columns would skip rows.
+    pub(crate) fn ambiguous_keys(&self, table: &str, key: &[String]) -> String {
+        let condition = self.condition().unwrap_or("true");
+        let list = key.join(", ");
+        let nulls = key.join(" IS NULL OR ");
+        format!(
+            "SELECT 1 FROM {table} WHERE ({condition}) GROUP BY {list} \
+             HAVING count(*) > 1 OR {nulls} IS NULL LIMIT 1"
+        )
     }
 }
 

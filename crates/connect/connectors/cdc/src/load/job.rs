@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use connector::converge::{SnapshotTable, SweepProgress};
-use env::Instant;
+use env::{Env, Instant};
 use serde_json::{Value as Json, json};
 use tokio::sync::oneshot;
 
-use super::chunk::{Chunk, ChunkError, KeyRange, LogMark};
+use super::chunk::{Chunk, ChunkError, ChunkReader, ChunkRequest, KeyRange, LogMark};
 use super::window::Window;
+use crate::options::Options;
 
 /// The rows of a chunk while their size is unknown.
 const FIRST_LIMIT: usize = 1_024;
@@ -35,7 +37,7 @@ pub(super) struct Flight {
     pub(super) range: KeyRange,
     pub(super) window: Window,
     /// Dropping it ends the query.
-    pub(super) receiver: oneshot::Receiver<Result<Chunk, ChunkError>>,
+    receiver: oneshot::Receiver<Result<Chunk, ChunkError>>,
     pub(super) result: Option<Result<Chunk, ChunkError>>,
 }
 
@@ -67,6 +69,44 @@ pub(super) struct Job {
 }
 
 impl Flight {
+    /// Opens a window, and has the chunk read after a `pause`.
+    pub(super) fn start(
+        env: &Env,
+        options: &Options,
+        reader: &Arc<dyn ChunkReader>,
+        request: ChunkRequest,
+        pause: Duration,
+    ) -> Self {
+        let range = request.range.clone();
+        let (mut sender, receiver) = oneshot::channel();
+        let reader = Arc::clone(reader);
+        let converge = Arc::clone(&options.converge);
+        let clock = env.clone();
+        // The stream runs only while the runtime takes records, and a lock must not wait for that.
+        env.spawn("cdc chunk", async move {
+            let read = async {
+                if !pause.is_zero() {
+                    clock.sleep(pause).await;
+                }
+                reader.read(request).await
+            };
+            let result = tokio::select! {
+                biased;
+                () = sender.closed() => return,
+                result = read => result,
+            };
+            // Without a receiver the load has ended.
+            let _ = sender.send(result);
+            converge.requested.notify_one();
+        });
+        Flight { range, window: Window::default(), receiver, result: None }
+    }
+
+    /// Returns whether its chunk was read, and the stream has not caught up with it.
+    pub(super) fn waits_for_stream(&self, read: LogMark) -> bool {
+        matches!(&self.result, Some(Ok(chunk)) if chunk.logged > read)
+    }
+
     /// Returns whether its result can be handled when the stream has read up to `read`.
     pub(super) fn is_due(&mut self, read: LogMark) -> bool {
         if self.result.is_none() {

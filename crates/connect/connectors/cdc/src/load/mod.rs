@@ -1,4 +1,5 @@
-//! Loads the tables of a database copy: reads all their rows in chunks, beside the stream.
+//! Loads tables: reads all their rows in chunks, beside the stream. That is how any connector reads a
+//! table again, and how a database copy reads it for the first time.
 //!
 //! This is DBLog's algorithm with positions of the log as its watermarks, so it writes nothing to the
 //! database:
@@ -15,6 +16,7 @@
 
 pub(crate) mod chunk;
 mod job;
+mod signaled;
 mod turn;
 mod window;
 
@@ -29,8 +31,8 @@ use tokio::sync::oneshot;
 
 use self::chunk::{ChunkReader, ChunkRequest, LogMark};
 use self::job::{Flight, Job, Stage};
-pub(crate) use self::turn::Turn;
-use self::window::Window;
+pub(crate) use self::signaled::{SignalChunks, SignalStep};
+pub(crate) use self::turn::{Turn, Unreadable};
 use crate::converge::{self, SIGNAL};
 use crate::feed::Outbox;
 use crate::incremental::PendingTable;
@@ -46,7 +48,7 @@ const CHUNK_ROWS: usize = 8_192;
 /// How often the stream wakes up for pauses and deadlines while a table is loading.
 const TICK: Duration = Duration::from_millis(100);
 
-/// How a connector loads tables, if it does.
+/// How much a connector reads at a time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LoadLimits {
     connections: usize,
@@ -54,8 +56,8 @@ pub(crate) struct LoadLimits {
 }
 
 impl LoadLimits {
-    /// A chunk leaves out a changed row, so every change needs its record.
-    pub(crate) fn read(options: &Options, settings: &Settings) -> Option<Self> {
+    /// `None` unless the connector is a copy whose topics get every row and every change.
+    pub(crate) fn of_copy(options: &Options, settings: &Settings) -> Option<Self> {
         let skipped = options.skipped;
         let skips = skipped.inserts || skipped.updates || skipped.deletes || options.skip_unchanged;
         let is_possible = options.converge.is_enabled
@@ -71,13 +73,22 @@ impl LoadLimits {
         };
         (options.is_copy && is_possible).then_some(limits)
     }
+
+    fn of(options: &Options) -> Self {
+        options.load.unwrap_or(Self {
+            connections: options.snapshot_connections,
+            chunk_rows: options.chunk,
+        })
+    }
 }
 
 /// The tables that are loading.
 #[derive(Debug, Default)]
 pub(crate) struct Loads {
-    /// `None` for a connector that takes snapshots instead.
-    reader: Option<(Arc<dyn ChunkReader>, LoadLimits)>,
+    /// `None` before the stream starts.
+    reader: Option<Arc<dyn ChunkReader>>,
+    /// Whether the blocking snapshots of whole tables become loads too.
+    is_copy: bool,
     jobs: Vec<Job>,
     generation: u64,
     turns: u64,
@@ -129,24 +140,27 @@ impl Loads {
         reader: Arc<dyn ChunkReader>,
         pending: &mut Vec<PendingTable>,
     ) {
-        self.reader = options.load.map(|limits| (reader, limits));
-        self.adopt(options, pending);
-        if !self.is_enabled() {
-            return;
+        self.reader = Some(reader);
+        self.is_copy = options.load.is_some();
+        let is_unwanted =
+            |it: &mut PendingTable| it.signal == SIGNAL && !options.converge.is_enabled;
+        for table in pending.extract_if(.., is_unwanted) {
+            let reason = "the settings have changed before it was read again";
+            converge::report_difference(options, &table.path.join("."), reason);
         }
+        self.adopt(options, pending);
         // A state is stored before the offset that has its load.
         for (_, state) in options.log.status().tables().in_phase(TablePhase::Loading) {
             if self.jobs.iter().all(|job| job.name() != state.table) {
-                let request = Reread { table: state.table, keys: None };
+                let request = Reread { table: state.table.clone(), keys: None };
                 if let Err(error) = options.converge.reread(request) {
-                    tracing::warn!("cannot load a table again: {error}");
+                    tracing::warn!("cannot load {} again: {error}", state.table);
+                    if !options.converge.is_enabled {
+                        parking::forget_stale(options, &state.table);
+                    }
                 }
             }
         }
-    }
-
-    pub(crate) fn is_enabled(&self) -> bool {
-        self.reader.is_some()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -157,12 +171,12 @@ impl Loads {
         self.jobs.iter().any(|job| job.path == *path)
     }
 
-    /// Returns whether a table of a blocking snapshot is loaded instead.
+    /// Returns whether a pending table gets a load, and not a blocking snapshot.
     pub(crate) fn takes(&self, table: &PendingTable) -> bool {
-        self.is_enabled() && table.condition.is_none()
+        table.signal == SIGNAL || self.is_copy && table.condition.is_none()
     }
 
-    /// Takes the whole tables out of a blocking snapshot. A table that is loading begins again.
+    /// Takes its tables out of the pending ones. A table that is loading begins again.
     pub(crate) fn adopt(&mut self, options: &Options, pending: &mut Vec<PendingTable>) {
         for PendingTable { path, load, .. } in
             Vec::from_iter(pending.extract_if(.., |it| self.takes(it)))
@@ -179,7 +193,7 @@ impl Loads {
         }
     }
 
-    /// The loads as entries of a blocking snapshot, which is what an earlier release takes instead.
+    /// The loads as entries of the offset's list of pending tables.
     pub(crate) fn stored(&self) -> impl Iterator<Item = Json> {
         self.jobs.iter().map(|Job { path: [schema, table], stored, .. }| {
             json!({"signal": SIGNAL, "schema": schema, "table": table, "after": [],
@@ -187,12 +201,16 @@ impl Loads {
         })
     }
 
-    /// Notes a row of a streamed change.
+    /// Returns whether a chunk of the table is on its way.
+    pub(crate) fn is_reading(&self, path: &[impl AsRef<str>; 2]) -> bool {
+        self.jobs.iter().any(|job| !job.flights.is_empty() && job.is_of(path))
+    }
+
+    /// Notes a row of a published change.
     pub(crate) fn changed(&mut self, table: &Table, row: &RowValues) {
         let is_read = |job: &&mut Job| !job.flights.is_empty() && job.is_of(&table.path);
         if let Some(job) = self.jobs.iter_mut().find(is_read) {
-            let key = window::key_text(table, row);
-            job.flights.iter_mut().for_each(|flight| flight.window.note(table, &key));
+            job.flights.iter_mut().for_each(|flight| flight.window.note(table, row));
         }
     }
 
@@ -204,8 +222,19 @@ impl Loads {
 
     /// Returns whether a chunk was read that the stream has not caught up with.
     pub(crate) fn waits_for_stream(&self, read: LogMark) -> bool {
-        let mut results = self.jobs.iter().flat_map(|job| &job.flights).map(|it| &it.result);
-        results.any(|it| matches!(it, Some(Ok(chunk)) if chunk.logged > read))
+        self.jobs.iter().flat_map(|job| &job.flights).any(|it| it.waits_for_stream(read))
+    }
+
+    /// Has the next chunk look at the list of tables again.
+    pub(crate) fn forget_tables(&mut self) {
+        self.generation += 1;
+    }
+
+    /// Closes the idle connections, unless a load needs them.
+    pub(crate) fn disconnect(&self) {
+        if let Some(reader) = self.reader.as_ref().filter(|_| self.jobs.is_empty()) {
+            reader.disconnect();
+        }
     }
 
     /// Notes that no change is waiting.
@@ -215,7 +244,8 @@ impl Loads {
 
     /// Gives each free connection a chunk. Tables take turns, so a small one never waits for a large one.
     fn request_chunks(&mut self, env: &Env, options: &Options, streamed: &[u32]) {
-        let Some((reader, limits)) = &self.reader else { return };
+        let Some(reader) = &self.reader else { return };
+        let limits = LoadLimits::of(options);
         let now = env.now();
         let busy: usize = self.jobs.iter().map(|job| job.flights.len()).sum();
         for _ in busy..limits.connections {
@@ -233,25 +263,12 @@ impl Loads {
                 order: job.order.clone(),
                 limit: job.limit.min(limits.chunk_rows),
                 splits: has_room && range.until.is_empty(),
-                range: range.clone(),
+                range,
                 streamed: streamed.to_vec(),
                 horizon: job.horizon,
+                signal: None,
             };
-            let (mut sender, receiver) = oneshot::channel();
-            job.flights.push(Flight { range, window: Window::default(), receiver, result: None });
-            let reader = Arc::clone(reader);
-            let converge = Arc::clone(&options.converge);
-            // The stream runs only while the runtime takes records, and a lock must not wait for that.
-            env.spawn("cdc chunk", async move {
-                let result = tokio::select! {
-                    biased;
-                    () = sender.closed() => return,
-                    result = reader.read(request) => result,
-                };
-                // Without a receiver the load has ended.
-                let _ = sender.send(result);
-                converge.requested.notify_one();
-            });
+            job.flights.push(Flight::start(env, options, reader, request, Duration::ZERO));
         }
     }
 
@@ -292,16 +309,17 @@ mod tests {
     }
 
     #[test]
-    fn a_blocking_snapshot_of_format_27_becomes_a_load_and_is_stored_as_one() {
-        let given = [("topic.prefix", "p"), ("converge.enabled", "true"), ("ottla.copy", "p")];
-        let options = Options::read(&Env::sim(1), &Settings::from_iter(given), "mysql").unwrap();
-        let restore = |state: Option<&str>| Incremental::<Box<Table>>::restore(state, &options.log);
-        let old = r#"[{"signal":"converge","schema":"d","table":"t","after":[],"blocking":true}]"#;
-        let mut upgraded = restore(Some(old));
-        upgraded.start_loads(&options, Arc::new(NoDatabase));
-        assert!(upgraded.loads.has(&["d", "t"].map(str::to_owned)));
-        assert!(!upgraded.is_blocked());
-        // Without loads, as in an earlier release.
-        assert!(restore(upgraded.state().as_deref()).is_blocked());
+    fn a_stored_read_of_a_table_resumes_as_a_load_unless_rows_are_now_messages() {
+        let stored =
+            r#"[{"signal":"converge","schema":"d","table":"t","after":[],"blocking":true}]"#;
+        for (mode, is_loaded) in [("initial", true), ("no_data", false)] {
+            let given = Settings::from_iter([("topic.prefix", "p"), ("snapshot.mode", mode)]);
+            let options = Options::read(&Env::sim(1), &given, "mysql").unwrap();
+            let mut restored = Incremental::restore(Some(stored), &options.log);
+            restored.start_loads(&options, Arc::new(NoDatabase));
+            assert_eq!(restored.loads.has(&["d", "t"].map(str::to_owned)), is_loaded);
+            assert_eq!(restored.state().is_some(), is_loaded);
+            assert!(!restored.is_blocked());
+        }
     }
 }

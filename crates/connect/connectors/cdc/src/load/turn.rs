@@ -10,7 +10,7 @@ use env::Instant;
 use super::Loads;
 use super::chunk::{CHUNK_BYTES_MAX, Chunk, ChunkError, LogMark};
 use super::job::{Flight, Job, Stage};
-use crate::converge::{self, FILTERED, GONE, NO_KEY};
+use crate::converge::{self, FILTERED, GONE, NO_KEY, UNPUBLISHED};
 use crate::feed::Outbox;
 use crate::options::Options;
 use crate::parking;
@@ -23,14 +23,31 @@ const STORE_INTERVAL: Duration = Duration::from_secs(1);
 const COMPLETE_INTERVAL: Duration = Duration::from_millis(200);
 /// PostgreSQL flushes an asynchronous commit within 600 ms by default. What is left then is no commit.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// A load that cannot read for so long says why.
-const WAIT_WARNING: Duration = Duration::from_secs(5);
+pub(super) const WAIT_WARNING: Duration = Duration::from_secs(5);
 /// Each takes up to 100 MB.
 const SWEEPS_MAX: usize = 4;
 const ROWS_PER_PUSH: usize = 128;
-const HIDDEN: &str = "a committed transaction is not visible yet; check the synchronous standbys";
-const OUTDATED: &str = "its columns or most of its rows change while a chunk is read";
+pub(super) const HIDDEN: &str =
+    "a committed transaction is not visible yet; check the synchronous standbys";
+pub(super) const OUTDATED: &str = "its columns or most of its rows change while a chunk is read";
+
+/// Stops a connector that parks no tables.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read {table}: {cause}. Correct that or exclude the table, and restart the task")]
+pub(crate) struct Unreadable {
+    table: String,
+    cause: String,
+}
+
+/// Parks a table, or stops the task.
+pub(super) fn fail(options: &Options, path: &[String; 2], cause: String) -> Result<(), Unreadable> {
+    if parking::fail(options, path, &cause) {
+        return Ok(());
+    }
+    Err(Unreadable { table: path.join("."), cause })
+}
 
 /// A stream between two transactions.
 pub(crate) struct Turn<'a, P> {
@@ -49,7 +66,10 @@ pub(crate) struct Turn<'a, P> {
 
 impl Loads {
     /// Does the next piece of work. Returns whether the stream has to store its offset with the loads.
-    pub(crate) async fn take_turn<P: Clone>(&mut self, mut turn: Turn<'_, P>) -> bool {
+    pub(crate) async fn take_turn<P: Clone>(
+        &mut self,
+        turn: &mut Turn<'_, P>,
+    ) -> Result<bool, Unreadable> {
         let env = turn.recorder.env.clone();
         let options = Arc::clone(&turn.recorder.options);
         if self.ticker.is_none() {
@@ -61,11 +81,11 @@ impl Loads {
         self.request_chunks(&env, &options, turn.streamed);
         if self.yields_until.is_some_and(|until| began < until) {
             options.converge.requested.notify_one();
-            return false;
+            return Ok(false);
         }
         self.settle(&options, turn.read, began);
         if let Some(at) = self.next_job(turn.read) {
-            if !self.work(at, &mut turn).await {
+            if !self.work(at, turn).await? {
                 let job = self.jobs.remove(at);
                 options.log.status().clear(&waiting_key(&job));
             }
@@ -75,7 +95,7 @@ impl Loads {
             self.request_chunks(&env, &options, turn.streamed);
             options.converge.requested.notify_one();
         }
-        self.store(&mut turn).await
+        Ok(self.store(turn).await)
     }
 
     /// Begins the sweeps of the tables whose rows are all written.
@@ -91,6 +111,7 @@ impl Loads {
                     converge::report(options, &job.name(), StepOutcome::Refused(reason.clone()));
                     Stage::Complete
                 }
+                (None, _) if !converge::writes_deletes(options) => Stage::Complete,
                 (None, _) => {
                     converge::report(options, &job.name(), StepOutcome::Clean);
                     Stage::Complete
@@ -116,23 +137,37 @@ impl Loads {
     }
 
     /// Returns false if the load is given up.
-    async fn work<P: Clone>(&mut self, at: usize, turn: &mut Turn<'_, P>) -> bool {
+    async fn work<P: Clone>(
+        &mut self,
+        at: usize,
+        turn: &mut Turn<'_, P>,
+    ) -> Result<bool, Unreadable> {
         let options = Arc::clone(&turn.recorder.options);
         let job = &mut self.jobs[at];
         if parking::is_parked(&options, &job.path) {
-            return false;
+            return Ok(false);
         }
         self.turns += 1;
         job.last_turn = self.turns;
         let Some(due) = job.flights.iter_mut().position(|it| it.is_due(turn.read)) else {
             job.sweep(turn).await;
-            return true;
+            return Ok(true);
         };
         let mut flight = job.flights.remove(due);
         let now = turn.recorder.env.now();
         match flight.result.take() {
             Some(Ok(chunk)) if chunk.table.key.is_none() => {
-                return !parking::fail(&options, &job.path, &NO_KEY);
+                job.give_up(&options, NO_KEY, NO_KEY);
+                return Ok(false);
+            }
+            Some(Err(ChunkError::NoKey)) => {
+                job.give_up(&options, NO_KEY, NO_KEY);
+                return Ok(false);
+            }
+            // It gets another load once it is published.
+            Some(Err(ChunkError::Unpublished(cause))) => {
+                job.give_up(&options, &cause, UNPUBLISHED);
+                return Ok(false);
             }
             Some(Ok(chunk)) => {
                 self.hidden.clear();
@@ -153,13 +188,13 @@ impl Loads {
                     converge::report_difference(&options, &job.name(), GONE);
                 }
                 parking::forget_stale(&options, &job.name());
-                return false;
+                return Ok(false);
             }
-            Some(Err(ChunkError::Failed(cause))) => {
-                return !parking::fail(&options, &job.path, &cause);
+            Some(Err(ChunkError::Failed(cause) | ChunkError::Rejected(cause))) => {
+                return fail(&options, &job.path, cause).map(|()| false);
             }
         }
-        true
+        Ok(true)
     }
 
     /// Ends the complete loads, and returns whether the offset is due.
@@ -190,7 +225,7 @@ impl Loads {
             self.ended = 0;
             self.ticker = None;
             self.hidden.clear();
-            self.reader.iter().for_each(|(reader, _)| reader.disconnect());
+            self.disconnect();
         }
         true
     }
@@ -214,6 +249,15 @@ fn swept_table<P>(chunk: &Chunk, turn: &mut Turn<'_, P>) -> Arc<SnapshotTable> {
 }
 
 impl Job {
+    /// Ends a load that cannot make the topic equal to its table. A copy parks the table for the
+    /// `cause`; any other connector goes on with the table's changes, and warns for the `reason`.
+    fn give_up(&self, options: &Options, cause: &str, reason: &str) {
+        if !parking::fail(options, &self.path, &cause) {
+            converge::report_difference(options, &self.name(), reason);
+            parking::forget_stale(options, &self.name());
+        }
+    }
+
     /// Has a chunk read again after a pause.
     fn wait(&mut self, options: &Options, flight: Flight, reason: &str, now: Instant) {
         self.ranges.push(flight.range);
@@ -240,6 +284,9 @@ impl Job {
         }
         if self.waiting_since.take().is_some() {
             options.log.status().clear(&waiting_key(self));
+        }
+        if matches!(self.stage, Stage::Describing) && !converge::writes_deletes(&options) {
+            self.stage = Stage::Reading;
         }
         if matches!(self.stage, Stage::Describing) {
             self.stage = Stage::Clearing(swept_table(&chunk, turn), SweepProgress::default());
@@ -302,7 +349,7 @@ impl Job {
 }
 
 /// The records have the stream's position, with the loads as they were last stored.
-async fn write<P: Clone>(chunk: &Chunk, rows: Vec<Vec<Value>>, turn: &mut Turn<'_, P>) {
+pub(super) async fn write<P: Clone>(chunk: &Chunk, rows: Vec<Vec<Value>>, turn: &mut Turn<'_, P>) {
     let source = (turn.source)(&chunk.table);
     let now_ms = turn.recorder.env.clock().wall_ms();
     let mut rows = rows.into_iter().peekable();

@@ -14,16 +14,12 @@ const CHANGED_MAX: usize = 1 << 18;
 
 #[derive(Debug, Default)]
 pub(super) struct Window {
+    /// The column that tells rows apart, instead of the table's own key.
+    column: Option<String>,
     changed: HashSet<String>,
     /// The envelope of the last change, and the layout of all changes.
     layout: Option<(Arc<Schema>, String)>,
     is_spoiled: bool,
-}
-
-/// Returns a text that is the same for equal keys.
-pub(super) fn key_text(table: &Table, row: &RowValues) -> String {
-    let key: Vec<&Value> = table.identity.iter().map(|place| &row[*place]).collect();
-    format!("{key:?}")
 }
 
 /// The key, and the names and types of the columns. The stream and a query differ in other details.
@@ -34,7 +30,20 @@ fn layout(table: &Table) -> String {
 }
 
 impl Window {
-    pub(super) fn note(&mut self, table: &Table, key: &str) {
+    pub(super) fn by_column(name: &str) -> Self {
+        Self { column: Some(name.to_owned()), ..Self::default() }
+    }
+
+    /// Returns a text that is the same for equal keys.
+    fn key_text(&self, table: &Table, row: &RowValues) -> String {
+        let key: Vec<&Value> = match self.column.as_ref().and_then(|name| table.place(name)) {
+            Some(place) => vec![&row[place]],
+            None => table.identity.iter().map(|place| &row[*place]).collect(),
+        };
+        format!("{key:?}")
+    }
+
+    pub(super) fn note(&mut self, table: &Table, row: &RowValues) {
         if self.is_spoiled {
             return;
         }
@@ -43,7 +52,7 @@ impl Window {
             self.is_spoiled = self.layout.as_ref().is_some_and(|it| it.1 != layout);
             self.layout = Some((Arc::clone(&table.envelope), layout));
         }
-        self.changed.insert(key.to_owned());
+        self.changed.insert(self.key_text(table, row));
         if self.changed.len() > CHANGED_MAX {
             self.spoil();
         }
@@ -66,7 +75,7 @@ impl Window {
     /// Leaves out the rows whose changes are in the topic already.
     pub(super) fn filter(&self, table: &Table, rows: &mut Vec<RowValues>) {
         if self.has_changes() {
-            rows.retain(|row| !self.changed.contains(&key_text(table, row)));
+            rows.retain(|row| !self.changed.contains(&self.key_text(table, row)));
         }
     }
 }
@@ -92,13 +101,13 @@ mod tests {
     fn a_changed_row_is_left_out_and_another_type_of_key_spoils_the_chunk() {
         let mut window = Window::default();
         let streamed = table(Kind::Int32);
-        window.note(&streamed, &key_text(&streamed, &vec![Value::Int32(2)]));
+        window.note(&streamed, &vec![Value::Int32(2)]);
         let mut rows = Vec::from_iter((1..=3).map(|id| vec![Value::Int32(id)]));
         window.filter(&table(Kind::Int32), &mut rows);
         assert_eq!(rows, [[Value::Int32(1)], [Value::Int32(3)]]);
         assert!(window.fits(&table(Kind::Int32)));
         assert!(!window.fits(&table(Kind::Int64)));
-        window.note(&table(Kind::Int64), "");
+        window.note(&table(Kind::Int64), &vec![Value::Int64(1)]);
         assert!(!window.fits(&table(Kind::Int64)));
     }
 }

@@ -284,11 +284,15 @@ pub(super) async fn warning(
     let deletes = cascades.keys.values().flatten().filter_map(|key| Some((key, key.on_delete?)));
     let names =
         Vec::from_iter(cascades.affected(deletes.collect(), config.options.skipped.deletes));
+    let effect = if crate::converge::writes_deletes(&config.options) {
+        "the connector reads these tables again each time"
+    } else {
+        "consumers keep the old rows of"
+    };
     Ok((!names.is_empty()).then(|| {
         format!(
-            "the binlog may lack the changes of ON DELETE CASCADE or SET NULL, so consumers keep \
-             the old rows of: {}; converge.enabled=true reads such a table again each time, \
-             so make frequent changes in the application or in a trigger instead",
+            "the binlog may lack the changes of ON DELETE CASCADE or SET NULL, so {effect}: {}; make \
+             frequent changes in the application or in a trigger instead",
             some(&names)
         )
     }))

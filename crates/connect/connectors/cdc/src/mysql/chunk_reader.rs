@@ -1,4 +1,4 @@
-//! Reads the chunks of a load from MySQL and MariaDB, by the primary key.
+//! Reads the chunks of a load or a signal from MySQL and MariaDB, by the primary key or its substitute.
 
 use std::sync::Arc;
 
@@ -10,18 +10,18 @@ use parking_lot::Mutex;
 
 use super::chunks::{comparable, compared_with};
 use super::config::Config;
-use super::connection::{MySqlError, name, text};
+use super::connection::{MySqlError, expect_one_statement, name, one, text};
 use super::definition::Column;
 use super::mapped::Mapped;
 use super::position::coordinates;
 use super::server::{self, Current};
 use super::visibility::wait_for_commits;
-use crate::converge::NO_KEY;
 use crate::load::chunk::{
     CHUNK_BYTES_MAX, CHUNKS_PER_RANGE, Chunk, ChunkError, ChunkReader, ChunkRequest, KeyRange,
 };
 use crate::progress::fingerprint;
 use crate::records::RowValues;
+use crate::signal::COLUMNS;
 
 /// Each statement sees the latest commits, so none is older than the table's metadata lock.
 const SESSION: [&str; 2] =
@@ -51,6 +51,9 @@ impl ChunkReader for MySqlChunks {
                 if MISSING_CODES.contains(&error.code) =>
             {
                 return Err(ChunkError::Missing { is_wanted: true });
+            }
+            Err(error) if request.signal.is_some() && error.is_refusal() && error.is_of_table() => {
+                return Err(ChunkError::Rejected(error.to_string()));
             }
             Err(error) if error.is_of_table() => return Err(ChunkError::Failed(error.to_string())),
             Err(error) => return Err(ChunkError::Unavailable(error.to_string())),
@@ -87,7 +90,7 @@ impl MySqlChunks {
         if !config.takes(&id.0, &id.1)? {
             return Ok(Err(ChunkError::Missing { is_wanted: false }));
         }
-        wait_for_commits(&self.env, connection, config.flavor, &config.options.log).await?;
+        wait_for_commits(&self.env, connection, config.flavor).await?;
         let table = format!("{}.{}", name(&id.0), name(&id.1));
         connection.query_drop("START TRANSACTION READ ONLY").await?;
         connection.query_drop(format!("SELECT 1 FROM {table} LIMIT 0")).await?;
@@ -95,10 +98,17 @@ impl MySqlChunks {
         else {
             return Ok(Err(ChunkError::Missing { is_wanted: true }));
         };
+        let mapped = config.mapped(&id, &definition)?;
+        let is_declared = !definition.key().is_empty();
+        let names = if is_declared {
+            definition.key().to_vec()
+        } else {
+            request.substitute_key(&mapped.table)
+        };
         let column = |name: &String| definition.columns.get(definition.column(name)?);
-        let key: Option<Vec<&Column>> = definition.key().iter().map(column).collect();
+        let key: Option<Vec<&Column>> = names.iter().map(column).collect();
         let Some(key) = key.filter(|key| !key.is_empty()) else {
-            return Ok(Err(ChunkError::Failed(NO_KEY.to_owned())));
+            return Ok(Err(ChunkError::NoKey));
         };
         // Other DDL that replaces the table is in the binlog, and has it loaded again.
         let order = key.iter().map(|it| (&it.name, &it.type_name, &it.charset, &it.words));
@@ -106,10 +116,13 @@ impl MySqlChunks {
         if !request.is_in(&order) {
             return Ok(Err(ChunkError::Reordered));
         }
-        let mapped = config.mapped(&id, &definition)?;
         let scan = Scan { config, table, key, mapped: &mapped, request };
-        let (rows, bytes, rest) = scan.read(connection).await?;
+        if !is_declared && request.is_first() && scan.is_ambiguous(connection).await? {
+            return Ok(Err(ChunkError::NoKey));
+        }
+        let Fetched { rows, bytes, last, rest } = scan.read(connection).await?;
         connection.query_drop("COMMIT").await?;
+        self.mark(connection, request).await?;
         let status = server::log_status(connection).await?;
         let position = text(&status, 1).and_then(|it| it.parse().ok()).unwrap_or(4);
         let logged = coordinates(&text(&status, 0).unwrap_or_default(), position);
@@ -119,12 +132,47 @@ impl MySqlChunks {
             order,
             row_bytes: bytes / rows.len().max(1),
             rows,
+            key: names,
+            last,
             rest,
             has_all_rows: true,
             logged,
             visible: logged,
         }))
     }
+
+    /// Leaves the marks of a signal's chunk in the signal table, if the user may.
+    async fn mark(&self, connection: &mut Conn, request: &ChunkRequest) -> Result<(), MySqlError> {
+        let options = &self.config.options;
+        let Some((signal, signals)) = request.signal.as_ref().zip(options.signals.as_ref()) else {
+            return Ok(());
+        };
+        let (database, table) = signals.split_once('.').unwrap_or_default();
+        let columns = COLUMNS.map(name).join(", ");
+        let insert = format!(
+            "INSERT INTO {}.{} ({columns}) VALUES (?, ?, NULL)",
+            name(database),
+            name(table)
+        );
+        for [id, kind] in &signal.marks {
+            match connection.exec_drop(&insert, (id, kind)).await.map_err(MySqlError::from) {
+                Err(error) if error.is_refusal() => {
+                    options.log.once(format!("cannot note a chunk in {signals}: {error}"));
+                }
+                marked => marked?,
+            }
+        }
+        Ok(())
+    }
+}
+
+struct Fetched {
+    rows: Vec<RowValues>,
+    bytes: usize,
+    /// The key of the last row.
+    last: Vec<String>,
+    /// What is left of the range.
+    rest: Vec<KeyRange>,
 }
 
 struct Scan<'a> {
@@ -136,14 +184,21 @@ struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    /// Returns the rows, their size, and the rest of the range.
-    async fn read(
-        self,
-        connection: &mut Conn,
-    ) -> Result<(Vec<RowValues>, usize, Vec<KeyRange>), MySqlError> {
+    /// Returns whether rows share a key, or have a null in it.
+    async fn is_ambiguous(&self, connection: &mut Conn) -> Result<bool, MySqlError> {
+        let quoted = Vec::from_iter(self.key.iter().map(|it| name(&it.name)));
+        let query = self.request.ambiguous_keys(&self.table, &quoted);
+        expect_one_statement(connection, &query).await?;
+        Ok(one(connection, &query).await?.is_some())
+    }
+
+    async fn read(self, connection: &mut Conn) -> Result<Fetched, MySqlError> {
         let ChunkRequest { range, limit, splits, .. } = self.request;
         let names = self.mapped.select_list().join(", ");
         let query = format!("SELECT {names}, {} LIMIT {limit}", self.ordered(range));
+        if self.request.condition().is_some() {
+            expect_one_statement(connection, &query).await?;
+        }
         let width = self.mapped.names.len();
         let (mut rows, mut last) = (Vec::new(), Vec::new());
         let mut bytes = 0;
@@ -156,14 +211,16 @@ impl Scan<'_> {
             let size =
                 |at| if let Some(Raw::Bytes(it)) = row.as_ref(at) { it.len() + 32 } else { 32 };
             bytes += (0..width).map(size).sum::<usize>();
-            if bytes > CHUNK_BYTES_MAX || rows.len() + 1 == *limit {
+            // A signal's notification has the key of a table's last row, too.
+            if bytes > CHUNK_BYTES_MAX || rows.len() + 1 == *limit || self.request.signal.is_some()
+            {
                 last = (width..row.len()).filter_map(|at| text(&row, at)).collect();
             }
             rows.push(self.mapped.selected(&self.config.forms, &row.unwrap()[..width])?);
         }
         drop(result);
-        if last.is_empty() {
-            return Ok((rows, bytes, Vec::new()));
+        if bytes <= CHUNK_BYTES_MAX && rows.len() < *limit {
+            return Ok(Fetched { rows, bytes, last, rest: Vec::new() });
         }
         let mut boundary = None;
         if *splits {
@@ -173,14 +230,14 @@ impl Scan<'_> {
                 connection.query_first(format!("SELECT {rest} LIMIT {offset}, 1")).await?;
             boundary = row.map(|row| (0..row.len()).filter_map(|at| text(&row, at)).collect());
         }
-        Ok((rows, bytes, range.rest(last, boundary)))
+        Ok(Fetched { rows, bytes, rest: range.rest(last.clone(), boundary), last })
     }
 
     /// Returns the key's columns as texts, and the clauses for the rows of a range.
     fn ordered(&self, range: &KeyRange) -> String {
         let texts = self.key.iter().enumerate();
         let texts = texts.map(|(at, column)| format!("{} AS `key {at}`", comparable(column).0));
-        let mut conditions = vec!["true".to_owned()];
+        let mut conditions = vec![format!("({})", self.request.condition().unwrap_or("true"))];
         if !range.after.is_empty() {
             conditions.push(compared_with(&self.key, &range.after, [">", ">"]));
         }

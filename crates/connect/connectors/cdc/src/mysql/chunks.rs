@@ -1,101 +1,10 @@
-//! Reads the chunks of tables that a signal wants to have read again.
+//! The SQL that reads a table in the order of its key, from a given key on.
 
-use env::Env;
-use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Row};
-
-use super::config::Config;
-use super::connection::{MySqlError, expect_one_statement, name, text};
-use super::definition::{Column, Definition};
+use super::connection::name;
+use super::definition::Column;
 use super::mapped::Mapped;
 use super::types::Type;
-use super::visibility::wait_for_earlier_commits;
-use crate::incremental::{COLUMNS, Incremental, NO_KEY, Outcome, PendingTable, Window};
-
-/// Reads the next chunk, between two rows in the signal table.
-pub(crate) async fn read(
-    incremental: &mut Incremental<Mapped>,
-    (env, config): (&Env, &Config),
-    connection: &mut Conn,
-    (mapped, definition): (Mapped, &Definition),
-) -> Result<(), MySqlError> {
-    let (Some(job), Some(signals)) = (incremental.due(), &config.options.signals) else {
-        return Ok(());
-    };
-    let is_declared = !definition.key().is_empty();
-    let names =
-        if is_declared { definition.key().to_vec() } else { job.substitute_key(&mapped.table) };
-    let key: Option<Vec<&Column>> =
-        names.iter().map(|name| definition.columns.get(definition.column(name)?)).collect();
-    let Some(key) = key.filter(|key| !key.is_empty()) else {
-        incremental.give_up(Outcome::NoPrimaryKey, NO_KEY);
-        return Ok(());
-    };
-    let mut window = Window::new(env, mapped);
-    window.surrogate_key = job.surrogate_key.clone().filter(|_| !is_declared);
-    let filled = async {
-        if !is_declared && job.after.is_empty() {
-            let table = format!("{}.{}", name(&job.path[0]), name(&job.path[1]));
-            let quoted: Vec<String> = names.iter().map(|it| name(it)).collect();
-            if !rows(connection, &job.ambiguous_keys(&table, &quoted), job).await?.is_empty() {
-                return Ok(None);
-            }
-        }
-        fill(window, (env, config, signals), connection, (job, &key)).await.map(Some)
-    };
-    match filled.await {
-        Ok(Some(window)) => incremental.expect(window),
-        Ok(None) => incremental.give_up(Outcome::NoPrimaryKey, NO_KEY),
-        // Without rows in the signal table nobody knows when a chunk was read.
-        Err(error) if error.is_refusal() => {
-            incremental.give_up(Outcome::SqlException, &error.to_string());
-        }
-        Err(error) => return Err(error),
-    }
-    Ok(())
-}
-
-async fn fill(
-    mut window: Window<Mapped>,
-    (env, config, signals): (&Env, &Config, &str),
-    connection: &mut Conn,
-    (job, key): (&PendingTable, &[&Column]),
-) -> Result<Window<Mapped>, MySqlError> {
-    mark(connection, signals, window.opening()).await?;
-    wait_for_earlier_commits(env, connection, &config.options.log).await?;
-    let chunk = config.options.chunk;
-    let query = format!("{} LIMIT {chunk}", select(job, window.mapped(), key));
-    let rows = match rows(connection, &query, job).await {
-        Err(error) if error.is_refusal() => {
-            window.refusal = Some(error.to_string());
-            Vec::new()
-        }
-        rows => rows?,
-    };
-    let width = window.mapped().names.len();
-    window.has_more = rows.len() == chunk;
-    if let Some(row) = rows.last() {
-        window.last = (width..width + key.len()).filter_map(|at| text(row, at)).collect();
-    }
-    for row in rows {
-        let values = row.unwrap();
-        let values = window.mapped().selected(&config.forms, &values[..width])?;
-        window.add(values);
-    }
-    mark(connection, signals, window.closing()).await?;
-    Ok(window)
-}
-
-async fn rows(
-    connection: &mut Conn,
-    query: &str,
-    job: &PendingTable,
-) -> Result<Vec<Row>, MySqlError> {
-    if job.condition.is_some() {
-        expect_one_statement(connection, query).await?;
-    }
-    Ok(connection.query(query).await?)
-}
+use crate::incremental::PendingTable;
 
 /// A column of a key: its text, and how that text is compared with it.
 pub(super) fn comparable(column: &Column) -> (String, &'static str, &'static str) {
@@ -151,15 +60,10 @@ pub(super) fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column]) -> St
     });
     let names: Vec<String> = mapped.select_list().into_iter().chain(texts).collect();
     let order: Vec<String> = key.iter().map(|column| name(&column.name)).collect();
-    let mut conditions = Vec::new();
-    if job.after.len() == key.len() {
-        conditions.push(compared_with(key, &job.after, [">", ">"]));
-    }
-    conditions.extend(job.condition.as_ref().map(|condition| format!("({condition})")));
-    let conditions = if conditions.is_empty() {
-        String::new()
+    let conditions = if job.after.len() == key.len() {
+        format!(" WHERE {}", compared_with(key, &job.after, [">", ">"]))
     } else {
-        format!(" WHERE {}", conditions.join(" AND "))
+        String::new()
     };
     let [database, table] = &job.path;
     format!(
@@ -169,15 +73,6 @@ pub(super) fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column]) -> St
         name(table),
         order.join(", ")
     )
-}
-
-async fn mark(connection: &mut Conn, signals: &str, mark: [String; 2]) -> Result<(), MySqlError> {
-    let (database, table) = signals.split_once('.').unwrap_or_default();
-    let columns = COLUMNS.map(name).join(", ");
-    let (database, table) = (name(database), name(table));
-    let command = format!("INSERT INTO {database}.{table} ({columns}) VALUES (?, ?, NULL)");
-    let [id, kind] = mark;
-    Ok(connection.exec_drop(command, (id, kind)).await?)
 }
 
 #[cfg(test)]

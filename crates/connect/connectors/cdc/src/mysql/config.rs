@@ -37,6 +37,8 @@ pub(crate) struct Config {
     pub(crate) forms: ColumnFormats,
     pub(crate) source: Source,
     pub(crate) databases: IncludeExclude,
+    /// The settings that select tables, as an offset has them.
+    pub(crate) table_filters: Arc<str>,
     pub(crate) server_id: u32,
     pub(crate) changes: ChangeSchemas,
     pub(crate) locking: Locking,
@@ -79,6 +81,7 @@ impl Config {
             options: Arc::new(options),
             forms: ColumnFormats::read(settings, flavor == Flavor::MariaDb)?,
             databases: IncludeExclude::read(settings, &s::DATABASE_INCLUDE, &s::DATABASE_EXCLUDE)?,
+            table_filters: super::load::table_filters(settings),
             server_id: server_id
                 .map_err(|_| SettingError::new(s::SERVER_ID.name, "is too large"))?,
             locking: match word(&s::LOCKING)?.as_str() {

@@ -9,6 +9,7 @@ use super::config::Config;
 use super::connection::{MySqlError, one, text};
 use super::position::{BinlogPosition, FileOrigin, Gtids, coordinates, maria_gtid};
 use super::server::{self, binlog_files, has_gtids};
+use crate::converge::Gap;
 use crate::options::SnapshotMode;
 
 pub(super) const PURGED: &str = "the server has purged its binlog";
@@ -26,8 +27,7 @@ pub(super) async fn file_origin(config: &Config, file: &str) -> Result<FileOrigi
 /// Why the changes after a position cannot be read.
 pub(super) struct Discontinuity {
     pub(super) reason: &'static str,
-    /// Whether the position is of another server.
-    pub(super) is_failover: bool,
+    pub(super) gap: Gap,
 }
 
 pub(super) async fn discontinuity(
@@ -40,7 +40,11 @@ pub(super) async fn discontinuity(
     let own_id = one(queries, "SELECT @@GLOBAL.server_id").await?;
     let is_failover =
         position.file_origin.is_some_and(|it| own_id != Some(it.server_id.to_string()));
-    let because = |reason: &'static str| Some(Discontinuity { reason, is_failover });
+    let because = |reason: &'static str| {
+        // A purge is noticed last, on a server that has everything which the connector has read.
+        let gap = Gap { is_failover, may_be_stale: reason != PURGED };
+        Some(Discontinuity { reason, gap })
+    };
     let files = binlog_files(queries).await?;
     let has_file = files.contains(&position.file);
     let nearest = if has_file { Some(&position.file) } else { files.last() };

@@ -1,8 +1,10 @@
 //! Reads from MySQL what its binlog lacks: tables after DDL, and requested keys.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use connector::Value;
+use connector::converge::{Step, StepOutcome};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row, Value as Raw};
 
@@ -19,7 +21,7 @@ use super::source::Origin;
 use super::types::Type;
 use super::visibility::wait_for_commits;
 use super::{connection, rows};
-use crate::converge::{self, GONE, NO_KEY, NOT_CAPTURED, SIGNAL, WRONG_KEY};
+use crate::converge::{self, NOT_CAPTURED, WRONG_KEY};
 use crate::incremental::PendingTable;
 
 /// Lists the tables whose rows or names a statement changes, given the definitions before it.
@@ -98,7 +100,7 @@ fn raw(column: &Column, text: &str) -> Option<Raw> {
     }))
 }
 
-/// Returns the tables that a blocking snapshot reads, and warns of those that are gone.
+/// Returns the tables that a blocking snapshot reads, and warns of those that it cannot describe.
 pub(super) async fn tables_to_read(
     config: &Config,
     queries: &mut Conn,
@@ -106,25 +108,10 @@ pub(super) async fn tables_to_read(
 ) -> Result<Vec<Mapped>, MySqlError> {
     let mut tables = Vec::new();
     for job in jobs {
-        let (id, is_own) = ((job.path[0].clone(), job.path[1].clone()), job.signal == SIGNAL);
+        let id = (job.path[0].clone(), job.path[1].clone());
         match server::current(queries, &id, config.flavor).await {
-            Ok(Current::Table(_, table)) => {
-                let mapped = config.mapped(&id, &table)?;
-                if is_own && mapped.table.key.is_none() {
-                    converge::report_difference(&config.options, &mapped.table.name(), NO_KEY);
-                } else {
-                    tables.push(mapped);
-                }
-            }
-            Ok(Current::Missing) if is_own => {
-                converge::report_difference(&config.options, &job.path.join("."), GONE);
-            }
+            Ok(Current::Table(_, table)) => tables.push(config.mapped(&id, &table)?),
             Err(error) if !error.is_refusal() => return Err(error),
-            // The binlog also names tables on which the user has no privilege.
-            Err(error) if is_own => {
-                let reason = format!("it cannot be read again: {error}");
-                converge::report_difference(&config.options, &job.path.join("."), &reason);
-            }
             _ => config
                 .options
                 .log
@@ -150,13 +137,26 @@ impl Output<'_> {
     }
 
     /// Reads a new table, whose topic may have the rows of an earlier one with its name.
-    pub(super) fn table_created(
+    pub(super) async fn table_created(
         &mut self,
         id: &TableId,
         schemas: &Schemas,
     ) -> Result<(), MySqlError> {
         let has_key = schemas.tables.get(id).is_some_and(|it| !it.key().is_empty());
-        if has_key && converge::writes_deletes(&self.config.options) {
+        let options = &self.config.options;
+        let path = [id.0.clone(), id.1.clone()];
+        if !has_key
+            || !converge::writes_deletes(options)
+            || !converge::reads_again(options, &path.join("."))
+            || !self.config.takes(&id.0, &id.1)?
+        {
+            return Ok(());
+        }
+        // The binlog has all rows of the new table, so a read would only repeat them.
+        let check = Step::Check(Arc::from([converge::topic(options, &path)]));
+        if options.converge.is_forced()
+            || options.converge.run(self.out, check).await != StepOutcome::Clean
+        {
             self.tables_changed(vec![id.clone()])?;
         }
         Ok(())
@@ -190,18 +190,14 @@ impl Output<'_> {
             (Some((id, _)), _) if !self.config.takes(&id.0, &id.1)? => Some(NOT_CAPTURED),
             (None, _) => Some(NOT_CAPTURED),
             (Some((id, _)), None) => {
-                self.tables_changed(vec![id.clone()])?;
+                let path = [id.0.clone(), id.1.clone()];
+                converge::queue_load(&self.config.options, &mut self.incremental, path);
+                self.position.incremental = self.incremental.state();
                 self.out.checkpoint(self.position.clone()).await;
                 None
             }
             (Some((id, definition)), Some(keys)) => {
-                wait_for_commits(
-                    self.env,
-                    queries,
-                    catalog.server.flavor,
-                    &self.config.options.log,
-                )
-                .await?;
+                wait_for_commits(self.env, queries, catalog.server.flavor).await?;
                 match self.read_keys(queries, id, definition, &keys).await {
                     Err(error) if error.is_refusal() || matches!(error, MySqlError::Wrong(_)) => {
                         tracing::warn!("cannot read rows of {name} again: {error}");

@@ -1,9 +1,11 @@
-//! Gives the loads of a copy their turns in the stream, and loads the tables that were added to it.
+//! Gives loads and incremental snapshots their turns in the stream, and reads the tables that the
+//! settings have gained.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use connector::converge::{Step, StepOutcome};
+use connector::{Setting, Settings};
 use mysql_async::Conn;
 
 use super::catalog::Catalog;
@@ -11,13 +13,33 @@ use super::config::Config;
 use super::connection::MySqlError;
 use super::ddl::{Schemas, TableId};
 use super::output::Output;
-use super::server;
+use super::server::{self, Current};
+use super::settings as s;
 use super::source::Origin;
 use crate::converge;
-use crate::incremental::Incremental;
+use crate::filter::IncludeExclude;
+use crate::incremental::{Incremental, NEW_TABLE, PendingTable, Stored};
 use crate::load::Turn;
 use crate::load::chunk::LogMark;
+use crate::settings as common;
 use crate::table::Table;
+
+const FILTERS: [Setting; 4] =
+    [s::DATABASE_INCLUDE, s::DATABASE_EXCLUDE, common::TABLE_INCLUDE, common::TABLE_EXCLUDE];
+
+/// The text of [`BinlogPosition::table_filters`](super::position::BinlogPosition::table_filters).
+pub(super) fn table_filters(settings: &Settings) -> Arc<str> {
+    let given = FILTERS.iter().filter_map(|it| Some((it.name, settings.given(it.name)?)));
+    serde_json::json!(BTreeMap::from_iter(given)).to_string().into()
+}
+
+/// Returns the filters of databases and of tables in such a text.
+fn read_filters(text: &str) -> Option<[IncludeExclude; 2]> {
+    let settings = Settings::from(serde_json::from_str::<BTreeMap<String, String>>(text).ok()?);
+    let databases = IncludeExclude::read(&settings, &s::DATABASE_INCLUDE, &s::DATABASE_EXCLUDE);
+    let tables = IncludeExclude::read(&settings, &common::TABLE_INCLUDE, &common::TABLE_EXCLUDE);
+    Some([databases.ok()?, tables.ok()?])
+}
 
 /// Lists the captured ones among these tables.
 fn captured<'a>(
@@ -43,7 +65,48 @@ impl Output<'_> {
         serde_json::from_str(self.position.loaded_tables.as_deref()?).ok()
     }
 
-    /// Loads the tables that the settings have gained since the offset was stored: at first, all.
+    /// Reads the tables that the offset's filters did not select. An offset without filters, such as
+    /// Debezium's, is taken to have had those of today.
+    pub(super) async fn follow_filters(
+        &mut self,
+        catalog: &Catalog<'_>,
+        queries: &mut Conn,
+    ) -> Result<(), MySqlError> {
+        let config = self.config;
+        let options = &config.options;
+        let stored = self.position.table_filters.replace(Arc::clone(&config.table_filters));
+        if stored == self.position.table_filters {
+            return Ok(());
+        }
+        if let Some([databases, tables]) = stored.as_deref().and_then(read_filters) {
+            let all = server::tables(queries).await?.into_iter().map(|it| catalog.server.fold(it));
+            for path in captured(config, &Vec::from_iter(all))? {
+                let name = path.join(".");
+                let was_captured = databases.takes(&path[0])? && tables.takes(&name)?;
+                if was_captured || !converge::has_snapshot(options, &name) {
+                    continue;
+                }
+                if !options.converge.is_enabled {
+                    let reason = "it is captured from now on, without its existing rows";
+                    options.log.snapshot_missing(&name, reason);
+                    continue;
+                }
+                let id = (path[0].clone(), path[1].clone());
+                let current = server::current(queries, &id, config.flavor).await?;
+                let has_key = matches!(current, Current::Table(_, it) if !it.key().is_empty());
+                if has_key && converge::reads_again(options, &name) {
+                    converge::queue_load(options, &mut self.incremental, path);
+                } else {
+                    self.incremental.block(PendingTable::new(NEW_TABLE, path));
+                }
+            }
+        }
+        self.position.incremental = self.incremental.state();
+        self.out.checkpoint(self.position.clone()).await;
+        Ok(())
+    }
+
+    /// Loads the tables that a copy has gained since the offset was stored: at first, all.
     pub(super) async fn load_added_tables(
         &mut self,
         catalog: &Catalog<'_>,
@@ -91,11 +154,13 @@ impl Output<'_> {
         let new = self.incremental.adopt_loads(&config.options);
         if !new.is_empty() {
             super::converge::set_captured(config, schemas)?;
+        }
+        if !new.is_empty() && config.options.load.is_some() {
             let mut loaded = self.loaded_tables().unwrap_or_default();
             loaded.extend(new);
             self.position.loaded_tables = listed(&loaded);
         }
-        if self.incremental.loads.is_empty() {
+        if self.incremental.is_idle() {
             return Ok(());
         }
         let (position, env) = (&self.position, self.env);
@@ -120,8 +185,12 @@ impl Output<'_> {
             streamed: &[],
             source: &source,
         };
-        if Box::pin(self.incremental.loads.take_turn(turn)).await {
+        let stored = Box::pin(self.incremental.take_turn(turn)).await;
+        let stored = stored.map_err(|error| MySqlError::Wrong(error.to_string()))?;
+        if stored != Stored::Unchanged {
             self.position.incremental = self.incremental.state();
+        }
+        if stored == Stored::Now {
             self.out.checkpoint(self.position.clone()).await;
         }
         Ok(())

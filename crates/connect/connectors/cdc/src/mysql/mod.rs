@@ -196,12 +196,14 @@ impl connector::Source for MySqlSource {
         let mut partition = JsonObject::new();
         partition.insert("server".to_owned(), (&**prefix).into());
         let position = offsets.get(&partition).and_then(BinlogPosition::read);
-        let position = position.filter(|_| config.options.snapshot != SnapshotMode::Always);
+        let outdated = position.clone().filter(|_| config.options.snapshot == SnapshotMode::Always);
         let limits = config.options.limits;
         let (env, options) = (self.env.clone(), Arc::clone(&config.options));
         let start: Start<BinlogPosition> = Box::new(move |position, out| {
             let (config, history) = (Arc::clone(&config), Arc::clone(&history));
-            Box::pin(reader::read(env.clone(), config, history, position, out))
+            let is_outdated = outdated.is_some() && position == outdated;
+            let start = reader::StartPosition { position, is_outdated };
+            Box::pin(reader::read(env.clone(), config, history, start, out))
         });
         let feed = Feed::new(partition, position, limits, start);
         Ok(Box::new(Task(feed.with_warnings(options.log.status(), &offsets), options)))

@@ -7,7 +7,6 @@ use mysql_async::{Conn, Value as Raw};
 
 use super::binlog::Span;
 use super::catalog::{At, Catalog};
-use super::chunks;
 use super::config::Config;
 use super::connection::MySqlError;
 use super::ddl::{Change, TableId};
@@ -18,7 +17,7 @@ use super::position::BinlogPosition;
 use super::source::Origin;
 use super::transaction::{Held, Transaction};
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, Outcome};
+use crate::incremental::Incremental;
 use crate::parking;
 use crate::records::{Operation, Recorder};
 use crate::signal::Signal;
@@ -32,7 +31,7 @@ pub(crate) struct Output<'a> {
     pub(crate) position: BinlogPosition,
     /// In microseconds since 1970; 0 if the server tells only the second.
     pub(crate) committed_at: i64,
-    pub(crate) incremental: Incremental<Mapped>,
+    pub(crate) incremental: Incremental,
 }
 
 impl Output<'_> {
@@ -62,7 +61,7 @@ impl Output<'_> {
             }
             (self.position.events, self.position.rows) = place;
             if let ([None, Some(new)], true) = (&row, held.decoder.is_signal_table) {
-                self.signal(transaction, (&held.decoder, new), catalog, (start, span)).await?;
+                self.signal(&held.decoder, new, catalog, span).await?;
             }
             self.position.rows = number;
             if let Some(mapped) = &held.decoder.mapped
@@ -110,11 +109,12 @@ impl Output<'_> {
         let read =
             |row: Option<Row>| row.map(|row| mapped.logged(&self.config.forms, &row)).transpose();
         let rows = (read(before)?, read(after)?);
-        self.incremental.changed(&mapped.table, &rows.0);
-        self.incremental.changed(&mapped.table, &rows.1);
+        let watched = self.incremental.watch(&mapped.table, &rows);
         let mut records = self.announce(transaction);
+        let announced = records.len();
         self.out.meter.changed(self.at() / 1000);
         self.recorder.change(&mapped.table, operation, rows, source, &transaction.id, &mut records);
+        self.incremental.published(&mapped.table, watched.filter(|_| records.len() > announced));
         self.push(records, size).await;
         Ok(())
     }
@@ -182,13 +182,13 @@ impl Output<'_> {
         }
     }
 
-    /// Follows a new row of the signal table, and writes the chunk that it completes.
+    /// Follows a new row of the signal table.
     async fn signal(
         &mut self,
-        transaction: &Transaction,
-        (decoder, row): (&RowDecoder, &Row),
+        decoder: &RowDecoder,
+        row: &Row,
         catalog: &mut Catalog<'_>,
-        (start, span): (u64, Span),
+        span: Span,
     ) -> Result<(), MySqlError> {
         let texts = row.iter().map(|value| match value {
             Raw::Bytes(bytes) => Some(String::from_utf8_lossy(bytes).into_owned()),
@@ -203,69 +203,15 @@ impl Output<'_> {
                 }
             }
         }
-        let chunk = self.incremental.signal(&signal, &captured);
-        let state = self.incremental.state();
-        if let Some(chunk) = chunk {
-            let (table, count) = (&chunk.mapped.table, chunk.rows.len());
-            for (at, row) in chunk.rows.into_iter().enumerate() {
-                if at + 1 == count {
-                    // Only now is the whole chunk delivered.
-                    self.position.incremental.clone_from(&state);
-                }
-                let origin = Origin {
-                    snapshot: "incremental",
-                    ..self.origin(transaction, &table.path, start)
-                };
-                let source = self.config.source.value(&origin);
-                let mut records = Vec::with_capacity(1);
-                self.recorder.change(
-                    table,
-                    Operation::Read,
-                    (None, Some(row)),
-                    source,
-                    "",
-                    &mut records,
-                );
-                self.push(records, 256).await;
-            }
-        }
-        self.position.incremental = state;
+        self.incremental.signal(&signal, &captured);
+        self.position.incremental = self.incremental.state();
         // A restart must not follow the signal again, unless the row's own record is still due.
         self.position.rows += u64::from(decoder.mapped.is_none());
-        self.notify().await;
-        Ok(())
-    }
-
-    /// Reads a chunk if a signal asked for it and none is under way.
-    pub(crate) async fn read_chunk(
-        &mut self,
-        catalog: &Catalog<'_>,
-        queries: &mut Conn,
-    ) -> Result<(), MySqlError> {
-        let Some(job) = self.incremental.due() else { return Ok(()) };
-        let id = (job.path[0].clone(), job.path[1].clone());
-        let is_captured = self.config.takes(&id.0, &id.1)? && self.config.options.signals.is_some();
-        match catalog.schemas.tables.get(&id).filter(|_| is_captured) {
-            Some(definition) => {
-                let table = (self.config.mapped(&id, definition)?, definition);
-                chunks::read(&mut self.incremental, (self.env, self.config), queries, table)
-                    .await?;
-            }
-            None => {
-                let reason = "the table is not captured, or signaling is disabled";
-                self.incremental.give_up(Outcome::UnknownSchema, reason);
-            }
-        }
-        self.position.incremental = self.incremental.state();
-        self.notify().await;
-        Ok(())
-    }
-
-    async fn notify(&mut self) {
         for notice in self.incremental.take_notices() {
             let record = self.recorder.notice(notice);
             self.push(record.into_iter().collect(), 256).await;
         }
+        Ok(())
     }
 
     pub(crate) async fn heartbeat(&mut self, queries: &mut Conn) -> Result<(), MySqlError> {

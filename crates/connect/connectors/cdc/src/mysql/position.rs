@@ -41,6 +41,8 @@ pub(crate) struct BinlogPosition {
     pub(crate) definitions: Option<Arc<str>>,
     /// The tables of a copy that were loaded, or are loading.
     pub(crate) loaded_tables: Option<Arc<str>>,
+    /// The settings that selected the tables of any other connector, as a JSON object.
+    pub(crate) table_filters: Option<Arc<str>>,
 }
 
 /// Tells a binlog file from others with its name, on other servers and after a reset.
@@ -55,6 +57,7 @@ pub(crate) struct FileOrigin {
 const FILE_SERVER_ID: &str = "file_server_id";
 const FILE_CREATED: &str = "file_ts_sec";
 const LOADED_TABLES: &str = "loaded_tables";
+const TABLE_FILTERS: &str = "table_filters";
 const OPEN_GTID: &str = "open_gtid";
 const SNAPSHOT_GTIDS: &str = "snapshot_gtids";
 
@@ -129,6 +132,7 @@ impl BinlogPosition {
             open_gtid: offset.get(OPEN_GTID).and_then(Json::as_str).map(Arc::from),
             snapshot_gtids: offset.get(SNAPSHOT_GTIDS).and_then(Json::as_str).map(Arc::from),
             loaded_tables: offset.get(LOADED_TABLES).and_then(Json::as_str).map(Arc::from),
+            table_filters: offset.get(TABLE_FILTERS).and_then(Json::as_str).map(Arc::from),
             server_id: u32::try_from(number("server_id")).unwrap_or_default(),
             at: number("ts_sec"),
             snapshot: in_snapshot.then(|| is("snapshot_completed")),
@@ -161,6 +165,9 @@ impl SourcePosition for BinlogPosition {
         }
         if let Some(tables) = &self.loaded_tables {
             put(LOADED_TABLES, (**tables).into());
+        }
+        if let Some(filters) = &self.table_filters {
+            put(TABLE_FILTERS, (**filters).into());
         }
         if self.events != 0 {
             put("event", self.events.into());

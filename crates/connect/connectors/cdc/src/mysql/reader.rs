@@ -22,26 +22,37 @@ use super::server::{Server, check_log, end_of_log};
 use super::snapshot::{Snapshot, begin};
 use super::stream::Stream;
 use super::visibility::wait_for_commits;
-use crate::converge::{SIGNAL, failover_advice, report_new_snapshot, takes_new_snapshot};
+use crate::converge::{
+    acceptance_advice, needs_acceptance, report_new_snapshot, takes_new_snapshot,
+};
 use crate::feed::Outbox;
-use crate::incremental::Incremental;
+use crate::incremental::{Incremental, NEW_TABLE};
 use crate::options::SnapshotMode;
 use crate::progress::Progress;
 use crate::records::Recorder;
 use crate::snapshot_writer::SnapshotOutput;
+
+/// Where a reader begins.
+pub(crate) struct StartPosition {
+    pub(crate) position: Option<BinlogPosition>,
+    /// Whether a snapshot replaces it, because it is from an earlier task with `snapshot.mode=always`.
+    /// It still tells whether the server may be stale.
+    pub(crate) is_outdated: bool,
+}
 
 /// Reads until something fails, or there is nothing more to do.
 pub(crate) async fn read(
     env: Env,
     config: Arc<Config>,
     history: Arc<History>,
-    position: Option<BinlogPosition>,
+    start: StartPosition,
     mut out: Outbox<BinlogPosition>,
 ) -> Result<(), Error> {
-    config.options.definitions.restore(position.as_ref().and_then(|it| it.definitions.as_deref()));
+    let position = start.position.as_ref().filter(|_| !start.is_outdated);
+    config.options.definitions.restore(position.and_then(|it| it.definitions.as_deref()));
     crate::rule::restore_added(&config.options);
     let mut recorder = Recorder::new(&env, Arc::clone(&config.options));
-    let result = run((&env, &config, &history), position, &mut out, &mut recorder).await;
+    let result = Box::pin(run((&env, &config, &history), start, &mut out, &mut recorder)).await;
     // The changes before an error are delivered.
     out.flush().await;
     Ok(result?)
@@ -49,7 +60,7 @@ pub(crate) async fn read(
 
 async fn run(
     (env, config, history): (&Env, &Arc<Config>, &History),
-    position: Option<BinlogPosition>,
+    start: StartPosition,
     out: &mut Outbox<BinlogPosition>,
     recorder: &mut Recorder,
 ) -> Result<(), MySqlError> {
@@ -59,11 +70,11 @@ async fn run(
     super::check::masks(&mut queries, config).await?;
     history.create().await?;
     let mode = config.options.snapshot;
-    let is_interrupted = position.as_ref().is_some_and(|it| it.snapshot == Some(false));
-    if mode == SnapshotMode::InitialOnly && position.is_some() && !is_interrupted {
+    let is_interrupted = start.position.as_ref().is_some_and(|it| it.snapshot == Some(false));
+    if mode == SnapshotMode::InitialOnly && start.position.is_some() && !is_interrupted {
         return Ok(());
     }
-    let position = resumable(config, &mut queries, position).await?;
+    let position = resumable(config, &mut queries, start).await?;
     let is_resumed = position.is_some();
     let has_rows = mode != SnapshotMode::Never && mode != SnapshotMode::Recovery;
     let connection = &mut queries;
@@ -105,6 +116,8 @@ async fn run(
     let mut stream = Stream::new(catalog, output);
     if config.options.load.is_some() && mode != SnapshotMode::Never {
         Box::pin(stream.output.load_added_tables(&stream.catalog, &mut queries)).await?;
+    } else if config.options.load.is_none() {
+        Box::pin(stream.output.follow_filters(&stream.catalog, &mut queries)).await?;
     }
     stream.output.store_definitions(&stream.catalog.schemas, &[])?;
     stream.output.incremental.start_loads(&config.options, MySqlChunks::new(env, config));
@@ -113,11 +126,11 @@ async fn run(
 
 /// Streams, and takes the blocking snapshots in between.
 async fn follow(mut stream: Stream<'_>, mut queries: Conn) -> Result<(), MySqlError> {
-    let Output { env, config, .. } = stream.output;
+    let env = stream.output.env;
     let flavor = stream.catalog.server.flavor;
     loop {
         if stream.output.incremental.is_blocked() {
-            wait_for_commits(env, &mut queries, flavor, &config.options.log).await?;
+            wait_for_commits(env, &mut queries, flavor).await?;
             blocking_snapshot(&mut stream, &mut queries).await?;
         }
         stream.follow(&mut queries).await?;
@@ -136,22 +149,32 @@ async fn check_binlog(config: &Config, queries: &mut Conn) -> Result<(), MySqlEr
 async fn resumable(
     config: &Config,
     queries: &mut Conn,
-    position: Option<BinlogPosition>,
+    start: StartPosition,
 ) -> Result<Option<BinlogPosition>, MySqlError> {
-    let Some(position) = position else { return Ok(None) };
+    let StartPosition { position: Some(position), is_outdated } = start else { return Ok(None) };
     let is_interrupted = position.snapshot == Some(false);
     // Other writers of offsets may not have completed the schema history.
     if is_interrupted && position.file_origin.is_none() {
         return Ok(None);
     }
     match discontinuity(config, queries, &position).await? {
+        Some(found) if needs_acceptance(&config.options, found.gap) => {
+            Err(MySqlError::Wrong(format!(
+                "{}, so the server may lack rows that the topics had at {}:{}. {}",
+                found.reason,
+                position.file,
+                position.position,
+                acceptance_advice(&config.options)
+            )))
+        }
+        _ if is_outdated => Ok(None),
         None => Ok(Some(position)),
-        Some(gap) if is_interrupted || takes_new_snapshot(&config.options, gap.is_failover) => {
-            tracing::warn!("{}; taking a new snapshot", gap.reason);
+        Some(found) if is_interrupted || takes_new_snapshot(&config.options, found.gap) => {
+            tracing::warn!("{}; taking a new snapshot", found.reason);
             report_new_snapshot(&config.options);
             Ok(None)
         }
-        Some(gap) => Err(changes_missing(config, &gap, &position)),
+        Some(found) => Err(changes_missing(&found, &position)),
     }
 }
 
@@ -162,7 +185,7 @@ async fn blocking_snapshot(stream: &mut Stream<'_>, queries: &mut Conn) -> Resul
     super::converge::set_captured(config, &stream.catalog.schemas)?;
     let mut tables = Box::pin(super::converge::tables_to_read(config, queries, &jobs)).await?;
     let is_own =
-        |table: &str| jobs.iter().any(|job| job.signal == SIGNAL && job.path.join(".") == table);
+        |table: &str| jobs.iter().any(|job| job.signal == NEW_TABLE && job.path.join(".") == table);
     let configured = config.options.statements.iter().filter(|it| is_own(&it.0)).cloned();
     tables.shared_sort_by_key(|mapped| config.options.tables.order(&mapped.table.name()));
     let own = jobs.iter().filter_map(|job| Some((job.path.join("."), job.condition.clone()?)));
@@ -184,9 +207,9 @@ async fn blocking_snapshot(stream: &mut Stream<'_>, queries: &mut Conn) -> Resul
     };
     let progress = Progress::without_marks(tables.iter().map(|it| it.table.name()).collect());
     match rows.read(queries, Vec::new(), &mut output, progress).await {
-        // A further migration may have altered the table meanwhile.
-        Err(error) if error.is_refusal() && jobs.iter().any(|job| job.signal == SIGNAL) => {
-            return Err(Error::Retry(format!("cannot read a table again: {error}")).into());
+        // A migration may have altered the table meanwhile.
+        Err(error) if error.is_refusal() && jobs.iter().any(|job| job.signal == NEW_TABLE) => {
+            return Err(Error::Retry(format!("cannot read a newly captured table: {error}")).into());
         }
         Err(error) if error.is_refusal() => {
             tracing::warn!("cannot run the blocking snapshot: {error}");
@@ -197,14 +220,14 @@ async fn blocking_snapshot(stream: &mut Stream<'_>, queries: &mut Conn) -> Resul
     Ok(queries.query_drop("ROLLBACK").await?)
 }
 
-fn changes_missing(config: &Config, gap: &Discontinuity, position: &BinlogPosition) -> MySqlError {
-    let (reason, failover) = (gap.reason, failover_advice(&config.options, gap.is_failover));
+fn changes_missing(found: &Discontinuity, position: &BinlogPosition) -> MySqlError {
+    let reason = found.reason;
     let retention =
         if reason == PURGED { format!(". {}", retention::ADVICE) } else { String::new() };
     MySqlError::Wrong(format!(
         "{reason} at {}:{}, so changes are missing. To take a new \
          snapshot, set snapshot.mode to when_needed; to resume without the missing changes, \
-         delete the connector's offsets and set snapshot.mode to no_data{failover}{retention}",
+         delete the connector's offsets and set snapshot.mode to no_data{retention}",
         position.file, position.position
     ))
 }

@@ -135,8 +135,7 @@ impl Snapshot<'_> {
         place: &mut BinlogPosition,
         rows: bool,
     ) -> Result<(), MySqlError> {
-        wait_for_commits(self.env, self.connection, self.server.flavor, &self.config.options.log)
-            .await?;
+        wait_for_commits(self.env, self.connection, self.server.flavor).await?;
         self.begin().await?;
         place.snapshot_gtids =
             end_of_log(self.connection, self.config.flavor, 0).await?.gtids.map(Into::into);

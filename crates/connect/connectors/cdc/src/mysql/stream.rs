@@ -13,7 +13,7 @@ use super::cascades::Cascades;
 use super::catalog::{At, Catalog};
 use super::compared::Barrier;
 use super::connection::MySqlError;
-use super::ddl::{Body, Statement, TableId};
+use super::ddl::{Body, Change, Statement, TableId};
 use super::history::Entry;
 use super::output::Output;
 use super::position::{Gtids, coordinates};
@@ -90,7 +90,6 @@ impl<'a> Stream<'a> {
             if self.cascades.is_outdated() {
                 Box::pin(self.cascades.refresh(queries, config)).await?;
             }
-            self.output.read_chunk(&self.catalog, queries).await?;
             if self.transaction.is_none()
                 && let Some(number) = config.options.converge.pending_barrier()
             {
@@ -423,13 +422,8 @@ impl<'a> Stream<'a> {
             let is_captured = !is_temporary && config.takes(&id.0, &id.1)?;
             if is_captured && !self.parks_unlogged(id) {
                 self.logged_as_statement(&format!("{}.{}", id.0, id.1))?;
-            } else if !is_temporary && config.takes_database(&id.0)? {
-                config.options.log.count(Distortion::LoggedStatement, "", format!(
-                    "a write in database {} was logged as a statement; if it changed a captured \
-                     table through a trigger or a view, that change is missing. Use \
-                     binlog_format=ROW in every session",
-                    id.0
-                ));
+            } else if !is_temporary && !is_captured && config.takes_database(&id.0)? {
+                self.repair_database(&id.0)?;
             }
         }
         Ok(parsed)
@@ -470,12 +464,15 @@ impl<'a> Stream<'a> {
         let at = At { position: &self.output.position, end: self.span.end };
         let count = self.catalog.schemas.tables.len();
         let changes = self.catalog.apply(statement, at).await?;
+        for (database, table) in changes.iter().filter_map(Change::table).chain(&replaced) {
+            self.output.incremental.altered(&[database, table]);
+        }
         super::rule::accept_statement(config, statement, &self.catalog.schemas)?;
         self.output.store_definitions(&self.catalog.schemas, &replaced)?;
         if let Statement::CreateTable { id, .. } = statement
             && self.catalog.schemas.tables.len() > count
         {
-            self.output.table_created(id, &self.catalog.schemas)?;
+            Box::pin(self.output.table_created(id, &self.catalog.schemas)).await?;
         }
         if transaction.is_standalone {
             self.pass(transaction);
@@ -492,8 +489,8 @@ impl<'a> Stream<'a> {
                 }
                 // Debezium has the times of statements in milliseconds.
                 self.output.committed_at -= self.output.committed_at % 1000;
-                let is_transaction =
-                    config.flavor == Flavor::MariaDb && !config.options.skipped.truncates;
+                let is_transaction = config.flavor == Flavor::MariaDb
+                    && crate::converge::publishes_truncate(&config.options, &mapped.table);
                 self.output.truncate(transaction, &mapped, self.span, is_transaction).await;
             }
         }
@@ -501,6 +498,22 @@ impl<'a> Stream<'a> {
             let entry = Entry { database, ddl, changes: &changes };
             self.catalog.store(&entry, &self.output.position).await?;
             self.output.schema_change(transaction, &entry, self.span).await?;
+        }
+        Ok(())
+    }
+
+    /// Has the captured tables of a database read again, since the binlog does not say which of them a
+    /// trigger or a view has passed a write on to.
+    fn repair_database(&self, database: &str) -> Result<(), MySqlError> {
+        let config = self.output.config;
+        let cause = "a write in its database was logged as a statement, and may have changed it through \
+                     a trigger or a view; use binlog_format=ROW in every session";
+        for (_, table) in self.catalog.schemas.tables.keys().filter(|id| id.0 == database) {
+            if config.takes(database, table)? {
+                let name = format!("{database}.{table}");
+                crate::repair::report(&config.options, Distortion::LoggedStatement, &name, cause)
+                    .map_err(Error::from)?;
+            }
         }
         Ok(())
     }

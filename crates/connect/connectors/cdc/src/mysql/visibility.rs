@@ -6,7 +6,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use connector::Distortion;
+use connector::Error;
 use env::Env;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row, Value};
@@ -15,14 +15,12 @@ use super::Flavor;
 use super::connection::{MySqlError, one, text};
 use super::position::{Coordinates, coordinates};
 use super::server::end_of_log;
-use crate::warning_log::WarningLog;
 
 /// A busy server without GTIDs always has commits in progress, and only tells their number. They
 /// are synced and acknowledged in order, so the first ones count as done once it has fallen this often.
 const FALLS: u32 = 50;
-const UNORDERED: &str = "a snapshot may lack the rows of a slow commit, because the server is busy, \
-    has no GTIDs and commits out of order; set gtid_mode=ON or binlog_order_commits=ON, and read the \
-    tables again";
+const UNORDERED: &str = "a snapshot could lack the rows of a slow commit, because the server is busy, \
+    has no GTIDs and commits out of order; set gtid_mode=ON or binlog_order_commits=ON";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The commits that were in progress when the wait began.
@@ -86,7 +84,6 @@ pub(super) async fn wait_for_commits(
     env: &Env,
     queries: &mut Conn,
     flavor: Flavor,
-    log: &WarningLog,
 ) -> Result<(), MySqlError> {
     let mut commits = match flavor {
         Flavor::MariaDb => Commits::MariaDb {
@@ -109,20 +106,7 @@ pub(super) async fn wait_for_commits(
         env.sleep(POLL_INTERVAL).await;
     }
     if commits.relies_on_order() && commits_out_of_order(queries).await? {
-        log.count(Distortion::CommitOrder, "", UNORDERED.to_owned());
-    }
-    Ok(())
-}
-
-/// Waits for the commits that precede this connection's last one in the binlog. They are already
-/// visible, unless MySQL commits out of order.
-pub(super) async fn wait_for_earlier_commits(
-    env: &Env,
-    queries: &mut Conn,
-    log: &WarningLog,
-) -> Result<(), MySqlError> {
-    if commits_out_of_order(queries).await? {
-        wait_for_commits(env, queries, Flavor::MySql, log).await?;
+        return Err(Error::Retry(UNORDERED.to_owned()).into());
     }
     Ok(())
 }

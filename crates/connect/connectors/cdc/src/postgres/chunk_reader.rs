@@ -1,4 +1,4 @@
-//! Reads the chunks of a load from PostgreSQL: by the primary key, or else by pages.
+//! Reads the chunks of a load or a signal from PostgreSQL: by the primary key, or else by pages.
 //!
 //! An update can move a row into a page that was read, but then the stream has the row.
 
@@ -10,7 +10,7 @@ use env::Env;
 use parking_lot::Mutex;
 
 use super::capture::{Capture, CapturedTable};
-use super::catalog::{self, Types};
+use super::catalog::{self, CatalogKey, Types};
 use super::config::Config;
 use super::connection::{Connection, Row};
 use super::error::PgError;
@@ -24,6 +24,7 @@ use crate::load::chunk::{
 };
 use crate::progress::fingerprint;
 use crate::records::RowValues;
+use crate::signal::COLUMNS;
 
 /// Each statement has a new snapshot, so none is older than the lock and misses a rewritten table. With
 /// outdated statistics, the planner would sort the whole rest of the table for each chunk.
@@ -67,6 +68,8 @@ struct Fetched {
     rows: Vec<RowValues>,
     bytes: usize,
     last: Row,
+    /// The texts of the key in that row.
+    last_key: Vec<String>,
 }
 
 #[async_trait]
@@ -88,6 +91,9 @@ impl ChunkReader for PgChunks {
             {
                 *self.capture.lock().await = None;
                 return Err(ChunkError::Unavailable(error.to_string()));
+            }
+            Err(error) if request.signal.is_some() && error.is_refusal() && error.is_of_table() => {
+                return Err(ChunkError::Rejected(error.to_string()));
             }
             Err(error) if error.is_of_table() => return Err(ChunkError::Failed(error.to_string())),
             Err(error) => return Err(ChunkError::Unavailable(error.to_string())),
@@ -161,7 +167,7 @@ impl PgChunks {
             return Ok(Err(ChunkError::Missing { is_wanted: config.takes(schema, table)? }));
         };
         if let Some(gap) = capture.gap_of(captured.table.oid) {
-            return Ok(Err(ChunkError::Failed(gap.message.clone())));
+            return Ok(Err(ChunkError::Unpublished(gap.message.clone())));
         }
         let locked = self.lock_when_visible(&mut session.connection, captured, request).await?;
         if !locked.hidden.is_empty() {
@@ -171,32 +177,45 @@ impl PgChunks {
             return Ok(Err(ChunkError::Reordered));
         }
         let Session { connection, types, .. } = session;
-        if request.order.is_none() {
+        if request.is_first() && request.signal.is_none() {
             let writers = writers::find(connection, captured.table.oid, request.horizon).await?;
             if let Some(Writers { horizon, reason }) = writers {
                 return Ok(Err(ChunkError::Writers { horizon, reason }));
             }
+        }
+        if request.is_first() {
             row_security::report_snapshot(connection, config, &captured.table).await?;
         }
         types.refresh();
         let mapped = Describer { connection, types, config }.current(captured).await?;
-        if request.order.is_none() {
+        if request.is_first() {
             let check = &mut crate::keyless::Check::default();
             Box::pin(super::keyless::scan(connection, config, captured, &mapped, check)).await?;
         }
-        let mut scan = Scan { config, session, captured, mapped: &mapped, request };
-        let (fetched, rest) =
-            if locked.has_key { scan.by_key().await? } else { scan.by_pages(locked.pages).await? };
+        let mut scan =
+            Scan { config, session, captured, mapped: &mapped, request, key: Vec::new() };
+        let (fetched, rest) = match scan.read(&locked).await {
+            Ok(Some(read)) => read,
+            Ok(None) => return Ok(Err(ChunkError::NoKey)),
+            // The table is locked, so what the server does not find is in the signal's filter.
+            Err(error) if request.signal.is_some() && error.is_refusal() => {
+                return Ok(Err(ChunkError::Rejected(error.to_string())));
+            }
+            Err(error) => return Err(error),
+        };
+        let key = scan.key;
         if session.is_abandoned {
             *session = self.connect().await?;
         }
-        let [logged, visible] = commit(&mut session.connection).await?;
+        let [logged, visible] = commit(&mut session.connection, config, request).await?;
         Ok(Ok(Chunk {
             columns: mapped.names.len(),
             table: mapped.table,
             order: locked.order,
             row_bytes: fetched.row_bytes(),
             rows: fetched.rows,
+            key,
+            last: fetched.last_key,
             rest,
             has_all_rows: locked.has_all_rows,
             logged: (0, logged),
@@ -244,15 +263,43 @@ async fn files(connection: &mut Connection, oid: u32) -> Result<Row, PgError> {
 }
 
 /// Ends the transaction, and returns [`Chunk::logged`] and [`Chunk::visible`].
-async fn commit(connection: &mut Connection) -> Result<[u64; 2], PgError> {
+async fn commit(
+    connection: &mut Connection,
+    config: &Config,
+    request: &ChunkRequest,
+) -> Result<[u64; 2], PgError> {
+    connection.simple("COMMIT").await?;
+    if let Some((signal, table)) = request.signal.as_ref().zip(config.options.signals.as_ref()) {
+        match mark(connection, table, &signal.marks).await {
+            Err(error) if error.is_refusal() => {
+                config.options.log.once(format!("cannot note a chunk in {table}: {error}"));
+            }
+            marked => marked?,
+        }
+    }
     let query = format!(
-        "COMMIT; SELECT {WAL_END}, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+        "SELECT {WAL_END}, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
          ELSE pg_current_wal_insert_lsn() END"
     );
     let answer = connection.simple(&query).await?.pop().unwrap_or_default();
     let lsn = |at| catalog::text(&answer, at).as_deref().and_then(read_lsn);
     let ends = lsn(0).zip(lsn(1)).ok_or_else(|| PgError::malformed("answer"))?;
     Ok([slot::streamable(ends.0), ends.1])
+}
+
+async fn mark(
+    connection: &mut Connection,
+    signals: &str,
+    marks: &[[String; 2]],
+) -> Result<(), PgError> {
+    let (schema, table) = signals.split_once('.').unwrap_or(("public", signals));
+    let columns = COLUMNS.map(quote::name).join(", ");
+    let insert =
+        format!("INSERT INTO {} ({columns}) VALUES ($1, $2, NULL)", quote::table(schema, table));
+    for [id, kind] in marks {
+        connection.query(&insert, &[id, kind]).await?;
+    }
+    Ok(())
 }
 
 impl Fetched {
@@ -267,32 +314,62 @@ struct Scan<'a> {
     captured: &'a CapturedTable,
     mapped: &'a Mapped,
     request: &'a ChunkRequest,
+    /// The columns by which the rows are ordered.
+    key: Vec<String>,
 }
 
 impl Scan<'_> {
+    /// `None` if a signal's table has no columns that tell its rows apart.
+    async fn read(&mut self, locked: &Locked) -> Result<Option<(Fetched, Vec<KeyRange>)>, PgError> {
+        if self.request.signal.is_some() {
+            if !self.choose_signal_key().await? {
+                return Ok(None);
+            }
+        } else if locked.has_key {
+            self.key.clone_from(&self.mapped.key);
+        } else {
+            return self.by_pages(locked.pages).await.map(Some);
+        }
+        self.by_key().await.map(Some)
+    }
+
+    /// A signal's offset and notifications have the last key, so its table is never read by pages.
+    async fn choose_signal_key(&mut self) -> Result<bool, PgError> {
+        let table = &self.captured.table;
+        let connection = &mut self.session.connection;
+        let CatalogKey { columns, is_declared } = catalog::key(connection, table.oid).await?;
+        let substitute = self.request.substitute_key(&self.mapped.table);
+        self.key = if is_declared || substitute.is_empty() { columns } else { substitute };
+        if self.key.is_empty() || is_declared || !self.request.is_first() {
+            return Ok(!self.key.is_empty());
+        }
+        let quoted = Vec::from_iter(self.key.iter().map(|name| quote::name(name)));
+        let ambiguous = self.request.ambiguous_keys(&table.rows(), &quoted);
+        Ok(connection.query(&ambiguous, &[]).await?.is_empty())
+    }
+
     async fn by_key(&mut self) -> Result<(Fetched, Vec<KeyRange>), PgError> {
         let ChunkRequest { range, limit, .. } = self.request;
         let mut names = self.mapped.names.clone();
         let mut places = Vec::new();
-        for name in &self.mapped.key {
+        for name in &self.key {
             places.push(names.iter().position(|it| it == name).unwrap_or(names.len()));
             names.extend((!names.contains(name)).then(|| name.clone()));
         }
         let (rows, texts) = self.ordered(range);
         let query = format!("SELECT {} FROM {rows} LIMIT {limit}", list(&names));
-        let fetched = self.fetch(&query, &texts, CHUNK_BYTES_MAX).await?;
+        let mut fetched = self.fetch(&query, &texts, CHUNK_BYTES_MAX).await?;
+        let last = Vec::from_iter(places.iter().filter_map(|at| catalog::text(&fetched.last, *at)));
+        fetched.last_key.clone_from(&last);
         if fetched.rows.len() < *limit && !self.session.is_abandoned {
             return Ok((fetched, Vec::new()));
         }
-        let last: Vec<_> =
-            places.iter().filter_map(|at| catalog::text(&fetched.last, *at)).collect();
         let mut boundary = None;
         if self.request.splits && !self.session.is_abandoned {
             let rest = KeyRange { after: last.clone(), until: Vec::new() };
             let (rows, texts) = self.ordered(&rest);
             let offset = limit * CHUNKS_PER_RANGE - 2;
-            let query =
-                format!("SELECT {} FROM {rows} OFFSET {offset} LIMIT 1", list(&self.mapped.key));
+            let query = format!("SELECT {} FROM {rows} OFFSET {offset} LIMIT 1", list(&self.key));
             let row = self.session.connection.query(&query, &texts).await?.pop();
             boundary =
                 row.map(|row| (0..row.len()).filter_map(|at| catalog::text(&row, at)).collect());
@@ -302,8 +379,9 @@ impl Scan<'_> {
 
     /// Returns what follows `FROM` for the rows of a range, and its parameters.
     fn ordered<'r>(&self, range: &'r KeyRange) -> (String, Vec<&'r str>) {
-        let key = list(&self.mapped.key);
+        let key = list(&self.key);
         let mut conditions = vec![self.captured.condition()];
+        conditions.extend(self.request.condition().map(|condition| format!("({condition})")));
         let mut texts = Vec::new();
         for (operator, bound) in [(">", &range.after), ("<=", &range.until)] {
             let numbers = (1..=bound.len()).map(|at| format!("${}", texts.len() + at));

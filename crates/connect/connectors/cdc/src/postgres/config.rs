@@ -46,6 +46,9 @@ pub(crate) struct Config {
     pub(crate) failover: bool,
     pub(crate) publication: String,
     pub(crate) publication_mode: PublicationMode,
+    /// Whether the config gives the mode. The default leaves somebody else's publication as it is.
+    #[allow(dead_code)]
+    pub(crate) is_mode_given: bool,
     pub(crate) via_root: bool,
     pub(crate) identities: Vec<(Names, ReplicaIdentity)>,
     /// A hash of the settings that select tables.
@@ -94,6 +97,7 @@ impl Config {
                 "disabled" => PublicationMode::Disabled,
                 _ => PublicationMode::AllTables,
             },
+            is_mode_given: settings.given(s::PUBLICATION_MODE.name).is_some(),
             via_root: settings.boolean(&s::VIA_ROOT)?,
             identities: identities(settings)?,
             status_interval: duration(&s::STATUS_INTERVAL)?,

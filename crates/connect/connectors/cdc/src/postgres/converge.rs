@@ -12,8 +12,8 @@ use connector::distortion::SUPERSEDED;
 use connector::{Data, Distortion, Header, Kind, Record, Schema, Value};
 use env::Instant;
 
-use super::capture::{Capture, CapturedTable};
-use super::catalog::{self, Catalog, CatalogTable, Types};
+use super::capture::Capture;
+use super::catalog::{self, CatalogTable};
 use super::config::Config;
 use super::connection::Connection;
 use super::ddl::{self, Migrations, Observed};
@@ -26,18 +26,18 @@ use super::shapes::{Digests, ShapeChange, Shapes};
 use super::source::Origin;
 use super::stream::{Stream, VISIBILITY_INTERVAL, WATCH_INTERVALS};
 use super::{quote, row_security, setup, slot};
-use crate::converge::{self, GONE, NO_KEY, NOT_CAPTURED, SIGNAL, UNPUBLISHED, WRONG_KEY};
+use crate::converge::{self, NOT_CAPTURED, UNPUBLISHED, WRONG_KEY};
 use crate::definitions;
-use crate::incremental::PendingTable;
 
 /// Whether row security applies, and whether the name and the files are still those that the
 /// transaction sees. The functions read the latest catalog.
 const READABLE: &str = "SELECT row_security_active($1::oid), to_regclass($2)::oid = $1::oid AND NOT \
     EXISTS (SELECT FROM pg_class WHERE oid IN (SELECT relid::oid FROM pg_partition_tree($1::oid) \
     UNION SELECT $1::oid) AND relfilenode <> pg_relation_filenode(oid))";
+const INSUFFICIENT_PRIVILEGE: &str = "42501";
 const HIDDEN: &str = "row security hides some of its rows";
 const REFILTERED: &str = "the publication has another row filter for it; set converge.enabled=true and read the table again";
-/// Without `converge.enabled`, larger digests are not stored, because an offset has to fit into a record.
+/// Without `converge.enabled=true`, larger digests are not stored, because an offset has to fit into a record.
 const SHAPES_BYTES_MAX: usize = 256 << 10;
 const HAS_NAME: &str = "SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
     WHERE c.oid = $1::oid AND nspname = $2 AND relname = $3";
@@ -125,42 +125,17 @@ pub(super) async fn first_shapes(
     match stored.and_then(|it| it.shapes.clone()) {
         None if replay.is_some() => Ok(Some(Digests::default().text())),
         Some(text) if replay.is_some() && replay < stored.map(PgPosition::start) => {
-            Ok(Some(Digests::parse(&text).invalidated().text()))
+            Ok(stored_text(config, &Digests::parse(&text).invalidated()))
         }
-        None => Ok(Some(Shapes::read(connection, capture).await?.digests().text())),
+        None => Ok(stored_text(config, &Shapes::read(connection, capture).await?.digests())),
         stored => Ok(stored),
     }
 }
 
-/// Returns the tables that a blocking snapshot reads, and warns of those that are gone.
-pub(super) async fn tables_to_read(
-    connection: &mut Connection,
-    config: &Config,
-    jobs: &[PendingTable],
-) -> Result<Vec<CapturedTable>, PgError> {
-    let capture = setup::capture(connection, config).await?;
-    set_captured(config, &capture);
-    let (mut tables, types) = (Vec::new(), &mut Types::default());
-    for captured in &capture.tables {
-        let Some(job) = jobs.iter().find(|job| job.path == captured.table.path()) else { continue };
-        let mut describer = Describer { connection, types, config };
-        if job.signal != SIGNAL {
-            tables.push(captured.clone());
-        } else if capture.lacks(captured.table.oid) {
-            converge::report_difference(&config.options, &captured.table.name(), UNPUBLISHED);
-        } else if describer.current(captured).await?.table.key.is_none() {
-            converge::report_difference(&config.options, &captured.table.name(), NO_KEY);
-        } else {
-            tables.push(captured.clone());
-        }
-    }
-    let catalog = Catalog::read(connection).await?;
-    for job in jobs {
-        if job.signal == SIGNAL && catalog.tables().all(|it| it.path() != job.path) {
-            converge::report_difference(&config.options, &job.path.join("."), GONE);
-        }
-    }
-    Ok(tables)
+/// The digests as an offset has them, if they fit.
+fn stored_text(config: &Config, digests: &Digests) -> Option<Arc<str>> {
+    Some(digests.text())
+        .filter(|it| config.options.converge.is_forced() || it.len() <= SHAPES_BYTES_MAX)
 }
 
 impl Stream<'_> {
@@ -190,8 +165,7 @@ impl Stream<'_> {
             // The stream wakes up for each status update, which is early enough for a later repair.
             crate::repair::request_due(&self.config.options, now);
         }
-        if self.incremental.loads.is_enabled() && self.config.options.converge.has_table_requests()
-        {
+        if self.config.options.converge.has_table_requests() {
             Box::pin(self.queue_requested_loads()).await?;
         }
         while let Some(request) = self.config.options.converge.take_request() {
@@ -229,7 +203,7 @@ impl Stream<'_> {
             if is_enabled { Some(setup::capture(self.queries, self.config).await?) } else { None };
         let shapes = match Shapes::read(self.queries, fresh.as_ref().unwrap_or(&self.capture)).await
         {
-            Err(error) if error.is_refusal() && !is_enabled => {
+            Err(error) if error.is_refusal() && !self.config.options.converge.is_forced() => {
                 self.config.options.log.report("shapes", format!("cannot watch for DDL: {error}"));
                 return Ok(());
             }
@@ -272,14 +246,15 @@ impl Stream<'_> {
             if !self.config.takes(&path[0], &path[1])? {
                 continue;
             }
-            if *change == ShapeChange::RowFilter && !is_enabled {
-                converge::report_difference(&self.config.options, &path.join("."), REFILTERED);
-            } else {
+            let name = path.join(".");
+            let is_read = converge::reads_again(&self.config.options, &name);
+            if *change == ShapeChange::RowFilter && !is_read {
+                converge::report_difference(&self.config.options, &name, REFILTERED);
+            } else if is_read || known.as_ref().is_some_and(|it| it.has(path)) {
                 self.table_changed(path.clone());
             }
         }
-        let text = self.drift.known.as_ref().map(Digests::text);
-        let text = text.filter(|it| is_enabled || it.len() <= SHAPES_BYTES_MAX);
+        let text = self.drift.known.as_ref().and_then(|it| stored_text(self.config, it));
         let is_outdated = self.position.shapes != text;
         self.position.shapes = text;
         if is_enabled || is_outdated || !changed.is_empty() {
@@ -294,10 +269,11 @@ impl Stream<'_> {
     }
 
     /// Has a table read again once the stream has caught up.
-    fn invalidate(&mut self, path: [String; 2]) {
-        let known = self.drift.known.get_or_insert_default();
+    pub(super) fn invalidate(&mut self, path: [String; 2]) {
+        // Without earlier shapes, every table would count as new.
+        let Some(known) = &mut self.drift.known else { return self.table_changed(path) };
         known.invalidate(path);
-        self.position.shapes = Some(known.text());
+        self.position.shapes = stored_text(self.config, known);
     }
 
     /// Notices events with outdated names or columns, which may follow a snapshot that had the new ones.
@@ -354,19 +330,15 @@ impl Stream<'_> {
                 cell.clone_from(old);
             }
         }
-        let is_enabled = self.config.options.converge.is_enabled;
-        if !is_enabled && self.drift.toasted.contains(&relation) {
+        let options = &self.config.options;
+        let is_turned_off = options.converge.is_turned_off();
+        if options.skipped.updates || is_turned_off && self.drift.toasted.contains(&relation) {
             return Ok(());
         }
         let Some(lookup) = Lookup::new(&mapped, new) else { return Ok(()) };
-        if !is_enabled || lookup.key.is_empty() {
-            let name = mapped.table.name();
-            let warning = format!(
-                "an update of {name} has a placeholder for an unchanged TOAST value; set \
-                 converge.enabled=true with a primary key, and read the table again"
-            );
-            self.config.options.log.count(Distortion::UnchangedToast, &name, warning);
-            self.drift.toasted.insert(relation);
+        let name = mapped.table.name();
+        if is_turned_off || lookup.key.is_empty() {
+            self.report_placeholder(relation, &name);
             return Ok(());
         }
         self.wait_until_visible().await?;
@@ -382,6 +354,16 @@ impl Stream<'_> {
         );
         let key: Vec<&str> = lookup.key.iter().map(String::as_str).collect();
         match self.queries.query(&query, &key).await {
+            // Until then the server keeps the change, so nothing is lost.
+            Err(error) if error.is(INSUFFICIENT_PRIVILEGE) && !options.converge.is_forced() => {
+                return Err(PgError::Value(format!(
+                    "an update of {name} lacks an unchanged TOAST value, which cannot be selected: \
+                     {error}. Let the user read the table, and restart the task"
+                )));
+            }
+            Err(error) if error.is_refusal() && !converge::reads_again(options, &name) => {
+                self.report_placeholder(relation, &name);
+            }
             Err(error) if error.is_refusal() => {
                 self.config.options.log.once(format!(
                     "cannot select TOAST values of {from}, so it will be read again"
@@ -405,6 +387,15 @@ impl Stream<'_> {
         Ok(())
     }
 
+    fn report_placeholder(&mut self, relation: u32, table: &str) {
+        let warning = format!(
+            "an update of {table} has a placeholder for an unchanged TOAST value; set REPLICA IDENTITY \
+             FULL, or converge.enabled=true with a primary key, and read the table again"
+        );
+        self.config.options.log.count(Distortion::UnchangedToast, table, warning);
+        self.drift.toasted.insert(relation);
+    }
+
     /// Returns why the request is invalid, if it is.
     async fn reread(
         &mut self,
@@ -420,7 +411,8 @@ impl Stream<'_> {
             return Ok(Some(if config.options.is_copy { UNPUBLISHED } else { NOT_CAPTURED }));
         }
         let Some(keys) = keys else {
-            self.table_changed(captured.table.path());
+            converge::queue_load(&config.options, &mut self.incremental, captured.table.path());
+            self.position.incremental = self.incremental.state();
             self.store_position().await;
             return Ok(None);
         };

@@ -1,4 +1,4 @@
-//! Gives the loads of a copy their turns in the stream.
+//! Gives loads and incremental snapshots their turns in the stream.
 
 use super::error::PgError;
 use super::position::{PgPosition, lsn_text};
@@ -6,6 +6,7 @@ use super::setup;
 use super::source::Origin;
 use super::stream::Stream;
 use crate::converge::{self, NOT_CAPTURED};
+use crate::incremental::Stored;
 use crate::load::Turn;
 use crate::parking;
 use crate::table::Table;
@@ -23,8 +24,9 @@ impl Stream<'_> {
             converge::report_request(options, &name, table.is_none().then_some(NOT_CAPTURED));
             let Some(table) = table else { continue };
             match capture.gap_of(table.oid) {
-                Some(gap) => _ = parking::fail(options, &table.path(), &gap.message),
-                None => converge::table_changed(options, &mut self.incremental, table.path()),
+                Some(gap) if parking::fail(options, &table.path(), &gap.message) => {}
+                Some(_) => converge::report_request(options, &name, Some(NOT_CAPTURED)),
+                None => converge::queue_load(options, &mut self.incremental, table.path()),
             }
         }
         self.position.incremental = self.incremental.state();
@@ -33,11 +35,11 @@ impl Stream<'_> {
     }
 
     /// Runs between two transactions.
-    pub(super) async fn load(&mut self) {
+    pub(super) async fn load(&mut self) -> Result<(), PgError> {
         let config = self.config;
         self.incremental.adopt_loads(&config.options);
-        if self.incremental.loads.is_empty() || self.resume.is_waiting() {
-            return;
+        if self.incremental.is_idle() || self.resume.is_waiting() {
+            return Ok(());
         }
         let seen = self.seen;
         // The rows show the table at this position, which a standby must have to take over.
@@ -64,9 +66,14 @@ impl Stream<'_> {
             streamed: self.visibility.streamed(),
             source: &source,
         };
-        if Box::pin(self.incremental.loads.take_turn(turn)).await {
+        let stored = Box::pin(self.incremental.take_turn(turn)).await;
+        let stored = stored.map_err(|error| PgError::Value(error.to_string()))?;
+        if stored != Stored::Unchanged {
             self.position.incremental = self.incremental.state();
+        }
+        if stored == Stored::Now {
             self.store_position().await;
         }
+        Ok(())
     }
 }

@@ -5,7 +5,6 @@ mod capture;
 mod catalog;
 mod check;
 mod chunk_reader;
-mod chunks;
 mod compared;
 mod compat;
 mod config;
@@ -87,7 +86,6 @@ const DESCRIPTION: Description = Description {
         ("database.dbname", "shop"),
         ("topic.prefix", "shop"),
         ("table.include.list", "public.orders"),
-        ("publication.autocreate.mode", "filtered"),
     ],
     tested_with: "PostgreSQL 15 and 18",
     settings: settings::ALL,

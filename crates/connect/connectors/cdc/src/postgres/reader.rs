@@ -19,15 +19,19 @@ use super::messages::MessageSchemas;
 use super::position::{PgPosition, SnapshotPosition, lsn_text};
 use super::resume::Resume;
 use super::setup::{self, Alteration};
-use super::slot::{self, Slot};
+use super::shapes::Digests;
+use super::slot::{self, Slot, WalEnd};
 use super::snapshot::{self, Snapshot};
-use super::stream::{self, NEW_TABLE, Stream};
+use super::stream::{self, Stream, VISIBILITY_INTERVAL};
 use super::timeline::{Lineage, Timeline, Timelines};
 use super::visibility::Visibility;
-use super::{rewind, row_security};
-use crate::converge::{SIGNAL, failover_advice, report_new_snapshot, takes_new_snapshot};
+use super::{rewind, row_security, writers};
+use crate::converge::{
+    Gap, acceptance_advice, has_snapshot, needs_acceptance, queue_load, report_new_snapshot,
+    takes_new_snapshot,
+};
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, PendingTable};
+use crate::incremental::{Incremental, NEW_TABLE, PendingTable};
 use crate::options::SnapshotMode;
 use crate::progress::Progress;
 use crate::records::Recorder;
@@ -221,19 +225,29 @@ impl Reader<'_> {
         }
         if let StartPosition::Changes(position) = &mut start {
             let mut incremental = Incremental::restore(position.incremental.as_deref(), log);
-            // A copy loads each table that it publishes, also one without a key.
-            if has_same_filter || self.config.options.load.is_some() {
-                stream::queue_snapshots(&mut incremental, &published.added);
-                position.incremental = incremental.state();
-            } else if !self.config.options.converge.is_enabled || position.shapes.is_none() {
-                // Otherwise the stream reads them, since they have no stored shapes.
-                for table in &published.added {
-                    let reason = "it is captured from now on, without its existing rows";
-                    match self.config.options.snapshot {
-                        SnapshotMode::Never => tracing::info!("{}: {reason}", table.name()),
-                        _ => log.snapshot_missing(&table.name(), reason),
+            let options = &self.config.options;
+            let mut added = Vec::new();
+            for table in &published.added {
+                let reason = "it is captured from now on, without its existing rows";
+                let is_read = options.converge.is_enabled && has_snapshot(options, &table.name());
+                if has_same_filter || is_read || options.converge.is_forced() {
+                    added.push(table.clone());
+                } else if has_snapshot(options, &table.name()) {
+                    log.snapshot_missing(&table.name(), reason);
+                } else {
+                    tracing::info!("{}: {reason}", table.name());
+                }
+            }
+            if !added.is_empty() {
+                let mut known = position.shapes.as_deref().map(Digests::parse);
+                for path in stream::queue_snapshots(options, &mut incremental, &added) {
+                    match &mut known {
+                        Some(known) => known.invalidate(path),
+                        None => queue_load(options, &mut incremental, path),
                     }
                 }
+                position.shapes = known.as_ref().map(Digests::text);
+                position.incremental = incremental.state();
             }
         }
         Ok((published.capture, start))
@@ -291,13 +305,38 @@ impl Reader<'_> {
                 lag: LagProbe::default(),
                 incremental,
                 signal_table: None,
-                signaled: capture.tables.clone(),
                 capture,
             };
             stream.follow().await?;
             position = PgPosition { number: stream.handed_over, ..stream.position };
             (incremental, capture) = (stream.incremental, stream.capture);
         }
+    }
+
+    /// Waits for the transactions that have written a new table before it was published.
+    async fn wait_for_writers(
+        &self,
+        jobs: &[PendingTable],
+        queries: &mut Connection,
+    ) -> Result<(), PgError> {
+        let log = &self.config.options.log;
+        let capture = setup::capture(queries, self.config).await?;
+        for table in capture.tables.iter().map(|it| &it.table) {
+            if !jobs.iter().any(|job| job.signal == NEW_TABLE && job.path == table.path()) {
+                continue;
+            }
+            let mut horizon = None;
+            while let Some(found) = writers::find(queries, table.oid, horizon).await? {
+                horizon = Some(found.horizon);
+                log.report(
+                    "writers",
+                    format!("the snapshot of {} waits: {}", table.name(), found.reason),
+                );
+                self.env.sleep(VISIBILITY_INTERVAL * 10).await;
+            }
+        }
+        log.status().clear("writers");
+        Ok(())
     }
 
     /// Reads the tables of a blocking snapshot. Returns where changes go on.
@@ -313,6 +352,7 @@ impl Reader<'_> {
         let statements: Vec<_> =
             own.chain(self.config.options.statements.iter().cloned()).collect();
         let number = running.number;
+        Box::pin(self.wait_for_writers(&jobs, queries)).await?;
         snapshot::begin(queries, None).await?;
         let now = self.env.clock().wall_ms() * 1000;
         let at = snapshot::moment(queries, None, now).await?;
@@ -326,9 +366,11 @@ impl Reader<'_> {
             signal: jobs.first().map(|job| job.signal.clone()),
             at_ms: now / 1000,
         };
-        let tables = Box::pin(converge::tables_to_read(queries, self.config, &jobs)).await?;
-        let tables: Vec<&CapturedTable> = tables.iter().collect();
-        let is_signaled = jobs.iter().all(|job| job.signal != NEW_TABLE && job.signal != SIGNAL);
+        let capture = setup::capture(queries, self.config).await?;
+        converge::set_captured(self.config, &capture);
+        let is_wanted = |it: &&CapturedTable| jobs.iter().any(|job| job.path == it.table.path());
+        let tables = Vec::from_iter(capture.tables.iter().filter(is_wanted));
+        let is_signaled = jobs.iter().all(|job| job.signal != NEW_TABLE);
         let progress = Progress::without_marks(tables.iter().map(|it| it.table.name()).collect());
         let snapshot =
             Snapshot { config: self.config, at, tables: &tables, statements: &statements };
@@ -370,35 +412,51 @@ impl Reader<'_> {
                 StartPosition::Snapshot
             });
         };
-        if mode == SnapshotMode::Always && position.number == 0 {
+        let options = &self.config.options;
+        let is_repeated = mode == SnapshotMode::Always && position.number == 0;
+        if is_repeated && !options.converge.is_enabled {
             return Ok(StartPosition::Snapshot);
         }
-        let (options, is_failover) = (&self.config.options, lineage.is_failover());
-        match self.discontinuity(queries, &position, slot, lineage).await? {
+        let end = slot::wal_end(queries).await?;
+        let mut gap = Gap {
+            is_failover: lineage.is_failover(),
+            may_be_stale: !matches!(lineage, Lineage::Same | Lineage::Promoted)
+                || position.start() > end.lsn,
+        };
+        let mut reason = self.discontinuity(&position, slot, lineage, end);
+        if let Some(slot) = slot.filter(|_| reason.is_none()) {
+            reason = rewind::discontinuity(queries, self.config, slot, &position).await?;
+            gap.may_be_stale = reason.is_some();
+        }
+        let lsn = lsn_text(position.start());
+        match reason {
+            Some(reason) if needs_acceptance(options, gap) => Err(PgError::Value(format!(
+                "{reason}, so the server may lack rows that the topics had at {lsn}. {}",
+                acceptance_advice(options)
+            ))),
+            _ if is_repeated => Ok(StartPosition::Snapshot),
             None => Ok(StartPosition::Changes(Box::new(position))),
-            Some(reason) if takes_new_snapshot(options, is_failover) => {
+            Some(reason) if takes_new_snapshot(options, gap) => {
                 tracing::warn!("{reason}; taking a new snapshot");
                 report_new_snapshot(options);
                 Ok(StartPosition::Snapshot)
             }
             Some(reason) => Err(PgError::Value(format!(
-                "{reason}, so changes after {} may be missing. {}{}",
-                lsn_text(position.start()),
-                slot::advice(&self.config.slot, slot, &position),
-                failover_advice(options, is_failover)
+                "{reason}, so changes after {lsn} may be missing. {}",
+                slot::advice(&self.config.slot, slot, &position)
             ))),
         }
     }
 
     /// Returns why streaming from `position` would miss changes, if it would.
-    async fn discontinuity(
+    fn discontinuity(
         &self,
-        queries: &mut Connection,
         position: &PgPosition,
         slot: Option<&Slot>,
         lineage: Lineage,
-    ) -> Result<Option<String>, PgError> {
-        let (config, end) = (self.config, slot::wal_end(queries).await?);
+        end: WalEnd,
+    ) -> Option<String> {
+        let config = self.config;
         let of_slot = slot::discontinuity(&config.slot, slot, position, end, config.mismatch);
         // The stream then begins at the slot, as after pg_upgrade.
         let trusts_slot = config.mismatch == OffsetMismatch::Resume
@@ -406,34 +464,37 @@ impl Reader<'_> {
         let doubt = match (lineage.discontinuity(), of_slot) {
             // pg_upgrade creates the slot anew, in another database system.
             (Some(cause), _) if lineage == Lineage::Unrelated && slot.is_some() && !trusts_slot => {
-                return Ok(Some(format!(
+                return Some(format!(
                     "{cause} (if pg_upgrade has kept the slot, no change is missing, and \
                      offset.mismatch.strategy=trust_slot resumes at it)"
-                )));
+                ));
             }
-            (Some(cause), Some(reason)) => return Ok(Some(format!("{cause}; {reason}"))),
+            (Some(cause), Some(reason)) => return Some(format!("{cause}; {reason}")),
             (None, Some(reason)) if lineage.is_failover() => {
-                return Ok(Some(format!("the server was promoted or restored, and {reason}")));
+                return Some(format!("the server was promoted or restored, and {reason}"));
             }
-            (None, Some(reason)) => return Ok(Some(reason)),
-            (Some(cause), None) if !trusts_slot => return Ok(Some(cause)),
+            (None, Some(reason)) => return Some(reason),
+            (Some(cause), None) if !trusts_slot => return Some(cause),
             (None, None) if lineage == Lineage::Unknown => {
                 Some("the server was promoted or restored at an unknown LSN".to_owned())
             }
             (cause, None) => cause.filter(|_| lineage.is_failover()),
         };
-        if let Some(doubt) = doubt {
-            if config.options.converge.is_enabled {
-                return Ok(Some(doubt));
-            }
-            config.options.log.count(
-                Distortion::DoubtfulFailover,
-                "",
-                format!("{doubt}; topics may differ from their tables"),
-            );
+        let converge = &config.options.converge;
+        let is_trusted = config.mismatch == OffsetMismatch::Resume;
+        if doubt.is_some() && (converge.is_forced() || !converge.is_turned_off() && !is_trusted) {
+            return doubt;
         }
-        let Some(slot) = slot else { return Ok(None) };
-        rewind::discontinuity(queries, config, slot, position).await
+        // Debezium may confirm more than it stores, so this is no reason to stop or to read every table.
+        let is_ahead =
+            !is_trusted && slot.is_some_and(|it| it.confirmed > Some(position.confirmable()));
+        let ahead = "the slot is ahead of Debezium's offset, which is normal for an idle connector \
+                     (`ottla copy verify NAME --connector` compares a sink's tables)";
+        if let Some(doubt) = doubt.as_deref().or_else(|| is_ahead.then_some(ahead)) {
+            let warning = format!("{doubt}; topics may differ from their tables");
+            config.options.log.count(Distortion::DoubtfulFailover, "", warning);
+        }
+        None
     }
 
     /// Finds a moment for the snapshot, from which on the slot has all changes.

@@ -23,7 +23,8 @@ pub(crate) const SSL_MODE: Setting = Setting::string(
 .display_name("Encryption");
 pub(crate) const SSL_ROOT_CERT: Setting = Setting::string(
     "database.sslrootcert",
-    "PEM file with the trusted CA certificates. Defaults to the system's CA certificates.",
+    "PEM file with the trusted CA certificates. Defaults to the system's CA certificates. The \
+     value system selects those too, and implies database.sslmode=verify-full.",
 )
 .or_nothing()
 .group("Connection");
@@ -100,11 +101,12 @@ pub(crate) const PUBLICATION: Setting =
         .display_name("Publication");
 pub(crate) const PUBLICATION_MODE: Setting = Setting::string(
     "publication.autocreate.mode",
-    "How the connector creates the publication: all_tables (requires a superuser), filtered (only \
-     captured tables; requires owning them), no_tables (empty) or disabled (it must already \
-     exist).",
+    "How the connector creates the publication: filtered (only captured tables; requires owning \
+     them), all_tables (requires a superuser), no_tables (empty) or disabled (it must already \
+     exist). Unless filtered is set explicitly, a publication that somebody else has created stays \
+     unchanged.",
 )
-.default("all_tables")
+.default("filtered")
 .one_of(&["all_tables", "disabled", "filtered", "no_tables"])
 .group("Replication");
 pub(crate) const VIA_ROOT: Setting = Setting::boolean(

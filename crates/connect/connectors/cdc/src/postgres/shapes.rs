@@ -178,6 +178,10 @@ impl Shapes {
 }
 
 impl Digests {
+    pub(super) fn has(&self, path: &[String; 2]) -> bool {
+        self.0.contains_key(path)
+    }
+
     /// Returns whether a table has the same digest in both.
     pub(super) fn agrees(&self, other: &Self, path: &[String; 2]) -> bool {
         self.0.get(path) == other.0.get(path)

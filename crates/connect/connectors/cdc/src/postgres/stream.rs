@@ -8,8 +8,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use connector::{Data, Record, Value};
 use env::{Env, Instant};
 
-use super::capture::{Capture, CapturedTable};
-use super::catalog::{CatalogTable, Types};
+use super::capture::Capture;
+use super::catalog::{CatalogTable, ReplicaIdentity, Types};
 use super::config::Config;
 use super::confirmed::Confirmed;
 use super::connection::Connection;
@@ -25,14 +25,13 @@ use super::source::Origin;
 use super::visibility::Visibility;
 use super::{quote, setup};
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, PendingTable};
+use crate::incremental::{Incremental, NEW_TABLE, PendingTable};
+use crate::options::Options;
 use crate::records::{Operation, Recorder};
 
 /// The time from 1970 to 2000, where PostgreSQL begins to count, in microseconds.
 pub(super) const EPOCH: i64 = 946_684_800_000_000;
-/// Stands for the signal of a snapshot that the connector starts itself.
-pub(super) const NEW_TABLE: &str = "new-table";
-/// The publication is checked once in so many status intervals.
+/// The publication of a copy is checked once in so many status intervals.
 pub(super) const WATCH_INTERVALS: u32 = 3;
 /// How often a snapshot checks whether the streamed transactions have become visible.
 pub(super) const VISIBILITY_INTERVAL: Duration = Duration::from_millis(50);
@@ -55,7 +54,7 @@ pub(crate) struct Stream<'a> {
     pub(crate) relations: HashMap<u32, Option<Arc<Mapped>>>,
     pub(crate) messages: MessageSchemas,
     pub(crate) transaction: Option<OpenTransaction>,
-    pub(crate) incremental: Incremental<Mapped>,
+    pub(crate) incremental: Incremental,
     pub(crate) visibility: Visibility,
     pub(crate) drift: Drift,
     pub(crate) lag: LagProbe,
@@ -63,8 +62,6 @@ pub(crate) struct Stream<'a> {
     pub(crate) signal_table: Option<(u32, Vec<String>)>,
     /// What the publication sent when it was last checked.
     pub(crate) capture: Capture,
-    /// The captured tables at the time of the last signal.
-    pub(crate) signaled: Vec<CapturedTable>,
     /// The number of the last change that was handed over.
     pub(crate) handed_over: u64,
     /// The end of what the server has looked through.
@@ -102,7 +99,7 @@ impl Stream<'_> {
         let heartbeat = heartbeat.map(Duration::from_millis);
         let mut next_status = self.env.now() + self.config.status_interval;
         let mut next_beat = heartbeat.map(|every| self.env.now() + every);
-        let watch_interval = self.config.status_interval * WATCH_INTERVALS;
+        let watch_interval = self.config.status_interval * self.watch_intervals();
         let mut next_watch = self.env.now() + watch_interval;
         let converge = &self.config.options.converge;
         let mut is_catching_up = self.config.options.is_copy;
@@ -119,12 +116,12 @@ impl Stream<'_> {
                 if !self.resume.is_waiting() && (converge.take_rule_request() || now >= next_watch)
                 {
                     self.watch().await?;
-                    let intervals = if self.drift.waits_to_publish { 1 } else { WATCH_INTERVALS };
+                    let intervals = self.watch_intervals();
                     next_watch = self.env.now() + self.config.status_interval * intervals;
                 }
                 self.converge(now).await?;
                 self.probe_lag(now).await?;
-                self.load().await;
+                self.load().await?;
                 let must_wait = self.must_wait().await?;
                 if now >= self.next_checkpoint {
                     self.checkpoint().await;
@@ -139,7 +136,6 @@ impl Stream<'_> {
                 if self.incremental.is_blocked() {
                     return Ok(());
                 }
-                self.read_chunk().await?;
             }
             if !self.receive(next_beat.map_or(next_status, |beat| beat.min(next_status))).await? {
                 next_status = self.env.now();
@@ -147,7 +143,7 @@ impl Stream<'_> {
             // Also while changes never pause: the server ends a connection that is silent for long.
             if self.env.now() >= next_status {
                 // A server that is busy with the changes of other tables tells its position only on request.
-                self.status(self.incremental.loads.waits_for_stream((0, self.seen))).await?;
+                self.status(self.incremental.waits_for_stream((0, self.seen))).await?;
                 next_status = self.env.now() + self.config.status_interval;
             }
             if let (Some(every), Some(beat)) = (heartbeat, next_beat)
@@ -156,6 +152,15 @@ impl Stream<'_> {
                 self.beat().await?;
                 next_beat = Some(self.env.now() + every);
             }
+        }
+    }
+
+    /// A copy is told of its new tables. Any other connector has to look for them.
+    fn watch_intervals(&self) -> u32 {
+        if self.config.options.is_copy && !self.drift.waits_to_publish {
+            WATCH_INTERVALS
+        } else {
+            1
         }
     }
 
@@ -262,7 +267,11 @@ impl Stream<'_> {
         };
         super::warnings::report(self.config, &self.capture);
         if !added.is_empty() {
-            queue_snapshots(&mut self.incremental, &added);
+            let compared = queue_snapshots(&self.config.options, &mut self.incremental, &added);
+            for path in compared {
+                self.invalidate(path);
+                self.drift.look_again();
+            }
             self.position.incremental = self.incremental.state();
             self.store_position().await;
         }
@@ -302,9 +311,7 @@ impl Stream<'_> {
                 self.position.changes_at_lsn = None;
                 self.resume.begin(xid);
                 self.drift.keys.begin_transaction();
-                if self.visibility.add(xid) {
-                    self.incremental.open_window();
-                }
+                self.visibility.add(xid);
             }
             Change::Commit { end_lsn } => self.commit(end_lsn).await,
             Change::Origin { lsn, name } => {
@@ -429,8 +436,6 @@ impl Stream<'_> {
     ) {
         let mut records = Vec::with_capacity(1);
         let is_superseded = std::mem::take(&mut self.drift.is_superseded);
-        self.incremental.changed(&mapped.table, &rows.0);
-        self.incremental.changed(&mapped.table, &rows.1);
         if self.step(lsn, operation_name(operation)) == ResumeAction::Seen {
             // It still counts for the places of those that follow.
             self.announce(&mut records);
@@ -441,7 +446,10 @@ impl Stream<'_> {
         let source = self.source(&mapped.table.path);
         let id = self.transaction_id(lsn);
         self.out.meter.changed(self.position.at / 1000);
+        let watched = self.incremental.watch(&mapped.table, &rows);
+        let announced = records.len();
         self.recorder.change(&mapped.table, operation, rows, source, &id, &mut records);
+        self.incremental.published(&mapped.table, watched.filter(|_| records.len() > announced));
         if is_superseded {
             mark_superseded(&mut records);
         }
@@ -575,12 +583,24 @@ impl Stream<'_> {
     }
 }
 
-/// Queues a blocking snapshot of tables whose first rows were not published.
-pub(super) fn queue_snapshots(incremental: &mut Incremental<Mapped>, tables: &[CatalogTable]) {
+/// Queues a first read of tables whose earlier rows were not published. Returns those that are left to
+/// the next comparison of the shapes, which would otherwise load a new table for a second time.
+pub(super) fn queue_snapshots(
+    options: &Options,
+    incremental: &mut Incremental,
+    tables: &[CatalogTable],
+) -> Vec<[String; 2]> {
+    let mut compared = Vec::new();
     for table in tables {
         tracing::info!("added {} to the publication; taking a snapshot of it", table.name());
-        incremental.block(PendingTable::new(NEW_TABLE, table.path()));
+        let has_key = table.has_primary_key || matches!(table.identity, ReplicaIdentity::Index(_));
+        if !options.is_copy && has_key && crate::converge::reads_again(options, &table.name()) {
+            compared.push(table.path());
+        } else {
+            incremental.block(PendingTable::new(NEW_TABLE, table.path()));
+        }
     }
+    compared
 }
 
 fn operation_name(operation: Operation) -> &'static str {

@@ -15,8 +15,6 @@ const STREAMED_MAX: usize = 65_536;
 pub(crate) struct Visibility {
     /// The transactions that were streamed and may still be hidden.
     streamed: Vec<u32>,
-    /// Taken before rows were last read.
-    before_read: Option<XidSnapshot>,
 }
 
 /// The result of `txid_current_snapshot()`. Like the stream, it keeps the lower 32 bits of each ID.
@@ -49,13 +47,12 @@ pub(super) fn hidden_in(snapshot: Option<String>, streamed: &[u32]) -> Result<Ve
 
 impl Visibility {
     pub(super) fn new(streamed: Vec<u32>) -> Self {
-        Self { streamed, before_read: None }
+        Self { streamed }
     }
 
-    /// Records a streamed transaction. Returns whether the rows that were last read may lack it.
-    pub(super) fn add(&mut self, xid: u32) -> bool {
+    /// Records a streamed transaction.
+    pub(super) fn add(&mut self, xid: u32) {
         self.streamed.push(xid);
-        self.before_read.as_ref().is_some_and(|snapshot| snapshot.hides(xid))
     }
 
     /// Returns whether a streamed transaction is not known to be visible.
@@ -74,23 +71,11 @@ impl Visibility {
     /// Forgets the visible transactions. This must happen before their IDs wrap around.
     pub(super) async fn prune(&mut self, queries: &mut Connection) -> Result<(), PgError> {
         if !self.streamed.is_empty() {
-            self.refresh(queries).await?;
+            let rows = queries.simple("SELECT txid_current_snapshot()").await?;
+            self.streamed =
+                hidden_in(rows.first().and_then(|row| catalog::text(row, 0)), &self.streamed)?;
         }
         Ok(())
-    }
-
-    /// Returns the streamed transactions that queries do not see. Rows may be read if there are none.
-    pub(super) async fn hidden(&mut self, queries: &mut Connection) -> Result<&[u32], PgError> {
-        self.before_read = Some(self.refresh(queries).await?);
-        Ok(&self.streamed)
-    }
-
-    async fn refresh(&mut self, queries: &mut Connection) -> Result<XidSnapshot, PgError> {
-        let rows = queries.simple("SELECT txid_current_snapshot()").await?;
-        let snapshot = rows.first().and_then(|row| XidSnapshot::parse(&catalog::text(row, 0)?));
-        let snapshot = snapshot.ok_or_else(|| PgError::malformed("transaction snapshot"))?;
-        self.streamed.retain(|xid| snapshot.hides(*xid));
-        Ok(snapshot)
     }
 }
 
