@@ -97,6 +97,8 @@ async fn owned(call: &Call, name: &str, mut config: Properties) -> Result<Proper
             caller.require(&call.herder, Operation::DescribeConfigs, name).await?;
         }
         config = call.herder.worker().configs().unseal(name, &sealed)?;
+    } else if let Ok(existing) = call.herder.existing(name) {
+        crate::copy::check_columns(&existing, &config)?;
     }
     if let Some(caller) = &call.caller {
         caller.check_settings(&call.herder, &config)?;

@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn a_connector_of_an_earlier_release_stops_only_before_it_discloses_masked_data() {
-        assert_eq!(stopping("legacy"), ["renamed-masked-column", "masked-key"]);
+        let hiding = ["renamed-masked-column", "unmatched-mask", "masked-key", "excluded-key"];
+        assert_eq!(stopping("legacy"), hiding);
     }
 
     #[test]

@@ -9,7 +9,6 @@ use super::connection::{MySqlError, name};
 use super::definition::{Column as Defined, Definition, NOW};
 use super::form::{ColumnFormat, ColumnFormats, From};
 use crate::fidelity::Misfit;
-use crate::hidden_columns::Additions;
 use crate::modes::{NANOSECONDS_RANGE, TimePrecision};
 use crate::options::Options;
 use crate::records::RowValues;
@@ -47,9 +46,6 @@ impl Mapped {
         let (mut columns, mut described, mut names) = (Vec::new(), Vec::new(), Vec::new());
         let mut unsigned = Vec::new();
         let all = Vec::from_iter(definition.columns.iter().map(|column| column.name.clone()));
-        let full_name = path.join(".");
-        options.log.table_name(&options.columns, &full_name, &full_name, &all)?;
-        options.log.definition(&options.columns, &full_name, &all, Additions::Anywhere)?;
         for column in &definition.columns {
             if !options.columns.is_read(path, &column.name, definition.key())? {
                 columns.push(None);

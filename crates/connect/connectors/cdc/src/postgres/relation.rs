@@ -16,7 +16,6 @@ use super::publication::PublishedColumns;
 use super::text::Interval;
 use super::{defaults, exact, keyless, native, source_type};
 use crate::fidelity::Misfit;
-use crate::hidden_columns::Additions;
 use crate::modes::NANOSECONDS_RANGE;
 use crate::records::RowValues;
 use crate::table::{Column, Table};
@@ -66,7 +65,7 @@ impl Describer<'_> {
         let is_usable = key.is_declared || key.columns.iter().all(is_there);
         let digest = keyless::key(self.config, table.identity == ReplicaIdentity::Full, &key);
         let key = digest.unwrap_or(if is_usable { key.columns } else { Vec::new() });
-        self.check_name(table.oid, &table.name(), &columns).await?;
+        self.follow_hidden(table.oid, &table.name(), &columns).await?;
         let definition = self.present_definition(captured, &columns).await?;
         self.map([&table.schema, &table.table], columns, &key, true, definition).await
     }
@@ -120,12 +119,12 @@ impl Describer<'_> {
         });
         let columns = Vec::from_iter(columns);
         let name = format!("{}.{}", relation.schema, relation.table);
-        self.check_name(relation.id, &name, &columns).await?;
+        self.follow_hidden(relation.id, &name, &columns).await?;
         self.map_streamed([&relation.schema, &relation.table], columns, &key).await
     }
 
-    /// Follows the excluded columns of a copy, and fails if a table has lost a mask by a rename.
-    async fn check_name(
+    /// Finds the masked and excluded columns under these names.
+    async fn follow_hidden(
         &mut self,
         oid: u32,
         name: &str,
@@ -134,14 +133,7 @@ impl Describer<'_> {
         let options = &self.config.options;
         let columns = Vec::from_iter(columns.iter().map(|column| column.name.clone()));
         Box::pin(super::excluded::follow(self.connection, options, oid, name, &columns)).await?;
-        let id = oid.to_string();
-        // The job's record can be ahead of the stream. Then `name` is the older of the two.
-        if let Some(noted) = options.log.former_name(&id).filter(|it| it != name)
-            && catalog::name(self.connection, oid).await? == Some(noted)
-        {
-            return Ok(());
-        }
-        Ok(options.log.table_name(&options.columns, &id, name, &columns)?)
+        Ok(())
     }
 
     /// Describes a table again for a row that [`Mapped::misfits`] has found.
@@ -203,8 +195,6 @@ impl Describer<'_> {
         definition: Option<Definition>,
     ) -> Result<Mapped, PgError> {
         let Config { options, forms, source, .. } = self.config;
-        let all = Vec::from_iter(columns.iter().map(|column| column.name.clone()));
-        options.log.definition(&options.columns, &path.join("."), &all, Additions::AtEnd)?;
         let (mut mapped, mut described) = (Vec::new(), Vec::new());
         let (mut names, mut unmapped) = (Vec::new(), Vec::new());
         let (declared, mut labels) = (columns.clone(), Vec::new());
@@ -215,14 +205,7 @@ impl Describer<'_> {
                 continue;
             }
             let mut of = self.types.streamed(self.connection, column.type_oid).await?;
-            if let CatalogKind::Enum(known) = &mut of.kind
-                && column.other_labels.len() < OTHER_LABELS_MAX
-            {
-                let others: Vec<_> =
-                    column.other_labels.iter().filter(|it| !known.contains(it)).collect();
-                known.extend(others.into_iter().cloned());
-                labels.push((mapped.len(), known.clone()));
-            }
+            labels.extend(add_other_labels(&mut of, &column).map(|all| (mapped.len(), all)));
             let known = forms.of(&of, column.type_modifier);
             // Consumers may have the topic's records without the field.
             let is_added = known.is_none() && forms.fidelity.adds_unknown_types;
@@ -269,6 +252,17 @@ impl Describer<'_> {
             growing,
         })
     }
+}
+
+/// Gives an enum the labels that only the stream has, and returns all of them.
+fn add_other_labels(of: &mut CatalogType, column: &CatalogColumn) -> Option<Vec<String>> {
+    let CatalogKind::Enum(known) = &mut of.kind else { return None };
+    if column.other_labels.len() >= OTHER_LABELS_MAX {
+        return None;
+    }
+    let others: Vec<_> = column.other_labels.iter().filter(|it| !known.contains(it)).collect();
+    known.extend(others.into_iter().cloned());
+    Some(known.clone())
 }
 
 /// The place and the text of a value that loses something, if the copy sends those.
