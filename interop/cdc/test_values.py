@@ -56,7 +56,8 @@ def it(shared: Shared) -> Iterator[Case]:
 
 @pytest.mark.parametrize("converter", CONVERTERS)
 def test_null_stays_null(it: Case, api: ConnectApi, converter: str, directory: Path) -> None:
-    it.sql("CREATE TABLE n (id int PRIMARY KEY, state text DEFAULT 'open', n int); INSERT INTO n VALUES (1, NULL, NULL)")
+    it.sql("CREATE TABLE n (id int PRIMARY KEY, state text DEFAULT 'open', n int)")
+    it.sql("INSERT INTO n VALUES (1, NULL, NULL)")
     both = {"value.converter": CONVERTERS[converter]}
     it.connector(both).start()
     it.sql("INSERT INTO n VALUES (2, '', 0)")

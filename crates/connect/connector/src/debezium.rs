@@ -9,27 +9,6 @@ pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
 /// The header of a TRUNCATE event that is followed by a delete for each of its rows.
 pub const DELETES_FOLLOW: &str = "__ottla.deletes.follow";
 
-/// The setting and its value with which a value converter keeps NULL in a column that has a default.
-pub fn null_setting(converter: &str) -> Option<(&'static str, &'static str)> {
-    match converter.trim().trim_end_matches("Converter").rsplit('.').next()? {
-        "Json" => Some(("value.converter.replace.null.with.default", "false")),
-        "Avro" | "JsonSchema" | "Protobuf" => {
-            Some(("value.converter.ignore.default.for.nullables", "true"))
-        }
-        _ => None,
-    }
-}
-
-/// How to keep Protobuf from writing NULL as zero or empty, if a connector's settings let it.
-pub fn protobuf_null_remedy<'a>(given: impl Fn(&str) -> Option<&'a str>) -> Option<&'static str> {
-    let is_on = |name: &str| given(name).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
-    let is_lost =
-        given("value.converter")?.trim().trim_end_matches("Converter").ends_with("Protobuf")
-            && !is_on("value.converter.optional.for.nullables")
-            && !is_on("value.converter.wrapper.for.nullables");
-    is_lost.then_some("set value.converter.optional.for.nullables=true here and in sinks")
-}
-
 /// The placeholder in a binary column of schemaless JSON.
 const UNAVAILABLE_BASE64: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
 /// The placeholder in an array of UUIDs: its name-based UUID.

@@ -235,22 +235,23 @@ impl Herder {
         let key = (name.to_owned(), identity.to_owned());
         let mut all = self.0.left_slots.watched.lock();
         let watched =
-            all.entry(key.clone()).or_insert(Watched { due: now, state: Seen::NotYet, since: now });
+            all.entry(key).or_insert(Watched { due: now, state: Seen::NotYet, since: now });
         if now >= watched.due {
             watched.due = now + SLOW_INTERVAL;
-            drop(env.spawn("read left slot", self.clone().read_left_slot(key, config)));
+            let reading = self.clone().read_left_slot(name.to_owned(), identity.to_owned(), config);
+            drop(env.spawn("read left slot", reading));
         }
         watched.state
     }
 
-    async fn read_left_slot(self, key: (String, String), config: Properties) {
+    async fn read_left_slot(self, name: String, identity: String, config: Properties) {
+        let key = (name.clone(), identity.clone());
         let is_settled = self.conflict("", &config).is_some() || {
             let result = self.retained_log(&config).await;
             let now = self.worker().env().now();
             let mut all = self.0.left_slots.watched.lock();
             all.get_mut(&key).is_some_and(|it| it.note(&result, now))
         };
-        let (name, identity) = key;
         // A namesake that has come meanwhile keeps the entry.
         let used = self.existing(&name).ok().and_then(|it| self.named_slot(&it));
         if is_settled

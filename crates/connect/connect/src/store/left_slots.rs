@@ -31,10 +31,10 @@ impl OffsetStore {
     /// By identity, as far as this worker has read.
     pub(crate) fn left_slots(&self, connector: &str) -> BTreeMap<String, LeftSlot> {
         let part = self.record_part(&part_id(connector)).unwrap_or_default();
-        let read = |(key, value): (&String, &String)| {
+        let slots = part.assumptions.iter().filter_map(|(key, value)| {
             Some((key.strip_prefix(PREFIX)?.to_owned(), serde_json::from_str(value).ok()?))
-        };
-        part.assumptions.iter().filter_map(read).collect()
+        });
+        slots.collect()
     }
 
     /// Stores a slot; `None` removes it. The caller keeps other writers out.

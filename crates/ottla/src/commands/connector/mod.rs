@@ -259,7 +259,10 @@ impl Worker {
                 let path = connector_path(&name, "/restart?includeTasks=true&onlyFailed=true");
                 self.change(Method::POST, path).await?
             }
-            ConnectorCommand::DismissWarnings { name } => self.dismiss_warnings(&name).await?,
+            ConnectorCommand::DismissWarnings { name } => {
+                self.dismiss_warnings(&name).await.map_err(|it| it.to_string())?;
+                String::new()
+            }
             ConnectorCommand::ResetOffsets { name, execute } => {
                 Box::pin(reset::run(self, &name, execute)).await.map_err(|it| it.to_string())?
             }
@@ -286,14 +289,15 @@ impl Worker {
         Ok((text, true))
     }
 
-    async fn dismiss_warnings(&self, name: &str) -> Result<String, String> {
-        let status: ConnectorStatus = self.get(&connector_path(name, "/status")).await?;
+    async fn dismiss_warnings(&self, name: &str) -> Result<(), runtime::Error> {
+        let status: ConnectorStatus =
+            self.get(&connector_path(name, "/status")).await.map_err(runtime::Error::Worker)?;
         // Without a task, the worker says why there is nothing to dismiss.
         for task in 0..status.tasks.len().max(1) {
             let path = connector_path(name, &format!("/tasks/{task}/dismiss-warnings"));
-            self.change(Method::POST, path).await?;
+            self.change(Method::POST, path).await.map_err(runtime::Error::Worker)?;
         }
-        Ok(String::new())
+        Ok(())
     }
 
     /// Returns the warnings of each running task that can have some.
