@@ -7,7 +7,6 @@ CREATE SOURCE CONNECTOR shop WITH (
   'database.password' = :'password',
   'database.dbname' = 'example_shop',
   'table.include.list' = 'public.customers,public.orders',
-  'publication.autocreate.mode' = 'filtered',
   'slot.name' = 'example_shop',
   'topic.prefix' = 'shop',
   -- The topics also follow TRUNCATE and schema changes.

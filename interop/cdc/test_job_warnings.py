@@ -104,21 +104,6 @@ def test_table_that_loses_changes(it, api, cause, text, remedy):
     until("the warning ends", lambda: text not in warnings(api, it.name))
 
 
-def test_rows_that_a_policy_hid_stay_missing_until_a_snapshot(it, api):
-    it.sql(f"CREATE TABLE signals {beside_debezium.SIGNALS}; CREATE PUBLICATION own FOR TABLE t, signals;"
-           f"CREATE ROLE {it.name} LOGIN REPLICATION; GRANT ALL ON t, signals TO {it.name};"
-           "ALTER TABLE t ENABLE ROW LEVEL SECURITY")
-    connector = it.connector(OWN | SIGNALS | {"database.user": it.name}).start()
-    connector.store_offset()
-    connector.stop()
-    it.sql(f"ALTER ROLE {it.name} BYPASSRLS")
-    connector.resume().wait_streaming()
-    warns(api, it.name, "Row-level security")
-    it.sql(SIGNAL.format(1, ""))
-    connector.has("r1")
-    ends(api, it.name)
-
-
 @pytest.mark.parametrize("kind", ["incremental", "blocking"])
 def test_failed_snapshot(it, api, kind):
     it.sql(f"CREATE TABLE signals {beside_debezium.SIGNALS}")

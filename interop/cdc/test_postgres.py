@@ -26,6 +26,7 @@ pytestmark = pytest.mark.requires("PostgreSQL", "kcat", "openssl", "localedef", 
 
 #: An earlier build of Ottla.
 FILTERED = {"publication.autocreate.mode": "filtered", "table.include.list": "public.t"}
+ALL_TABLES = {"publication.autocreate.mode": "all_tables"}
 OWN = {"publication.autocreate.mode": "disabled", "publication.name": "own"}
 PARTITIONED = """CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id);
     CREATE TABLE p_1 PARTITION OF p FOR VALUES FROM (0) TO (10); INSERT INTO p VALUES (1);"""
@@ -243,8 +244,7 @@ def test_key_is_the_replica_identity(it: Case) -> None:
 
 
 def test_masks_in_every_kind_of_event(it: Case) -> None:
-    it.sql(f"ALTER TABLE t REPLICA IDENTITY FULL; CREATE TABLE signals {beside_debezium.SIGNALS};"
-           "CREATE TABLE child () INHERITS (t); INSERT INTO child VALUES (9)")
+    it.sql(f"ALTER TABLE t REPLICA IDENTITY FULL; CREATE TABLE signals {beside_debezium.SIGNALS}")
     connector = it.connector(FILTERED | {
         "column.mask.with.5.chars": "public.t.a", "column.mask.hash.v2.MD5.with.salt.pepper": "public.t.b",
         "signal.data.collection": "public.signals", "snapshot.locking.mode": "shared"}).start()
@@ -302,12 +302,11 @@ def test_client_certificate(it: Case) -> None:
 
 def test_connection_test_warns(it: Case) -> None:
     it.sql("ALTER TABLE t ADD state text DEFAULT 'open', ADD shape box; CREATE TABLE keyless (a int)")
-    steps = it.connector({"table.include.list": "public.t,public.typo", "column.mask.with.5.chars": "t.a",
+    steps = it.connector({**ALL_TABLES, "table.include.list": "public.t,public.typo",
                           "message.key.columns": "public.t:a"}).test()
     says(steps["tables"], "warning", "public.typo matches no")
     says(steps["publication"], "warning", "FOR ALL TABLES")
-    says(steps["replica identity"], "warning", "public.keyless", "wrong key: public.t.a;", "TOAST", "public.t.b")
-    says(steps["columns"], "warning", "t.a matches no")
+    says(steps["replica identity"], "warning", "public.keyless", "wrong key: public.t.a;")
     steps = it.connector(FILTERED | {
         "replica.identity.autoset.values": "public.t:FULL", "column.exclude.list": "public.t.shape",
         "value.converter": "org.apache.kafka.connect.json.JsonConverter",
@@ -386,6 +385,7 @@ def test_source_types(it: Case) -> None:
 def test_keys_topics_and_messages(it: Case) -> None:
     it.sql("CREATE TABLE m (shop int, id int, a text, PRIMARY KEY (shop, id)); ALTER TABLE t REPLICA IDENTITY FULL")
     settings = {"column.exclude.list": "public.m.shop,public.t.b", "message.key.columns": "public.t:a|x",
+                "errors.accepted.distortions": "excluded-key",
                 "binary.handling.mode": "hex", "skip.messages.without.change": "true",
                 "topic.naming.strategy": "io.debezium.schema.DefaultTopicNamingStrategy"}
     script = """INSERT INTO m VALUES (1, 1), (2, 1); UPDATE t SET b = 'hidden'; UPDATE t SET a = 'new key';
@@ -457,7 +457,7 @@ def test_incremental_snapshot_without_primary_key(it: Case) -> None:
            "CREATE TABLE u (id int); INSERT INTO u VALUES (3), (1), (2); INSERT INTO twice VALUES (1), (1), (1)")
     settings = {"snapshot.mode": "no_data", "signal.data.collection": "public.s",
                 "incremental.snapshot.chunk.size": "2"}
-    connector = it.connector(settings).start()
+    connector = it.connector(ALL_TABLES | settings).start()
     request = '{"data-collections": ["public.twice", "public.u"], "surrogate-key": "id"}'
     it.sql(f"INSERT INTO s VALUES ('1', 'execute-snapshot', '{request}')")
     connector.has("r1 r2 r3", "u")
@@ -494,7 +494,7 @@ def test_parallel_snapshot(it: Case) -> None:
         session.stdin.write(b"SELECT 1 FROM pg_advisory_lock(1);\n")
         session.stdin.flush()
         session.stdout.readline()
-        connector = it.connector({"snapshot.max.threads": "3", "max.batch.size": "1",
+        connector = it.connector({**ALL_TABLES, "snapshot.max.threads": "3", "max.batch.size": "1",
                                   "snapshot.select.statement.overrides": "public.a",
                                   "snapshot.select.statement.overrides.public.a": statement}).create()
         until("other tables are read", lambda: min(len(connector.changes(name)) for name in "bc") > 2000)

@@ -148,24 +148,22 @@ def test_full_identity_never_breaks_updates(it: Case, sql: str) -> None:
     assert "fail in your application on public.t" in connector.test()["replica identity"]
 
 
-def test_row_security_warns_and_deletes_nothing(it: Case) -> None:
+def test_a_policy_that_shows_all_rows_hides_no_delete(it: Case) -> None:
     it.sql("CREATE ROLE cdc LOGIN REPLICATION; GRANT SELECT ON t TO cdc; CREATE PUBLICATION own FOR TABLE t;"
            "INSERT INTO t VALUES (2); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)")
-    connector = it.connector(OWN | ON | {"database.user": "cdc"}).start()
+    connector = it.connector(OWN | {"database.user": "cdc"}).start()
     connector.has("r1 r2")
     assert connector.test()["tables"].startswith("good")
-    it.sql("ALTER POLICY p ON t USING (id = 1)")
-    connector.request("POST", "/tasks/0/reread", {"table": "public.t", "keys": [{"id": "2"}]})
-    connector.request("POST", "/tasks/0/reread", {"table": "public.t"})
-    until("the warning", lambda: "Row-level security hides rows of public.t" in connector.worker.log.read_text())
+    it.sql("TRUNCATE t")
+    connector.has("r1 r2 d1 d2")
     it.insert(3)
-    connector.has("r1 r2 r1 c3")
+    connector.has("r1 r2 d1 d2 c3")
+    it.sql("ALTER POLICY p ON t USING (id = 1)")
+    connector.fails_with("row-level security hides rows")
 
 
-def test_role_of_cloud_sql(it: Case) -> None:
-    """Only the role's name stands in for the service."""
-    it.sql("CREATE ROLE cloudsqlsuperuser; CREATE ROLE cdc LOGIN IN ROLE cloudsqlsuperuser;"
-           f"GRANT CREATE ON DATABASE {it.name} TO cdc")
+def test_missing_replication_attribute(it: Case) -> None:
+    it.sql(f"CREATE ROLE cdc LOGIN; GRANT CREATE ON DATABASE {it.name} TO cdc; ALTER TABLE t OWNER TO cdc")
     connector = it.connector({"database.user": "cdc"})
     assert "lacks the REPLICATION attribute" in connector.test()["rights"]
     it.sql("ALTER ROLE cdc REPLICATION")

@@ -38,8 +38,6 @@ CHILD = """CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (
     CREATE TABLE t (id int PRIMARY KEY, big text, state varchar(9),
                     FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE);
     INSERT INTO t VALUES (1, 'x', 'a'), (2, 'y', 'b'), (3, 'z', 'c');"""
-RENAME = "ALTER TABLE t RENAME COLUMN state TO status"
-REPLACE = f"{RENAME}; ALTER TABLE t ADD state varchar(9); UPDATE t SET status = concat('secret', id)"
 MASK = {"column.mask.with.3.chars": r".*\.t\.state"}
 
 
@@ -72,19 +70,10 @@ THROUGH_SINKS = {
 STOPPING = {
     "shifted": Case("deferrable-key", "UPDATE t SET id = id + 1", NO_REPAIR, DEFERRABLE),
     "unlogged": Case("unlogged-key", "DELETE FROM t WHERE id = 1", NO_REPAIR, INDEXED),
-    "renamed": Case("renamed-masked-column", f"{RENAME}; UPDATE t SET status = concat('secret', id)", MASK),
-    "renamed_offline": Case("renamed-masked-column", f"{RENAME}; UPDATE t SET status = concat('secret', id)",
-                            MASK | {ACCEPTED: "legacy"}, is_offline=True),
-    "renamed_binlog": Case("renamed-masked-column", f"{RENAME}; UPDATE t SET status = concat('secret', id)", MASK,
-                           is_binlog=True, is_offline=True),
-    "replaced": Case("renamed-masked-column", REPLACE, MASK),
-    "replaced_binlog": Case("renamed-masked-column", REPLACE, MASK, is_binlog=True, is_offline=True),
 }
 STATE_AS_KEY = {"message.key.columns": "public.t:state"}
 #: The source can neither repair it nor prevent it, and says so: by case, the warning.
 COUNTED = {
-    "excluded_key": (Case("excluded-key", "INSERT INTO t VALUES (3, 'z', 'new')",
-                          {"column.exclude.list": "public.t.state"} | STATE_AS_KEY), "is excluded from the value"),
     "lost_cascade": (Case("cascade", "DELETE FROM parent", NO_REPAIR, is_binlog=True), "a foreign key has CASCADE"),
     "other_filter": (Case("", "ALTER PUBLICATION own SET TABLE t WHERE (id < 2)", NO_REPAIR, is_offline=True),
                      "another row filter"),
@@ -400,22 +389,6 @@ def test_the_source_stops_until_the_distortion_is_accepted(site, name, stack):
     assert site.warnings(name)
 
 
-@pytest.mark.parametrize("is_offline", [False, True])
-@pytest.mark.parametrize("is_binlog", [False, True])
-def test_a_renamed_table_keeps_its_mask_or_stops(site, stack, is_binlog, is_offline):
-    name = f"moved_{is_binlog:d}{is_offline:d}"
-    change = "ALTER TABLE t RENAME TO t_new; UPDATE t_new SET state = concat('secret', id)"
-    settings = MASK | {"table.include.list": r".*\.t.*"}
-    site.run(name, Case("", change, settings, is_binlog=is_binlog, is_offline=is_offline))
-    stack.callback(site.delete, name)
-    site.stops(name, "renamed-masked-column")
-    config = site.api.request("GET", f"/connectors/{name}/config")
-    site.api.create(name, config | {"column.mask.with.3.chars": r".*\.t(_new)?\.state"})
-    topic = f"{site.topic(name)}_new"
-    until("the change is published", lambda: count_records(site.api.bootstrap, topic) >= 2)
-    assert "secret" not in output("kcat", "-C", "-b", site.api.bootstrap, "-t", topic, "-e", "-q")
-
-
 @pytest.mark.parametrize("is_binlog", [False, True])
 def test_an_idle_source_warns_of_a_masked_key(site, stack, is_binlog):
     name = f"idle_key_{is_binlog:d}"
@@ -457,4 +430,6 @@ def test_every_distortion_with_a_repair_or_a_stop_has_a_case():
     table = (ROOT / "docs/reference/connectors.md").read_text().partition("\n## Distortions\n")[2]
     listed = set(re.findall(r"\| `([a-z-]+)`[^|]*\|$", table, re.MULTILINE))
     cases = {case.distortion for case in (THROUGH_SINKS | STOPPING).values()}
-    assert listed == (cases | {"masked-key", "excluded-key", "sorting-key"}) - {""}
+    # These are in cdc/test_masks.py.
+    cases |= {"renamed-masked-column", "unmatched-mask", "excluded-key"}
+    assert listed == (cases | {"masked-key", "sorting-key"}) - {""}

@@ -138,7 +138,7 @@ impl Options {
             load: None,
             settings_fingerprint: crate::progress::settings_fingerprint(settings),
             tables: IncludeExclude::read(settings, &s::TABLE_INCLUDE, &s::TABLE_EXCLUDE)?,
-            columns: ColumnRules::read(settings)?.of_copy(settings, log.status()),
+            columns: ColumnRules::read(settings)?.with_record(settings, log.status()),
             placeholder: placeholder(settings)?,
             snapshot,
             converge: Arc::new(Convergence::read(settings, snapshot, skipped)?),

@@ -75,8 +75,6 @@ pub(crate) struct Chunk {
     pub(crate) row_bytes: usize,
     /// What is left of the range.
     pub(crate) rest: Vec<KeyRange>,
-    /// False if row-level security may hide rows.
-    pub(crate) has_all_rows: bool,
     /// The end of the log after the query, as far as the stream can get it at once.
     pub(crate) logged: LogMark,
     /// The same with PostgreSQL's asynchronous commits, which are visible before they can be streamed.

@@ -10,7 +10,7 @@ use env::Instant;
 use super::Loads;
 use super::chunk::{CHUNK_BYTES_MAX, Chunk, ChunkError, LogMark};
 use super::job::{Flight, Job, Stage};
-use crate::converge::{self, FILTERED, GONE, NO_KEY, UNPUBLISHED};
+use crate::converge::{self, GONE, NO_KEY, UNPUBLISHED};
 use crate::feed::Outbox;
 use crate::options::Options;
 use crate::parking;
@@ -298,9 +298,6 @@ impl Job {
                 self.ranges.push(flight.range);
                 return;
             }
-        }
-        if !chunk.has_all_rows {
-            self.refusal = Some(FILTERED.to_owned());
         }
         let mut rows = std::mem::take(&mut chunk.rows);
         self.rows_read += rows.len() as u64;

@@ -135,7 +135,6 @@ impl MySqlChunks {
             key: names,
             last,
             rest,
-            has_all_rows: true,
             logged,
             visible: logged,
         }))

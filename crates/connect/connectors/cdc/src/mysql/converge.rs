@@ -110,7 +110,10 @@ pub(super) async fn tables_to_read(
     for job in jobs {
         let id = (job.path[0].clone(), job.path[1].clone());
         match server::current(queries, &id, config.flavor).await {
-            Ok(Current::Table(_, table)) => tables.push(config.mapped(&id, &table)?),
+            Ok(Current::Table(_, table)) => {
+                Box::pin(super::renames::follow_ahead(config, queries, &id, &table)).await?;
+                tables.push(config.mapped(&id, &table)?);
+            }
             Err(error) if !error.is_refusal() => return Err(error),
             _ => config
                 .options

@@ -88,7 +88,7 @@ pub(crate) const SCHEMA_CHANGES: Setting = Setting::boolean(
 pub(crate) const UNSIGNED: Setting = Setting::string(
     "bigint.unsigned.handling.mode",
     "Representation of BIGINT UNSIGNED: long (values from 2^63 become negative) or precise (a \
-     decimal).",
+     decimal). Unless it is set, such a value fails the task.",
 )
 .default("long")
 .one_of(&["long", "precise"])

@@ -467,7 +467,9 @@ impl<'a> Stream<'a> {
         for (database, table) in changes.iter().filter_map(Change::table).chain(&replaced) {
             self.output.incremental.altered(&[database, table]);
         }
-        super::rule::accept_statement(config, statement, &self.catalog.schemas)?;
+        for path in super::rule::accept_statement(config, statement, &self.catalog.schemas)? {
+            self.output.incremental.altered(&path.each_ref());
+        }
         self.output.store_definitions(&self.catalog.schemas, &replaced)?;
         if let Statement::CreateTable { id, .. } = statement
             && self.catalog.schemas.tables.len() > count

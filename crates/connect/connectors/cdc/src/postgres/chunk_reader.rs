@@ -55,7 +55,7 @@ struct Session {
 /// A table under its lock.
 struct Locked {
     hidden: Vec<u32>,
-    has_all_rows: bool,
+    has_row_security: bool,
     has_key: bool,
     order: String,
     /// Of its largest partition.
@@ -183,8 +183,8 @@ impl PgChunks {
                 return Ok(Err(ChunkError::Writers { horizon, reason }));
             }
         }
-        if request.is_first() {
-            row_security::report_snapshot(connection, config, &captured.table).await?;
+        if locked.has_row_security {
+            row_security::check(connection, &captured.table).await?;
         }
         types.refresh();
         let mapped = Describer { connection, types, config }.current(captured).await?;
@@ -217,7 +217,6 @@ impl PgChunks {
             key,
             last: fetched.last_key,
             rest,
-            has_all_rows: locked.has_all_rows,
             logged: (0, logged),
             visible: (0, visible),
         }))
@@ -247,7 +246,7 @@ async fn lock(
     let files = if key.is_some() { Row::new() } else { files(connection, oid).await? };
     Ok(Locked {
         hidden: visibility::hidden_in(catalog::text(&answer, 0), &request.streamed)?,
-        has_all_rows: !catalog::is_true(&answer, 2),
+        has_row_security: catalog::is_true(&answer, 2),
         has_key: key.is_some(),
         order: fingerprint(&serde_json::json!([oid, key, catalog::text(&files, 0)])),
         pages: catalog::number(&files, 1).unwrap_or_default(),

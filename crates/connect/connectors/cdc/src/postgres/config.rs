@@ -47,7 +47,6 @@ pub(crate) struct Config {
     pub(crate) publication: String,
     pub(crate) publication_mode: PublicationMode,
     /// Whether the config gives the mode. The default leaves somebody else's publication as it is.
-    #[allow(dead_code)]
     pub(crate) is_mode_given: bool,
     pub(crate) via_root: bool,
     pub(crate) identities: Vec<(Names, ReplicaIdentity)>,

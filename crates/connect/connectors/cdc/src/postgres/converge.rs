@@ -29,9 +29,9 @@ use super::{quote, row_security, setup, slot};
 use crate::converge::{self, NOT_CAPTURED, UNPUBLISHED, WRONG_KEY};
 use crate::definitions;
 
-/// Whether row security applies, and whether the name and the files are still those that the
-/// transaction sees. The functions read the latest catalog.
-const READABLE: &str = "SELECT row_security_active($1::oid), to_regclass($2)::oid = $1::oid AND NOT \
+/// Whether the name and the files are still those that the transaction sees. The functions read the
+/// latest catalog.
+const IS_UNALTERED: &str = "to_regclass($2)::oid = $1::oid AND NOT \
     EXISTS (SELECT FROM pg_class WHERE oid IN (SELECT relid::oid FROM pg_partition_tree($1::oid) \
     UNION SELECT $1::oid) AND relfilenode <> pg_relation_filenode(oid))";
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
@@ -96,7 +96,11 @@ pub(super) async fn sees_all_rows(
 ) -> Result<bool, PgError> {
     connection.simple(&format!("SELECT FROM {} LIMIT 0", table.rows())).await?;
     let (oid, name) = (table.oid.to_string(), quote::table(&table.schema, &table.table));
-    match connection.query(READABLE, &[&oid, &name]).await?.first() {
+    let query = format!(
+        "SELECT (SELECT {} FROM pg_class c WHERE c.oid = $1::oid), {IS_UNALTERED}",
+        row_security::HIDES_ROWS
+    );
+    match connection.query(&query, &[&oid, &name]).await?.first() {
         Some(row) if catalog::is_true(row, 1) => Ok(!catalog::is_true(row, 0)),
         _ => Err(PgError::Altered(table.name())),
     }
@@ -377,7 +381,7 @@ impl Stream<'_> {
                 if let Some(lsn) = catalog::text(&row, lookup.cells.len()) {
                     self.position.note_read(read_lsn(&lsn).unwrap_or_default());
                 } else if let Some(captured) = self.capture.table(relation) {
-                    row_security::report(self.queries, self.config, &[&captured.table]).await?;
+                    row_security::check(self.queries, &captured.table).await?;
                 }
                 for (at, value) in lookup.cells.iter().zip(row) {
                     new[*at] = value.map_or(Cell::Null, Cell::Text);

@@ -1,13 +1,13 @@
 //! Reads a database: first its rows if that is wanted, then its changes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use connector::{Distortion, Error};
 use env::Env;
 
 use super::capture::{Capture, CapturedTable};
-use super::catalog::{self, Types};
+use super::catalog::Types;
 use super::chunk_reader::PgChunks;
 use super::config::{Config, OffsetMismatch};
 use super::confirmed::Confirmed;
@@ -25,7 +25,7 @@ use super::snapshot::{self, Snapshot};
 use super::stream::{self, Stream, VISIBILITY_INTERVAL};
 use super::timeline::{Lineage, Timeline, Timelines};
 use super::visibility::Visibility;
-use super::{rewind, row_security, writers};
+use super::{rewind, writers};
 use crate::converge::{
     Gap, acceptance_advice, has_snapshot, needs_acceptance, queue_load, report_new_snapshot,
     takes_new_snapshot,
@@ -163,45 +163,17 @@ impl Reader<'_> {
         slot::enable_failover(changes, self.config, slot).await
     }
 
-    /// Warns of row-level security, the publication, masks that match no column, and masked keys.
+    /// Warns of the publication, and binds masks to their columns.
     async fn check_tables(
         &self,
         queries: &mut Connection,
         capture: &Capture,
     ) -> Result<(), PgError> {
         let options = &self.config.options;
-        if options.snapshot != SnapshotMode::Never {
-            let tables: Vec<_> = capture.tables.iter().map(|it| &it.table).collect();
-            row_security::report(queries, self.config, &tables).await?;
-        }
         if options.snapshot != SnapshotMode::InitialOnly {
             super::warnings::report(self.config, capture);
         }
-        if !options.columns.hides_columns() {
-            return Ok(());
-        }
-        let oids = Vec::from_iter(capture.tables.iter().map(|it| it.table.oid));
-        catalog::prefetch(queries, &oids).await?;
-        let mut tables = BTreeMap::new();
-        for captured in &capture.tables {
-            let mut columns = catalog::columns(queries, captured.table.oid).await?;
-            columns.retain(|column| captured.columns.has(column));
-            let columns = Vec::from_iter(columns.into_iter().map(|it| it.name));
-            let name = captured.table.name();
-            super::excluded::follow(queries, options, captured.table.oid, &name, &columns).await?;
-            let id = captured.table.oid.to_string();
-            // A known table is compared when it is described, before its next record.
-            if options.log.former_name(&id).is_none() {
-                options.log.table_name(&options.columns, &id, &name, &columns)?;
-            }
-            if options.snapshot != SnapshotMode::InitialOnly {
-                let key = catalog::key(queries, captured.table.oid).await?;
-                options.log.foresee_masked_key(&options.columns, &name, &columns, &key.columns)?;
-            }
-            tables.insert(name, columns);
-        }
-        queries.prefetched.clear();
-        Ok(options.log.start(&options.columns, &tables)?)
+        Box::pin(super::excluded::start(queries, self.config, capture)).await
     }
 
     /// Sets up the publication. A table that it lacks although the table filters are unchanged

@@ -196,7 +196,8 @@ pub(crate) const HSTORE: Setting =
         .group("Records");
 pub(crate) const INTERVALS: Setting = Setting::string(
     "interval.handling.mode",
-    "Representation of intervals: numeric (microseconds, with 30.4375 days per month) or string.",
+    "Representation of intervals: numeric (microseconds, with 30.4375 days per month) or string. \
+     Unless it is set, an interval with months fails the task.",
 )
 .default("numeric")
 .one_of(&["numeric", "string"])
@@ -208,7 +209,8 @@ pub(crate) const MONEY_DIGITS: Setting =
         .group("Records");
 pub(crate) const UNKNOWN_TYPES: Setting = Setting::boolean(
     "include.unknown.datatypes",
-    "Whether to include columns of unsupported types, as the bytes of their text representation.",
+    "Whether to include columns of unsupported types, as the bytes of their text representation. \
+     Unless it is set, they are included as optional strings.",
 )
 .default("false")
 .group("Records");

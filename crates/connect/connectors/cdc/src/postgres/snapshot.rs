@@ -155,13 +155,14 @@ impl Snapshot<'_> {
             let mapped = Arc::new(Describer { connection, types, config }.current(captured).await?);
             let (query, xmin) =
                 self.remaining_rows(connection, writer, scan.table, &mapped).await?;
-            row_security::report_snapshot(connection, config, &captured.table).await?;
+            row_security::check(connection, &captured.table).await?;
             if converge::writes_deletes(&config.options) {
                 let has_all_rows = statement_for(self.statements, &captured.table).is_none()
                     && sees_all_rows(connection, &captured.table).await?;
                 // If the user loses BYPASSRLS now, the query must fail instead of hiding rows.
                 if has_all_rows {
-                    connection.simple("SET LOCAL row_security TO off").await?;
+                    let set = "SELECT set_config('row_security', row_security_active($1::oid)::text, true)";
+                    connection.query(set, &[&captured.table.oid.to_string()]).await?;
                 }
                 let row =
                     (Arc::clone(&mapped), converge::example_row(&mapped.table, mapped.names.len()));

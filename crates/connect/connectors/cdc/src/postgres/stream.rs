@@ -266,6 +266,7 @@ impl Stream<'_> {
             setup::watch(self.queries, self.config, &mut self.capture).await?
         };
         super::warnings::report(self.config, &self.capture);
+        Box::pin(super::excluded::watch(self.queries, self.config)).await?;
         if !added.is_empty() {
             let compared = queue_snapshots(&self.config.options, &mut self.incremental, &added);
             for path in compared {

@@ -211,7 +211,10 @@ impl Describer<'_> {
                 // An event has the text of such a value only beside its row.
                 let is_lossy =
                     forms.fidelity.keeps_types && exact::is_lossy(&form, text.as_bytes());
-                if text.len() <= FILL_BYTES_MAX && !is_lossy {
+                // Only a read of the table decides on an array that does not fit its field.
+                let has_shape = matches!(form, crate::postgres::form::ColumnFormat::Array(_))
+                    && exact::has_shape(text.as_bytes());
+                if text.len() <= FILL_BYTES_MAX && !is_lossy && !has_shape {
                     *value =
                         forms.value(&form, &Bytes::from(text.clone())).filter(|it| !it.is_null());
                 }
