@@ -13,6 +13,7 @@ HARMLESS = {
     "is the same by another name": "topic.naming.strategy s3.credentials.provider.class http.proxy.port plugin.name",
     "is detected for each file": "csv.separator.char csv.escape.char csv.skip.lines csv.file.charset",
     "follows errors.tolerance in both": "mongo.errors.tolerance",
+    "applies only to a new publication": "publication.autocreate.mode",
     "accepts more": "parser.timestamp.date.formats",
 }
 #: With these, every default has an effect.

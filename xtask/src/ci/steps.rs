@@ -221,6 +221,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Quick, "reference", "docs --check").during(Phase::Test),
     // Products meet real peers. The browser, Kubernetes and containers are left to the release gate.
     short("cdc-round-trip", "cdc/test_round_trip.py"),
+    short("cdc-defaults", "cdc/test_default_pipeline.py -k short"),
     short("cdc-races", "cdc/test_snapshot_races.py -k not mysql and not for_long"),
     short("generated", "cdc/differential -k short"),
     short("s3", "connect/test_s3.py"),
@@ -339,6 +340,9 @@ pub(super) const STEPS: &[Step] = &[
     suite("binlog", "cdc/test_binlog.py", "connector-cdc connect").takes(11),
     suite("cdc-converge", "cdc/test_converge.py", "connector-cdc connect").takes(3),
     suite("cdc-warnings", "cdc/test_job_warnings.py", "connector-cdc connector-jdbc connect").takes(3),
+    suite("cdc-publications", "cdc/test_publications.py", "connector-cdc").takes(2),
+    suite("cdc-masks", "cdc/test_masks.py", "connector-cdc connect convert").takes(3),
+    suite("cdc-default-pipeline", "cdc/test_default_pipeline.py -k not short", "connector-cdc connector-jdbc connect convert").takes(12).seeded(1, "HISTORY_ROUND={round}"),
     suite("cdc-servers", "cdc/test_servers.py", "connector-cdc").takes(6),
     suite("copies", "cdc/copies", "connect connector-cdc connector-jdbc connector-clickhouse lakehouse sql-server crates/ottla/src/commands/copy/").takes(25),
     suite("cdc-histories", "cdc/test_histories.py -k not secure", "connector-cdc connector-jdbc connector-clickhouse connect lakehouse sql-server").takes(35).seeded(1, "HISTORY_ROUND={round}"),

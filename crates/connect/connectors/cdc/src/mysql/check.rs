@@ -76,6 +76,7 @@ async fn steps(
     }
     let names: Vec<String> =
         wanted.iter().map(|(database, table)| format!("{database}.{table}")).collect();
+    masks(&mut connection, &config).await.map_err(plain)?;
     check::tables(&names, "database.table", report)?;
     check::warn(report, warnings(&mut connection, &config, &names).await.map_err(plain)?);
     let cascades = super::cascades::warning(&mut connection, &config).await.map_err(plain)?;
@@ -85,16 +86,14 @@ async fn steps(
     Ok(())
 }
 
-/// Finds patterns that match nothing (a misspelled mask or exclusion publishes the column), and
-/// columns whose values may wrap.
+/// Finds lists of tables that match nothing, and columns whose values may wrap.
 async fn warnings(
     connection: &mut Conn,
     config: &Config,
     tables: &[String],
 ) -> Result<Vec<String>, MySqlError> {
-    let (mut columns, mut wrapping) = (Vec::new(), Vec::new());
+    let mut wrapping = Vec::new();
     for [table, column, column_type, _] in captured_columns(connection, tables).await? {
-        columns.push(format!("{table}.{column}"));
         if is_unsigned_bigint(&column_type) && !config.forms.unsigned_precise {
             wrapping.push(format!("{table}.{column}"));
         }
@@ -104,24 +103,25 @@ async fn warnings(
     let unused = lists.flat_map(|list| list.unused(tables, "captured table"));
     let wrapping = (!wrapping.is_empty()).then(|| {
         format!(
-            "BIGINT UNSIGNED values above 2^63-1 become negative in: {}; set \
+            "BIGINT UNSIGNED values above 2^63-1 do not fit the fields of: {}; set \
              bigint.unsigned.handling.mode=precise",
             check::some(&wrapping)
         )
     });
-    Ok(unused.chain(options.columns.unused(&columns, "captured column")).chain(wrapping).collect())
+    Ok(unused.chain(wrapping).collect())
 }
 
 fn is_unsigned_bigint(column_type: &str) -> bool {
     column_type.starts_with("bigint") && column_type.contains("unsigned")
 }
 
-/// Warns of masks and exclusions that match no column, and of masked keys, when a task starts.
+/// Binds the masks and exclusions to their columns, and warns of hidden keys.
 pub(super) async fn masks(connection: &mut Conn, config: &Config) -> Result<(), MySqlError> {
     let options = &config.options;
     if !options.columns.hides_columns() {
         return Ok(());
     }
+    super::renames::begin(config, connection).await?;
     let mut names = Vec::new();
     for (database, table) in server::tables(connection).await? {
         names.extend(config.takes(&database, &table)?.then(|| format!("{database}.{table}")));
@@ -137,7 +137,7 @@ pub(super) async fn masks(connection: &mut Conn, config: &Config) -> Result<(), 
             options.log.foresee_masked_key(&options.columns, table, columns, key)?;
         }
     }
-    Ok(options.log.start(&options.columns, &tables)?)
+    super::renames::start(config, &tables)
 }
 
 /// Lists the table, name, type and kind of index of each column of these tables, in their order.

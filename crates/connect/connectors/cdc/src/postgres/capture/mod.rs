@@ -19,10 +19,6 @@ use super::quote;
 use crate::check::joined;
 use crate::options::SnapshotMode;
 
-fn is_mode_given(_: &Config) -> bool {
-    true
-}
-
 /// The tables that the settings select, by OID.
 #[derive(Debug)]
 pub(crate) struct Selection<'a> {
@@ -146,7 +142,7 @@ impl<'a> Selection<'a> {
     /// does not touch one that an administrator or Debezium has created.
     fn maintains(&self, publication: &Publication) -> bool {
         self.config.publication_mode == PublicationMode::Filtered
-            && (publication.is_own || is_mode_given(self.config))
+            && (publication.is_own || self.config.is_mode_given)
     }
 
     /// Whether nobody else has decided to publish a table without a replica identity.

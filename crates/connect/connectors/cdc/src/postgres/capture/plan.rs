@@ -62,7 +62,7 @@ impl Selection<'_> {
         let options = &self.config.options;
         options.is_copy
             || options.tables.include.is_none()
-            || options.converge.is_enabled && !super::is_mode_given(self.config)
+            || options.converge.is_enabled && !self.config.is_mode_given
     }
 
     /// The statement that takes out the tables whose updates and deletes the publication makes fail.
