@@ -215,7 +215,8 @@ def test_partitions_inherit_a_mask_for_good(source: Source) -> None:
     source.sql(PARTITIONED)
     source.start({MASK: "public.users.email"})
     source.sql(f"""CREATE TABLE high (email text, id int NOT NULL);
-        ALTER TABLE users ATTACH PARTITION high FOR VALUES FROM (10) TO (20); INSERT INTO users VALUES (11, '{SECRET}')""")
+        ALTER TABLE users ATTACH PARTITION high FOR VALUES FROM (10) TO (20);
+        INSERT INTO users VALUES (11, '{SECRET}')""")
     assert source.wait_for("high", 11)["email"] == "***"
     source.stop()
     source.sql(f"""ALTER TABLE users DETACH PARTITION low; ALTER TABLE low RENAME email TO mail;

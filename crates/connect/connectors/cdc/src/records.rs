@@ -87,9 +87,10 @@ impl Recorder {
             table.publish(row);
         }
         let changes_key = operation == Operation::Update && old_key.is_some() && old_key != new_key;
+        let has_truncates = crate::converge::publishes_truncate(&self.options, table);
         let skips_unchanged = self.options.skip_unchanged && !changes_key;
         match operation {
-            Operation::Truncate if skipped.truncates => {
+            Operation::Truncate if !has_truncates => {
                 if !crate::converge::follows_truncate(&self.options, table) {
                     self.options.log.skipped_truncate(&table.name());
                 }
@@ -101,7 +102,7 @@ impl Recorder {
             Operation::Update if skips_unchanged && before == after => return,
             _ => {}
         }
-        if !skipped.truncates {
+        if has_truncates {
             self.advance_timestamp(operation == Operation::Truncate);
         }
         if !changes_key {
@@ -201,7 +202,8 @@ impl Recorder {
             key: key.unwrap_or(Data::NULL),
             value,
             headers: first.into_iter().chain(self.options.headers.iter().cloned()).collect(),
-            timestamp: (!self.options.skipped.truncates).then_some(self.last.0),
+            timestamp: crate::converge::publishes_truncate(&self.options, table)
+                .then_some(self.last.0),
         }
     }
 
@@ -420,7 +422,8 @@ mod tests {
 
     #[test]
     fn a_skipped_truncate_is_logged() {
-        let ((mut recorder, table), mut out) = (recorder(PLAIN), Vec::new());
+        let ((mut recorder, table), mut out) =
+            (recorder(&[("converge.enabled", "false")]), Vec::new());
         recorder.change(&table, Operation::Truncate, (None, None), Value::Null, "", &mut out);
         assert!(out.is_empty());
         assert!(recorder.options.log.logged()[0].starts_with("skipping TRUNCATE of public.t"));

@@ -159,7 +159,7 @@ impl<'a> Catalog<'a> {
         if !self.config.takes(&id.0, &id.1)? {
             return Ok(None);
         }
-        if self.config.options.skipped.truncates && !self.config.options.converge.is_enabled {
+        if self.config.options.skipped.truncates && self.config.options.converge.is_turned_off() {
             self.config.options.log.skipped_truncate(&format!("{}.{}", id.0, id.1));
             return Ok(None);
         }

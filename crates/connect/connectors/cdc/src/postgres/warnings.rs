@@ -13,7 +13,6 @@ use super::excluded;
 use super::identity::Identities;
 use super::publication::Publication;
 use super::relation::{Describer, Mapped};
-use super::row_security;
 use crate::check::some;
 use crate::hidden_columns::check_settings;
 use crate::options::SnapshotMode;
@@ -26,7 +25,7 @@ const LOGGED: &str = "SELECT a.attname, c.reltoastrelid <> 0 AND a.attstorage IN
     FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid WHERE c.oid = $1::oid \
     ORDER BY a.attnum";
 
-/// Settings that name tables which are not captured, and rows that a snapshot does not see.
+/// Settings that name tables which are not captured, and deferrable keys.
 pub(super) async fn tables(
     connection: &mut Connection,
     config: &Config,
@@ -47,9 +46,9 @@ pub(super) async fn tables(
     if let Some(name) = options.signals.as_ref().filter(|_| selection.signal_table().is_none()) {
         warnings.push(format!("{}: there is no table {name}", common::SIGNAL_TABLE.name));
     }
-    let tables: Vec<&CatalogTable> = capture.tables.iter().map(|it| &it.table).collect();
-    warnings.extend(row_security::warnings(connection, &tables).await?.into_iter().flatten());
-    warnings.extend(deferrable_keys(connection, capture).await?);
+    if !options.converge.is_enabled {
+        warnings.extend(deferrable_keys(connection, capture).await?);
+    }
     Ok(warnings)
 }
 
@@ -75,7 +74,7 @@ async fn deferrable_keys(
             warnings.push(format!(
                 "{} has a deferrable primary key: if a transaction gives a row the key that \
                  another still has, sinks and compacted topics would lose a row, so the task stops; \
-                 make it NOT DEFERRABLE, or set converge.enabled=true",
+                 make it NOT DEFERRABLE",
                 captured.table.name()
             ));
         }
@@ -213,7 +212,7 @@ impl Tables<'_> {
             &found.all,
             std::mem::take(&mut found.origins),
         )?;
-        if self.config.options.converge.is_enabled {
+        if !options.converge.is_turned_off() {
             found.toasted.clear();
         }
         found.report(identity, columns);
@@ -280,7 +279,7 @@ impl Findings {
         identity.extend(warning(&self.unlogged_keys, problem, &full_or("use the primary key")));
         let problem =
             "Updates of other columns replace large (TOASTed) values with a placeholder in";
-        identity.extend(warning(&self.toasted, problem, &full_or("set converge.enabled=true")));
+        identity.extend(warning(&self.toasted, problem, &full_or("remove converge.enabled=false")));
         let problem = "Left out because the publication does not send them";
         let remedy = "generated columns need PostgreSQL 18 and publish_generated_columns";
         columns.extend(warning(&self.unpublished, problem, remedy));
