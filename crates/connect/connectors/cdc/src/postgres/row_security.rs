@@ -5,7 +5,6 @@
 
 use super::capture::Obstacle;
 use super::catalog::{self, CatalogTable};
-use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 
@@ -29,33 +28,4 @@ pub(super) async fn check(
         return Err(PgError::Value(format!("{name} cannot be read: {}", Obstacle::RowSecurity)));
     }
     Ok(())
-}
-
-#[allow(dead_code)]
-pub(super) async fn warnings(
-    _: &mut Connection,
-    _: &[&CatalogTable],
-) -> Result<Vec<Option<String>>, PgError> {
-    std::future::ready(Ok(Vec::new())).await
-}
-
-#[allow(dead_code)]
-pub(super) async fn report(
-    connection: &mut Connection,
-    config: &Config,
-    tables: &[&CatalogTable],
-) -> Result<(), PgError> {
-    for table in tables.iter().filter(|it| !config.options.is_copy && it.hides_rows) {
-        check(connection, table).await?;
-    }
-    Ok(())
-}
-
-#[allow(dead_code)]
-pub(super) async fn report_snapshot(
-    connection: &mut Connection,
-    _: &Config,
-    table: &CatalogTable,
-) -> Result<(), PgError> {
-    check(connection, table).await
 }
