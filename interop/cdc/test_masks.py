@@ -195,6 +195,20 @@ def test_a_setting_follows_its_column(source: Source, migration: str, setting: s
     assert not source.leaking()
 
 
+@pytest.mark.parametrize("kind", ["blocking", "incremental"])
+def test_a_signaled_snapshot_is_ahead_of_a_rename(source: Source, kind: str) -> None:
+    source.sql(f"{USERS} CREATE TABLE signals (id varchar(64) PRIMARY KEY, type varchar(32), data varchar(2048))")
+    source.start({MASK: "{}.users.email", "signal.data.collection": "{}.signals"})
+    source.stop()
+    signal = json.dumps({"data-collections": [f"{source.schema}.users"], "type": kind})
+    source.sql(f"INSERT INTO signals VALUES ('1', 'execute-snapshot', '{signal}');"
+               "ALTER TABLE users RENAME COLUMN email TO mail")
+    source.resume()
+    eventually("the row", lambda: source.wait_for("users", 1).get("mail"), "***")
+    source.sync()
+    assert not source.leaking()
+
+
 def test_a_dropped_column_hides_no_other(source: Source) -> None:
     source.sql(USERS)
     source.start({EXCLUDE: "{}.users.email"})

@@ -36,7 +36,6 @@ use security::Operation;
 pub(crate) use added::{AddedTopics, current_sink, current_source, current_topics};
 pub(crate) use draft::CopyRequest;
 pub(crate) use relation::{SinkRequest, is_append_only};
-#[allow(unused_imports)] // TEMPORARY
 pub(crate) use rule::check_columns;
 
 use crate::Properties;

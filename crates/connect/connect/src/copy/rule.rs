@@ -322,7 +322,6 @@ impl Rule {
 ///
 /// # Errors
 /// It changes which columns are copied, which would leave the values of excluded ones in the target.
-#[allow(dead_code)] // TEMPORARY
 pub(crate) fn check_columns(old: &Properties, new: &Properties) -> Result<(), ApiError> {
     let Some(copy) = old.get(super::COPY) else { return Ok(()) };
     let rule = Rule::read(old, &JobRecord::default()).unwrap_or_default();

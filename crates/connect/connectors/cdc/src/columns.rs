@@ -98,18 +98,6 @@ impl ColumnRules {
         ColumnRules { record, ..self }
     }
 
-    /// TEMPORARY
-    #[allow(dead_code)]
-    pub(crate) fn of_copy(self, settings: &Settings, record: Warnings) -> Self {
-        self.with_record(settings, record)
-    }
-
-    /// TEMPORARY
-    #[allow(dead_code)]
-    pub(crate) fn unused(&self, _: &[String], _: &str) -> Vec<String> {
-        Vec::new()
-    }
-
     /// What hides a column that has all these names. Of several masks, the one that hides most applies.
     fn treatment(&self, names: &[impl AsRef<str>]) -> Result<Treatment, SettingError> {
         let mut found = Treatment::default();

@@ -1,6 +1,6 @@
 //! Applies the policy for distortions to a running task, and keeps its warnings.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use connector::distortion::{ACCEPTED, Unaccepted};
@@ -8,7 +8,6 @@ use connector::{Distortion, Policy, SettingError, Warnings};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::columns::ColumnRules;
-use crate::hidden_columns::Additions;
 
 /// The most warnings that the status shows under one key.
 const JOINED_MAX: usize = 5;
@@ -142,41 +141,6 @@ impl WarningLog {
         }
         Ok(())
     }
-
-    // TEMPORARY
-    #[allow(dead_code)]
-    pub(crate) fn start(
-        &self,
-        rules: &ColumnRules,
-        tables: &BTreeMap<String, Vec<String>>,
-    ) -> Result<(), SettingError> {
-        crate::hidden_columns::check_settings(self, rules, tables, Vec::new())
-    }
-    #[allow(dead_code)]
-    pub(crate) fn former_name(&self, _: &str) -> Option<String> {
-        None
-    }
-    #[allow(dead_code)]
-    pub(crate) fn table_name(
-        &self,
-        _: &ColumnRules,
-        _: &str,
-        _: &str,
-        _: &[String],
-    ) -> Result<(), SettingError> {
-        Ok(())
-    }
-    #[allow(dead_code)]
-    pub(crate) fn definition(
-        &self,
-        _: &ColumnRules,
-        _: &str,
-        _: &[String],
-        _: Additions,
-    ) -> Result<(), SettingError> {
-        Ok(())
-    }
-    // END TEMPORARY
 
     #[cfg(test)]
     pub(crate) fn logged(&self) -> Vec<String> {

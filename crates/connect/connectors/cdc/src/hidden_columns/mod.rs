@@ -120,7 +120,7 @@ pub(crate) fn check_settings(
                 "{} names no column of a captured table, so it would hide nothing; {}",
                 expression.text, expression.advice
             );
-            let checked = log.distort_table(unmatched(), subject, Some(cause));
+            let checked = log.distort_table(Distortion::UnmatchedMask, subject, Some(cause));
             checked.map_err(|stop| SettingError::new(&expression.setting, stop.to_string()))?;
         }
     }
@@ -136,23 +136,6 @@ pub(crate) struct Expression {
     pub(crate) has_match: bool,
     /// How a column is named there.
     pub(crate) advice: &'static str,
-}
-
-/// TEMPORARY
-fn unmatched() -> Distortion {
-    Distortion::ALL
-        .iter()
-        .copied()
-        .find(|it| it.rule().name == "unmatched-mask")
-        .unwrap_or(Distortion::RenamedMaskedColumn)
-}
-
-/// TEMPORARY
-#[derive(Clone, Copy, Debug)]
-#[allow(dead_code)]
-pub(crate) enum Additions {
-    AtEnd,
-    Anywhere,
 }
 
 #[cfg(test)]

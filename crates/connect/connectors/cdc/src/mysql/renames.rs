@@ -49,7 +49,6 @@ pub(super) fn position_text(at: &BinlogPosition) -> String {
 }
 
 /// Notes the first position, before the columns are read for [`start`].
-#[allow(dead_code)] // TEMPORARY
 pub(super) async fn begin(config: &Config, connection: &mut Conn) -> Result<(), MySqlError> {
     let record = config.options.log.status();
     // The user of a source that only takes a snapshot may not be allowed to read the binlog.
@@ -67,7 +66,6 @@ pub(super) async fn begin(config: &Config, connection: &mut Conn) -> Result<(), 
 ///
 /// # Errors
 /// One of them names no column.
-#[allow(dead_code)] // TEMPORARY
 pub(super) fn start(
     config: &Config,
     tables: &BTreeMap<String, Vec<String>>,
@@ -169,7 +167,6 @@ async fn read_log(config: &Config, connection: &mut Conn) -> Result<Option<Looka
 }
 
 /// Precedes the description of a table that was just read from the server, and so is ahead of the stream.
-#[allow(dead_code)] // TEMPORARY
 pub(super) async fn follow_ahead(
     config: &Config,
     connection: &mut Conn,

@@ -10,7 +10,6 @@ mod survey;
 
 use std::ops::RangeInclusive;
 
-#[allow(unused_imports)] // TEMPORARY
 pub(super) use self::survey::{start, watch};
 use super::catalog;
 use super::connection::Connection;

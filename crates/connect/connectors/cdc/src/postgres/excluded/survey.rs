@@ -1,5 +1,4 @@
 //! Notes the hidden columns of tables that have no change yet, and forgets those that are gone.
-#![allow(dead_code)] // TEMPORARY
 
 use std::collections::{BTreeMap, BTreeSet};
 
