@@ -128,7 +128,8 @@ class Run:
         self.marks += 1
         self.sql(f"INSERT INTO marks VALUES ({self.marks})")
         name, listed = f"{self.name}_{self.marks}", ",".join(f"{self.name}.{it}" for it in (*tables, "marks"))
-        config = self.config(name, {"snapshot.mode": "initial_only", "table.include.list": listed})
+        values = {setting: value for setting, value in self.settings.items() if setting.startswith("event.converting.")}
+        config = self.config(name, {"snapshot.mode": "initial_only", "table.include.list": listed, **values})
         self.rig.worker.ask("PUT", f"/connectors/{name}/config", config)
         until("the snapshot", lambda: self.rig.read(f"{name}.{self.name}.marks"))
         self.rig.worker.ask("DELETE", f"/connectors/{name}")

@@ -13,7 +13,7 @@ from postgres_rig import Case, Server
 
 from harness.databases import REQUIREMENTS
 from harness.eventually import eventually
-from harness.local_cluster import ottla
+from harness.local_cluster import error_of, ottla
 from harness.nodes import free_port
 from harness.plugin import kept_after_failure
 from harness.servers import output, started
@@ -112,13 +112,18 @@ def test_postgres_stops_at_a_value_that_does_not_fit(
     assert any(cause in str(job.get("warnings")) for job in jobs if job["name"] == it.name) == (way_out == WARN)
 
 
-def test_a_generated_column_is_left_out_only_on_request(it: Case) -> None:
+def test_a_generated_column_is_left_out_only_on_request(it: Case, api: ConnectApi) -> None:
     it.sql(f"ALTER TABLE t ADD g int GENERATED ALWAYS AS (id) {'VIRTUAL' if it.server.version >= 18 else 'STORED'}")
     connector = it.connector().create()
     until("the task fails, or publishes the row", lambda: connector.failure() or connector.changes())
     assert "generated values" in connector.failure() and "column g" in connector.failure()
     connector.stop()
     connector.resume({"column.exclude.list": "public.t.g"}).has("r1")
+    name, server = f"{it.name}_copy", ("--server", api.bootstrap)
+    create = ("copy", "create", name, f"postgres://postgres@127.0.0.1:{it.server.port}/{it.name}", *server)
+    assert "generated values" in error_of(lambda: ottla(*create))
+    ottla(*create, "--exclude-column", "t.g")
+    ottla("copy", "delete", name, "--yes", *server)
 
 
 def test_a_copy_parks_the_table(it: Case, api: ConnectApi) -> None:
