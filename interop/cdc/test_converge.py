@@ -272,6 +272,19 @@ def test_added_table_is_read_once(it: Case) -> None:
     connector.has("r1 r2")
 
 
+def test_older_slot_has_only_the_tables_with_its_changes_read_again(it: Case) -> None:
+    """The replayed update would bring back a value from before the migration."""
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1); CREATE PUBLICATION own FOR TABLE t, u")
+    it.sql(f"SELECT pg_create_logical_replication_slot('{it.name}', 'pgoutput')")
+    it.sql("UPDATE t SET b = 'old' WHERE id = 1")
+    it.sql("ALTER TABLE t ALTER b TYPE text USING upper(b)")
+    connector = it.connector({"publication.name": "own"}).start()
+    connector.has("r2 r1 u1 r1 r2")
+    converges(connector)
+    connector.store_offset()
+    connector.has("r1", "u")
+
+
 def test_offset_of_debezium_starts_no_read(it: Case) -> None:
     connector = it.connector().start()
     stored = connector.store_offset()["offsets"][0]

@@ -480,7 +480,8 @@ def test_snapshot_resumes(server: Server, worker: Callable[[str], Worker], meanw
     later = connector.changes("u")[before:]
     first = 2001 if meanwhile == "VACUUM" else 501
     assert sorted(event["after"]["id"] for event in later if event["op"] == "r") == list(range(first, 4001))
-    assert sum(event["op"] == "d" for event in later) == 500
+    # A snapshot that reads the whole table again deletes those keys before the stream does.
+    assert sum(event["op"] == "d" for event in later) == (500 if meanwhile == "VACUUM" else 1000)
     connector.has("r1")
     it.close()
 

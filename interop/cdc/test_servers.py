@@ -84,7 +84,7 @@ def fail_over(connector: Connector, standby: Server, is_lagging: bool) -> None:
 
 @on_both
 @pytest.mark.parametrize(("is_lagging", "has_slot", "cause", "events"), [
-    (True, True, "lacks WAL that the connector has read", "r1 r3 d2 c3"),
+    (True, True, "lacks WAL that the connector has read", "r1 r3 d2 c3 r1 r3"),
     (True, False, "lacks WAL that the connector has read", "r1 r3 d2"),
     (False, False, "promoted or restored, and replication slot", "r1 r2 r3"),
     (False, True, "", "c3"),

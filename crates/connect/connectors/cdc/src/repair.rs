@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use connector::converge::{Converge as _, Reread};
-use connector::distortion::Unaccepted;
-use connector::{Distortion, TablePhase};
+use connector::distortion::{ACCEPTED, Unaccepted};
+use connector::{Distortion, SettingError, Settings, TablePhase};
 use env::Instant;
 use parking_lot::Mutex;
 
@@ -30,8 +30,24 @@ const PAUSE_FACTOR: u32 = 9;
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// The tables that wait for a repair.
-#[derive(Debug, Default)]
-pub(crate) struct Repairs(Mutex<State>);
+#[derive(Debug)]
+pub(crate) struct Repairs {
+    /// The distortions that the config accepts by name. `legacy` only keeps a task from stopping.
+    unwanted: Vec<Distortion>,
+    state: Mutex<State>,
+}
+
+impl Repairs {
+    pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
+        let names = settings.list(&ACCEPTED)?;
+        let is_named =
+            |it: &Distortion| names.iter().any(|name| name.eq_ignore_ascii_case(it.rule().name));
+        Ok(Self {
+            unwanted: REPAIRED.into_iter().filter(is_named).collect(),
+            state: Mutex::default(),
+        })
+    }
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -44,7 +60,9 @@ struct State {
 }
 
 fn repairs(options: &Options, distortion: Distortion, table: &str) -> bool {
-    writes_deletes(options) && reads_again(options, table) && !options.log.accepts(distortion)
+    writes_deletes(options)
+        && reads_again(options, table)
+        && !options.repairs.unwanted.contains(&distortion)
 }
 
 /// Handles a change after which the topic of a table may differ from it: queues its repair if the
@@ -59,23 +77,23 @@ pub(crate) fn report(
     if repairs(options, distortion, table) {
         options.log.count(distortion, table, format!("{warning} until it is read again: {cause}"));
         options.log.status().assume(&format!("{DUE}{table}"), distortion.rule().name);
-        options.repairs.0.lock().waiting.insert(table.to_owned());
+        options.repairs.state.lock().waiting.insert(table.to_owned());
         return Ok(());
     }
-    let remedy = if options.log.accepts(distortion) {
-        format!(", if errors.accepted.distortions lacks {} and legacy", distortion.rule().name)
-    } else {
-        String::new()
-    };
-    let warning =
-        format!("{warning}: {cause}; converge.enabled=true reads such a table again{remedy}");
+    let remedy =
+        if options.log.accepts(distortion) && options.repairs.unwanted.contains(&distortion) {
+            format!("the table is read again if {} lacks {}", ACCEPTED.name, distortion.rule().name)
+        } else {
+            "converge.enabled=true reads such a table again".to_owned()
+        };
+    let warning = format!("{warning}: {cause}; {remedy}");
     options.log.distort(distortion, table, warning)
 }
 
 /// Ends the repair and the warnings of a table whose topic is known to equal it.
 pub(crate) fn finish(options: &Options, table: &str) {
     // The stream goes on during a load, so a change may have hit rows that were read already.
-    if options.repairs.0.lock().waiting.contains(table) {
+    if options.repairs.state.lock().waiting.contains(table) {
         return;
     }
     let (status, key) = (options.log.status(), format!("{DUE}{table}"));
@@ -95,7 +113,7 @@ pub(crate) fn request_due(options: &Options, now: Instant) -> Option<Instant> {
 }
 
 fn request_repairs(options: &Options, now: Instant) -> Option<Instant> {
-    let state = &mut *options.repairs.0.lock();
+    let state = &mut *options.repairs.state.lock();
     if !std::mem::replace(&mut state.has_restored, true) {
         for (key, name) in options.log.status().record().assumptions {
             let Some(table) = key.strip_prefix(DUE) else { continue };
@@ -169,7 +187,9 @@ mod tests {
             assert_eq!(requested(&first, at(99)), None);
             assert_eq!(requested(&first, at(100)).as_deref(), Some("d.t"));
             first.log.status().dismiss();
-            for (accepted, expected) in [("", Some("d.t")), ("cascade", None), ("legacy", None)] {
+            for (accepted, expected) in
+                [("", Some("d.t")), ("cascade", None), ("legacy", Some("d.t"))]
+            {
                 let restarted = options(&env, accepted);
                 restarted.log.status().restore_record(&first.log.status().record());
                 assert_eq!(requested(&restarted, at(0)).as_deref(), expected);

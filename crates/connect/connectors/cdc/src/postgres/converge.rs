@@ -111,29 +111,33 @@ pub(super) fn set_captured(config: &Config, capture: &Capture) {
     converge::set_captured(&config.options, &paths);
 }
 
-/// Returns the shapes for the offsets of an initial snapshot: those of its first attempt.
+/// Gives the position of an initial snapshot the shapes of its first attempt.
 ///
 /// The changes since `replay` follow the rows, and undo what later DDL did to them. So unless the stored
-/// shapes are at least as old, all tables are read again once the stream has caught up.
-pub(super) async fn first_shapes(
+/// shapes are at least as old, each table with such a change is read again once the stream has caught up.
+pub(super) async fn set_first_shapes(
     connection: &mut Connection,
     config: &Config,
     capture: &Capture,
+    at: &mut PgPosition,
     stored: Option<&PgPosition>,
     replay: Option<u64>,
-) -> Result<Option<Arc<str>>, PgError> {
+) -> Result<(), PgError> {
     if !config.options.converge.is_enabled {
-        return Ok(None);
+        return Ok(());
+    }
+    let are_old_enough = |it: &PgPosition| {
+        it.shapes.is_some() && it.replay_end.is_none() && replay >= Some(it.start())
+    };
+    if replay.is_some() && !stored.is_some_and(are_old_enough) {
+        at.replay_end = Some(at.read_up_to);
     }
     // Those of an earlier stream also name the tables that were dropped since.
-    match stored.and_then(|it| it.shapes.clone()) {
-        None if replay.is_some() => Ok(Some(Digests::default().text())),
-        Some(text) if replay.is_some() && replay < stored.map(PgPosition::start) => {
-            Ok(stored_text(config, &Digests::parse(&text).invalidated()))
-        }
-        None => Ok(stored_text(config, &Shapes::read(connection, capture).await?.digests())),
-        stored => Ok(stored),
-    }
+    at.shapes = match stored.and_then(|it| it.shapes.clone()) {
+        None => stored_text(config, &Shapes::read(connection, capture).await?.digests()),
+        stored => stored,
+    };
+    Ok(())
 }
 
 /// The digests as an offset has them, if they fit.
@@ -299,7 +303,8 @@ impl Stream<'_> {
                 && self.capture.table(relation.id).is_some_and(|table| table.columns.has(it))
         });
         let is_followed = self.follow_relation(relation, &now).await?;
-        if named.is_empty() || !is_followed && (has_lost || has_gained) {
+        let is_replayed = Some(self.drift.migrations.commit_lsn) < self.position.replay_end;
+        if is_replayed || named.is_empty() || !is_followed && (has_lost || has_gained) {
             self.invalidate([relation.schema.clone(), relation.table.clone()]);
         }
         Ok(())

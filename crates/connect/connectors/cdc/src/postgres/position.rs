@@ -16,6 +16,7 @@ const CHANGES_AT_LSN: &str = "changes_at_lsn";
 const SLOT_LIMIT: &str = "lsn_slot_limit";
 const TABLE_FILTER: &str = "table_filter";
 const TIMELINE: &str = "timeline";
+const REPLAY_END: &str = "lsn_replay_end";
 const READ_UP_TO: &str = "lsn_read";
 
 /// A place in the log.
@@ -52,6 +53,8 @@ pub(crate) struct PgPosition {
     pub(crate) timeline: Option<Timeline>,
     /// Records may show the WAL up to here: the commit of the last change, or the moment of a query.
     pub(crate) read_up_to: u64,
+    /// The changes before this LSN follow a snapshot that has them already, and may undo later DDL.
+    pub(crate) replay_end: Option<u64>,
     /// Counts what the reader handed over since it started; it is not stored.
     pub(crate) number: u64,
 }
@@ -99,6 +102,7 @@ impl PgPosition {
             sent_at: number(SourceOffsets::ORIGIN),
             timeline: offset.get(TIMELINE).and_then(Json::as_str).and_then(Timeline::parse),
             read_up_to: number(READ_UP_TO).unwrap_or_default().cast_unsigned(),
+            replay_end: number(REPLAY_END).map(i64::cast_unsigned),
             number: 0,
         })
     }
@@ -149,6 +153,9 @@ impl SourcePosition for PgPosition {
         if let Some(timeline) = self.timeline {
             put(TIMELINE, timeline.to_string().into());
             put(READ_UP_TO, self.read_up_to.cast_signed().into());
+        }
+        if let Some(end) = self.replay_end.filter(|end| *end > self.start()) {
+            put(REPLAY_END, end.cast_signed().into());
         }
         if let Some(hash) = self.table_filter {
             put(TABLE_FILTER, hash.into());
@@ -229,6 +236,7 @@ mod tests {
             sent_at: Some(9),
             timeline: Timeline::parse("7:2:0/10"),
             read_up_to: 250,
+            replay_end: Some(240),
             lsn: 200,
             progress: None,
             commit: Some(100),

@@ -188,8 +188,7 @@ impl Reader<'_> {
             if position.table_filter == Some(self.config.table_filter));
         let may_remove = slot.is_some_and(|slot| slot.is_alone && !slot.is_active);
         let is_resumed = matches!(start, StartPosition::Changes(_));
-        let waits_for_writers = has_same_filter || is_resumed && self.config.options.load.is_some();
-        let alteration = Alteration { may_remove, waits_for_writers };
+        let alteration = Alteration { may_remove, waits_for_writers: is_resumed };
         let published = setup::publish(queries, self.config, alteration).await?;
         let log = &self.config.options.log;
         for gap in &published.capture.gaps {
@@ -514,7 +513,7 @@ impl Reader<'_> {
         at.timeline = timeline;
         // The rows of a load are never ahead of the stream.
         let replay = replay.filter(|_| self.config.options.load.is_none());
-        at.shapes = converge::first_shapes(queries, self.config, capture, stored, replay).await?;
+        converge::set_first_shapes(queries, self.config, capture, &mut at, stored, replay).await?;
         converge::set_captured(self.config, capture);
         let complete = PgPosition {
             snapshot: Some(SnapshotPosition::Complete),

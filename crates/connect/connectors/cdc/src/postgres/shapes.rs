@@ -211,14 +211,6 @@ impl Digests {
     pub(super) fn invalidate(&mut self, path: [String; 2]) {
         self.0.insert(path, Json::Null);
     }
-
-    /// Does so for all tables.
-    pub(super) fn invalidated(mut self) -> Self {
-        for digest in self.0.values_mut() {
-            *digest = Json::Null;
-        }
-        self
-    }
 }
 
 #[cfg(test)]
@@ -240,7 +232,9 @@ mod tests {
     #[test]
     fn invalidated_digests_stay_so_in_an_offset() {
         let now = shapes("50:pk:f 1:id:x");
-        let then = Digests::parse(&now.digests().invalidated().text());
+        let mut digests = now.digests();
+        digests.invalidate(["s", "t"].map(str::to_owned));
+        let then = Digests::parse(&digests.text());
         assert_eq!(now.changed_since(&then, false).len(), 1);
     }
 
