@@ -19,10 +19,7 @@ from histories import topics
 from histories.clusters import OneNode
 from histories.comparison import differences
 from histories.databases import NAMESPACE, PASSWORD, MySql, Postgres, start_source
-from histories.statements import MySqlStatements, PostgresStatements, Statements
-
-from case import Step  # isort: skip  # `histories` puts these on the path.
-from generator import Table, Type  # type: ignore[attr-defined]  # isort: skip
+from histories.statements import MySqlStatements, PostgresStatements, Statements, Step, Table, Type
 
 from harness import databases, jars
 from harness.nodes import HERE, free_port
@@ -63,25 +60,33 @@ class MariaDb(MySql):
         self.connection = pymysql.connect(host=LOOPBACK, port=self.server.port, user="root", autocommit=True, conv={})
 
 
-class ForSinks(Statements):
-    """The JDBC sinks read `steady`, so it has plain types. Partitions would have topics of their own."""
+def usable(statements: Statements, types: Sequence[Type]) -> Sequence[Type]:
+    """The JDBC sinks read the first table, so it has plain types."""
+    types = [it for it in types if it.sql not in NARROWED_TYPES and not it.unsupported]
+    return types if statements.tables else [it for it in types if it.sql in PLAIN_TYPES]
 
+
+def prepared(statements: Statements, table: Table) -> Table:
+    """Partitions would have topics of their own. The next table gets other types."""
+    table.partitions = 0
+    statements.unused_types = []
+    return table
+
+
+class PostgresHistory(PostgresStatements):
     def types(self) -> Sequence[Type]:
-        types = [it for it in super().types() if it.sql not in NARROWED_TYPES and not it.unsupported]
-        return types if self.tables else [it for it in types if it.sql in PLAIN_TYPES]
+        return usable(self, super().types())
 
     def create_table(self, table: Table) -> None:
-        table.partitions = 0
-        self.unused_types = []
-        super().create_table(table)
+        super().create_table(prepared(self, table))
 
 
-class PostgresHistory(ForSinks, PostgresStatements):
-    pass
+class MariaDbHistory(MySqlStatements):
+    def types(self) -> Sequence[Type]:
+        return usable(self, super().types())
 
-
-class MariaDbHistory(ForSinks, MySqlStatements):
-    pass
+    def create_table(self, table: Table) -> None:
+        super().create_table(prepared(self, table))
 
 
 class Pipeline:
