@@ -27,6 +27,7 @@ mod lag;
 mod load;
 mod messages;
 mod native;
+mod new_tables;
 mod parking;
 mod pgoutput;
 mod position;

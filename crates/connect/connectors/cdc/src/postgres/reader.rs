@@ -22,10 +22,10 @@ use super::setup::{self, Alteration};
 use super::shapes::Digests;
 use super::slot::{self, Slot, WalEnd};
 use super::snapshot::{self, Snapshot};
-use super::stream::{self, Stream, VISIBILITY_INTERVAL};
+use super::stream::{Stream, VISIBILITY_INTERVAL};
 use super::timeline::{Lineage, Timeline, Timelines};
 use super::visibility::Visibility;
-use super::{rewind, writers};
+use super::{new_tables, rewind, writers};
 use crate::converge::{
     Gap, acceptance_advice, has_snapshot, needs_acceptance, queue_load, report_new_snapshot,
     takes_new_snapshot,
@@ -211,7 +211,7 @@ impl Reader<'_> {
             }
             if !added.is_empty() {
                 let mut known = position.shapes.as_deref().map(Digests::parse);
-                for path in stream::queue_snapshots(options, &mut incremental, &added) {
+                for path in new_tables::queue_snapshots(options, &mut incremental, &added) {
                     match &mut known {
                         Some(known) => known.invalidate(path),
                         None => queue_load(options, &mut incremental, path),

@@ -9,7 +9,7 @@ use connector::{Data, Record, Value};
 use env::{Env, Instant};
 
 use super::capture::Capture;
-use super::catalog::{CatalogTable, ReplicaIdentity, Types};
+use super::catalog::Types;
 use super::config::Config;
 use super::confirmed::Confirmed;
 use super::connection::Connection;
@@ -19,14 +19,13 @@ use super::lag::LagProbe;
 use super::messages::{MESSAGE_PATH, MessageSchemas};
 use super::pgoutput::{self, Cell, Change, OldRow, Relation};
 use super::position::{PgPosition, lsn_text};
+use super::quote;
 use super::relation::{Describer, Mapped};
 use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
 use super::visibility::Visibility;
-use super::{quote, setup};
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, NEW_TABLE, PendingTable};
-use crate::options::Options;
+use crate::incremental::Incremental;
 use crate::records::{Operation, Recorder};
 
 /// The time from 1970 to 2000, where PostgreSQL begins to count, in microseconds.
@@ -155,15 +154,6 @@ impl Stream<'_> {
         }
     }
 
-    /// A copy is told of its new tables. Any other connector has to look for them.
-    fn watch_intervals(&self) -> u32 {
-        if self.config.options.is_copy && !self.drift.waits_to_publish {
-            WATCH_INTERVALS
-        } else {
-            1
-        }
-    }
-
     async fn start(&mut self) -> Result<(), PgError> {
         let messages = if self.changes.version >= 140_000 { ", messages 'true'" } else { "" };
         let origin = self.config.origin.as_deref().map(quote::text);
@@ -256,27 +246,6 @@ impl Stream<'_> {
         self.position.slot_limit = self.position.slot_limit.max(Some(self.seen));
         let position = PgPosition { number: self.handed_over, ..self.position.idle_at(self.seen) };
         self.out.checkpoint(position).await;
-    }
-
-    /// Checks the publication, and queues a snapshot of the tables that were just added to it.
-    async fn watch(&mut self) -> Result<(), PgError> {
-        let added = if self.config.options.is_copy {
-            Box::pin(self.follow_rule()).await?
-        } else {
-            setup::watch(self.queries, self.config, &mut self.capture).await?
-        };
-        super::warnings::report(self.config, &self.capture);
-        Box::pin(super::excluded::watch(self.queries, self.config)).await?;
-        if !added.is_empty() {
-            let compared = queue_snapshots(&self.config.options, &mut self.incremental, &added);
-            for path in compared {
-                self.invalidate(path);
-                self.drift.look_again();
-            }
-            self.position.incremental = self.incremental.state();
-            self.store_position().await;
-        }
-        Ok(())
     }
 
     /// Tells the server that the connector lives, and what it may forget.
@@ -582,26 +551,6 @@ impl Stream<'_> {
         }
         Ok(())
     }
-}
-
-/// Queues a first read of tables whose earlier rows were not published. Returns those that are left to
-/// the next comparison of the shapes, which would otherwise load a new table for a second time.
-pub(super) fn queue_snapshots(
-    options: &Options,
-    incremental: &mut Incremental,
-    tables: &[CatalogTable],
-) -> Vec<[String; 2]> {
-    let mut compared = Vec::new();
-    for table in tables {
-        tracing::info!("added {} to the publication; taking a snapshot of it", table.name());
-        let has_key = table.has_primary_key || matches!(table.identity, ReplicaIdentity::Index(_));
-        if !options.is_copy && has_key && crate::converge::reads_again(options, &table.name()) {
-            compared.push(table.path());
-        } else {
-            incremental.block(PendingTable::new(NEW_TABLE, table.path()));
-        }
-    }
-    compared
 }
 
 fn operation_name(operation: Operation) -> &'static str {
