@@ -33,3 +33,16 @@ def test_an_exclusion_by_hand_is_rejected(rig: Rig) -> None:
         with pytest.raises(Failure, match="400.*ottla copy alter shop"):
             rig.cluster.http("connect", "PATCH", path, {"column.exclude.list": changed})
     rig.cluster.http("connect", "PATCH", path, {"max.batch.size": "100"})
+
+
+def test_a_verification_masks_a_renamed_column_too(rig: Rig) -> None:
+    rig.source("CREATE TABLE users (id int PRIMARY KEY, email text)")
+    rig.create()
+    with stopped_source(rig):
+        rig.cluster.connectors("PATCH", "shop.source/config", {"column.mask.with.3.chars": "public.users.email"})
+    rig.source(f"INSERT INTO users VALUES (1, '{SECRET}')")
+    eventually("the row", lambda: rig.target.rows("users"), [{"id": 1, "email": "***"}])
+    rig.source(f"ALTER TABLE users RENAME email TO mail; INSERT INTO users VALUES (2, '{SECRET}')")
+    eventually("the rows", lambda: rig.target.rows("users"), [{"id": id_, "mail": "***"} for id_ in (1, 2)])
+    assert SECRET not in rig.copy("verify shop")
+    assert not leaking(rig)
