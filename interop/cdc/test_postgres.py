@@ -345,7 +345,9 @@ def test_offsets_of_debezium(it: Case) -> None:
 
 def equal_to_debezium(it: Case, settings: Settings, script: str, topics: dict[str, int]) -> None:
     it.sql("CREATE PUBLICATION own FOR ALL TABLES")
-    both = [it.connector(OWN | {"converge.enabled": "false"} | settings, f"_{worker}", worker).start() for worker in ("debezium", "ottla")]
+    # Debezium ignores the setting, and never reads a table again.
+    same = OWN | {"converge.enabled": "false"} | settings
+    both = [it.connector(same, f"_{worker}", worker).start() for worker in ("debezium", "ottla")]
     it.sql(script)
     found = []
     for connector in both:
