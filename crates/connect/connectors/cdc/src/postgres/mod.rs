@@ -19,6 +19,7 @@ mod defaults;
 mod error;
 mod exact;
 mod excluded;
+mod first_rows;
 mod form;
 mod identity;
 mod keyless;

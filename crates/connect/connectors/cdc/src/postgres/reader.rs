@@ -14,6 +14,7 @@ use super::confirmed::Confirmed;
 use super::connection::Connection;
 use super::converge::{self, Drift};
 use super::error::PgError;
+use super::first_rows::FirstRows;
 use super::lag::LagProbe;
 use super::messages::MessageSchemas;
 use super::position::{PgPosition, SnapshotPosition, lsn_text};
@@ -235,6 +236,7 @@ impl Reader<'_> {
         out: &mut Outbox<PgPosition>,
     ) -> Result<(), PgError> {
         let mut types = Types::default();
+        let mut first_rows = FirstRows::default();
         let mut incremental =
             Incremental::restore(position.incremental.as_deref(), &self.config.options.log);
         let _checks = super::keyless::watch(self.env, self.config, &capture);
@@ -246,7 +248,9 @@ impl Reader<'_> {
                 let jobs = incremental.take_blocking();
                 let rest = PgPosition { incremental: incremental.state(), ..position.clone() };
                 let places = [position, rest];
-                position = self.read_again(places, jobs, &mut queries, recorder, out).await?;
+                position = self
+                    .read_again(places, jobs, &mut queries, &mut first_rows, recorder, out)
+                    .await?;
                 out.checkpoint(position.clone()).await;
                 changes = Connection::open(self.env, &self.config.address, true).await?;
             }
@@ -258,6 +262,7 @@ impl Reader<'_> {
                 changes: &mut changes,
                 queries: &mut queries,
                 types: &mut types,
+                first_rows: &mut first_rows,
                 recorder,
                 out,
                 confirmed: self.confirmed,
@@ -316,6 +321,7 @@ impl Reader<'_> {
         [mut running, mut complete]: [PgPosition; 2],
         jobs: Vec<PendingTable>,
         queries: &mut Connection,
+        first_rows: &mut FirstRows,
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
     ) -> Result<PgPosition, PgError> {
@@ -327,8 +333,9 @@ impl Reader<'_> {
         snapshot::begin(queries, None).await?;
         let now = self.env.clock().wall_ms() * 1000;
         let at = snapshot::moment(queries, None, now).await?;
-        running.note_read(at.read_up_to);
-        complete.note_read(at.read_up_to);
+        let end_lsn = at.read_up_to;
+        running.note_read(end_lsn);
+        complete.note_read(end_lsn);
         let mut output = SnapshotOutput {
             recorder,
             out,
@@ -360,6 +367,11 @@ impl Reader<'_> {
                 output.abort(tables.iter().map(|it| it.table.name())).await;
             }
             read => read?,
+        }
+        for captured in &tables {
+            if jobs.iter().any(|job| job.signal == NEW_TABLE && job.path == captured.table.path()) {
+                Box::pin(first_rows.note(queries, self.config, captured, end_lsn)).await?;
+            }
         }
         queries.simple("ROLLBACK").await?;
         Ok(PgPosition { number: number + 2, ..complete })

@@ -15,6 +15,7 @@ use super::confirmed::Confirmed;
 use super::connection::Connection;
 use super::converge::{Drift, mark_superseded};
 use super::error::PgError;
+use super::first_rows::FirstRows;
 use super::lag::LagProbe;
 use super::messages::{MESSAGE_PATH, MessageSchemas};
 use super::pgoutput::{self, Cell, Change, OldRow, Relation};
@@ -44,6 +45,7 @@ pub(crate) struct Stream<'a> {
     /// For questions about tables.
     pub(crate) queries: &'a mut Connection,
     pub(crate) types: &'a mut Types,
+    pub(crate) first_rows: &'a mut FirstRows,
     pub(crate) recorder: &'a mut Recorder,
     pub(crate) out: &'a mut Outbox<PgPosition>,
     pub(crate) confirmed: &'a Confirmed,
@@ -270,6 +272,11 @@ impl Stream<'_> {
         change: Change,
         size: usize,
     ) -> Result<(), PgError> {
+        if self.first_rows.repeats(&change) {
+            // A restart finds its place in a transaction by counting changes, published or not.
+            self.step(lsn, "INSERT");
+            return Ok(());
+        }
         match change {
             Change::Begin { commit_lsn, committed_at, xid } => {
                 // That is where the commit record begins.
