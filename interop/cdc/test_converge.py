@@ -5,6 +5,7 @@ import json
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -127,6 +128,74 @@ def test_shared_topic_gets_no_deletes(it: Case) -> None:
     warns(connector, "does not name this table as its source")
     it.insert(3)
     connector.has("r1 r2 r1 c3")
+
+
+FLATTEN = {"transforms": "row", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState"}
+NO_TOMBSTONES = {
+    "transforms": "live", "transforms.live.type": "org.apache.kafka.connect.transforms.Filter",
+    "transforms.live.predicate": "gone", "predicates": "gone",
+    "predicates.gone.type": "org.apache.kafka.connect.transforms.predicates.RecordIsTombstone",
+}
+
+
+@pytest.mark.parametrize(("settings", "keys"), [
+    (FLATTEN | {"transforms.row.delete.tombstone.handling.mode": "drop"}, "1 2 4"),
+    (FLATTEN | {"transforms.row.delete.tombstone.handling.mode": "rewrite"}, "1 2 1 2 4"),
+    (FLATTEN, "1 2 -1 -2 4"),
+    (NO_TOMBSTONES, "1 2 1 2 4"),
+], ids=["drop", "rewrite", "tombstone", "filter"])
+def test_deletes_are_those_that_the_transforms_let_through(it: Case, settings: dict[str, str], keys: str) -> None:
+    """A negative key is a tombstone."""
+    connector = it.connector(settings).start()
+    it.sql("TRUNCATE t")
+    until("the load ends", lambda: "incremental_snapshot" not in str(connector.store_offset()))
+    it.insert(4)
+
+    def written() -> list[int]:
+        return [record["key"]["payload"]["id"] * (1 if record["value"] else -1)
+                for record in connector.records("public.t")]
+
+    until("the insert", lambda: 4 in written())
+    assert written() == [int(key) for key in keys.split()]
+
+
+def test_tables_with_one_topic_name_get_no_deletes(it: Case) -> None:
+    it.sql('CREATE TABLE "u$" (id int PRIMARY KEY); CREATE TABLE u_ (id int PRIMARY KEY);'
+           'INSERT INTO "u$" VALUES (1); INSERT INTO u_ VALUES (2)')
+    connector = it.connector(FLATTEN).start()
+    it.sql("TRUNCATE u_")
+    eventually("the warning", lambda: "another table is routed" in stored_warnings(connector), True)
+    assert all(record["value"] for record in connector.records("public.u_"))
+
+
+def test_only_a_sweep_needs_to_read_the_topic(postgres: tuple[Server, Worker], stack: ExitStack,
+                                              directory: Path) -> None:
+    broker = start_broker(stack, directory, {
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found": "true"})
+    worker = started(stack, Worker(directory / "worker", broker.bootstrap, {"offset.flush.interval.ms": 300}))
+    it = Case(f"converge{next(SERIAL)}", postgres[0], lambda _: worker)
+    stack.callback(it.close)
+
+    def allow(*operations: str) -> None:
+        options = [word for operation in operations for word in ("--operation", operation)]
+        ottla("kafka-acls", "--bootstrap-server", broker.bootstrap, "--add", "--allow-principal", "User:ANONYMOUS",
+              "--topic", f"{it.name}.", "--resource-pattern-type", "prefixed", *options)
+
+    allow("Write", "Create", "DescribeConfigs")
+    connector = it.connector({"publication.autocreate.mode": "all_tables"}).start()
+    connector.store_offset()
+    connector.stop()
+    connector.resume().store_offset()
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    until("the load", lambda: "loaded 1 rows of public.u" in worker.log.read_text() or connector.failure())
+    connector.assert_running()
+    it.sql("TRUNCATE t")
+    connector.fails_with("Give the connector's producer READ")
+    allow("Read")
+    connector.stop()
+    connector.resume().has("r1 d1")
+    connector.has("c1 r1", "u")
 
 
 @pytest.mark.parametrize("is_stopped", [False, True])
@@ -374,6 +443,23 @@ def test_binlog(run: Run) -> None:
     becomes(run, "t", *events, "d k=2 n=5")
     run.sql("TRUNCATE u")
     becomes(run, "u", "r k=2 n=5", "d k=2 n=5")
+
+
+def test_table_that_joins_a_merged_topic_deletes_no_other_rows(run: Run) -> None:
+    run.sql("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u LIKE t;"
+            "INSERT INTO t VALUES (1); INSERT INTO u VALUES (2)")
+    run.start(FLATTEN | {
+        "table.include.list": "store.marks,store.t", "transforms": "all,row",
+        "transforms.all.type": "org.apache.kafka.connect.transforms.RegexRouter",
+        "transforms.all.regex": r"(.*)\.[tu]", "transforms.all.replacement": "$1.all",
+        "transforms.row.delete.tombstone.handling.mode": "rewrite", "transforms.row.predicate": "all",
+        "predicates": "all", "predicates.all.pattern": r".*\.all",
+        "predicates.all.type": "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
+    })
+    run.stop()
+    run.start({"table.include.list": "store.marks,store.t,store.u"})
+    until("the load", lambda: "loaded 1 rows of store.u" in run.rig.worker.log.read_text())
+    assert [(it["id"], it["__deleted"]) for it in run.events("all")] == [(1, "false"), (2, "false")]
 
 
 def test_changes_that_the_binlog_lacks(run: Run) -> None:

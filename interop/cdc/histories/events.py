@@ -88,6 +88,8 @@ def promoted_standby(it: History) -> None:
     # The new log grows beyond the connectors' offsets before they connect.
     it.run(it.statements.changes() + it.statements.changes())
     it.configure_sources({"database.port": str(standby.server.port)})
+    for copy in it.copies:
+        it.accept_deletes(f"{copy.name}.source")
     it.check("after the promotion")
     it.run(it.statements.mixed())
     it.check("on the new primary")

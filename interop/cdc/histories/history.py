@@ -16,7 +16,7 @@ import pytest
 from case import Step, brief
 
 from harness.servers import Minio, started
-from harness.waiting import Failure, expect, succeed
+from harness.waiting import Failure, expect, succeed, until
 from histories.clusters import Cluster
 from histories.comparison import Key, differences, key_of
 from histories.copies import ClickHouseCopy, Copy, IcebergCopy, PostgresCopy
@@ -128,6 +128,17 @@ class History:
     def configure_sources(self, settings: Mapping[str, str | None]) -> None:
         for copy in self.copies:
             self.cluster.connectors("PATCH", f"{copy.name}.source/config", settings)
+
+    def accept_deletes(self, source: str) -> None:
+        """Waits until a source has stopped at a server that may be stale, and resets its offsets."""
+        def tasks() -> list[Any]:
+            return list(self.cluster.connectors("GET", f"{source}/status")["tasks"])
+
+        until(f"{source} stops", lambda: any("reset-offsets" in it.get("trace", "") for it in tasks()), 120)
+        self.cluster.connectors("PUT", f"{source}/stop")
+        until(f"{source} has no tasks", lambda: not tasks())
+        succeed(lambda: self.cluster.connectors("DELETE", f"{source}/offsets"))
+        self.cluster.connectors("PUT", f"{source}/resume")
 
     def begin_with_avro(self) -> None:
         options = {"": "io.confluent.connect.avro.AvroConverter", ".ignore.default.for.nullables": "true",

@@ -41,6 +41,8 @@ pub(crate) struct Convergence {
     pub(crate) is_enabled: bool,
     /// The value of `converge.enabled`, if the config has one.
     pub(crate) given: Option<bool>,
+    /// Whether a transform may write a table's records to another topic than its own.
+    pub(crate) may_route: bool,
     is_streaming: bool,
     /// The connector's name, for the commands in messages.
     connector: String,
@@ -122,6 +124,7 @@ impl Convergence {
         Ok(Self {
             is_enabled: given.unwrap_or(!has_messages),
             given,
+            may_route: transform_classes(settings).any(|it| !keeps_topic(it)),
             is_streaming: mode != SnapshotMode::InitialOnly,
             connector: settings.given("name").unwrap_or("NAME").to_owned(),
             replaces_snapshot: AtomicBool::new(false),
@@ -216,11 +219,19 @@ impl Convergence {
     }
 }
 
-fn has_outbox(settings: &Settings) -> bool {
+fn transform_classes(settings: &Settings) -> impl Iterator<Item = &str> {
     let aliases = settings.given("transforms").unwrap_or_default().split(',');
-    let mut classes =
-        aliases.filter_map(|it| settings.given(&format!("transforms.{}.type", it.trim())));
-    classes.any(|class| class.trim().ends_with("EventRouter"))
+    aliases
+        .filter_map(|it| settings.given(&format!("transforms.{}.type", it.trim())).map(str::trim))
+}
+
+fn has_outbox(settings: &Settings) -> bool {
+    transform_classes(settings).any(|class| class.ends_with("EventRouter"))
+}
+
+fn keeps_topic(class: &str) -> bool {
+    let is_known = class.starts_with("org.apache.kafka.") || class.starts_with("io.debezium.");
+    is_known && !class.ends_with("Router")
 }
 
 pub(crate) fn topic(options: &Options, path: &[String; 2]) -> Arc<str> {
@@ -263,7 +274,9 @@ pub(crate) struct Gap {
 
 /// Returns whether a snapshot of this server could delete live rows that nobody has agreed to lose.
 pub(crate) fn needs_acceptance(options: &Options, gap: Gap) -> bool {
-    gap.may_be_stale && writes_deletes(options) && !options.converge.is_forced()
+    // A copy gets `converge.enabled=true` without anybody asking for it.
+    let is_accepted = options.converge.is_forced() && !options.is_copy;
+    gap.may_be_stale && writes_deletes(options) && !is_accepted
 }
 
 /// Returns whether a new snapshot replaces changes that cannot be streamed.
@@ -525,6 +538,8 @@ mod tests {
         assert!(!takes_new_snapshot(&options(&[]), stale));
         assert!(!takes_new_snapshot(&options(&[when_needed]), stale));
         assert!(takes_new_snapshot(&options(&[when_needed]), Gap { may_be_stale: false, ..stale }));
-        assert!(takes_new_snapshot(&options(&[("converge.enabled", "true")]), stale));
+        let forced = ("converge.enabled", "true");
+        assert!(takes_new_snapshot(&options(&[forced]), stale));
+        assert!(needs_acceptance(&options(&[forced, when_needed, ("ottla.copy", "p")]), stale));
     }
 }

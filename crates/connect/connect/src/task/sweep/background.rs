@@ -71,7 +71,7 @@ impl Sweep<'_, '_> {
                     SweepGoal::OldKeys => end_offsets(&self.topic).await?,
                     SweepGoal::Unwritten { start, .. } => start.clone(),
                 };
-                if start.values().all(|it| *it == 0) {
+                if self.deletion.is_dropped() || start.values().all(|it| *it == 0) {
                     return Ok(StepOutcome::Clean);
                 }
                 self.check_routes()?;
@@ -240,7 +240,7 @@ impl Sweep<'_, '_> {
                 self.replacing(pass, old_keys, Some(read))
             }
             // Without tombstones, the event of a later delete stays, and hides the old record.
-            _ if pass.keys.aliases.is_empty() || !self.table.has_tombstones => Stage::Done,
+            _ if pass.keys.aliases.is_empty() || !self.deletion.has_tombstone => Stage::Done,
             _ => {
                 let aliases = &mut pass.keys.aliases;
                 aliases.shared_sort();

@@ -6,6 +6,7 @@
 
 mod announce;
 mod background;
+mod deletion;
 mod event;
 mod keys;
 mod range;
@@ -19,8 +20,9 @@ use connector::converge::{SnapshotTable, Step, StepOutcome};
 use connector::definition::is_announcement;
 use connector::{Data, Error, Original, Record, SourceTask};
 use sorting::SharedSort as _;
-use wire::Str;
+use wire::{ErrorCode, Str};
 
+use self::deletion::Deletion;
 use self::keys::{StaleKeys, StoredKey};
 use self::range::{TopicRange, end_offsets};
 use super::commands::stopped;
@@ -47,6 +49,8 @@ enum SweepError {
     Foreign(Str, i32, i64),
     #[error("{0} cannot process the topic's records, or an example of a row")]
     Conversion(String),
+    #[error("the transforms drop tombstones, and a delete cannot be made from a row's record")]
+    NoDelete,
     #[error("its last record lacks a value of the new columns")]
     UnknownValue,
     #[error(transparent)]
@@ -66,9 +70,17 @@ impl From<Failure> for SweepError {
 
 impl From<client_core::Error> for SweepError {
     fn from(error: client_core::Error) -> Self {
-        let text = format!(
+        let mut text = format!(
             "cannot read a topic, or delete the rows that its table no longer has: {error}"
         );
+        if matches!(
+            error,
+            client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }
+        ) {
+            text.push_str(
+                ". Give the connector's producer READ on the topic, and restart the task",
+            );
+        }
         Self::Task(if error.may_pass() { Error::Retry(text) } else { Error::Failed(text) })
     }
 }
@@ -149,6 +161,7 @@ struct Sweep<'a, 'r> {
     table: Arc<SnapshotTable>,
     /// After the transforms.
     example: Record,
+    deletion: Deletion,
     topic: StateTopic,
 }
 
@@ -157,7 +170,8 @@ impl<'a, 'r> Sweep<'a, 'r> {
         let example = run.pipeline.transform(table.example.clone(), None)?;
         let example = example.ok_or(SweepError::Filtered)?;
         let topic = StateTopic::new(&run.topics.cluster, Str::copy_from(&example.topic));
-        Ok(Self { run, table, example, topic })
+        let deletion = Deletion::of(&mut run.pipeline, &table, &example.topic)?;
+        Ok(Self { run, table, example, deletion, topic })
     }
 
     /// Checks that the table alone writes the topic. Keys of an earlier primary key are deleted now:
@@ -165,7 +179,7 @@ impl<'a, 'r> Sweep<'a, 'r> {
     async fn begin(&mut self) -> Result<StepOutcome, SweepError> {
         self.run.producer.flush().await;
         let end = end_offsets(&self.topic).await?;
-        if end.values().all(|it| *it == 0) {
+        if self.deletion.is_dropped() || end.values().all(|it| *it == 0) {
             return Ok(StepOutcome::Clean);
         }
         self.check_routes()?;
@@ -202,6 +216,10 @@ impl<'a, 'r> Sweep<'a, 'r> {
 
     fn check_routes(&mut self) -> Result<(), SweepError> {
         let own = &self.table.example;
+        // Names such as `a$b` and `a_b` have one topic.
+        if self.table.captured.iter().filter(|it| **it == own.topic).count() > 1 {
+            return Err(SweepError::Shared(self.topic.name().clone()));
+        }
         for topic in self.table.captured.iter().filter(|it| **it != own.topic) {
             let other = Record { topic: Arc::clone(topic), ..own.clone() };
             if self
@@ -250,7 +268,7 @@ impl<'a, 'r> Sweep<'a, 'r> {
             }
             // Without tombstones, the event of a later delete stays, and hides the old record.
             if let Stale::Unwritten { end, .. } = stale
-                && self.table.has_tombstones
+                && self.deletion.has_tombstone
             {
                 aliases.shared_sort();
                 for aliases in aliases.chunks(ALIASES_MAX) {
@@ -364,7 +382,10 @@ impl<'a, 'r> Sweep<'a, 'r> {
     }
 
     /// A delete has the partition and the key bytes of its row, so that compaction removes the row.
-    async fn deletes(&mut self, rows: Vec<ConsumedRecord>) -> Result<Vec<ProducerRecord>, Failure> {
+    async fn deletes(
+        &mut self,
+        rows: Vec<ConsumedRecord>,
+    ) -> Result<Vec<ProducerRecord>, SweepError> {
         let mut deletes = Vec::new();
         for row in rows {
             let Record { value: last, headers, .. } = self.read(&row).await?;
@@ -373,10 +394,13 @@ impl<'a, 'r> Sweep<'a, 'r> {
                 continue;
             }
             let mut values = Vec::new();
-            if !last.value.is_null() && !event::is_delete(&last) {
-                values.push(event::into_delete(last, &self.example.value).unwrap_or(Data::NULL));
+            if self.deletion.has_event && !last.value.is_null() && !event::is_delete(&last) {
+                values.extend(event::into_delete(last, &self.example.value));
+                if values.is_empty() && !self.deletion.has_tombstone {
+                    return Err(SweepError::NoDelete);
+                }
             }
-            if self.table.has_tombstones && values.last() != Some(&Data::NULL) {
+            if self.deletion.has_tombstone {
                 values.push(Data::NULL);
             }
             for value in values {

@@ -132,6 +132,15 @@ pub(crate) async fn first_read<P>(
     Ok((!stored.is_empty()).then(|| Json::Array(stored).to_string().into()))
 }
 
+/// A load of a table whose topic has no stale keys.
+pub(crate) fn without_sweep(path: [String; 2]) -> PendingTable {
+    let mut job = Job::new(path.clone());
+    job.save();
+    let mut table = PendingTable::new(SIGNAL, path);
+    table.load = job.stored;
+    table
+}
+
 impl Loads {
     /// Has tables loaded from now on, beginning with the `pending` ones of the offset.
     pub(crate) fn start(

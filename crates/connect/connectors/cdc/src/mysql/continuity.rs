@@ -65,6 +65,13 @@ pub(super) async fn discontinuity(
             return Ok(because("the binlog was reset or replaced since the connector read it"));
         }
     }
+    // Debezium's offset does not tell which server has written the file.
+    let is_ahead = files.last().is_some_and(|it| coordinates(it, 0) < position.coordinates());
+    if position.file_origin.is_none() && !by_gtids && !has_file && is_ahead {
+        return Ok(because(
+            "the binlog ends before the offset: it was reset, or is another server's",
+        ));
+    }
     if is_failover && by_gtids && has_lost_transactions(config, queries, position).await? {
         return Ok(because(
             "after a failover, the server lacks transactions that the connector read",

@@ -152,7 +152,10 @@ impl Output<'_> {
     ) -> Result<(), MySqlError> {
         let config = self.config;
         let new = self.incremental.adopt_loads(&config.options);
-        if !new.is_empty() {
+        // The loads of an offset are adopted before the stream starts.
+        let is_resumed =
+            !self.incremental.is_idle() && config.options.converge.captured().is_empty();
+        if !new.is_empty() || is_resumed {
             super::converge::set_captured(config, schemas)?;
         }
         if !new.is_empty() && config.options.load.is_some() {

@@ -65,6 +65,8 @@ pub(crate) struct Drift {
     pub(super) ignored: BTreeMap<u32, Relation>,
     /// Whether a lock has kept a copy from altering its publication.
     pub(super) waits_to_publish: bool,
+    /// The OIDs of the new tables whose topics were empty before their first change.
+    pub(super) first_writers: BTreeMap<[String; 2], u32>,
 }
 
 impl Drift {
@@ -258,6 +260,8 @@ impl Stream<'_> {
             let is_read = converge::reads_again(&self.config.options, &name);
             if *change == ShapeChange::RowFilter && !is_read {
                 converge::report_difference(&self.config.options, &name, REFILTERED);
+            } else if is_read && known.as_ref().is_some_and(|it| it.lacks(path)) {
+                Box::pin(self.load_new_table(path.clone())).await?;
             } else if is_read || known.as_ref().is_some_and(|it| it.has(path)) {
                 self.table_changed(path.clone());
             }
@@ -289,6 +293,10 @@ impl Stream<'_> {
         if !self.config.options.converge.is_enabled {
             return Ok(());
         }
+        let path = [relation.schema.clone(), relation.table.clone()];
+        if self.drift.known.as_ref().is_some_and(|it| it.lacks(&path)) {
+            Box::pin(self.note_first_writer(&path, relation.id)).await;
+        }
         let oid = relation.id.to_string();
         let named =
             self.queries.query(HAS_NAME, &[&oid, &relation.schema, &relation.table]).await?;
@@ -305,7 +313,7 @@ impl Stream<'_> {
         let is_followed = self.follow_relation(relation, &now).await?;
         let is_replayed = Some(self.drift.migrations.commit_lsn) < self.position.replay_end;
         if is_replayed || named.is_empty() || !is_followed && (has_lost || has_gained) {
-            self.invalidate([relation.schema.clone(), relation.table.clone()]);
+            self.invalidate(path);
         }
         Ok(())
     }

@@ -182,6 +182,11 @@ impl Digests {
         self.0.contains_key(path)
     }
 
+    /// Returns whether a table is new or invalidated.
+    pub(super) fn lacks(&self, path: &[String; 2]) -> bool {
+        self.0.get(path).is_none_or(Json::is_null)
+    }
+
     /// Returns whether a table has the same digest in both.
     pub(super) fn agrees(&self, other: &Self, path: &[String; 2]) -> bool {
         self.0.get(path) == other.0.get(path)
