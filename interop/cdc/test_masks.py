@@ -253,6 +253,68 @@ def test_the_last_changes_of_a_dropped_table(source: Source) -> None:
 
 
 @only_postgres
+@pytest.mark.parametrize("other", ["a", "note"])
+def test_a_swap_in_a_dropped_table(source: Source, other: str) -> None:
+    source.sql(USERS)
+    source.start({MASK: "public.users.email"})
+    source.stop()
+    source.sql(f"""ALTER TABLE users RENAME email TO x; ALTER TABLE users RENAME {other} TO email;
+        ALTER TABLE users RENAME x TO {other}; INSERT INTO users VALUES (2, 'a', '{SECRET}'); DROP TABLE users""")
+    source.resume()
+    source.sql("INSERT INTO marks VALUES (9)")
+    assert "public.users has been dropped" in source.failure()
+    assert not source.leaking()
+
+
+@only_postgres
+def test_a_dropped_table_whose_columns_have_stayed(source: Source) -> None:
+    source.sql(USERS + "ALTER TABLE users DROP a")
+    source.start({MASK: "public.users.email"})
+    source.stop()
+    source.sql(f"INSERT INTO users VALUES (2, '{SECRET}'); DROP TABLE users")
+    source.resume()
+    assert source.wait_for("users", 2)["email"] == "***"
+
+
+@only_postgres
+@pytest.mark.parametrize("end", ["ALTER TABLE users DETACH PARTITION high", "DROP TABLE high"], ids=["detach", "drop"])
+def test_a_partition_that_the_source_has_never_seen(source: Source, end: str) -> None:
+    source.sql(PARTITIONED + "CREATE PUBLICATION everything FOR ALL TABLES")
+    settings = {MASK: "public.users.email", "publication.name": "everything", "publication.autocreate.mode": "disabled"}
+    source.start(settings)
+    source.stop()
+    source.sql(f"""CREATE TABLE high PARTITION OF users FOR VALUES FROM (10) TO (20);
+        INSERT INTO users VALUES (11, '{SECRET}'); {end}""")
+    source.resume()
+    assert "public.high may be a detached or dropped partition" in source.failure()
+    source.create(settings | {MASK: "public.(users|high).email"})
+    until("the restart", lambda: not source.api.failure(source.name))
+    assert source.wait_for("high", 11)["email"] == "***"
+    assert not source.leaking()
+
+
+@only_postgres
+def test_a_table_that_only_looks_like_a_partition(source: Source) -> None:
+    """The parent has no partition, so no captured table has the masked column."""
+    source.sql("""CREATE TABLE users (id int PRIMARY KEY, email text) PARTITION BY RANGE (id);
+        CREATE TABLE earlier (id int PRIMARY KEY, email text); ALTER TABLE earlier ALTER id TYPE bigint,
+        ALTER email TYPE varchar(40); INSERT INTO earlier VALUES (1, 'clear')""")
+    settings = {MASK: "public.users.email"}
+    assert source.test(settings)["passed"]
+    source.start(settings)
+    source.sql("CREATE TABLE later (id int PRIMARY KEY, email text); INSERT INTO later VALUES (1, 'clear')")
+    assert [source.wait_for(it, 1)["email"] for it in ("earlier", "later")] == ["clear", "clear"]
+
+
+@only_postgres
+def test_a_key_column_that_a_transform_masks_stops_the_source(source: Source) -> None:
+    source.sql(f"CREATE TABLE users (email varchar(40) PRIMARY KEY, id int); INSERT INTO users VALUES ('{SECRET}', 1)")
+    source.create(transform("MaskField", "email"))
+    assert source.failure().endswith(f"{ACCEPTED}=masked-key")
+    assert not source.leaking()
+
+
+@only_postgres
 def test_dropped_partitions_leave_room_for_new_ones(source: Source) -> None:
     """The record has room for fewer than 1,200 columns with such a name."""
     column = "e" * 63

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use connector::rule::{self, RecordFull};
+use connector::rule::{self, Note, RecordFull};
 use connector::{Distortion, Kind, Schema, SettingError, Settings, Warnings};
 use parking_lot::Mutex;
 use sorting::SharedSort as _;
 
 use crate::filter::{IncludeExclude, Names};
-use crate::hidden_columns::{BY_NAME, BY_NUMBER, Binding, Dropped, Expression, TransformFields};
+use crate::hidden_columns::{
+    BY_NAME, BY_NUMBER, Binding, Dropped, Expression, Parent, TransformFields,
+};
 use crate::mask::{Hash, Mask};
 use crate::settings as s;
 
@@ -42,6 +44,7 @@ pub(crate) struct ColumnRules {
     /// The job's record, which has the [origins](crate::hidden_columns) of hidden columns.
     record: Warnings,
     pub(crate) dropped: Arc<Mutex<Dropped>>,
+    pub(crate) parents: Arc<Mutex<Vec<Parent>>>,
     /// Whether the exclusions are those of a copy's rule.
     pub(crate) has_rule: bool,
 }
@@ -84,6 +87,7 @@ impl ColumnRules {
             transformed: TransformFields::read(settings)?,
             record: Warnings::default(),
             dropped: Arc::default(),
+            parents: Arc::default(),
             has_rule: is_copy && rule_lists.iter().any(|it| settings.given(it).is_some()),
         })
     }
@@ -184,6 +188,7 @@ impl ColumnRules {
             excluded.remove(&self.record, subject);
             masked.remove(&self.record, subject);
         }
+        Note::HiddenPositions.remove(&self.record, subject);
     }
 
     /// The columns that have noted origins.
@@ -326,6 +331,11 @@ impl ColumnRules {
         }))
     }
 
+    /// Returns whether a transform masks a column in the value, and none changes the record key.
+    pub(crate) fn is_masked_only_in_value(&self, table: &str, column: &str) -> bool {
+        self.transformed.masks_only_value(&format!("{table}.{column}"))
+    }
+
     /// Returns the columns of the record key that the value excludes, or masks by a constant or a hash.
     pub(crate) fn hidden_key<'a>(
         &self,
@@ -346,10 +356,12 @@ impl ColumnRules {
         for column in key {
             if self.excludes(table, column)? {
                 hidden.push((Distortion::ExcludedKey, column));
-            } else if matches!(
-                self.mask(table, column)?,
-                Some((_, Mask::Constant(_) | Mask::Hash(_)))
-            ) && self.is_in_value(table, column)?
+            } else if (self.is_masked_only_in_value(table, column)
+                || matches!(
+                    self.mask(table, column)?,
+                    Some((_, Mask::Constant(_) | Mask::Hash(_)))
+                ))
+                && self.is_in_value(table, column)?
             {
                 hidden.push((Distortion::MaskedKey, column));
             }

@@ -48,6 +48,17 @@ pub(crate) struct Dropped {
     pub(crate) before_lsn: u64,
 }
 
+/// A table of PostgreSQL whose child tables inherit hidden columns.
+#[derive(Clone, Debug)]
+pub(crate) struct Parent {
+    /// The highest OID of a relation when the parent was first noted.
+    pub(crate) last_earlier_oid: u32,
+    /// Some columns that it has had ever since.
+    pub(crate) columns: Vec<String>,
+    /// Each name that a hidden column has had, with an origin.
+    pub(crate) hidden: BTreeMap<String, String>,
+}
+
 /// Hides a column as the settings hide these origins. Returns whether that is new.
 pub(crate) fn hide_as(
     options: &Options,
@@ -113,8 +124,8 @@ pub(crate) fn check_settings(
     }
     for (expression, subject) in expressions.iter().zip(&subjects) {
         if expression.has_match {
-            // Its column may be dropped later.
-            Note::MatchedMask.set(&record, subject, "").map_err(unremembered)?;
+            // Its column may be dropped later. Without room for the note, that stops the task.
+            _ = Note::MatchedMask.set(&record, subject, "");
         } else if Note::MatchedMask.get(&record, subject).is_none() {
             let cause = format!(
                 "{} names no column of a captured table, so it would hide nothing; {}",

@@ -99,3 +99,41 @@ fn a_rename_that_the_last_release_has_not_got_past_stops_the_task() {
         assert!(!columns.contains("email") || options.columns.hides(table, "email").unwrap());
     }
 }
+
+#[test]
+fn a_working_mask_of_the_last_release_goes_on() {
+    // As 0.3.0 stored `s.t (id, email, note)`, whose OID is 16385.
+    let stored = r#"[["email"],["2d53b3c2","86a431bb"],["2d53b3c2","d55b99ef","86a431bb"],[]]"#;
+    for (table, columns, passes) in [
+        ("s.t", "id email note", true),
+        ("s.t", "id note", true),
+        ("s.u", "id email note", true),
+        ("s.t", "id mail note", false),
+    ] {
+        let options = options(&[(MASK, "s.t.email")]);
+        let record = options.log.status();
+        record.assume("columns s.t", stored);
+        record.assume("name 16385", "s.t");
+        assert_eq!(upgrade_table(&options, "16385", table, &names(columns)).is_ok(), passes);
+        // A task that has stopped must stop again.
+        for key in ["columns s.t", "name 16385"] {
+            assert_eq!(record.assumed(key).is_none(), passes, "{table} {columns}");
+        }
+        assert!(!options.columns.hides(table, "note").unwrap());
+        assert!(!columns.contains("email") || options.columns.hides(table, "email").unwrap());
+    }
+}
+
+#[test]
+fn a_full_record_rejects_no_setting_that_matches() {
+    let options = options(&[(MASK, "s.t.email")]);
+    let record = options.log.status();
+    let mut number = 0;
+    while Note::MaskedNumber.set(&record, &number.to_string(), "").is_ok() {
+        number += 1;
+    }
+    while Note::LogGap.set(&record, &number.to_string(), "").is_ok() {
+        number += 1;
+    }
+    check(&options, "id email").unwrap();
+}

@@ -33,12 +33,16 @@ const ENVELOPE: [&str; 8] =
 pub(crate) struct TransformFields {
     fields: Vec<HiddenField>,
     adjustment: Adjustment,
+    /// Whether any transform may take a column out of the record key.
+    changes_key: bool,
 }
 
 #[derive(Clone, Debug)]
 struct HiddenField {
     setting: String,
     name: String,
+    /// Whether it is masked in the records of all tables.
+    is_always_masked: bool,
 }
 
 fn items(list: &str) -> impl Iterator<Item = &str> {
@@ -50,6 +54,7 @@ impl TransformFields {
         let mut fields = Vec::new();
         let mut added: Vec<String> = Vec::new();
         let mut prefixes = vec!["__".to_owned()];
+        let mut changes_key = false;
         for alias in items(settings.given("transforms").unwrap_or_default()) {
             let own = settings.below(&format!("transforms.{alias}."));
             let class = own.given("type").unwrap_or_default().trim();
@@ -66,11 +71,15 @@ impl TransformFields {
                     || prefixes.iter().any(|it| name.starts_with(it));
                 if !is_added && !ENVELOPE.contains(&name) {
                     let setting = format!("transforms.{alias}.{setting}");
-                    fields.push(HiddenField { setting, name: name.to_owned() });
+                    let is_always_masked = class == "MaskField" && own.given("predicate").is_none();
+                    fields.push(HiddenField { setting, name: name.to_owned(), is_always_masked });
                 }
             }
             let changes_only_key = part == "Key" || class == "ValueToKey";
+            changes_key |= changes_only_key;
             if !KEEPS_COLUMNS.contains(&class) && !changes_only_key {
+                // This transform or a later one may do so.
+                changes_key = true;
                 break;
             }
             for (_, value) in own.values().iter().filter(|(name, _)| *name != setting) {
@@ -82,7 +91,7 @@ impl TransformFields {
             }
         }
         let adjustment = Adjustment::parse(settings.required(&FIELD_NAMES)?);
-        Ok(TransformFields { fields, adjustment })
+        Ok(TransformFields { fields, adjustment, changes_key })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -101,6 +110,13 @@ impl TransformFields {
         }
         let name = self.field_name(column);
         self.fields.iter().find(|it| it.name == name).map(|it| it.setting.as_str())
+    }
+
+    /// Returns whether `schema.table.column` is masked in the value, while the key stays as it is.
+    pub(crate) fn masks_only_value(&self, column: &str) -> bool {
+        let is_masked =
+            |it: &HiddenField| it.is_always_masked && it.name == self.field_name(column);
+        !self.changes_key && self.fields.iter().any(is_masked)
     }
 
     pub(crate) fn expressions(&self, columns: &[String]) -> impl Iterator<Item = Expression> {

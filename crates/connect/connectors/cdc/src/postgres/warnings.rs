@@ -180,6 +180,7 @@ impl Tables<'_> {
         columns: &mut Vec<String>,
     ) -> Result<(), PgError> {
         let (mut types, mut found) = (Types::default(), Findings::default());
+        found.origins = Box::pin(excluded::note_parents(connection, self.config)).await?;
         let identities = self.identities();
         let oids = Vec::from_iter(self.capture.tables.iter().map(|it| it.table.oid));
         catalog::prefetch(connection, &oids).await?;

@@ -37,6 +37,8 @@ pub(crate) struct Table {
     masks: Vec<(usize, Mask)>,
     /// The columns that are only in the key, in ascending order.
     excluded: Vec<usize>,
+    /// The columns that a setting or a transform hides. No header or message may have their values.
+    hidden: Vec<usize>,
     /// Stands for a value that the database did not send.
     placeholder: Arc<[u8]>,
 }
@@ -71,7 +73,9 @@ impl Table {
             _ => (custom.clone(), custom),
         };
         let (mut fields, mut masks, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
+        let mut hidden = Vec::new();
         for (place, column) in columns.iter().enumerate() {
+            hidden.extend(options.columns.hides(&name, &column.name)?.then_some(place));
             if !options.columns.is_in_value(&name, &column.name)? {
                 excluded.push(place);
                 continue;
@@ -105,6 +109,7 @@ impl Table {
             columns,
             masks,
             excluded,
+            hidden,
             placeholder: Arc::clone(&options.placeholder),
         })
     }
@@ -154,6 +159,11 @@ impl Table {
         if schema.optional { Value::Null } else { zero(schema) }
     }
 
+    /// Returns whether the values of a column have to stay out of headers and messages.
+    pub(crate) fn hides(&self, place: usize) -> bool {
+        self.hidden.contains(&place) || self.excluded.contains(&place)
+    }
+
     /// Removes the texts that may follow a row's values, and returns those of the columns that the
     /// event shows.
     pub(crate) fn take_exact(&self, row: &mut RowValues) -> Option<Header> {
@@ -161,9 +171,7 @@ impl Table {
         let Value::Map(texts) = row.pop_if(|_| has_texts)? else { return None };
         let shown = texts.iter().filter_map(|(place, text)| {
             let place = usize::try_from(place.as_integer()?).ok()?;
-            let is_hidden =
-                self.excluded.contains(&place) || self.masks.iter().any(|it| it.0 == place);
-            let name = self.columns.get(place).filter(|_| !is_hidden)?.name.clone();
+            let name = self.columns.get(place).filter(|_| !self.hides(place))?.name.clone();
             Some((name, text.as_text()?.into()))
         });
         crate::fidelity::exact_header(shown.collect())
@@ -243,7 +251,9 @@ fn check_key(
             )
         };
         let mut own = masks.iter().filter(|(at, _)| at == place);
-        if own.any(|(_, mask)| matches!(mask, Mask::Constant(_) | Mask::Hash(_))) {
+        if own.any(|(_, mask)| matches!(mask, Mask::Constant(_) | Mask::Hash(_)))
+            || options.columns.is_masked_only_in_value(table, column)
+        {
             masked = Some(cause("masked in"));
         } else if options.columns.excludes(table, column)? {
             if options.columns.has_rule {

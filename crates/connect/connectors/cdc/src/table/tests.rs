@@ -154,3 +154,18 @@ fn the_naming_strategy_decides_whether_topics_have_the_schema() {
         assert_eq!(&*table.topic, topic);
     }
 }
+
+#[test]
+fn the_header_with_exact_texts_lacks_a_column_that_a_transform_hides() {
+    for (field, has_header) in [("a", false), ("b", true)] {
+        let given = [
+            ("transforms", "hide"),
+            ("transforms.hide.type", "MaskField$Value"),
+            ("transforms.hide.fields", field),
+        ];
+        let (table, _) = insert(&given, "x").unwrap();
+        let mut row = vec![Value::Null; table.width()];
+        row.push(Value::Map(vec![(Value::Int64(2), Value::text("secret"))]));
+        assert_eq!(table.take_exact(&mut row).is_some(), has_header);
+    }
+}

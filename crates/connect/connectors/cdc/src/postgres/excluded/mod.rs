@@ -6,10 +6,15 @@
 //! that was dropped since may have been in front of it or not. A name in the range of a hidden column is
 //! hidden too, unless the catalog proves it to be another column's.
 
+mod parents;
 mod survey;
 
 use std::ops::RangeInclusive;
 
+use connector::rule::Note;
+
+use self::parents::check_former_child;
+pub(super) use self::parents::note_parents;
 pub(super) use self::survey::{start, watch};
 use super::catalog;
 use super::connection::Connection;
@@ -127,6 +132,7 @@ pub(super) async fn follow(
     let mut attributes = attributes(connection, options, oid, table).await?;
     if attributes.is_empty() && catalog::name(connection, oid).await?.is_none() {
         follow_dropped(options, oid, table, names)?;
+        check_former_child(connection, options, oid, table, names).await?;
         return Ok(Vec::new());
     }
     // A hidden column may have been renamed before the catalog was first read.
@@ -143,8 +149,15 @@ pub(super) async fn follow(
             attribute.origins.extend(origins.clone());
         }
     }
-    for Attribute { number, origins, .. } in &attributes {
-        survey::bind(options, table, &format!("{oid} {number}"), origins)?;
+    for attribute in &attributes {
+        let id = format!("{oid} {}", attribute.number);
+        survey::bind(options, table, &id, &attribute.origins)?;
+        let position = names.iter().enumerate().position(|(at, name)| attribute.is(at, name));
+        if let Some(position) = position
+            && !options.columns.noted(BY_NUMBER, &id)?.is_empty()
+        {
+            note_position(options, &id, position);
+        }
     }
     for Suspect { name, origins, is_certain } in suspects(&attributes, names) {
         if hide_as(options, table, name, &origins)? && !is_certain && options.is_copy {
@@ -152,10 +165,28 @@ pub(super) async fn follow(
             read_again(options, table);
         }
     }
+    check_former_child(connection, options, oid, table, names).await?;
     Ok(attributes.into_iter().flat_map(|it| it.origins).collect())
 }
 
-/// The catalog tells nothing of a dropped table, so each hidden column needs a name that it has had.
+/// Where messages last had the column with this ID.
+fn last_position(options: &Options, id: &str) -> Option<usize> {
+    match Note::HiddenPositions.get(&options.log.status(), id) {
+        Some(noted) => noted.parse().ok(),
+        None => id.split_once(' ')?.1.parse::<usize>().ok()?.checked_sub(1),
+    }
+}
+
+/// Takes room in the record only if the position does not follow from the column's number.
+fn note_position(options: &Options, id: &str, position: usize) {
+    if last_position(options, id) != Some(position) {
+        // Without the note, the last changes of a dropped table stop the task.
+        _ = Note::HiddenPositions.set(&options.log.status(), id, &position.to_string());
+    }
+}
+
+/// The catalog tells nothing of a dropped table, so each hidden column needs a name that it has had, at
+/// the position that it last had. Elsewhere, the name may be another column's after a swap.
 fn follow_dropped(
     options: &Options,
     oid: u32,
@@ -167,12 +198,13 @@ fn follow_dropped(
     for subject in rules.subjects(BY_NUMBER).iter().filter(|it| it.starts_with(&prefix)) {
         for origin in rules.noted(BY_NUMBER, subject)? {
             let mut is_found = false;
-            for name in names {
+            let position = last_position(options, subject);
+            for (at, name) in names.iter().enumerate() {
                 if origin.ends_with(&format!(".{name}")) {
                     hide_as(options, table, name, std::slice::from_ref(&origin))?;
-                    is_found = true;
                 }
-                is_found |= rules.origins(table, name)?.contains(&origin);
+                is_found |= position == Some(at)
+                    && !rules.adds_to(&rules.origins(table, name)?, &origin)?;
             }
             if !is_found {
                 let cause = format!(

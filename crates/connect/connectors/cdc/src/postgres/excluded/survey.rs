@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use connector::SettingError;
 use serde_json::json;
 
-use super::follow;
+use super::{follow, note_parents};
 use crate::hidden_columns::{BY_NAME, BY_NUMBER, Dropped, check_settings, too_many, upgrade_table};
 use crate::options::{Options, SnapshotMode};
 use crate::postgres::capture::Capture;
@@ -66,10 +66,10 @@ pub(in crate::postgres) async fn start(
     if !options.columns.hides_columns() {
         return Ok(());
     }
+    let mut origins = note_parents(connection, config).await?;
     let oids = Vec::from_iter(capture.tables.iter().map(|it| it.table.oid));
     catalog::prefetch(connection, &oids).await?;
     let mut tables = BTreeMap::new();
-    let mut origins = Vec::new();
     for captured in &capture.tables {
         let (oid, name) = (captured.table.oid, captured.table.name());
         let all = catalog::columns(connection, oid).await?;
@@ -97,6 +97,7 @@ pub(in crate::postgres) async fn watch(
         return Ok(());
     }
     forget_dropped(connection, config).await?;
+    note_parents(connection, config).await?;
     bind_children(connection, config).await
 }
 
