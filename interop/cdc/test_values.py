@@ -30,20 +30,26 @@ CONVERTERS = {
     "protobuf": "io.confluent.connect.protobuf.ProtobufConverter",
     "json_schema": "io.confluent.connect.json.JsonSchemaConverter",
 }
-Shared = tuple[Server, ConnectApi]
+Shared = tuple[Server, ConnectApi, ConnectApi]
 
 
 @pytest.fixture(scope="module")
 def shared(request: pytest.FixtureRequest) -> Iterator[Shared]:
     with kept_after_failure(request.session) as directory, ExitStack() as stack:
+        url = f"http://127.0.0.1:{free_port()}"
         api = start_built_in(stack, directory, {
-            "connect.offset.flush.interval.ms": 300, "schema.registry.listeners": f"http://127.0.0.1:{free_port()}"})
-        yield started(stack, Server(directory, None)), api
+            "connect.offset.flush.interval.ms": 300, "schema.registry.listeners": url})
+        yield started(stack, Server(directory, None)), api, ConnectApi(url, api.bootstrap)
 
 
 @pytest.fixture
 def api(shared: Shared) -> ConnectApi:
     return shared[1]
+
+
+@pytest.fixture
+def registry(shared: Shared) -> ConnectApi:
+    return shared[2]
 
 
 @pytest.fixture
@@ -197,3 +203,32 @@ def test_a_migration_waives_the_compatibility_for_one_version(it: Case, api: Con
 
     until("the change is published", has_change)
     assert json.loads(ottla("schema", "compatibility", subject, *server))[0]["level"] == "BACKWARD"
+
+
+def test_a_waiver_that_a_crash_has_left_is_removed(it: Case, registry: ConnectApi) -> None:
+    path = f"/config/{it.name}.public.t-value"
+    registry.request("PUT", path, {"compatibility": "NONE", "compatibilityGroup": "ottla.waiver"})
+    chosen = f"/config/{it.name}.public.t-key"
+    registry.request("PUT", chosen, {"compatibility": "NONE"})
+    it.connector({f"{part}.converter": CONVERTERS["avro"] for part in ("key", "value")}).start().store_offset()
+    assert registry.ask("GET", path)[0] == 404
+    assert registry.request("GET", chosen) == {"compatibilityLevel": "NONE"}
+
+
+def test_protobuf_fields_become_optional_under_the_full_compatibility(it: Case, registry: ConnectApi) -> None:
+    subject = f"{it.name}.public.t-value"
+    registry.request("PUT", f"/config/{subject}", {"compatibility": "FULL"})
+    setting = "value.converter.optional.for.nullables"
+    connector = it.connector({"value.converter": CONVERTERS["protobuf"], setting: "false"}).start()
+    connector.store_offset()
+    connector.stop()
+    del connector.settings[setting]
+    connector.request("PUT", "/config", connector.settings)
+    it.insert(2)
+    connector.resume()
+
+    def versions() -> object:
+        connector.assert_running()
+        return registry.request("GET", f"/subjects/{subject}/versions")
+
+    eventually("the versions", versions, [1, 2])

@@ -1,14 +1,20 @@
 //! Registers the schema of a captured table after a migration that the registry calls incompatible.
 //!
 //! The database has accepted the migration already, so the registry's default level gives way for that
-//! one version. A level of the subject itself is somebody's decision, and stays.
+//! one version. A config of the subject itself is somebody's decision, and stays.
+//!
+//! The waiver is a config of the subject: it is set, the version is registered, and it is removed. It
+//! has a mark in `compatibilityGroup`, which has no effect at the level `NONE`. After a crash, the
+//! task finds the mark when it next needs a schema of that subject, and removes the waiver.
 
 use schema_client::{Client, NewSchema, RequestError, WriterId};
-use serde_json::Value;
+use serde_json::{Value, json};
 use web::Method;
 use web::url::encode;
 
-const UNCHECKED: &str = r#"{"compatibility":"NONE"}"#;
+const LEVEL: &str = "compatibilityLevel";
+const GROUP: &str = "compatibilityGroup";
+const MARK: &str = "ottla.waiver";
 
 /// Returns the schema's ID. `rejection` is the registry's first response.
 pub(crate) async fn register(
@@ -16,19 +22,13 @@ pub(crate) async fn register(
     new: NewSchema<'_>,
     rejection: RequestError,
 ) -> Result<WriterId, RequestError> {
-    let (subject, path) = (new.subject, format!("/config/{}", encode(new.subject)));
+    let subject = new.subject;
+    let path = config_path(subject);
     let obstacle = match relax(client, &path).await {
-        Ok(Relaxed::From(before)) => {
+        Ok(Relaxed::Now) => {
             tracing::warn!("subject {subject} gets an incompatible version after a migration");
             let written = client.writer(new, true).await;
-            // A retry would find the version registered, and leave the subject unchecked.
-            restore(client, &path, &before).await.map_err(|error| {
-                let message = format!(
-                    "subject {subject} still has the compatibility NONE after a migration \
-                     ({error}); send DELETE {path} to Schema Registry, and restart the task"
-                );
-                RequestError::Status { status: 403, message }
-            })?;
+            end_waiver(client, subject).await?;
             return written;
         }
         Ok(Relaxed::Already) => return client.writer(new, true).await,
@@ -48,40 +48,65 @@ pub(crate) async fn register(
 }
 
 enum Relaxed {
-    /// The subject's config before, which is null if it had none.
-    From(Value),
+    Now,
     Already,
     /// The subject's own level.
     Kept(String),
 }
 
-/// Turns a subject's checks off, unless it has a level of its own.
-async fn relax(client: &Client, path: &str) -> Result<Relaxed, RequestError> {
-    let config: Value = match client.send(Method::GET, path, String::new()).await {
-        Err(error) if error.status() == Some(404) => Value::Null,
+fn config_path(subject: &str) -> String {
+    format!("/config/{}", encode(subject))
+}
+
+/// Returns null if the subject has no config of its own.
+async fn read_config(client: &Client, path: &str) -> Result<Value, RequestError> {
+    match client.send(Method::GET, path, String::new()).await {
+        Err(error) if error.status() == Some(404) => Ok(Value::Null),
         body => serde_json::from_slice(&body?)
-            .map_err(|error| RequestError::InvalidResponse(error.to_string()))?,
-    };
-    match config["compatibilityLevel"].as_str() {
-        Some("NONE") => Ok(Relaxed::Already),
-        Some(level) => Ok(Relaxed::Kept(level.to_owned())),
-        None => {
-            client.send(Method::PUT, path, UNCHECKED.to_owned()).await?;
-            Ok(Relaxed::From(config))
-        }
+            .map_err(|error| RequestError::InvalidResponse(error.to_string())),
     }
 }
 
-/// The level can be removed only together with the rest of the subject's config.
-async fn restore(client: &Client, path: &str, before: &Value) -> Result<(), RequestError> {
-    match client.send(Method::DELETE, path, String::new()).await {
-        Err(error) if error.status() != Some(404) => return Err(error),
-        _ => {}
+/// Turns a subject's checks off, unless it has a config of its own. The registry shows a level in
+/// any such config, and does not tell whether that is the default.
+async fn relax(client: &Client, path: &str) -> Result<Relaxed, RequestError> {
+    let config = read_config(client, path).await?;
+    if config.is_null() {
+        let waiver = json!({"compatibility": "NONE", GROUP: MARK});
+        client.send(Method::PUT, path, waiver.to_string()).await?;
+        return Ok(Relaxed::Now);
     }
-    if before.as_object().is_some_and(|it| !it.is_empty()) {
-        client.send(Method::PUT, path, before.to_string()).await?;
+    Ok(match config[LEVEL].as_str() {
+        Some("NONE") => Relaxed::Already,
+        level => Relaxed::Kept(level.unwrap_or("of the registry").to_owned()),
+    })
+}
+
+/// Removes a waiver that a crash or an outage has left.
+pub(crate) async fn end_left_waiver(client: &Client, subject: &str) -> Result<(), RequestError> {
+    match read_config(client, &config_path(subject)).await {
+        Ok(config) if config[LEVEL] == "NONE" && config[GROUP] == MARK => {
+            end_waiver(client, subject).await
+        }
+        Err(error) if error.is_retriable() => Err(error),
+        // A connector that may not read the config has set no waiver.
+        _ => Ok(()),
     }
-    Ok(())
+}
+
+async fn end_waiver(client: &Client, subject: &str) -> Result<(), RequestError> {
+    let path = config_path(subject);
+    match client.send(Method::DELETE, &path, String::new()).await {
+        Err(error) if error.is_retriable() => Err(error),
+        Err(error) if error.status() != Some(404) => {
+            let message = format!(
+                "subject {subject} still has the compatibility NONE after a migration ({error}); \
+                 send DELETE {path} to Schema Registry, and restart the task"
+            );
+            Err(RequestError::Status { status: 403, message })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Compares two Avro schemas, for which the registry's message points only at the whole row.

@@ -144,6 +144,9 @@ impl Registry {
             SchemaRequest::Id { subject, schema_type, schema, register, normalize } => {
                 let normalize = Some(*normalize);
                 let new = NewSchema { subject, schema_type: schema_type.name(), schema, normalize };
+                if self.follows_database && *register {
+                    Box::pin(crate::migration::end_left_waiver(&self.client, subject)).await?;
+                }
                 let WriterId { id, rules } = match self.client.writer(new, *register).await {
                     Err(error) if self.follows_database && error.status() == Some(409) => {
                         Box::pin(crate::migration::register(&self.client, new, error)).await?

@@ -112,7 +112,7 @@ impl SourceRun<'_> {
         }
         let stored = StateTopic::new(&self.topics.cluster, Str::copy_from(topic));
         let is_copy = keys.is_copy;
-        let found = match outer_keys(&stored).await {
+        let found = match outer_keys(&stored, is_copy).await {
             Ok(found) => found,
             Err(error) => {
                 let text = format!("cannot read the keys of topic {topic}: {error}");
@@ -156,8 +156,11 @@ impl SourceRun<'_> {
     }
 }
 
-/// Returns the first and the last key.
-async fn outer_keys(topic: &StateTopic) -> Result<Option<[bytes::Bytes; 2]>, client_core::Error> {
+/// Returns the first and the last key, or the last one twice. The first may be in tiered storage.
+async fn outer_keys(
+    topic: &StateTopic,
+    wants_first: bool,
+) -> Result<Option<[bytes::Bytes; 2]>, client_core::Error> {
     if !topic.exists().await? {
         return Ok(None);
     }
@@ -167,8 +170,10 @@ async fn outer_keys(topic: &StateTopic) -> Result<Option<[bytes::Bytes; 2]>, cli
     while let Some(records) = replay.next(end).await? {
         last = records.into_iter().rev().find_map(|it| it.key).or(last);
     }
-    let (mut replay, mut first) = (topic.replay(), None);
+    let mut replay = topic.replay();
+    let mut first = last.clone().filter(|_| !wants_first);
     while first.is_none()
+        && last.is_some()
         && let Some(records) = replay.next(end).await?
     {
         first = records.into_iter().find_map(|it| it.key);
