@@ -49,6 +49,11 @@ def reason(connector: Connector) -> str:
     return "".join(job.get("reason") or "" for job in jobs if job["name"] == connector.name)
 
 
+def warnings(connector: Connector) -> str:
+    jobs = json.loads(ottla("job", "list", "--format", "json", "--server", connector.worker.bootstrap))
+    return "".join(str(job.get("warnings")) for job in jobs if job["name"] == connector.name)
+
+
 def is_rejected(connector: Connector, cause: str) -> None:
     """Both the connection test and the task name the cause."""
     step = connector.test()["tables"]
@@ -107,6 +112,61 @@ def test_a_table_that_loses_its_key_leaves_the_publication(it: Case) -> None:
     until("the cause", lambda: "public.t cannot be captured" in reason(connector))
     it.sql("ALTER TABLE t ADD PRIMARY KEY (id)")
     until("the table is read again", lambda: connector.changes()[-1]["after"]["a"] == "missed")
+
+
+@pytest.mark.parametrize("is_shared", [False, True], ids=["alone", "shared"])
+def test_a_table_of_messages_stays_published_without_its_key(it: Case, is_shared: bool) -> None:
+    it.sql("CREATE TABLE u (id int PRIMARY KEY)")
+    connector = it.connector({"snapshot.mode": "no_data", "table.include.list": "public.t"}).start()
+    others = [it.connector({"table.include.list": "public.u"}, "_u").start()] if is_shared else []
+    it.insert(2)
+    connector.has("c2")
+    it.sql("ALTER TABLE t DROP CONSTRAINT t_pkey")
+    until("the cause", lambda: "public.t stays published" in warnings(connector))
+    for each in [connector, *others]:
+        each.store_offset()
+    assert "t" in published(it)
+    it.insert(3)
+    it.sql("ALTER TABLE t ADD PRIMARY KEY (id); DELETE FROM t WHERE id = 3")
+    until("the cause ends", lambda: "stays published" not in warnings(connector))
+    connector.has("c2 c3 d3")
+
+
+def test_a_later_table_of_messages_sends_each_once(it: Case) -> None:
+    connector = it.connector({"snapshot.mode": "no_data", "table.include.list": "public.t,public.u"}).start()
+    connector.store_offset()
+    connector.stop()
+    it.sql("CREATE TABLE u (id int PRIMARY KEY, a text); INSERT INTO u VALUES (1)")
+    with psycopg.connect(host=LOOPBACK, port=it.server.port, user="postgres", dbname=it.name) as writer:
+        # The first read waits for this transaction, so the next rows are both in it and in the stream.
+        writer.execute("INSERT INTO u VALUES (2)")
+        connector.resume()
+        eventually("the publication", lambda: published(it), ["t", "u"])
+        it.sql("INSERT INTO u VALUES (3, 'three'), (4, NULL)")
+        writer.execute("INSERT INTO u VALUES (5); DELETE FROM u WHERE id = 5")
+    connector.has("r1 r2 r3 r4 c5 d5", "u")
+    it.sql("DELETE FROM u WHERE id = 4; INSERT INTO u VALUES (4)")
+    connector.has("r1 r2 r3 r4 c5 d5 d4 c4", "u")
+
+
+def test_a_table_that_its_migration_publishes_is_not_read(it: Case) -> None:
+    connector = it.connector({"snapshot.mode": "no_data", "status.update.interval.ms": "2000"}).start()
+    it.sql("BEGIN; CREATE TABLE u (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE u;"
+           "CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (1); ALTER PUBLICATION dbz_publication ADD TABLE v;"
+           "COMMIT; INSERT INTO u VALUES (1)")
+    connector.has("r1", "v")
+    it.insert(2, "u")
+    connector.has("c1 c2", "u")
+
+
+def test_messages_that_were_deleted_before_their_table_was_published_are_reported(it: Case) -> None:
+    connector = it.connector({"snapshot.mode": "no_data"}).start()
+    connector.store_offset()
+    connector.stop()
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1); DELETE FROM u")
+    eventually("the statistics", lambda: it.sql("SELECT pg_stat_get_tuples_deleted('u'::regclass)"), "1")
+    connector.resume()
+    until("the loss", lambda: "deleted before it was published" in reason(connector))
 
 
 def test_partitions_with_keys_of_their_own(it: Case) -> None:

@@ -42,6 +42,8 @@ pub(crate) struct Publication {
     pub(crate) is_own: bool,
     /// Whether it is only planned so far.
     pub(crate) is_new: bool,
+    /// The logical replication slots of the database. Any of them may read it.
+    pub(crate) slots: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -77,19 +79,23 @@ impl Publication {
         name: &str,
     ) -> Result<Option<Self>, PgError> {
         // As JSON, because the columns depend on the version.
-        let query = "SELECT p.oid, to_json(p), obj_description(p.oid, 'pg_publication') \
+        let query = "SELECT p.oid, to_json(p), obj_description(p.oid, 'pg_publication'), \
+                     (SELECT string_agg(slot_name, ',') FROM pg_replication_slots \
+                     WHERE database = current_database()) \
                      FROM pg_publication p WHERE pubname = $1";
         let rows = connection.query(query, &[name]).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let oid = catalog::text(row, 0).unwrap_or_default();
         let options: Json = serde_json::from_str(&catalog::text(row, 1).unwrap_or_default())
             .map_err(|_| PgError::malformed("catalog row"))?;
+        let slots = catalog::text(row, 3).unwrap_or_default();
         let mut publication = Publication {
             all_tables: options["puballtables"] == true,
             via_root: options["pubviaroot"] == true,
             omits: OPERATIONS.map(|(name, _)| options[format!("pub{name}")] != true),
             has_generated: options["pubgencols"] == "s",
             is_own: catalog::text(row, 2).as_deref() == Some(OWN_COMMENT),
+            slots: slots.split_terminator(',').map(str::to_owned).collect(),
             ..Publication::default()
         };
         let is_15 = connection.version >= 150_000;

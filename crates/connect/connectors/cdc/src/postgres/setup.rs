@@ -24,6 +24,8 @@ const TRIAL_LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout = '100ms'";
 /// The releases of May 2025. In earlier ones, a transaction that is writing a table while it is added
 /// makes the server skip its later changes too.
 const SAFE_ADDITION: [u32; 5] = [130_021, 140_018, 150_013, 160_009, 170_005];
+const HAS_DELETED: &str = "SELECT sum(pg_stat_get_tuples_deleted(relid)) > 0 FROM \
+    (SELECT relid::oid FROM pg_partition_tree($1::oid) UNION SELECT $1::oid) tree";
 
 /// What [`publish`] may do to an existing publication.
 #[derive(Clone, Copy, Debug)]
@@ -97,6 +99,9 @@ pub(crate) async fn publish(
             Err(error) => return Err(error),
             Ok(_) => {
                 report_failed(config, &capture, None);
+                if alteration.waits_for_writers {
+                    report_deleted(connection, config, &added).await?;
+                }
                 return Ok(Published { capture, added });
             }
         }
@@ -119,6 +124,29 @@ async fn withdraw(connection: &mut Connection, config: &Config) -> Result<(), Pg
         Err(error) if error.is("42501") => Err(denied(config, &error, &statement)),
         done => done.map(drop),
     }
+}
+
+/// Reports the added tables of messages from which rows were deleted, since no read finds those. The
+/// server's statistics lag by a second or more, so this can miss some.
+async fn report_deleted(
+    connection: &mut Connection,
+    config: &Config,
+    added: &[CatalogTable],
+) -> Result<(), PgError> {
+    let options = &config.options;
+    let has_messages = !options.converge.is_enabled && !options.converge.is_turned_off();
+    for table in added.iter().filter(|_| has_messages) {
+        let rows = connection.query(HAS_DELETED, &[&table.oid.to_string()]).await?;
+        if rows.first().is_some_and(|row| catalog::is_true(row, 0)) {
+            let reason = format!(
+                "rows that were deleted before it was published have no event; add a new \
+                 table to publication {} in the transaction that creates it",
+                config.publication
+            );
+            crate::converge::report_difference(options, &table.name(), &reason);
+        }
+    }
+    Ok(())
 }
 
 fn adds_safely(version: u32) -> bool {
@@ -217,10 +245,39 @@ pub(crate) async fn watch(
     lacked.extend(now.added.difference(&known.added));
     let tables = now.tables.iter().map(|it| &it.table);
     let added = tables.filter(|table| lacked.contains(&table.oid) && !now.lacks(table.oid));
-    let added: Vec<CatalogTable> = added.cloned().collect();
-    report_replaced(config, known, &added);
+    let mut unread = Vec::new();
+    for table in added {
+        if crate::converge::reads_again(&config.options, &table.name())
+            || !is_streamed_whole(connection, config, table).await?
+        {
+            unread.push(table.clone());
+        }
+    }
+    report_replaced(config, known, &unread);
     *known = now;
-    Ok(added)
+    Ok(unread)
+}
+
+/// Whether one transaction has created and published a table, and has left no row in it. The system
+/// column `ctid` keeps the ID of the transaction that has created its table.
+async fn is_streamed_whole(
+    connection: &mut Connection,
+    config: &Config,
+    table: &CatalogTable,
+) -> Result<bool, PgError> {
+    let query = "SELECT r.xmin FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid \
+        JOIN pg_attribute a ON attrelid = prrelid AND attnum = -1 AND a.xmin = r.xmin \
+        WHERE pubname = $1 AND prrelid = $2::oid";
+    let rows = connection.query(query, &[&config.publication, &table.oid.to_string()]).await?;
+    let Some(creator) = rows.first().and_then(|row| catalog::text(row, 0)) else {
+        return Ok(false);
+    };
+    let query = format!("SELECT FROM {} WHERE xmin = $1::xid LIMIT 1", table.rows());
+    match connection.query(&query, &[&creator]).await {
+        // Its read will fail with the cause.
+        Err(error) if error.is_refusal() => Ok(false),
+        rows => Ok(rows?.is_empty()),
+    }
 }
 
 /// Fails if somebody has taken a captured table out of the publication.

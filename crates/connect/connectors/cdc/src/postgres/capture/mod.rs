@@ -17,6 +17,7 @@ use super::identity::identity_changes;
 use super::publication::{OPERATIONS, Publication, PublishedColumns};
 use super::quote;
 use crate::check::joined;
+use crate::converge::reads_again;
 use crate::options::SnapshotMode;
 
 /// The tables that the settings select, by OID.
@@ -189,9 +190,17 @@ impl<'a> Selection<'a> {
     ) -> Option<Obstacle> {
         let obstacle = *self.unidentified.get(&table.oid)?;
         let is_unpublished = publication.sends_as(self.catalog, table).is_none();
-        let would_publish = self.maintains(publication) && (publication.is_own || is_unpublished);
+        let would_leave = publication.is_own && !self.stays_published(table);
+        let would_publish = self.maintains(publication) && (would_leave || is_unpublished);
         (self.config.options.is_copy || would_publish && !self.is_snapshot_only())
             .then_some(obstacle)
+    }
+
+    /// Whether a published table stays so when it loses its replica identity. No later read makes up
+    /// for the changes of a table whose rows are messages: it would lack some, and repeat the others.
+    fn stays_published(&self, table: &CatalogTable) -> bool {
+        let options = &self.config.options;
+        !options.is_copy && !reads_again(options, &table.name())
     }
 
     /// Whether a partition's changes belong to a root that cannot be captured.
@@ -296,6 +305,8 @@ impl<'a> Selection<'a> {
             capture.gaps.push(Gap { message, ..Gap::default() });
         }
         capture.gaps.extend(self.omitted_operations(publication));
+        let captured = capture.tables.iter().map(|it| &it.table);
+        capture.gaps.extend(captured.filter_map(|table| self.lost_identity(table, publication)));
         let signals = self.signal_table().filter(|table| !self.has(table));
         if let Some(table) = signals.filter(|it| publication.sends_as(self.catalog, it).is_none()) {
             let gap = self.unpublished(table, publication);
@@ -366,6 +377,18 @@ impl<'a> Selection<'a> {
             failed: Some(table.path()),
             obstacle: Some(obstacle),
         })
+    }
+
+    fn lost_identity(&self, table: &CatalogTable, publication: &Publication) -> Option<Gap> {
+        let obstacle = self.unidentified.get(&table.oid)?;
+        let is_kept = publication.is_own
+            && self.stays_published(table)
+            && publication.sends_as(self.catalog, table).is_some();
+        let message = format!(
+            "{} stays published so that none of its changes is lost, but {obstacle}",
+            table.name()
+        );
+        is_kept.then(|| Gap { message, ..Gap::default() })
     }
 
     fn unlogged(&self, table: &CatalogTable) -> Gap {

@@ -18,23 +18,23 @@ pub(crate) enum Obstacle {
     )]
     Inheritance,
     #[error(
-        "it has no primary key, or a deferrable one, so PostgreSQL would reject its updates and \
-         deletes once it is published; add one, or set REPLICA IDENTITY FULL"
+        "it has no primary key, or a deferrable one, so PostgreSQL rejects its updates and \
+         deletes while it is published; add one, or set REPLICA IDENTITY FULL"
     )]
     NoKey,
     #[error(
-        "its replica identity is NOTHING, so PostgreSQL would reject its updates and deletes once it \
+        "its replica identity is NOTHING, so PostgreSQL rejects its updates and deletes while it \
          is published; set REPLICA IDENTITY DEFAULT with a primary key, or FULL"
     )]
     NoIdentity,
     #[error(
-        "its replica identity is FULL and it has a virtual generated column, so PostgreSQL would \
-         reject its updates once it is published; use a primary key with REPLICA IDENTITY DEFAULT"
+        "its replica identity is FULL and it has a virtual generated column, so PostgreSQL \
+         rejects its updates while it is published; use a primary key with REPLICA IDENTITY DEFAULT"
     )]
     VirtualColumn,
     #[error(
-        "it or one of its partitions has no primary key as its replica identity, so PostgreSQL would \
-         reject updates and deletes once it is published; add one"
+        "it or one of its partitions has no primary key as its replica identity, so PostgreSQL \
+         rejects updates and deletes while it is published; add one"
     )]
     PartitionKey,
 }

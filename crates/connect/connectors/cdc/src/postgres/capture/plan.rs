@@ -73,7 +73,20 @@ impl Selection<'_> {
     fn harmed(&self, publication: &Publication) -> BTreeSet<u32> {
         let members = publication.members.keys().copied();
         let members = members.filter(|_| self.maintains(publication) && self.owns(publication));
-        members.filter(|oid| self.unidentified.contains_key(oid)).collect()
+        let lacking = members.filter(|oid| self.unidentified.contains_key(oid));
+        // Only the connector that captures a table knows whether it can read it again.
+        let is_alone = publication.slots.iter().all(|slot| *slot == self.config.slot);
+        let may_leave = |table: &&CatalogTable| {
+            if self.has(table) {
+                !self.stays_published(table)
+            } else {
+                is_alone
+                    || self.config.options.is_copy
+                    || self.signal_table().is_some_and(|it| it.oid == table.oid)
+            }
+        };
+        let tables = lacking.filter_map(|oid| self.catalog.get(oid));
+        tables.filter(may_leave).map(|table| table.oid).collect()
     }
 
     fn creation(&self, version: u32) -> Plan {
