@@ -204,5 +204,6 @@ def test_an_applications_migrations_leave_every_output_equal(rig):
     everything = {name for (name,) in rig.source("SELECT tablename::text FROM pg_tables WHERE schemaname = 'public'")}
     left_out = ",".join(sorted(everything - {table for table, _ in tables}))
     for name in (NAME, "lake"):
-        rig.copy(f"alter {name} --exclude-table {left_out} --delete-data")
+        if left_out:
+            rig.copy(f"alter {name} --exclude-table {left_out} --delete-data")
         succeed(lambda name=name: rig.copy(f"verify {name}"), SETTLE_SECONDS)
