@@ -489,7 +489,11 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
     ) -> Result<Value, PgError> {
         let column = &self.names[place];
         let table = &self.table.name();
-        let shown: String = String::from_utf8_lossy(text).chars().take(40).collect();
+        let shown: String = if self.table.hides(place) {
+            "[hidden]".to_owned()
+        } else {
+            String::from_utf8_lossy(text).chars().take(40).collect()
+        };
         let with_nulls = || forms.value(form, &exact::without_special_numbers(form, text)?);
         let (value, what) = if forms.is_special_number(form, text) {
             (Value::Null, shown.as_str())
