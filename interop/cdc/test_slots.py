@@ -124,3 +124,27 @@ def test_the_source_of_a_copy_strands_nothing(it: Case, api: ConnectApi) -> None
     until("the report", lambda: reported(api, source))
     command(api, "drop-slot", source, "--yes")
     assert slots(it) == 0 and it.sql("SELECT count(*) FROM pg_publication") == "0"
+
+
+@pytest.mark.parametrize("change", [
+    "SELECT pg_drop_replication_slot('{0}'); SELECT pg_create_logical_replication_slot('{0}', 'pgoutput')",
+    "SELECT pg_replication_slot_advance('{0}', pg_current_wal_flush_lsn())"], ids=["re-created", "read"])
+def test_a_slot_that_has_become_somebody_elses_is_kept(it: Case, api: ConnectApi, change: str) -> None:
+    streaming(it).stop()
+    it.insert(2)
+    it.sql(change.format(it.name))
+    assert "ahead of the connector's offset" in error_of(lambda: command(api, "delete", it.name, "--yes"))
+    assert "pg_drop_replication_slot" in error_of(lambda: command(api, "drop-slot", it.name, "--yes"))
+    assert slots(it) == 1
+
+
+def test_a_slot_of_another_server_is_kept(it: Case, api: ConnectApi) -> None:
+    connector = streaming(it)
+    connector.stop()
+    offsets = connector.request("GET", "/offsets")
+    offset = offsets["offsets"][0]["offset"]
+    key = next(key for key in offset if "timeline" in key)
+    offset[key] = "1:1:0/0"
+    connector.request("PATCH", "/offsets", offsets)
+    assert "on another server" in error_of(lambda: command(api, "delete", it.name, "--yes"))
+    assert slots(it) == 1

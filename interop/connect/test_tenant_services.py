@@ -322,6 +322,26 @@ def test_cdc_writes_into_its_tenant(rig: Rig) -> None:
     rig.expect(204, "", "globex/ann", "connect", "DELETE /connectors/cdc")
 
 
+def test_the_slot_of_a_deleted_source_stays_its_owners(rig: Rig) -> None:
+    config = {
+        **rig.database.connector("team.left", ""),
+        "database.dbname": "globex",
+        "slot.name": "kept",
+        "table.include.list": "public.orders",
+        "publication.name": "kept",
+    }
+    rig.expect(201, "", "globex/ann", "connect", "PUT /connectors/left/config", config)
+    slots = "/connectors/left/slots"
+    until("it has its slot", lambda: "'is_own': True" in str(rig.ask("globex/ann", "connect", f"GET {slots}")))
+    until("it has an offset", lambda: "lsn" in str(rig.ask("globex/ann", "connect", "GET /connectors/left/offsets")))
+    rig.expect(204, "", "globex/ann", "connect", "DELETE /connectors/left")
+    for method in ("GET", "DELETE"):
+        rig.expect(403, "", "globex/bob", "connect", f"{method} {slots}")
+        rig.expect(404, "", "acme/admin", "connect", f"{method} {slots}")
+    rig.expect(200, "kept in", "globex/ann", "connect", f"DELETE {slots}")
+    assert not rig.psql("globex", "SELECT slot_name FROM pg_replication_slots WHERE slot_name = 'kept'")
+
+
 def test_isolation(rig: Rig) -> None:
     assert rig.expect(200, "", "node", "connect", "GET /connectors") == [] and "ORDERS" not in str(
         rig.sql("node", "SHOW STREAMS;")

@@ -63,9 +63,13 @@ pub struct RetainedLog {
     pub bytes_left: Option<i64>,
     /// Whether somebody reads it now.
     pub is_active: bool,
+    /// Why it is not the log that [`Self::OFFSET`] refers to, or has had another reader since.
+    pub mismatch: Option<String>,
 }
 
 impl RetainedLog {
+    /// The internal setting with a source offset as JSON, with which the log is to be compared.
+    pub const OFFSET: &'static str = "ottla.retained.log.offset";
     /// The key of the assumption with the [`Self::identity`] of the slot that a task has created.
     pub const CREATED: &'static str = "created slot";
 

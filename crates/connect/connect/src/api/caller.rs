@@ -141,7 +141,36 @@ impl Caller {
             return Ok(false);
         }
         let Ok(config) = herder.existing(name) else { return Ok(true) };
-        let Some((owner, name)) = owner_of(herder, &config).zip(config.get(OWNER)) else {
+        self.may_act_as_owner(herder, &config).await
+    }
+
+    /// Whether the user had a permission on a deleted connector. Its name is free for every user of
+    /// a tenant, but what it has left is not.
+    pub(super) async fn may_on_deleted(
+        &self,
+        herder: &Herder,
+        operation: Operation,
+        name: &str,
+        config: &Properties,
+    ) -> Result<bool, ApiError> {
+        // The path of the request has decided for these users.
+        if !self.is_of_tenant() || self.is_administrator() {
+            return Ok(true);
+        }
+        let acls =
+            self.cluster.permissions(vec![ServiceResource::Connector.acl_name(name)]).await?;
+        if acls.iter().any(|it| operation.is_in(it.allowed)) {
+            return Ok(true);
+        }
+        self.may_act_as_owner(herder, config).await
+    }
+
+    async fn may_act_as_owner(
+        &self,
+        herder: &Herder,
+        config: &Properties,
+    ) -> Result<bool, ApiError> {
+        let Some((owner, name)) = owner_of(herder, config).zip(config.get(OWNER)) else {
             return Ok(false);
         };
         if owner.is(&self.login.owner()) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use connect_client::{ConnectorStatus, Expanded};
+use connect_client::{ConnectorSlots, ConnectorStatus, Expanded};
 use connector::{JsonObject, Settings};
 use security::Operation;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use web::{Method, Response};
 
 use super::answers::{Message, created, empty, json};
 use super::call::Call;
-use super::caller::ALL;
+use super::caller::{ALL, denied};
 use crate::Properties;
 use crate::error::ApiError;
 use crate::herder::{Herder, Restart, target_of};
@@ -169,13 +169,33 @@ pub(super) async fn delete(call: Call) -> Answer {
     Ok(empty(204))
 }
 
+/// The slots of the connector, without those of deleted ones on which the caller lacks `operation`.
+async fn permitted_slots(call: &Call, operation: Operation) -> Result<ConnectorSlots, ApiError> {
+    let name = call.argument(0);
+    let mut found = call.herder.slots_of(name).await?;
+    let Some(caller) = &call.caller else { return Ok(found) };
+    let all = std::mem::take(&mut found.slots);
+    let has_slots = !all.is_empty();
+    for slot in all {
+        let config = call.herder.left_config(name, &slot.identity).unwrap_or_default();
+        if slot.is_in_use || caller.may_on_deleted(&call.herder, operation, name, &config).await? {
+            found.slots.push(slot);
+        }
+    }
+    if has_slots && found.slots.is_empty() && call.herder.existing(name).is_err() {
+        return Err(denied(operation, name));
+    }
+    Ok(found)
+}
+
 pub(super) async fn slots(call: Call) -> Answer {
-    json(200, &Box::pin(call.herder.slots_of(call.argument(0))).await?)
+    json(200, &Box::pin(permitted_slots(&call, Operation::DescribeConfigs)).await?)
 }
 
 pub(super) async fn drop_slots(call: Call) -> Answer {
     let keeps = call.flag("keepSlot");
-    let mut dropped = Box::pin(call.herder.drop_left_slots(call.argument(0), keeps)).await?;
+    let found = Box::pin(permitted_slots(&call, Operation::Delete)).await?;
+    let mut dropped = Box::pin(call.herder.drop_left_slots(call.argument(0), found, keeps)).await?;
     if !Operation::DescribeConfigs.is_in(own_operations(&call).await?) {
         dropped.slots.iter_mut().for_each(|it| it.identity.clone_from(&it.name));
     }

@@ -4,13 +4,16 @@
 //! without a reader fills the database's disk. So the deletion first stores it, and the leader then
 //! lists it as a job of its own, until it is gone or another reader has taken it over. While a new
 //! connector of the same name uses the slot, the entry only remembers who has created it.
+//!
+//! A slot has only a name, which may have come to mean another one. So it is dropped only if it is
+//! also where the connector's offsets have left it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use connect_client::{ConnectorSlot, ConnectorSlots};
 use connector::{Error, Plugin, RetainedLog};
-use env::Instant;
+use env::{Instant, Wait, WaitError};
 use job_status::{JobState, JobStatus, Viewer};
 use parking_lot::Mutex;
 use security::Operation;
@@ -30,6 +33,9 @@ const FAILED_INTERVAL: Duration = Duration::from_mins(10);
 /// A slot that is read for this long has another reader. The connection of a worker that has
 /// crashed lasts until `wal_sender_timeout`, which is a minute by default.
 const TAKEOVER_TIME: Duration = Duration::from_mins(2);
+/// How long the task of a deleted connector may take to leave its slot, also on another worker.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+const IDLE_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub(super) struct LeftSlots {
@@ -118,6 +124,12 @@ impl Herder {
         Ok(found)
     }
 
+    /// The config of the deleted connector that has left a slot; `None` if it cannot be opened.
+    pub(crate) fn left_config(&self, name: &str, identity: &str) -> Option<Properties> {
+        let left = self.worker().offsets().left_slots(name).remove(identity)?;
+        self.worker().configs().unseal(name, &left.sealed_config).ok()
+    }
+
     /// Stores the slot of a connector that is about to be deleted.
     pub(super) async fn leave_slot(&self, name: &str, config: &Properties) -> Result<(), ApiError> {
         let Some(slot) = self.used_slot(name, config).await? else { return Ok(()) };
@@ -149,19 +161,19 @@ impl Herder {
         Ok(())
     }
 
-    /// Drops the slots that deleted connectors of this name have created, and returns them. With
-    /// `keeps`, it only stops watching them, and the others too.
+    /// Drops those of the `found` slots that deleted connectors of this name have created, and
+    /// returns them. With `keeps`, it only stops watching them, and the others too.
     pub(crate) async fn drop_left_slots(
         &self,
         name: &str,
+        mut found: ConnectorSlots,
         keeps: bool,
     ) -> Result<ConnectorSlots, ApiError> {
-        let mut found = self.slots_of(name).await?;
         found.slots.retain(|it| !it.is_in_use && (it.is_own || keeps));
         let stored = self.worker().offsets().left_slots(name);
         for slot in &found.slots {
             if let Some(left) = stored.get(&slot.identity).filter(|_| !keeps) {
-                Box::pin(self.drop_slot(name, left)).await.map_err(|error| {
+                Box::pin(self.drop_slot(name, slot, left)).await.map_err(|error| {
                     let text = format!("cannot drop replication slot {}: {error}", slot.identity);
                     ApiError::new(error.status, text)
                 })?;
@@ -173,11 +185,53 @@ impl Herder {
         Ok(found)
     }
 
-    async fn drop_slot(&self, name: &str, left: &LeftSlot) -> Result<(), ApiError> {
+    /// Waits until a slot has no reader. Returns why it is no longer the connector's, if it is not.
+    async fn slot_mismatch(
+        &self,
+        name: &str,
+        config: &Properties,
+    ) -> Result<Option<String>, ApiError> {
+        let reason = "the replication slot to have no reader";
+        let wait = Wait { reason, timeout: IDLE_TIMEOUT, interval: IDLE_INTERVAL };
+        let is_idle = || async {
+            let log = self.retained_log(config, None).await?;
+            Ok::<_, Error>(log.is_none_or(|it| !it.is_active).then_some(()))
+        };
+        let idle = self.worker().env().poll_until(wait, |_| false, is_idle).await;
+        idle.map_err(|error| match error {
+            WaitError::Failed(error) => ApiError::bad(error.to_string()),
+            WaitError::TimedOut { .. } => ApiError::new(409, error.to_string()),
+        })?;
+        // Only now, since a task stores its last offset before it leaves the slot.
+        let offsets = self.worker().offsets().read(name).await?;
+        let mut mismatch = None;
+        // A connector has several offsets after a change of `topic.prefix`.
+        for (_, offset) in offsets.iter() {
+            let log = self.retained_log(config, Some(offset)).await;
+            let log = log.map_err(|error| ApiError::bad(error.to_string()))?;
+            mismatch = log.and_then(|it| it.mismatch);
+            if mismatch.is_none() {
+                break;
+            }
+        }
+        Ok(mismatch)
+    }
+
+    async fn drop_slot(
+        &self,
+        name: &str,
+        slot: &ConnectorSlot,
+        left: &LeftSlot,
+    ) -> Result<(), ApiError> {
         let mut config = self.worker().configs().unseal(name, &left.sealed_config)?;
         // No connector has the empty name, so this compares with all of them.
         if let Some(conflict) = self.conflict("", &config) {
             return Err(ApiError::bad(conflict.to_string()));
+        }
+        if let Some(cause) = self.slot_mismatch(name, &config).await? {
+            let foreign = LeftSlot { is_own: false, ..left.clone() };
+            self.store_slot(name, &slot.identity, Some(&foreign)).await?;
+            return Err(ApiError::bad(format!("{cause}; {}", slot.manual_advice())));
         }
         // Only a copy has its publication to itself. In this mode the source leaves it alone.
         if !config.contains_key(COPY) {
@@ -247,7 +301,7 @@ impl Herder {
     async fn read_left_slot(self, name: String, identity: String, config: Properties) {
         let key = (name.clone(), identity.clone());
         let is_settled = self.conflict("", &config).is_some() || {
-            let result = self.retained_log(&config).await;
+            let result = self.retained_log(&config, None).await;
             let now = self.worker().env().now();
             let mut all = self.0.left_slots.watched.lock();
             all.get_mut(&key).is_some_and(|it| it.note(&result, now))

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use connector::{Error, Plugin, RetainedLog};
+use connector::{Error, JsonObject, Plugin, RetainedLog, Settings};
 use env::Instant;
 use job_status::Slot;
 use parking_lot::Mutex;
@@ -101,7 +101,7 @@ impl Herder {
     }
 
     async fn read_slot(self, name: String, config: Arc<Properties>) {
-        let result = self.retained_log(&config).await;
+        let result = self.retained_log(&config, None).await;
         let now = self.worker().env().now();
         let mut slots = self.0.slots.0.lock();
         let Some(followed) = slots.get_mut(&name) else { return };
@@ -117,13 +117,21 @@ impl Herder {
         }
     }
 
+    /// With an `offset`, the result also tells whether the log is where that has left it.
     pub(super) async fn retained_log(
         &self,
         config: &Properties,
+        offset: Option<&JsonObject>,
     ) -> Result<Option<RetainedLog>, Error> {
         let Some(plugin @ Plugin::Source(source)) = self.plugin(config) else { return Ok(None) };
         let settings = self.worker().resolve(config, plugin);
         let settings = settings.map_err(|error| Error::Failed(error.to_string()))?;
+        // Only now, since a tenant's config may have no internal setting.
+        let mut values = settings.values().clone();
+        if let Some(offset) = offset {
+            values.insert(RetainedLog::OFFSET.to_owned(), serde_json::json!(offset).to_string());
+        }
+        let settings = Settings::from(values);
         tokio::select! {
             biased;
             result = source.retained_log(&settings) => result,

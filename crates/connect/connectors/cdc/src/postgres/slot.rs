@@ -9,6 +9,7 @@ use super::connection::Connection;
 use super::error::PgError;
 use super::position::{PgPosition, lsn_text, read_lsn};
 use super::quote;
+use super::timeline::{Lineage, Timelines};
 
 pub(super) const SET_WAL_LEVEL: &str = "set wal_level = logical in postgresql.conf (on RDS and \
     Aurora rds.logical_replication, on Cloud SQL cloudsql.logical_decoding) and restart the server";
@@ -106,6 +107,11 @@ pub(super) async fn retained(
          WHERE slot_name = $1 AND database = current_database()"
     );
     let rows = connection.query(&query, &[&config.slot]).await?;
+    let offset = settings.given(RetainedLog::OFFSET).and_then(|it| serde_json::from_str(it).ok());
+    let mismatch = match offset.as_ref().and_then(PgPosition::read).filter(|_| !rows.is_empty()) {
+        Some(position) => Box::pin(mismatch(env, &mut connection, &config, &position)).await?,
+        None => None,
+    };
     Ok(rows.first().and_then(|row| {
         let number = |at| catalog::text(row, at)?.parse::<i64>().ok();
         Some(RetainedLog {
@@ -114,8 +120,28 @@ pub(super) async fn retained(
             usual_bytes: number(1)?,
             bytes_left: number(2).map(|it| it.max(0)),
             is_active: catalog::is_true(row, 3),
+            mismatch,
         })
     }))
+}
+
+/// Returns why the slot is not the one that `position` came from, or has had another reader since.
+/// A slot has no ID, but one that was re-created begins after the offset.
+async fn mismatch(
+    env: &Env,
+    connection: &mut Connection,
+    config: &Config,
+    position: &PgPosition,
+) -> Result<Option<String>, PgError> {
+    let mut replication = Connection::open(env, &config.address, true).await?;
+    if Timelines::read(&mut replication).await?.lineage(position) == Lineage::Unrelated {
+        return Ok(Some("it is on another server than the one that the connector has read".into()));
+    }
+    let confirmed = find(connection, config).await?.and_then(|slot| slot.confirmed);
+    let is_ahead = confirmed > Some(position.confirmable());
+    let cause = "it is ahead of the connector's offset, so it was re-created, or another client \
+                 has read it";
+    Ok(is_ahead.then(|| cause.to_owned()))
 }
 
 /// Returns why streaming from `position` would miss changes, if it would.
