@@ -14,19 +14,19 @@ const RATCHETS: &[Ratchet] = &[
         what: "tuple parameters",
         instead: "use separate parameters or a struct",
         count: tuple_parameters,
-        allowed: 496,
+        allowed: 489,
     },
     Ratchet {
         what: "statements of the form `let (a, b) = (x, y)`",
         instead: "write one statement for each value",
         count: joined_bindings,
-        allowed: 3617,
+        allowed: 3603,
     },
     Ratchet {
         what: "tuple fields of a closure's parameter, such as `it.0`",
         instead: "name the fields in a pattern or a struct",
         count: numbered_fields,
-        allowed: 953,
+        allowed: 950,
     },
     Ratchet {
         what: "results with a `String` as error",
