@@ -346,8 +346,8 @@ pub(crate) fn table_changed(options: &Options, incremental: &mut Incremental, pa
     if reads_again(options, &name) || has_statement(options, &name) {
         queue_load(options, incremental, path);
     } else {
-        let reason =
-            "DDL changed its rows or names; set converge.enabled=true and read the table again";
+        let reason = "DDL changed its rows or names. Unless its rows are messages, which would be \
+                      sent twice, set converge.enabled=true and read the table again";
         report_difference(options, &name, reason);
     }
 }

@@ -32,7 +32,7 @@ const FAILURES: [(&str, Kind); 7] = [
     ("link", Kind::MirrorProblem),
 ];
 const TABLE_ADVICE: &str =
-    "Fix the cause that ottla copy status names. The table then catches up by itself.";
+    "Fix the cause that ottla job list names. The table then catches up by itself.";
 
 fn failure(job: &JobStatus) -> Kind {
     FAILURES.iter().find(|it| it.0 == job.kind).map_or(Kind::JobFailed, |it| it.1)

@@ -36,7 +36,8 @@ const IS_UNALTERED: &str = "to_regclass($2)::oid = $1::oid AND NOT \
     UNION SELECT $1::oid) AND relfilenode <> pg_relation_filenode(oid))";
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 const HIDDEN: &str = "row security hides some of its rows";
-const REFILTERED: &str = "the publication has another row filter for it; set converge.enabled=true and read the table again";
+const REFILTERED: &str = "the publication has another row filter for it. Unless its rows are \
+    messages, which would be sent twice, set converge.enabled=true and read the table again";
 /// Without `converge.enabled=true`, larger digests are not stored, because an offset has to fit into a record.
 const SHAPES_BYTES_MAX: usize = 256 << 10;
 const HAS_NAME: &str = "SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \

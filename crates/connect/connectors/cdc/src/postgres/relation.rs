@@ -509,7 +509,8 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
                  with column.exclude.list, or correct the row"
             )));
         };
-        let remedy = "set decimal.handling.mode to string or double, or correct the row";
+        let remedy = "set decimal.handling.mode to string or double; correcting the row helps only \
+                      in a snapshot or a copy";
         let is_key = self.table.key.as_ref().is_some_and(|key| key.places.contains(&place));
         if is_key || (value.is_null() && !self.table.column(place).optional) {
             return Err(PgError::Value(format!(

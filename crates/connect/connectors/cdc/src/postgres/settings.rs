@@ -71,8 +71,8 @@ pub(crate) const PLUGIN: Setting = Setting::string(
 .group("Replication");
 pub(crate) const SLOT: Setting = Setting::string(
     "slot.name",
-    "Replication slot, created if it does not exist. The server retains WAL for the slot, so drop \
-     it when you remove the connector.",
+    "Replication slot, created if it does not exist. The server retains WAL for the slot until \
+     `ottla connector delete` or the console drops it with the connector.",
 )
 .default("debezium")
 .not_empty()

@@ -343,7 +343,8 @@ impl<'a> Selection<'a> {
             "take it out of the publication's EXCEPT clause".to_owned()
         } else {
             let table = quote::table(&table.schema, &table.table);
-            format!("run ALTER PUBLICATION {} ADD TABLE {table}", quote::name(name))
+            let name = quote::name(name);
+            format!("grant SELECT on it and run ALTER PUBLICATION {name} ADD TABLE {table}")
         };
         let message = format!(
             "publication {name} does not include {}, so its changes are not captured; {remedy}, or {}",
