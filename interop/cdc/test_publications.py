@@ -152,8 +152,8 @@ def test_a_later_table_of_messages_sends_each_once(it: Case) -> None:
 def test_a_table_that_its_migration_publishes_is_not_read(it: Case) -> None:
     connector = it.connector({"snapshot.mode": "no_data", "status.update.interval.ms": "2000"}).start()
     it.sql("BEGIN; CREATE TABLE u (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE u;"
-           "CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (1); ALTER PUBLICATION dbz_publication ADD TABLE v;"
-           "COMMIT; INSERT INTO u VALUES (1)")
+           "CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (1);"
+           "ALTER PUBLICATION dbz_publication ADD TABLE v; COMMIT; INSERT INTO u VALUES (1)")
     connector.has("r1", "v")
     it.insert(2, "u")
     connector.has("c1 c2", "u")

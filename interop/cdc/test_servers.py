@@ -17,7 +17,6 @@ from harness.eventually import eventually
 from harness.local_cluster import ottla
 from harness.plugin import kept_after_failure
 from harness.servers import started
-from harness.waiting import until
 from harness.worker import Worker, start_broker
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat", "micromamba")
