@@ -342,6 +342,8 @@ pub(super) const STEPS: &[Step] = &[
     suite("cdc-warnings", "cdc/test_job_warnings.py", "connector-cdc connector-jdbc connect").takes(3),
     suite("cdc-publications", "cdc/test_publications.py", "connector-cdc").takes(2),
     suite("cdc-masks", "cdc/test_masks.py", "connector-cdc connect convert").takes(3),
+    suite("cdc-values", "cdc/test_values.py", "connector-cdc connect convert").takes(3),
+    suite("cdc-slots", "cdc/test_slots.py", "connector-cdc connect health").takes(3),
     suite("cdc-default-pipeline", "cdc/test_default_pipeline.py -k not short", "connector-cdc connector-jdbc connect convert").takes(12).seeded(1, "HISTORY_ROUND={round}"),
     suite("cdc-servers", "cdc/test_servers.py", "connector-cdc").takes(6),
     suite("copies", "cdc/copies", "connect connector-cdc connector-jdbc connector-clickhouse lakehouse sql-server crates/ottla/src/commands/copy/").takes(25),
