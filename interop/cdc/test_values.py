@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -213,6 +214,33 @@ def test_a_waiver_that_a_crash_has_left_is_removed(it: Case, registry: ConnectAp
     it.connector({f"{part}.converter": CONVERTERS["avro"] for part in ("key", "value")}).start().store_offset()
     assert registry.ask("GET", path)[0] == 404
     assert registry.request("GET", chosen) == {"compatibilityLevel": "NONE"}
+
+
+@pytest.mark.parametrize("transforms", [
+    {},
+    {"transforms": "row", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState",
+     "transforms.row.add.fields": "op", "transforms.row.add.fields.prefix": "event_"},
+], ids=["envelope", "row"])
+def test_a_type_without_a_mapping_renumbers_no_protobuf_field(
+    it: Case, registry: ConnectApi, transforms: dict[str, str]
+) -> None:
+    def numbers() -> dict[str, str]:
+        connector.store_offset()
+        schema = registry.request("GET", f"/subjects/{it.name}.public.t-value/versions/latest")["schema"]
+        return dict(re.findall(r"(\w+) = (\d+)", schema))
+
+    it.sql("ALTER TABLE t ADD shape box, ADD area circle, ADD note text")
+    setting = "include.unknown.datatypes"
+    connector = it.connector({"value.converter": CONVERTERS["protobuf"], setting: "false"} | transforms).start()
+    without = numbers()
+    connector.stop()
+    del connector.settings[setting]
+    connector.request("PUT", "/config", connector.settings)
+    it.insert(2)
+    connector.resume()
+    assert numbers() == without | {"shape": "10001", "area": "10002"}
+    it.sql("ALTER TABLE t ADD last text; INSERT INTO t (id) VALUES (3)")
+    assert numbers().items() >= {"note": "4", "last": "5", "shape": "10001", "area": "10002"}.items()
 
 
 def test_protobuf_fields_become_optional_under_the_full_compatibility(it: Case, registry: ConnectApi) -> None:

@@ -10,6 +10,10 @@ use crate::warning_log::WarningLog;
 
 /// With `warn`, a value that does not fit is published as Debezium does it.
 const FAILURE_HANDLING: &str = "event.converting.failure.handling.mode";
+/// The parameter with which a schema chooses its field number, also in Confluent's converter.
+const PROTOBUF_TAG: &str = "io.confluent.connect.protobuf.Tag";
+/// Above the positions of all other fields, and below the numbers that Protobuf reserves.
+const UNMAPPED_TAG_FIRST: usize = 10_001;
 
 /// A value that would mean something else in the type of its field.
 pub(crate) struct Misfit<'a> {
@@ -106,6 +110,14 @@ impl Fidelity {
             None => schema,
         }
     }
+}
+
+/// The schema of a column without a mapping, which follows `earlier` such columns in its table.
+///
+/// Protobuf numbers fields by position, but skips those that have a number of their own. So all other
+/// fields have the same numbers with and without this one.
+pub(crate) fn unmapped_schema(earlier: usize) -> Schema {
+    Schema::new(Kind::String).parameter(PROTOBUF_TAG, (UNMAPPED_TAG_FIRST + earlier).to_string())
 }
 
 /// Adds the labels of an enum if Debezium's list of them cannot be split.

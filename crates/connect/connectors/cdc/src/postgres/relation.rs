@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use connector::definition::Definition;
 use connector::fidelity::PgType;
-use connector::{Decimal, Kind, Schema, Value};
+use connector::{Decimal, Value};
 
 use super::capture::CapturedTable;
 use super::catalog::{self, CatalogColumn, CatalogKey, ReplicaIdentity, Types};
@@ -15,7 +15,7 @@ use super::pgoutput::{Cell, OldRow, Relation};
 use super::publication::PublishedColumns;
 use super::text::Interval;
 use super::{defaults, exact, keyless, native, source_type};
-use crate::fidelity::Misfit;
+use crate::fidelity::{Misfit, unmapped_schema};
 use crate::modes::NANOSECONDS_RANGE;
 use crate::records::RowValues;
 use crate::table::{Column, Table};
@@ -199,6 +199,7 @@ impl Describer<'_> {
         let (mut names, mut unmapped) = (Vec::new(), Vec::new());
         let (declared, mut labels) = (columns.clone(), Vec::new());
         let mut growing = Vec::new();
+        let mut added_count = 0;
         for column in columns {
             if !options.columns.is_read(path, &column.name, key)? {
                 mapped.push(None);
@@ -209,7 +210,8 @@ impl Describer<'_> {
             let known = forms.of(&of, column.type_modifier);
             // Consumers may have the topic's records without the field.
             let is_added = known.is_none() && forms.fidelity.adds_unknown_types;
-            let as_text = is_added.then(|| (ColumnFormat::Text, Schema::new(Kind::String)));
+            let as_text = is_added.then(|| (ColumnFormat::Text, unmapped_schema(added_count)));
+            added_count += usize::from(is_added);
             let Some((form, mut schema)) = known.or(as_text) else {
                 mapped.push(None);
                 unmapped.push(column.name);
