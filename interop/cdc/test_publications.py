@@ -149,6 +149,37 @@ def test_a_later_table_of_messages_sends_each_once(it: Case) -> None:
     connector.has("r1 r2 r3 r4 c5 d5 d4 c4", "u")
 
 
+def test_a_later_table_of_messages_is_read_after_a_kill(it: Case) -> None:
+    connector = it.connector({"snapshot.mode": "no_data"}).start()
+    connector.store_offset()
+    connector.stop()
+    # This is what a task leaves that is killed between its ADD TABLE and the next offset.
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    it.sql("ALTER PUBLICATION dbz_publication ADD TABLE ONLY u")
+    it.insert(2, "u")
+    connector.resume().has("r1 r2", "u")
+    it.insert(2)
+    connector.has("c2")
+
+
+@pytest.mark.parametrize("mode", ["filtered", "disabled"])
+def test_a_restart_reads_no_later_table_of_messages_again(it: Case, mode: str) -> None:
+    connector = it.connector({"snapshot.mode": "no_data"}).start()
+    it.sql("BEGIN; CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1); COMMIT")
+    connector.has("r1", "u")
+    it.sql("BEGIN; CREATE TABLE v (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE v; COMMIT")
+    it.insert(1, "v")
+    connector.has("c1", "v")
+    for each in (mode, "filtered"):
+        connector.store_offset()
+        connector.stop()
+        connector.resume({"publication.autocreate.mode": each}).wait_streaming()
+    it.insert(2)
+    connector.has("c2")
+    connector.has("r1", "u")
+    connector.has("c1", "v")
+
+
 def test_a_table_that_its_migration_publishes_is_not_read(it: Case) -> None:
     connector = it.connector({"snapshot.mode": "no_data", "status.update.interval.ms": "2000"}).start()
     it.sql("BEGIN; CREATE TABLE u (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE u;"

@@ -1,12 +1,20 @@
 //! Notices the tables that join the publication, and queues the read of their earlier rows.
+//!
+//! Each offset lists the tables of the connector's own publication. A table enters that list in the
+//! offset that queues its read. So if the task is killed after `ADD TABLE` and before that offset is
+//! stored, the next start finds a table that the list lacks, and reads it.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use connector::converge::{Step, StepOutcome};
 
+use super::capture::Capture;
 use super::catalog::{CatalogTable, ReplicaIdentity};
+use super::config::Config;
+use super::connection::Connection;
 use super::error::PgError;
-use super::setup;
+use super::setup::{self, Published};
 use super::stream::{Stream, WATCH_INTERVALS};
 use crate::converge;
 use crate::incremental::{Incremental, NEW_TABLE, PendingTable};
@@ -17,6 +25,8 @@ const IS_AS_CREATED: &str = "SELECT FROM pg_class c JOIN pg_index i ON indrelid 
     AND indisprimary WHERE c.oid = $1::oid AND relfilenode = c.oid AND relnamespace = \
     (SELECT oid FROM pg_namespace WHERE nspname = $2) AND relname = $3 AND NOT EXISTS \
     (SELECT FROM pg_attribute a WHERE attrelid = c.oid AND NOT a.xmin = i.xmin)";
+const INVALID_LIST: &str = "published_tables in the stored offset is not a list of numbers; stop the \
+    connector, and remove that key from its offset";
 
 impl Stream<'_> {
     /// A copy is told of its new tables. Any other connector has to look for them.
@@ -37,7 +47,9 @@ impl Stream<'_> {
         };
         super::warnings::report(self.config, &self.capture);
         Box::pin(super::excluded::watch(self.queries, self.config)).await?;
-        if !added.is_empty() {
+        let published = published_list(self.config, &self.capture);
+        if !added.is_empty() || published != self.position.published {
+            self.position.published = published;
             let compared = queue_snapshots(&self.config.options, &mut self.incremental, &added);
             for path in compared {
                 self.invalidate(path);
@@ -88,6 +100,40 @@ impl Stream<'_> {
             && !options.converge.may_route
             && options.converge.run(self.out, check).await == StepOutcome::Clean
     }
+}
+
+/// The list for an offset: each OID as its distance from the one before, which keeps it short.
+pub(super) fn published_list(config: &Config, capture: &Capture) -> Option<Arc<str>> {
+    let oids = capture.added.as_ref().filter(|_| !config.options.is_copy)?;
+    let previous = std::iter::once(&0).chain(oids);
+    let distances = oids.iter().zip(previous).map(|(oid, previous)| (oid - previous).to_string());
+    Some(Vec::from_iter(distances).join(",").into())
+}
+
+/// Returns the tables that need a first read at a start: those that it has just published, and those
+/// that were published after the offset with the [list](published_list) `stored`.
+pub(super) async fn unread_at_start(
+    connection: &mut Connection,
+    config: &Config,
+    published: &Published,
+    stored: Option<&str>,
+) -> Result<Vec<CatalogTable>, PgError> {
+    let mut unread = published.added.clone();
+    let Some((stored, now)) = stored.zip(published.capture.added.as_ref()) else {
+        return Ok(unread);
+    };
+    let mut lacked: HashSet<u32> = now.iter().copied().collect();
+    let mut oid = 0_u32;
+    for distance in stored.split_terminator(',') {
+        let next = distance.parse().ok().and_then(|distance| oid.checked_add(distance));
+        oid = next.ok_or_else(|| PgError::Value(INVALID_LIST.to_owned()))?;
+        lacked.remove(&oid);
+    }
+    for table in &unread {
+        lacked.remove(&table.oid);
+    }
+    unread.extend(setup::unread_tables(connection, config, &published.capture, &lacked).await?);
+    Ok(unread)
 }
 
 /// Queues a first read of tables whose earlier rows were not published. Returns those that are left to

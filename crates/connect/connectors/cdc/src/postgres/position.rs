@@ -15,6 +15,7 @@ use crate::{definitions, incremental, progress};
 const CHANGES_AT_LSN: &str = "changes_at_lsn";
 const SLOT_LIMIT: &str = "lsn_slot_limit";
 const TABLE_FILTER: &str = "table_filter";
+const PUBLISHED: &str = "published_tables";
 const TIMELINE: &str = "timeline";
 const REPLAY_END: &str = "lsn_replay_end";
 const READ_UP_TO: &str = "lsn_read";
@@ -47,6 +48,8 @@ pub(crate) struct PgPosition {
     pub(crate) slot_limit: Option<u64>,
     /// The hash of the settings that selected the tables.
     pub(crate) table_filter: Option<u32>,
+    /// The tables of the connector's own publication that need no first read, or have one queued.
+    pub(crate) published: Option<Arc<str>>,
     /// When the server sent this position, by its own clock, in microseconds since 1970.
     pub(crate) sent_at: Option<i64>,
     /// `None` in offsets of Debezium and of earlier releases, and on a standby.
@@ -99,6 +102,7 @@ impl PgPosition {
             definitions: offset.get(definitions::OFFSET).and_then(Json::as_str).map(Arc::from),
             slot_limit: number(SLOT_LIMIT).map(i64::cast_unsigned),
             table_filter: number(TABLE_FILTER).and_then(|hash| u32::try_from(hash).ok()),
+            published: offset.get(PUBLISHED).and_then(Json::as_str).map(Arc::from),
             sent_at: number(SourceOffsets::ORIGIN),
             timeline: offset.get(TIMELINE).and_then(Json::as_str).and_then(Timeline::parse),
             read_up_to: number(READ_UP_TO).unwrap_or_default().cast_unsigned(),
@@ -159,6 +163,9 @@ impl SourcePosition for PgPosition {
         }
         if let Some(hash) = self.table_filter {
             put(TABLE_FILTER, hash.into());
+        }
+        if let Some(tables) = &self.published {
+            put(PUBLISHED, (**tables).into());
         }
         if let Some(digests) = &self.shapes {
             put(shapes::OFFSET, (**digests).into());
@@ -250,6 +257,7 @@ mod tests {
             definitions: Some("AA==".into()),
             slot_limit: Some(150),
             table_filter: Some(u32::MAX),
+            published: Some("16385,7".into()),
             number: 0,
         };
         assert_eq!(PgPosition::read(&position.offset()), Some(position.clone()));

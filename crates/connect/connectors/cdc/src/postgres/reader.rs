@@ -139,6 +139,7 @@ impl Reader<'_> {
             }
         };
         resumed.table_filter = Some(self.config.table_filter);
+        resumed.published = new_tables::published_list(self.config, &capture);
         resumed.timeline = timeline.or(resumed.timeline);
         // From here on a restart notices if the slot was dropped, even if nothing changes.
         if position.as_ref() != Some(&resumed) {
@@ -198,12 +199,14 @@ impl Reader<'_> {
         if let StartPosition::Changes(position) = &mut start {
             let mut incremental = Incremental::restore(position.incremental.as_deref(), log);
             let options = &self.config.options;
+            let stored = position.published.as_deref();
+            let unread = new_tables::unread_at_start(queries, self.config, &published, stored);
             let mut added = Vec::new();
-            for table in &published.added {
+            for table in Box::pin(unread).await? {
                 let reason = "it is captured from now on, without its existing rows";
                 let is_read = options.converge.is_enabled && has_snapshot(options, &table.name());
                 if has_same_filter || is_read || options.converge.is_forced() {
-                    added.push(table.clone());
+                    added.push(table);
                 } else if has_snapshot(options, &table.name()) {
                     log.snapshot_missing(&table.name(), reason);
                 } else {
@@ -418,7 +421,11 @@ impl Reader<'_> {
                 acceptance_advice(options)
             ))),
             _ if is_repeated => Ok(StartPosition::Snapshot),
-            None => Ok(StartPosition::Changes(Box::new(position))),
+            None => {
+                // In another database system, the same tables may have other OIDs.
+                let published = position.published.filter(|_| lineage != Lineage::Unrelated);
+                Ok(StartPosition::Changes(Box::new(PgPosition { published, ..position })))
+            }
             Some(reason) if takes_new_snapshot(options, gap) => {
                 tracing::warn!("{reason}; taking a new snapshot");
                 report_new_snapshot(options);
@@ -531,6 +538,7 @@ impl Reader<'_> {
             snapshot: Some(SnapshotPosition::Complete),
             slot_limit: start,
             table_filter: Some(self.config.table_filter),
+            published: new_tables::published_list(self.config, capture),
             ..at.clone()
         };
         let options = &self.config.options;

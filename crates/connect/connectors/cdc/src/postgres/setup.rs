@@ -242,7 +242,21 @@ pub(crate) async fn watch(
     // Another connector that shares the publication may have been first.
     let failed = known.gaps.iter().filter(|gap| gap.failed.is_some());
     lacked.extend(failed.filter_map(|gap| gap.unpublished));
-    lacked.extend(now.added.difference(&known.added));
+    let is_new = |oid: &u32| known.added.as_ref().is_none_or(|it| !it.contains(oid));
+    lacked.extend(now.added.iter().flatten().copied().filter(is_new));
+    let unread = unread_tables(connection, config, &now, &lacked).await?;
+    report_replaced(config, known, &unread);
+    *known = now;
+    Ok(unread)
+}
+
+/// Returns those of the newly published tables that are captured, and may have rows from before.
+pub(super) async fn unread_tables(
+    connection: &mut Connection,
+    config: &Config,
+    now: &Capture,
+    lacked: &HashSet<u32>,
+) -> Result<Vec<CatalogTable>, PgError> {
     let tables = now.tables.iter().map(|it| &it.table);
     let added = tables.filter(|table| lacked.contains(&table.oid) && !now.lacks(table.oid));
     let mut unread = Vec::new();
@@ -253,8 +267,6 @@ pub(crate) async fn watch(
             unread.push(table.clone());
         }
     }
-    report_replaced(config, known, &unread);
-    *known = now;
     Ok(unread)
 }
 

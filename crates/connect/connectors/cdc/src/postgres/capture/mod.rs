@@ -57,7 +57,8 @@ pub(crate) struct Capture {
     /// Whether a filtered publication lacks a table, or has one that it must not have.
     pub(crate) needs_publishing: bool,
     /// The tables that connectors have added to their publication, each some time after its creation.
-    pub(crate) added: BTreeSet<u32>,
+    /// `None` if the publication is somebody else's, or this connector does not maintain it.
+    pub(crate) added: Option<BTreeSet<u32>>,
 }
 
 /// Rows or changes that the settings select, and that the connector would not get.
@@ -297,7 +298,8 @@ impl<'a> Selection<'a> {
             let mut plan = Plan::unchanged(publication);
             self.filter(&mut plan, false);
             capture.needs_publishing = self.needs_identity || !plan.statements.is_empty();
-            capture.added.extend(publication.members.keys().filter(|_| publication.is_own));
+            capture.added =
+                publication.is_own.then(|| publication.members.keys().copied().collect());
         }
         let options = &self.config.options;
         if self.oids.is_empty() && options.tables.include.is_some() && !options.is_copy {
