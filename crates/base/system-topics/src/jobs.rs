@@ -64,6 +64,10 @@ pub fn is_topic_setting(name: &str) -> bool {
 /// A sink connector reads with this and its name, unless it sets a group.
 pub const SINK_GROUP_PREFIX: &str = "connect-";
 
+/// Transactional IDs with this prefix need no ACL while a node acts as the owner of a job. The node
+/// chooses them, so no user can take another's.
+pub const TRANSACTIONAL_ID_PREFIX: &str = "_ottla.job.";
+
 /// Whether a stream application deletes the topic's records once it has processed them.
 pub fn is_repartition(topic: &str) -> bool {
     topic.ends_with("-repartition")

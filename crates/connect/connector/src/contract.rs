@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use crate::distortion::{Distortion, Placeholders, Policy};
+use crate::distortion::{Distortion, Placeholders, Policy, Unaccepted};
 use crate::{
     Compat, Effects, Error, JsonObject, Record, Report, Setting, SettingError, Settings,
     SinkRecord, SourceRecord, TopicPartition,
@@ -101,6 +101,12 @@ pub trait Source: Connector {
     /// Its side of a verification, if it has one.
     fn source_tables(&self) -> Option<&dyn crate::verify::SourceTables> {
         None
+    }
+
+    /// Whether a new task gets the records after the stored offsets again. If not, an aborted
+    /// transaction would lose records, so the runtime uses none unless its settings demand them.
+    fn can_replay(&self) -> bool {
+        true
     }
 
     /// Starts a task with the settings that [`Connector::tasks`] gave it.
@@ -312,16 +318,23 @@ pub trait Errors: Send + Sync {
     /// column, and `text` says what is wrong and what to do.
     ///
     /// # Errors
-    /// The record must not be written: return this from [`SinkTask::put`].
-    fn distort(&self, distortion: Distortion, subject: &str, text: &str) -> Result<(), Error> {
+    /// The record must not be written: [report](Errors::report) it, or return this from
+    /// [`SinkTask::put`].
+    fn distort(&self, distortion: Distortion, subject: &str, text: &str) -> Result<(), Unaccepted> {
         self.policy().check(distortion, text)?;
         self.count(distortion, subject, text);
         Ok(())
     }
 
-    /// As [`Errors::distort`], for a distortion that never stops a task.
+    /// Counts a loss that one of the connector's own settings asks for.
     fn count(&self, distortion: Distortion, subject: &str, text: &str) {
         self.warning(&distortion.key(subject), text);
+    }
+
+    /// Whether the sink has written under Ottla 0.3.0 or earlier, or under Kafka Connect. It then keeps
+    /// the layout of its target, and asks before it deletes what it used to keep.
+    fn is_upgraded(&self) -> bool {
+        false
     }
 
     /// Names the topic whose table alone causes the [`Error::Failed`] that the sink returns next. A
@@ -399,6 +412,15 @@ pub trait SinkTask: Send {
         &mut self,
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error>;
+
+    /// Returns whether it needs a flush and a commit before more records. The runtime repeats both
+    /// until this is false.
+    fn wants_commit(&self) -> bool {
+        false
+    }
+
+    /// Hears that the offsets which the last [`SinkTask::flush`] has returned are committed.
+    fn committed(&mut self) {}
 
     /// Asks it to write all records between two calls of [`SinkTask::flush`] in one transaction, and
     /// returns whether it will. The runtime then flushes only at the commits of a copy's source. After

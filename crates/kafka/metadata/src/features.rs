@@ -36,6 +36,10 @@ pub const TRASH: &str = "ottla.trash";
 /// registers with it too.
 pub const TOPIC_CHANGES: &str = "ottla.topic.changes";
 
+/// Like [`TENANTS`]: the broker lets jobs use their reserved transactional IDs, and its Kafka Connect
+/// worker runs sources exactly-once by default.
+pub const JOB_TRANSACTIONS: &str = "ottla.job.transactions";
+
 /// A range of feature levels. Both ends are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelRange {
@@ -142,7 +146,7 @@ pub fn check_supported(name: &str, level: i16) -> Result<(), UnsupportedFeature>
 /// Returns the features with which a broker registers.
 pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
     supported().chain(
-        [ENCRYPTION, TENANTS, TOPIC_CHANGES, TRASH]
+        [ENCRYPTION, JOB_TRANSACTIONS, TENANTS, TOPIC_CHANGES, TRASH]
             .map(|name| (name, LevelRange { min: 0, max: 1 })),
     )
 }

@@ -266,6 +266,7 @@ impl ClientConnection {
             limits: None,
             is_forwarded: false,
             is_of_this_process: false,
+            is_impersonated: acting.is_some(),
         }
     }
 

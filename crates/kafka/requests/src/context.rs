@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use security::{Asked, Groups, Operation, Principal, Resource, Source};
+use system_topics::jobs::TRANSACTIONAL_ID_PREFIX;
 use wire::{ApiKey, ErrorResponse, Str};
 
 use crate::access::Access;
@@ -32,6 +33,8 @@ pub struct RequestContext {
     pub is_forwarded: bool,
     /// Whether the sender is the broker in this process.
     pub is_of_this_process: bool,
+    /// Whether the sender is a node that acts as `principal`.
+    pub is_impersonated: bool,
 }
 
 impl RequestContext {
@@ -50,6 +53,7 @@ impl RequestContext {
             limits: None,
             is_forwarded: false,
             is_of_this_process: false,
+            is_impersonated: false,
         }
     }
 
@@ -70,7 +74,14 @@ impl RequestContext {
             self.access.audit_outside_tenant(self, operation, resource);
             return false;
         }
-        self.access.allows(self, operation, resource, true)
+        self.is_reserved_for_job(resource) || self.access.allows(self, operation, resource, true)
+    }
+
+    /// Whether this is a transactional ID that a node uses for a job of the user it acts as.
+    fn is_reserved_for_job(&self, resource: Resource<'_>) -> bool {
+        let Resource::TransactionalId(id) = resource else { return false };
+        self.is_impersonated
+            && self.local_name(id).is_some_and(|id| id.starts_with(TRANSACTIONAL_ID_PREFIX))
     }
 
     /// Like [`Self::may`], unaudited: to filter a list, or if another permission would suffice.

@@ -142,8 +142,17 @@ impl Producer {
         config: ProducerConfig,
         lease: Option<Lease>,
     ) -> Self {
-        let memory = config.buffer_memory.min(u32::MAX as usize).min(Semaphore::MAX_PERMITS);
         let transaction = config.transactional_id.clone().map(Transaction::new);
+        Self::with_transaction(cluster, config, transaction, lease)
+    }
+
+    fn with_transaction(
+        cluster: &Cluster,
+        config: ProducerConfig,
+        transaction: Option<Transaction>,
+        lease: Option<Lease>,
+    ) -> Self {
+        let memory = config.buffer_memory.min(u32::MAX as usize).min(Semaphore::MAX_PERMITS);
         let idempotent = (config.idempotent || transaction.is_some()) && config.acks == Acks::All;
         let most = if idempotent { config::IN_FLIGHT_MAX } else { usize::MAX };
         let in_flight_max = config.in_flight_max.clamp(1, most);

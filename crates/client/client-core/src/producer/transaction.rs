@@ -1,6 +1,7 @@
 //! Transactions of a producer, and the requests to their coordinator.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -10,6 +11,7 @@ use wire::{ApiKey, Str};
 use super::identity::Identity;
 use super::{Producer, Shared};
 use crate::CallFuture;
+use crate::cluster::Cluster;
 use crate::connection::Connection;
 use crate::error::{Error, check};
 
@@ -32,7 +34,8 @@ pub(super) fn by_producing(connection: &Connection) -> bool {
 #[derive(Debug)]
 pub(super) struct Transaction {
     pub(super) id: Str,
-    state: Mutex<State>,
+    /// Shared with the producers that have [joined](Producer::joined_by).
+    state: Arc<Mutex<State>>,
 }
 
 #[derive(Debug, Default)]
@@ -48,7 +51,7 @@ struct State {
 
 impl Transaction {
     pub(super) fn new(id: Str) -> Self {
-        Self { id, state: Mutex::default() }
+        Self { id, state: Arc::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -140,6 +143,19 @@ impl Producer {
     pub(super) fn transaction(&self) -> Result<&Transaction, Error> {
         let none = || Error::Transaction("the producer has no transactional.id".to_owned());
         self.shared.transaction.as_ref().ok_or_else(none)
+    }
+
+    /// Returns a producer whose records are part of this one's transactions, but are sent with the
+    /// login of `cluster`, which knows the transactional id as `id`. The two must write to different
+    /// partitions. Flush it before this one ends a transaction.
+    ///
+    /// # Errors
+    /// The producer has no transactional id.
+    pub fn joined_by(&self, cluster: &Cluster, id: Str) -> Result<Self, Error> {
+        let state = Arc::clone(&self.transaction()?.state);
+        let mut config = self.shared.config.clone();
+        config.transactional_id = Some(id.clone());
+        Ok(Self::with_transaction(cluster, config, Some(Transaction { id, state }), None))
     }
 
     /// Takes over the transactional id. This fences the producer that used it before, and aborts

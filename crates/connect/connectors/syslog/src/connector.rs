@@ -84,6 +84,10 @@ impl Connector for Syslog {
 
 #[async_trait]
 impl Source for Syslog {
+    fn can_replay(&self) -> bool {
+        false
+    }
+
     async fn start(
         &self,
         settings: Settings,

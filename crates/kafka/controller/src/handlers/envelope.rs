@@ -53,6 +53,7 @@ impl Handle {
             groups: sender.groups,
             is_forwarded: true,
             is_of_this_process: false,
+            is_impersonated: false,
         };
         let answer = self.answer_enclosed(&context, enclosed.request.clone()).await;
         let (Ok(answer), true) = (answer, is_active()) else {
