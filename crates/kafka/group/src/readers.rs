@@ -49,9 +49,11 @@ pub enum CommitStatus {
     Committed,
     /// The group is behind, but its offsets in the topic have expired.
     ExpiredBehind,
+    Behind,
     /// The commit is part of an open transaction, or the coordinator is not available.
     Unknown,
-    Behind,
+    /// The group of a sink or a SQL query is behind, for which retention waits.
+    JobBehind,
 }
 
 #[derive(Debug, Default)]
@@ -191,13 +193,20 @@ impl State {
             self.offsets.of_transaction(producer_id)?.get(group_id)?.get(topic)?.get(partition)
         };
         let mut pending = self.offsets.producers_of(group_id).into_iter().filter_map(pending);
+        let is_active = group.is_some_and(|it| !it.is_empty());
+        let is_subscribed = is_active && group.is_some_and(|it| it.is_subscribed_to(topic));
+        // A sink's group outlasts the sink, so only its checkpoints count. A query's is deleted with it.
+        let is_job = system_topics::jobs::of_query(group_id).is_some()
+            || committed.is_some_and(|it| checkpoint::is_checkpoint(&it.committed.metadata));
+        // A job keeps its offsets in a topic that was removed from its config.
+        let is_needed = is_subscribed || (!is_active && committed.is_some());
         if committed.is_some_and(|it| it.committed.offset >= *offset) {
             CommitStatus::Committed
+        } else if is_job && is_needed {
+            CommitStatus::JobBehind
         } else if pending.any(|it| it.committed.offset >= *offset) {
             CommitStatus::Unknown
-        } else if self.offsets.is_pending(group_id, topic, *partition)
-            || group.is_some_and(|it| !it.is_empty() && it.is_subscribed_to(topic))
-        {
+        } else if is_subscribed || self.offsets.is_pending(group_id, topic, *partition) {
             CommitStatus::Behind
         } else if committed.is_some() {
             let is_expired = self.expired.contains(group_id, topic);

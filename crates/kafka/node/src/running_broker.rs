@@ -96,7 +96,7 @@ impl RunningBroker {
             put_broker_together(env, config, &resources.dirs, &metadata, outside).await;
         let replicas = Arc::clone(broker.replicas());
         let tiering = remote.map(|remote| remote.enable(config, &broker));
-        broker.hold_unread_tombstones();
+        broker.hold_unread_records();
         let care = LogTasks::start(env, &replicas, others, &cluster.liveness, &config.load());
         let reconfigured = Arc::new(Notify::new());
         let follower = MetadataListener {

@@ -16,7 +16,7 @@ use crate::checkpoints::Behind;
 use crate::feed::Feed;
 use crate::fetcher::LeaderChange;
 use crate::flush::Flusher;
-use crate::group_holds::TombstoneReaders;
+use crate::group_holds::GroupReaders;
 use crate::isolation::Isolation;
 use crate::isr_changes::{IsrChanges, Proposed};
 use crate::mirror_cuts::MirrorCuts;
@@ -80,7 +80,7 @@ pub(crate) struct BrokerContext {
     pub(crate) expiry_clock: OnceLock<Box<dyn ExpiryClock>>,
     pub(crate) mirror_cuts: MirrorCuts,
     pub(crate) table_holds: TableHolds,
-    pub(crate) tombstone_readers: OnceLock<Box<dyn TombstoneReaders>>,
+    pub(crate) group_readers: OnceLock<Box<dyn GroupReaders>>,
     pub(crate) refills: Refills,
     pub(crate) lost_ends: LostEnds,
     pub(crate) suspects: Suspects,
@@ -123,7 +123,7 @@ impl BrokerContext {
             mirror_cuts: MirrorCuts::default(),
             table_holds: TableHolds::default(),
             expiry_clock: OnceLock::new(),
-            tombstone_readers: OnceLock::new(),
+            group_readers: OnceLock::new(),
             refills: Refills::default(),
             lost_ends: LostEnds::default(),
             suspects: Suspects::default(),

@@ -12,20 +12,26 @@ use crate::replicas::Replicas;
 /// How far a group may be behind in a partition, in bytes of whole segments.
 const HOLD_BYTES_MAX: u64 = 1 << 30;
 
-/// Asks the group coordinators on behalf of compaction.
-pub trait TombstoneReaders: Debug + Send + Sync {
+/// Asks the group coordinators on behalf of compaction and retention.
+pub trait GroupReaders: Debug + Send + Sync {
     /// The first of these offsets whose tombstones a group still needs, or else their end.
     fn first_unread(
         &self,
         partition: &Arc<Partition>,
         offsets: Range<i64>,
     ) -> Pin<Box<dyn Future<Output = i64> + Send>>;
+
+    /// For each range, its first offset that a sink or a query still needs, or else its end.
+    fn first_unread_by_jobs(
+        &self,
+        ranges: Vec<(Arc<Partition>, Range<i64>)>,
+    ) -> Pin<Box<dyn Future<Output = Vec<i64>> + Send>>;
 }
 
 impl Replicas {
-    /// Makes compaction wait for groups. The first call counts.
-    pub fn hold_tombstones_for(&self, readers: Box<dyn TombstoneReaders>) {
-        _ = self.context.tombstone_readers.set(readers);
+    /// Makes compaction wait for groups, and retention for jobs. The first call counts.
+    pub fn hold_logs_for(&self, readers: Box<dyn GroupReaders>) {
+        _ = self.context.group_readers.set(readers);
     }
 }
 
@@ -42,7 +48,7 @@ impl Partition {
     /// offset have a delete horizon, so the groups need not have read further.
     pub(crate) async fn first_unread_tombstone(self: &Arc<Self>, first_dirty_offset: i64) -> i64 {
         let offsets = self.holdable_before(first_dirty_offset);
-        let Some(readers) = self.context.tombstone_readers.get() else { return i64::MAX };
+        let Some(readers) = self.context.group_readers.get() else { return i64::MAX };
         let unread = readers.first_unread(self, offsets).await;
         if unread < first_dirty_offset { unread } else { i64::MAX }
     }

@@ -21,6 +21,7 @@ mod flush;
 mod group_holds;
 mod isolation;
 mod isr_changes;
+mod job_holds;
 mod marker;
 mod metrics_view;
 mod mirror_cuts;
@@ -52,7 +53,7 @@ pub use fetcher::{
     FetcherId, FetcherSettings, FetcherThread, Fetchers, LeaderAnswer, LeaderChange, LeaderLosses,
     NoAnswer, ToLeaders,
 };
-pub use group_holds::TombstoneReaders;
+pub use group_holds::GroupReaders;
 pub use isr_changes::{IsrChanges, Proposed};
 pub use metrics_view::PartitionFigures;
 pub use moves::{AlterError, Cordoned, DirectorySettings, FuturePlace};

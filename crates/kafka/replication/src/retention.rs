@@ -1,10 +1,12 @@
 //! Retention: periodically deletes old segments (kafka-storage §5).
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use log::{Expired, OffsetCheckpoint};
+use log::{CleanupSettings, Expired, OffsetCheckpoint};
 
+use crate::job_holds::{Held, extended};
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
@@ -53,10 +55,12 @@ impl Replicas {
             let pass = move || {
                 let mut partitions = replicas.online();
                 partitions.retain(|partition| !partition.is_compacted());
-                replicas.delete_old_segments(&partitions);
+                let held = replicas.delete_old_segments(&partitions);
                 replicas.apply_retention_to_trash();
+                held
             };
-            self.env().blocking(pass).await;
+            let held = self.env().blocking(pass).await;
+            self.release_held(held).await;
             // An interval of zero would be a busy loop.
             self.env().sleep(intervals.every.max(Duration::from_millis(1))).await;
         }
@@ -78,23 +82,35 @@ impl Replicas {
         self.delete_old_segments(&partitions);
     }
 
-    /// Deletes the expired segments of these logs. Blocks on disk I/O.
-    pub(crate) fn delete_old_segments(&self, partitions: &[Arc<Partition>]) {
+    /// Deletes the expired segments of these logs, but returns those that may wait for a job. Blocks
+    /// on disk I/O.
+    pub(crate) fn delete_old_segments(&self, partitions: &[Arc<Partition>]) -> Vec<Held> {
+        let mut all = Vec::new();
         for partition in partitions {
-            let now_ms = self.context.expiry_ms();
-            let deleted = if partition.is_tiered() {
-                self.delete_below_log_start(partition, now_ms)
-            } else {
-                delete_old_segments(partition, now_ms)
-            };
-            match deleted {
-                // The log was closed meanwhile, or its directory's failure is already logged.
-                Ok(_) | Err(log::Error::Closed { .. } | log::Error::Offline { .. }) => {}
-                Err(error) => {
-                    tracing::error!("cannot delete old segments of {partition:?}: {error}")
-                }
+            let held = self.apply_retention(partition, 0);
+            if !held.is_empty() {
+                all.push((Arc::clone(partition), held));
             }
         }
+        all
+    }
+
+    /// All jobs have read the records before `read_until`. Returns the expired offsets that stay for
+    /// them. Blocks on disk I/O.
+    pub(crate) fn apply_retention(&self, partition: &Partition, read_until: i64) -> Range<i64> {
+        let now_ms = self.context.expiry_ms();
+        let held = if partition.is_tiered() {
+            self.delete_below_log_start(partition, now_ms).map(|_| 0..0)
+        } else {
+            delete_old_segments(partition, read_until, now_ms)
+        };
+        match held {
+            Ok(held) => return held,
+            // The log was closed meanwhile, or its directory's failure is already logged.
+            Err(log::Error::Closed { .. } | log::Error::Offline { .. }) => {}
+            Err(error) => tracing::error!("cannot delete old segments of {partition:?}: {error}"),
+        }
+        0..0
     }
 
     /// The retention limits of a tiered log are applied by its leader, over both tiers. The log
@@ -133,7 +149,7 @@ impl Partition {
     pub fn expire_now(&self) -> Result<(), log::Error> {
         let now_ms = self.context.wall_ms();
         self.roll(now_ms)?;
-        delete_old_segments(self, now_ms).map(drop)
+        delete_old_segments(self, i64::MAX, now_ms).map(drop)
     }
 
     pub(crate) fn roll(&self, now_ms: i64) -> Result<(), log::Error> {
@@ -146,16 +162,32 @@ impl Partition {
     }
 }
 
-/// Deletes the expired segments that lie entirely below the high watermark.
-fn delete_old_segments(partition: &Partition, now_ms: i64) -> Result<Expired, log::Error> {
+/// Deletes the expired segments that lie entirely below the high watermark, and that neither a table
+/// nor a job holds. Returns the offsets that are held for jobs.
+fn delete_old_segments(
+    partition: &Partition,
+    read_until: i64,
+    now_ms: i64,
+) -> Result<Range<i64>, log::Error> {
     let cleanup = partition.settings().cleanup;
     partition.view.with_reader(|reader| reader.prepare_expiry(&cleanup, now_ms))?;
-    if partition.settings().table_hold_bytes == 0 {
-        return delete_segments(partition, i64::MAX, now_ms);
+    let start = partition.log_start_offset();
+    let high_watermark = partition.high_watermark();
+    let first_unexpired = |cleanup: &CleanupSettings| {
+        partition.lock().log.first_unexpired(cleanup, start, high_watermark, now_ms)
+    };
+    let end = partition.hold_retention_for_table(first_unexpired(&cleanup)?, None);
+    let mut held = end..end;
+    if start.max(read_until) < end {
+        let overdue = first_unexpired(&CleanupSettings {
+            retention_ms: extended(cleanup.retention_ms),
+            retention_bytes: extended(cleanup.retention_bytes),
+            ..cleanup
+        })?;
+        held = partition.holdable_for_jobs(overdue.max(read_until)..end, None);
     }
-    let (start, high_watermark) = (partition.log_start_offset(), partition.high_watermark());
-    let end = partition.lock().log.first_unexpired(&cleanup, start, high_watermark, now_ms)?;
-    delete_segments(partition, partition.hold_retention_for_table(end, None), now_ms)
+    delete_segments(partition, held.start, now_ms)?;
+    Ok(held)
 }
 
 fn delete_segments(partition: &Partition, below: i64, now_ms: i64) -> Result<Expired, log::Error> {

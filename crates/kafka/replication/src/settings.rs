@@ -41,6 +41,8 @@ pub struct TopicSettings {
     pub mirror_link: String,
     /// `iceberg.hold.bytes`; 0 without a table, and for a mirror, whose table is not written.
     pub table_hold_bytes: u64,
+    /// The same limit for sinks and queries, which any topic may have.
+    pub job_hold_bytes: u64,
     /// `None` without `remote.storage.enable`.
     pub tiered: Option<TieredSettings>,
     /// The state of a rename or repartition, which decides who may append.
@@ -106,6 +108,7 @@ impl TopicSettings {
             deletable: config.cleanup_policy.delete || !config.cleanup_policy.compact,
             mirror_link: config.mirror_link.clone(),
             table_hold_bytes: if has_table { config.iceberg_hold_bytes.unsigned_abs() } else { 0 },
+            job_hold_bytes: config.iceberg_hold_bytes.unsigned_abs(),
             tiered: config.remote_storage_enable.then(|| tiered_settings(config)),
             mark: TopicMark::default(),
         }

@@ -3,6 +3,7 @@
 //! Nothing is stored here: a replica that has not learned the offset holds all of its records.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -91,12 +92,23 @@ impl Partition {
     fn table_hold(&self, end: i64, remote: Option<&RemoteLog>) -> (i64, u64) {
         let key = (self.topic_id(), self.index());
         let needed = self.context.table_holds.needed(key, self.context.expiry_ms());
+        self.hold_within(needed..end, self.settings().table_hold_bytes, remote)
+    }
+
+    /// Returns the first of the `needed` offsets that fit into `limit`, and their bytes in both tiers.
+    pub(crate) fn hold_within(
+        &self,
+        needed: Range<i64>,
+        limit: u64,
+        remote: Option<&RemoteLog>,
+    ) -> (i64, u64) {
+        let Range { start: needed, end } = needed;
         let wanted = needed.max(self.log_start_offset());
         if wanted >= end {
             return (end, 0);
         }
         let uncopied = remote.map_or(0, |it| it.first_uncopied(self.local_log_start_offset()));
-        let (uncopied, limit) = (uncopied.clamp(wanted, end), self.settings().table_hold_bytes);
+        let uncopied = uncopied.clamp(wanted, end);
         let disk_limit = if self.dir().is_low() { 0 } else { limit };
         let reader = self.lock().log.reader();
         let (kept, bytes) = reader.newest_within(uncopied..end, disk_limit);

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use client_core::Record;
+use checkpoint::Position;
 use iceberg::{Snapshot, TAG, TableMetadata};
 use serde::{Deserialize, Serialize};
-use twox_hash::XxHash3_64;
 
 use crate::checkpoint::Checkpoint;
 use crate::error::Error;
@@ -34,60 +33,6 @@ pub(crate) struct Progress {
     /// A rollback found no snapshot that the topic continues, and nobody has accepted that yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_differ: bool,
-}
-
-/// Stored as `[next, next - last.offset, last.hash]`, since every snapshot has all of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "(i64, i64, u32)", into = "(i64, i64, u32)")]
-pub(crate) struct Position {
-    /// The offset to read next.
-    pub(crate) next: i64,
-    /// The last record before `next`. Only markers and aborted records are between them.
-    pub(crate) last: Option<Fingerprint>,
-}
-
-/// Recognizes a record in a log that was restored or mirrored, where IDs and epochs differ.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Fingerprint {
-    pub(crate) offset: i64,
-    hash: u32,
-}
-
-impl Fingerprint {
-    pub(crate) fn of(record: &Record) -> Self {
-        let hash = [&record.key, &record.value]
-            .into_iter()
-            .fold(record.timestamp.cast_unsigned(), |seed, part| {
-                XxHash3_64::oneshot_with_seed(seed, part.as_deref().unwrap_or_default())
-            });
-        Fingerprint { offset: record.offset, hash: hash as u32 }
-    }
-}
-
-impl Position {
-    pub(crate) fn at(next: i64) -> Self {
-        Position { next, last: None }
-    }
-
-    pub(crate) fn after(last: Fingerprint) -> Self {
-        Position { next: last.offset + 1, last: Some(last) }
-    }
-}
-
-impl From<(i64, i64, u32)> for Position {
-    fn from((next, distance, hash): (i64, i64, u32)) -> Self {
-        Position {
-            next,
-            last: (distance > 0)
-                .then_some(Fingerprint { offset: next.saturating_sub(distance), hash }),
-        }
-    }
-}
-
-impl From<Position> for (i64, i64, u32) {
-    fn from(Position { next, last }: Position) -> Self {
-        last.map_or((next, 0, 0), |last| (next, next - last.offset, last.hash))
-    }
 }
 
 impl Progress {

@@ -68,6 +68,12 @@ impl RemoteRequest for RemoteCommitCheck {
     fn answers(checks: &[Self], response: Response) -> Vec<Option<Self::Answer>> {
         let Response::DescribeCluster(response) = response else { return Vec::new() };
         let message = CheckCommitsResponse::from_tags(&response.unknown_tagged_fields);
+        if message.is_none() {
+            // Apache Kafka does not know the check. Its groups may be behind, but no job is known
+            // there, and the retention of all topics must not wait for one.
+            let behind = |check: &Self| Some(vec![CommitStatus::Behind; check.offsets.len()]);
+            return checks.iter().map(behind).collect();
+        }
         let results = message.and_then(Result::ok).unwrap_or_default().results;
         let mut statuses = results.into_iter().map(decode);
         let mut answers = Vec::new();
@@ -86,6 +92,7 @@ fn encode(status: CommitStatus) -> i8 {
         CommitStatus::Unknown => 2,
         CommitStatus::Behind => 3,
         CommitStatus::ExpiredBehind => 4,
+        CommitStatus::JobBehind => 5,
     }
 }
 
@@ -95,6 +102,7 @@ fn decode(code: i8) -> CommitStatus {
         1 => CommitStatus::Committed,
         2 => CommitStatus::Unknown,
         4 => CommitStatus::ExpiredBehind,
+        5 => CommitStatus::JobBehind,
         _ => CommitStatus::Behind,
     }
 }
@@ -135,7 +143,6 @@ impl Broker {
                 answer = answer => answer,
                 () = self.env.sleep_until(deadline) => Err(ErrorCode::NetworkException),
             };
-            // Apache Kafka responds without a result.
             combine(&mut statuses, answer.ok());
         }
         statuses
@@ -161,7 +168,7 @@ impl Broker {
             combine(&mut statuses, of_shard);
             share_groups.extend(groups.into_iter().flatten());
         }
-        share_groups.retain(|(place, _)| statuses[*place] < CommitStatus::Unknown);
+        share_groups.retain(|(place, _)| statuses[*place] < CommitStatus::Behind);
         for (place, status) in self.check_share_groups(share_groups, offsets, deadline).await {
             statuses[place] = statuses[place].max(status);
         }

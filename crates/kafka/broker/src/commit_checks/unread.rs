@@ -1,4 +1,4 @@
-//! Finds the first record that a group has not read, for a queue's trimming and for compaction.
+//! Finds the first record that a group has not read, for a queue's trimming, compaction and retention.
 //!
 //! A coordinator tells only whether its groups have committed up to an offset. The first round asks for
 //! the end, which usually settles it. The later rounds search below it, with several offsets each.
@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 
 use group::{CheckedOffset, CommitStatus};
 use metadata::ResourceType;
-use replication::{Partition, TombstoneReaders};
+use replication::{GroupReaders, Partition};
 
 use crate::state::Broker;
 
@@ -21,14 +21,17 @@ const PROBES: i64 = 8;
 pub(crate) enum Awaited {
     Unexpired,
     All,
+    /// Those of sinks and SQL queries, also if their offsets have expired.
+    Jobs,
 }
 
 impl Awaited {
     fn has_read(self, status: CommitStatus) -> bool {
         match status {
             CommitStatus::NoGroup | CommitStatus::Committed => true,
-            CommitStatus::ExpiredBehind => self == Self::Unexpired,
-            CommitStatus::Unknown | CommitStatus::Behind => false,
+            CommitStatus::ExpiredBehind => self != Self::All,
+            CommitStatus::Behind => self == Self::Jobs,
+            CommitStatus::Unknown | CommitStatus::JobBehind => false,
         }
     }
 }
@@ -100,9 +103,9 @@ impl Broker {
         }
     }
 
-    /// Makes compaction keep the tombstones that a group has not read.
-    pub fn hold_unread_tombstones(self: &Arc<Self>) {
-        self.replicas.hold_tombstones_for(Box::new(Groups(Arc::downgrade(self))));
+    /// Makes compaction keep the tombstones that a group has not read, and retention wait for jobs.
+    pub fn hold_unread_records(self: &Arc<Self>) {
+        self.replicas.hold_logs_for(Box::new(Groups(Arc::downgrade(self))));
     }
 
     fn has_explicit_delete_retention(&self, topic: &str) -> bool {
@@ -118,7 +121,7 @@ impl Broker {
 #[derive(Debug)]
 struct Groups(Weak<Broker>);
 
-impl TombstoneReaders for Groups {
+impl GroupReaders for Groups {
     fn first_unread(
         &self,
         partition: &Arc<Partition>,
@@ -135,6 +138,19 @@ impl TombstoneReaders for Groups {
             // An expired group that returns would keep a deleted key forever.
             let unread = broker.first_unread(&[(partition, start..end)], Awaited::All).await;
             unread.first().copied().unwrap_or(start)
+        })
+    }
+
+    fn first_unread_by_jobs(
+        &self,
+        ranges: Vec<(Arc<Partition>, Range<i64>)>,
+    ) -> Pin<Box<dyn Future<Output = Vec<i64>> + Send>> {
+        let broker = self.0.upgrade();
+        Box::pin(async move {
+            match broker {
+                Some(broker) => broker.first_unread(&ranges, Awaited::Jobs).await,
+                None => ranges.iter().map(|(_, offsets)| offsets.start).collect(),
+            }
         })
     }
 }

@@ -152,7 +152,8 @@ impl Cleaner {
         loop {
             let changed = self.changed.notified();
             let cleaned = self.clean_filthiest().await;
-            self.replicas.delete_old_segments(&self.replicas.compacted());
+            let held = self.replicas.delete_old_segments(&self.replicas.compacted());
+            self.replicas.release_held(held).await;
             if !cleaned {
                 let mut backoff = self.state().settings.backoff.max(Duration::from_millis(1));
                 // The hold of a continuous backup is brief, and must not cost a whole backoff.

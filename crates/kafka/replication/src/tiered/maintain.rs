@@ -17,6 +17,7 @@ use super::trashed_records::{
 use super::{Failure, Tiering, id_of};
 use crate::delete_records::delete_records;
 use crate::error::AppendError;
+use crate::job_holds::extended;
 use crate::partition::{Partition, State};
 use crate::replicas::Replicas;
 
@@ -55,6 +56,8 @@ struct Work {
     restored_epochs: Option<Vec<EpochEntry>>,
     local: LocalPlan,
     log_start: Option<i64>,
+    /// Expired offsets that stay unless all jobs have read them.
+    held: Option<Range<i64>>,
     /// Offsets that neither tier is known to have.
     gaps: Vec<Range<i64>>,
     obsolete: Vec<Arc<RemoteSegment>>,
@@ -110,7 +113,7 @@ impl Tiering {
     ) -> Result<bool, Failure> {
         let id = id_of(partition);
         let expired = Arc::clone(partition);
-        replicas.in_background(move |replicas| replicas.delete_old_segments(&[expired])).await;
+        replicas.in_background(move |replicas| _ = replicas.delete_old_segments(&[expired])).await;
         if partition.is_incomplete() {
             return Ok(false);
         }
@@ -259,9 +262,11 @@ impl Tiering {
         segments: &Arc<Segments>,
         may_roll: bool,
     ) -> Result<(Term, Work), Failure> {
-        let (tiering, partition) = (Arc::clone(self), Arc::clone(partition));
+        let tiering = Arc::clone(self);
+        let planned = Arc::clone(partition);
         let segments = Arc::clone(segments);
         let plan = move || {
+            let partition = planned;
             let term = Term::of(&partition, &partition.lock());
             let log = tiering.remote_log_of(&partition, &segments);
             let now_ms = partition.context.expiry_ms();
@@ -271,9 +276,16 @@ impl Tiering {
                 tiering.track(&partition, |it| it.gaps = None);
             }
             tiering.note_copy_lag(&partition, &log)?;
-            Ok((term, work))
+            Ok::<_, Failure>((term, work))
         };
-        self.env.blocking(plan).await
+        let (term, mut work) = self.env.blocking(plan).await?;
+        if let Some(held) = work.held.take() {
+            let read_until = partition.first_unread_by_jobs(held.clone()).await;
+            if read_until > held.start {
+                work.log_start = Some(read_until);
+            }
+        }
+        Ok((term, work))
     }
 
     fn note_copy_lag(&self, partition: &Partition, log: &RemoteLog) -> Result<(), Failure> {
@@ -351,11 +363,15 @@ fn decide(
     };
     let bounds = Bounds { log_start, local_start, high_watermark };
     let ages = spans(&local, |segment| segment.timestamp_ms.max(segment.arrived_ms));
-    let start = retention::log_start(log, &ages, bounds, limits, now_ms);
-    let start = partition.hold_retention_for_table(start, Some(log));
+    let first_unexpired = |limits| retention::log_start(log, &ages, bounds, limits, now_ms);
+    let end = partition.hold_retention_for_table(first_unexpired(limits), Some(log));
+    let overdue =
+        first_unexpired(Limits { bytes: extended(limits.bytes), ms: extended(limits.ms) });
     // A log that has lost its checkpoint starts at the segments that the trash keeps.
-    let start = start.max(partition.deleted_offset(log.history()).min(high_watermark));
-    work.log_start = (start > log_start).then_some(start);
+    let deleted = partition.deleted_offset(log.history()).min(high_watermark);
+    let held = partition.holdable_for_jobs(overdue.max(deleted)..end, Some(log));
+    work.log_start = Some(held.start.max(deleted)).filter(|start| *start > log_start);
+    work.held = Some(held).filter(|held| !held.is_empty());
     work.gaps = log.gaps(log_start..local_start);
     let removed = kept_start(&keeping, segments, log_start, now_ms)..log_start;
     work.obsolete = log.obsolete(segments, removed.start);

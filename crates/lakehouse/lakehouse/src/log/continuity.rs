@@ -1,39 +1,22 @@
-//! Decides whether a log continues a table. Neither an offset nor the topic's ID proves it: a
-//! truncated log has other records at the same offsets, and a restored one another ID.
+//! Gathers the evidence for the [`Verdict`] on each partition of a table's topic.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use checkpoint::{EpochEnd, Fingerprint, Found, Position, Verdict};
 use client_core::{Admin, end_of_epoch};
-use system_topics::origin::Fate;
 use wire::offset_spec::LATEST;
 
 use super::Log;
 use crate::error::Error;
-use crate::progress::{Fingerprint, Position, Progress};
+use crate::progress::Progress;
 
 pub(crate) const SKIP_OR_REBUILD: &str = table_admin::SKIP_OR_REBUILD;
 
-/// What a partition has at a table's position.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
-    /// The table's last record.
-    Confirmed,
-    /// That record was compacted or has expired, or there was none. Nothing after it is missing.
-    Plausible,
-    /// The partition was empty in a backup, and its restore has skipped from there to the log start.
-    Skipped,
-    /// The log starts after the position.
-    Expired,
-    /// Another record, or nothing shows that the log ever had that one.
-    Diverged,
-}
-
 pub(crate) struct Continuity {
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) verdicts: Vec<Verdict>,
     pub(crate) starts: Vec<i64>,
     pub(crate) ends: Vec<i64>,
-    /// Whether nothing shows that the topic is the table's, or a copy of it.
-    is_other_topic: bool,
 }
 
 impl Continuity {
@@ -41,71 +24,51 @@ impl Continuity {
     pub(crate) async fn check(log: Log<'_>, progress: &Progress) -> Result<Self, Error> {
         let (starts, ends) = (log.starts().await?, log.ends().await?);
         let high_watermarks = log.offsets(LATEST, false).await?;
-        let has_other_id = progress.topic_id != log.settings.topic_id.to_string();
-        let (mut findings, mut ranges) = (Vec::new(), BTreeMap::new());
+        let is_same_topic = progress.topic_id == log.settings.topic_id.to_string();
         let gaps = Admin::new(log.cluster).restore_gaps(&log.settings.topic).await?;
+        let partition = |at: usize| checkpoint::Log {
+            partition: at as i32,
+            start: starts[at],
+            high_watermark: high_watermarks[at],
+            is_same_topic,
+            gaps: &gaps,
+        };
+        let mut ranges = BTreeMap::new();
         for (at, position) in progress.positions.iter().enumerate() {
-            let may_be_lost =
-                |offset: i64| gaps.fate(at as i32, offset, starts[at]) != Fate::Expired;
-            findings.push(match position.next {
-                next if gaps.lead_to_start(at as i32, next, starts[at]) => Finding::Skipped,
-                // The partition was restored empty, and had ended before the table.
-                next if has_other_id && next < starts[at] && may_be_lost(next - 1) => {
-                    Finding::Diverged
-                }
-                next if next < starts[at] => Finding::Expired,
-                next if next > high_watermarks[at] => Finding::Diverged,
-                _ => Finding::Plausible,
-            });
-            if let Some(last) = position.last
-                && (starts[at]..high_watermarks[at]).contains(&last.offset)
-            {
-                if last.offset >= ends[at] {
-                    return Err(Error::Retry(format!(
-                        "partition {at} has an open transaction before the table's offset"
-                    )));
-                }
-                ranges.insert(at as i32, last.offset..last.offset + 1);
+            let Some(offset) = position.offset_to_read(&partition(at)) else { continue };
+            if offset >= ends[at] {
+                return Err(Error::Retry(format!(
+                    "partition {at} has an open transaction before the table's offset"
+                )));
             }
+            ranges.insert(at as i32, offset..offset + 1);
         }
-        let mut compacted = Vec::new();
-        log.read(ranges, &mut |fetched| {
-            let at = fetched.partition.1 as usize;
-            match fetched.records.first().map(Fingerprint::of) {
-                found if found == progress.positions[at].last => findings[at] = Finding::Confirmed,
-                // In a copy, the hole may be where a restore or a failover has lost records.
-                None if fetched.has_holes && !has_other_id => compacted.push(at),
-                _ => findings[at] = Finding::Diverged,
-            }
-        })
-        .await?;
-        for at in compacted {
-            if was_truncated(log, progress, at).await? {
-                findings[at] = Finding::Diverged;
-            }
+        let found = read_last_records(log, progress, ranges, is_same_topic).await?;
+        let mut verdicts = Vec::new();
+        for (at, position) in progress.positions.iter().enumerate() {
+            verdicts.push(position.verdict(&partition(at), found.get(&(at as i32)).copied()));
         }
         let is_at_start = |at: usize| {
-            progress.positions[at].next == starts[at] || findings[at] == Finding::Skipped
+            progress.positions[at].next == starts[at] || verdicts[at] == Verdict::Skipped
         };
         let starts_at_positions =
-            starts.iter().any(|start| *start > 0) && (0..findings.len()).all(is_at_start);
-        let is_copy = findings.contains(&Finding::Confirmed) || starts_at_positions;
-        let is_other_topic = has_other_id && !is_copy;
-        if is_other_topic {
-            findings.fill(Finding::Diverged);
+            starts.iter().any(|start| *start > 0) && (0..verdicts.len()).all(is_at_start);
+        let is_copy = verdicts.contains(&Verdict::Confirmed) || starts_at_positions;
+        if !is_same_topic && !is_copy {
+            verdicts.fill(Verdict::OtherCopy);
         }
-        Ok(Continuity { findings, starts, ends, is_other_topic })
+        Ok(Continuity { verdicts, starts, ends })
     }
 
     /// Says why the table cannot go on by itself.
     pub(crate) fn gap(&self, positions: &[Position]) -> Option<String> {
-        if self.is_other_topic {
+        if self.verdicts.contains(&Verdict::OtherCopy) {
             return Some("the topic has another ID and lacks the table's last records: it was re-created, or restored to an earlier state".to_owned());
         }
-        let mut gaps = self.findings.iter().zip(positions).enumerate().filter_map(|(at, (finding, Position { next, .. }))| match finding {
-            Finding::Confirmed | Finding::Plausible | Finding::Skipped => None,
-            Finding::Expired => Some(format!("offsets {next} to {} of partition {at} were deleted, as by retention, before the table had them", self.starts[at] - 1)),
-            Finding::Diverged => Some(format!("partition {at} lacks the table's last record before offset {next}: its log was truncated, or restored to an earlier state, or is a compacted copy or new replica that cannot show it had the record")),
+        let mut gaps = self.verdicts.iter().zip(positions).enumerate().filter_map(|(at, (verdict, Position { next, .. }))| match verdict {
+            _ if verdict.continues() => None,
+            Verdict::Expired => Some(format!("offsets {next} to {} of partition {at} were deleted, as by retention, before the table had them", self.starts[at] - 1)),
+            _ => Some(format!("partition {at} lacks the table's last record before offset {next}: its log was truncated, or restored to an earlier state, or is a compacted copy or new replica that cannot show it had the record")),
         });
         let first = gaps.next()?;
         Some(match gaps.count() {
@@ -115,14 +78,32 @@ impl Continuity {
     }
 }
 
-/// Tells by leader epochs whether the last record was gone before its offset was compacted away.
-async fn was_truncated(log: Log<'_>, progress: &Progress, at: usize) -> Result<bool, Error> {
-    let partition = (log.settings.topic.clone(), at as i32);
-    let (Some(&epoch), Some(last)) =
-        (progress.epochs.get(&partition.1), progress.positions[at].last)
-    else {
-        return Ok(false);
-    };
-    let end = end_of_epoch(log.cluster, &partition, epoch).await?;
-    Ok(end.leader_epoch != epoch || end.end_offset <= last.offset)
+/// Returns what the partitions have in these ranges of one offset.
+async fn read_last_records(
+    log: Log<'_>,
+    progress: &Progress,
+    ranges: BTreeMap<i32, Range<i64>>,
+    is_same_topic: bool,
+) -> Result<BTreeMap<i32, Found>, Error> {
+    let mut all = BTreeMap::new();
+    log.read(ranges, &mut |fetched| {
+        let found = match fetched.records.first() {
+            Some(record) => Found::Record(Fingerprint::of(record)),
+            None if fetched.has_holes => Found::Hole(None),
+            None => Found::Nothing,
+        };
+        all.insert(fetched.partition.1, found);
+    })
+    .await?;
+    for (at, found) in &mut all {
+        // A copy has other leader epochs.
+        if let (Found::Hole(epoch_end), Some(&epoch), true) =
+            (found, progress.epochs.get(at), is_same_topic)
+        {
+            let end = end_of_epoch(log.cluster, &(log.settings.topic.clone(), *at), epoch).await?;
+            let has_epoch = end.leader_epoch == epoch;
+            *epoch_end = Some(EpochEnd { has_epoch, end_offset: end.end_offset });
+        }
+    }
+    Ok(all)
 }

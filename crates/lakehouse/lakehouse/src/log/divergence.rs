@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
+use checkpoint::Fingerprint;
 use iceberg::Value;
 use iceberg_files::{Layout, Positions};
 
 use super::Log;
 use crate::error::Error;
-use crate::progress::Fingerprint;
 use crate::table::Table;
 use crate::upsert::Origin;
 

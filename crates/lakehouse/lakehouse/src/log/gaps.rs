@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
+use checkpoint::Position;
 use client_core::Partitions;
 use sorting::CollectMap as _;
 
 use super::Log;
-use crate::progress::Position;
 
 pub(crate) struct Gaps(Partitions<Vec<Range<i64>>>);
 

@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
+use checkpoint::Position;
 use client_core::{
     CommittedOffset, CommittedOffsets, GroupMetadata, Str, commit_offsets, committed_offsets,
 };
 
 use super::{Gaps, Log};
 use crate::error::Error;
-use crate::progress::{Position, Progress};
+use crate::progress::Progress;
 
 /// A coordinator that is down must not hold the table up.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -18,7 +18,7 @@ use client_core::{
 };
 use wire::offset_spec::{EARLIEST, LATEST};
 
-pub(crate) use continuity::{Continuity, Finding, SKIP_OR_REBUILD};
+pub(crate) use continuity::{Continuity, SKIP_OR_REBUILD};
 pub(crate) use divergence::last_common;
 pub(crate) use gaps::Gaps;
 pub(crate) use group::Group;

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use checkpoint::Position;
 use iceberg::{
     Commit, Field, FileChanges, MAIN, Properties, Schema, TableMetadata, Transform, Type,
 };
@@ -15,7 +16,7 @@ use super::batch::view;
 use super::{Job, registry, start};
 use crate::error::Error;
 use crate::log::{Log, sink};
-use crate::progress::{OFFSETS, Position, Progress};
+use crate::progress::{OFFSETS, Progress};
 use crate::settings::TableSettings;
 use crate::shared::Shared;
 use crate::status::SharedStatus;

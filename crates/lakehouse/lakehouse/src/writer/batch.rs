@@ -1,5 +1,6 @@
 //! The records since the last commit.
 
+use checkpoint::{Fingerprint, Position};
 use client_core::{BoxFuture, PartitionRecords, Record};
 use env::Instant;
 use iceberg_rows::{Change, Evolution, Mapper, SAMPLE_RECORDS, Unmapped};
@@ -11,7 +12,7 @@ use super::target::Target;
 use super::{Job, Retained, registry, tombstones};
 use crate::error::Error;
 use crate::log::{Group, SKIP_OR_REBUILD, size_of_record};
-use crate::progress::{Fingerprint, Position, Progress};
+use crate::progress::Progress;
 use crate::status::State;
 use crate::upsert::{Changes, Origin, Truncate, unordered};
 

@@ -1,14 +1,15 @@
 //! The table of bad records. It is committed before the main table, with offsets of its own, so that
 //! a crash between the two commits neither loses nor repeats a bad record.
 
+use checkpoint::{Position, Verdict};
 use iceberg::{Commit, PartitionSpec, Properties, Schema};
 use iceberg_catalog::NewTable;
 
 use super::{Job, target};
 use crate::error::Error;
-use crate::log::{Continuity, Finding};
+use crate::log::Continuity;
 use crate::output::Output;
-use crate::progress::{Position, Progress};
+use crate::progress::Progress;
 use crate::settings::Request;
 use crate::table::Table;
 
@@ -62,12 +63,14 @@ impl ErrorsTable {
         if own.positions.iter().zip(&main.positions).any(|(own, main)| own.next > main.next) {
             let continuity = Continuity::check(job.log(), &own).await?;
 
-            let covered = |(position, finding): (Position, Finding)| match position.last {
-                Some(last) if finding != Finding::Diverged => Position::after(last),
+            let covered = |(position, verdict): (Position, Verdict)| match position.last {
+                Some(last) if verdict.continues() || verdict == Verdict::Expired => {
+                    Position::after(last)
+                }
                 _ => Position::default(),
             };
             errors.covered =
-                own.positions.into_iter().zip(continuity.findings).map(covered).collect();
+                own.positions.into_iter().zip(continuity.verdicts).map(covered).collect();
         }
         if has_other_id {
             target::adopt(job, &mut errors.table, request).await?;

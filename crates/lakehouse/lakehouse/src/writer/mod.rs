@@ -22,6 +22,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use checkpoint::Position;
 use client_core::BoxFuture;
 use env::Backoff;
 use iceberg_catalog::{Source, TableName};
@@ -35,7 +36,6 @@ use self::session::Session;
 pub(crate) use self::upkeep::{AUDIT_INTERVAL, between_turns, turns};
 use crate::error::Error;
 use crate::log::{Group, Log};
-use crate::progress::Position;
 use crate::settings::{Request, TableSettings};
 use crate::shared::Shared;
 use crate::status::{SharedStatus, State};

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use checkpoint::Position;
 use iceberg::{Commit, Entry, LiveFiles, Snapshot, TAG};
 use iceberg_files::{Layout, Positions};
 use sorting::SharedSort as _;
@@ -13,7 +14,7 @@ use super::target::Target;
 use crate::checkpoint::{Checkpoint, count_rows};
 use crate::error::Error;
 use crate::log::{Continuity, SKIP_OR_REBUILD};
-use crate::progress::{OFFSETS, Position, Progress};
+use crate::progress::{OFFSETS, Progress};
 use crate::table::Table;
 use crate::upsert::Origin;
 

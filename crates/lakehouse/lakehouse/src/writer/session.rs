@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use checkpoint::Verdict;
 use client_core::{BoxFuture, Consumer};
 use env::Instant;
 
 use super::batch::Batch;
 use super::{Job, LAG_INTERVAL, Rebuild, Retained, replay, start};
 use crate::error::Error;
-use crate::log::{Continuity, Finding, Gaps, STALL_TIMEOUT, stalled};
+use crate::log::{Continuity, Gaps, STALL_TIMEOUT, stalled};
 use crate::maintenance::Maintenance;
 use crate::progress::is_unlinked;
 use crate::status::State;
@@ -92,11 +93,11 @@ impl<'a> Session<'a> {
         gaps: Gaps,
         started_ms: i64,
     ) -> Self {
-        let Continuity { findings, ends, .. } = continuity;
+        let Continuity { verdicts, ends, .. } = continuity;
         let mut offsets = Vec::new();
         for (at, position) in batch.progress.positions.iter_mut().enumerate() {
             let mut offset = position.next;
-            if let Some(last) = position.last.filter(|_| findings[at] == Finding::Confirmed) {
+            if let Some(last) = position.last.filter(|_| verdicts[at] == Verdict::Confirmed) {
                 // A restored log may have records where the original had markers. In an idle
                 // partition, the last record gives the consumer an epoch to detect truncation with.
                 offset = last.offset + i64::from(position.next < ends[at]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use checkpoint::{Fingerprint, Position, Verdict};
 use config::iceberg::{declared_columns, partition_terms};
 use iceberg_catalog::TableName;
 use iceberg_files::Layout;
@@ -14,8 +15,8 @@ use super::errors_table::ErrorsTable;
 use super::target::{Target, adopt};
 use super::{Job, Retained, rollback};
 use crate::error::Error;
-use crate::log::{Continuity, Finding, Group, SKIP_OR_REBUILD, last_common};
-use crate::progress::{Fingerprint, Position, Progress};
+use crate::log::{Continuity, Group, SKIP_OR_REBUILD, last_common};
+use crate::progress::Progress;
 use crate::settings::Request;
 use crate::table::Table;
 
@@ -182,7 +183,7 @@ async fn continue_at(
         progress.epochs.clear();
     }
     for (at, position) in progress.positions.iter_mut().enumerate() {
-        if continuity.findings[at] == Finding::Skipped {
+        if continuity.verdicts[at] == Verdict::Skipped {
             *position = Position::at(continuity.starts[at]);
         }
     }
@@ -197,7 +198,7 @@ async fn continue_at(
     tracing::warn!("table {} skips a gap: {gap}", job.name);
     let mut diverged = BTreeMap::new();
     for (at, position) in progress.positions.iter_mut().enumerate() {
-        if matches!(continuity.findings[at], Finding::Expired | Finding::Diverged) {
+        if !continuity.verdicts[at].continues() {
             diverged
                 .insert(at as i32, continuity.starts[at]..continuity.ends[at].min(position.next));
             *position = Position::at(continuity.starts[at]);

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use checkpoint::Position;
 use client_core::Record;
 use iceberg_rows::{Change, Mapper, Unmapped};
 
@@ -10,7 +11,6 @@ use super::batch::{DETOURS_MAX, view};
 use super::{Job, registry};
 use crate::error::Error;
 use crate::log::RangeReader;
-use crate::progress::Position;
 use crate::upsert::{Changes, Horizon, Index, Origin};
 
 /// Gives the index the deletes that may be newer than one of `changes`, which begin at `start`. It
