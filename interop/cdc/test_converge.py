@@ -73,6 +73,16 @@ def warns(connector: Connector, text: str) -> None:
     until(f"the warning {text!r}", lambda: text in connector.worker.log.read_text())
 
 
+def accept(connector: Connector, distortion: str) -> None:
+    """Resumes a task that has stopped for a distortion, after a restart has shown that it stays stopped."""
+    advice = f"errors.accepted.distortions={distortion}"
+    connector.fails_with(advice)
+    connector.stop()
+    connector.resume().fails_with(advice)
+    connector.stop()
+    connector.resume({"errors.accepted.distortions": distortion})
+
+
 def stored_warnings(connector: Connector) -> str:
     return str(connector.store_offset()["offsets"][0]["offset"].get("ottla_warnings", ""))
 
@@ -125,8 +135,9 @@ def test_shared_topic_gets_no_deletes(it: Case) -> None:
     subprocess.run(["kcat", "-b", connector.worker.bootstrap, "-P", "-t", f"{it.name}.public.t", "-K", "|"],
                    input=f"{json.dumps(other['key'])}|{json.dumps(other['value'])}\n", text=True, check=True)
     it.sql("TRUNCATE t")
-    warns(connector, "does not name this table as its source")
+    connector.fails_with("does not name this table as its source")
     it.insert(3)
+    accept(connector, "unlogged-change")
     connector.has("r1 r2 r1 c3")
 
 
@@ -164,6 +175,8 @@ def test_tables_with_one_topic_name_get_no_deletes(it: Case) -> None:
            'INSERT INTO "u$" VALUES (1); INSERT INTO u_ VALUES (2)')
     connector = it.connector(FLATTEN).start()
     it.sql("TRUNCATE u_")
+    connector.fails_with("another table is routed")
+    accept(connector, "unlogged-change")
     eventually("the warning", lambda: "another table is routed" in stored_warnings(connector), True)
     assert all(record["value"] for record in connector.records("public.u_"))
 
@@ -318,7 +331,8 @@ def test_outbox_sends_each_message_once(it: Case) -> None:
 @pytest.mark.parametrize(("settings", "sql", "events"), [
     ({"snapshot.mode": "no_data"}, "SELECT", "u t"),
     ({}, "ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL", "r r u t"),
-], ids=["no_data", "no_key"])
+    ({"converge.enabled": "true"}, "ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL", "r r u t"),
+], ids=["no_data", "no_key", "no_key_forced"])
 def test_truncate_without_deletes_is_published(it: Case, settings: dict[str, str], sql: str, events: str) -> None:
     it.sql(f"{LARGE}; {sql}")
     connector = it.connector(settings).start()
@@ -391,6 +405,45 @@ def test_table_that_cannot_be_read_again_stops_the_task(it: Case) -> None:
     connector.stop()
     it.sql(f"GRANT SELECT ON t TO {it.name}")
     converges(connector.resume())
+
+
+KEYLESS = "ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL"
+OWN_STATEMENT = {"snapshot.select.statement.overrides": "public.t",
+                 "snapshot.select.statement.overrides.public.t": "SELECT * FROM t"}
+
+
+@pytest.mark.parametrize(("sql", "settings", "cause"), [
+    (KEYLESS, {}, "it has no key"), ("SELECT 1", OWN_STATEMENT, "a SELECT statement of its own"),
+], ids=["no_key", "own_statement"])
+def test_migration_that_no_read_follows_stops_the_task(it: Case, sql: str, settings: dict[str, str],
+                                                       cause: str) -> None:
+    it.sql(sql)
+    connector = it.connector(settings).start()
+    it.sql("ALTER TABLE t ADD n int DEFAULT 7")
+    connector.fails_with(cause)
+    it.sql("INSERT INTO t (id) VALUES (3)")
+    accept(connector, "unlogged-change")
+    eventually("the events", lambda: [change["op"] for change in connector.changes()], ["r", "r", "c"])
+    eventually("the warning", lambda: cause in stored_warnings(connector), True)
+
+
+def test_table_without_a_key_is_added_and_requested_without_a_stop(it: Case) -> None:
+    connector = it.connector().start()
+    it.sql("BEGIN; CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL; INSERT INTO u VALUES (1); COMMIT")
+    until("its row", lambda: connector.records("public.u"))
+    # Its read follows the comparison of the catalog that finds the new table.
+    it.sql("ALTER TABLE t ADD n int DEFAULT 7")
+    converges(connector)
+    connector.request("POST", "/tasks/0/reread", {"table": "public.u"})
+    eventually("the answer", lambda: "it has no key" in stored_warnings(connector), True)
+    connector.assert_running()
+
+
+def test_update_of_a_key_outside_the_replica_identity_is_repaired(it: Case) -> None:
+    it.sql("ALTER TABLE t ADD code serial UNIQUE; ALTER TABLE t REPLICA IDENTITY USING INDEX t_code_key")
+    connector = it.connector().start()
+    it.sql("UPDATE t SET id = 10 WHERE id = 1")
+    converges(connector)
 
 
 def test_signal_needs_no_write(it: Case) -> None:
@@ -475,3 +528,15 @@ def test_changes_that_the_binlog_lacks(run: Run) -> None:
     becomes(run, "p", "r id=2", "r id=3")
     run.sql("CREATE TABLE n (id int PRIMARY KEY); INSERT INTO n VALUES (1)")
     run.has("n", "c id=1")
+
+
+def test_cascade_that_no_read_follows_stops_the_task(run: Run) -> None:
+    run.sql("""CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1);
+        CREATE TABLE t (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE);
+        INSERT INTO t VALUES (1)""")
+    run.start({"table.include.list": "store.marks,store.t", "snapshot.include.collection.list": "store.marks"})
+    run.sql("DELETE FROM p")
+    run.fails("errors.accepted.distortions=cascade")
+    run.delete()
+    run.start({"errors.accepted.distortions": "cascade"})
+    run.sync()

@@ -102,7 +102,7 @@ def test_create_copies_the_other_tables_and_names_the_one_that_it_cannot_read(ri
     recovers(rig, "prices")
 
 
-def test_an_update_of_a_key_that_is_not_logged_warns_also_after_a_repair(rig: Rig):
+def test_an_update_of_a_key_that_is_not_logged_is_repaired(rig: Rig):
     rig.source("""CREATE TABLE t (id int PRIMARY KEY, code int NOT NULL UNIQUE);
                   ALTER TABLE t REPLICA IDENTITY USING INDEX t_code_key; INSERT INTO t VALUES (1, 1), (2, 2)""")
     rig.create()
@@ -110,7 +110,8 @@ def test_an_update_of_a_key_that_is_not_logged_warns_also_after_a_repair(rig: Ri
     rig.equal("t")
     eventually("the problems", lambda: rig.status()["problems"], [])
     rig.source("UPDATE t SET id = 10")
-    eventually("the warning", lambda: "replica identity lacks a key column" in str(rig.status()["problems"]), True)
+    rig.equal("t")
+    eventually("the problems", lambda: rig.status()["problems"], [])
 
 
 def test_a_lost_privilege_in_the_source_parks_its_table(rig: Rig):
@@ -157,14 +158,32 @@ def test_a_target_with_the_foreign_keys_of_the_source(rig: Rig):
     audit = """CREATE TABLE audit (id int); CREATE TABLE other (id int PRIMARY KEY);
         CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
             AS 'BEGIN INSERT INTO audit VALUES (NEW.id); RETURN NEW; END';
-        CREATE TRIGGER note AFTER INSERT ON other FOR EACH ROW EXECUTE FUNCTION note()"""
+        CREATE TRIGGER note AFTER INSERT ON other FOR EACH ROW EXECUTE FUNCTION note();
+        ALTER TABLE other ENABLE ALWAYS TRIGGER note"""
     rig.target(f"{FAMILY}; {audit}")
     rig.source(f"""{OTHER}; {FAMILY}; INSERT INTO parents VALUES (1), (2); INSERT INTO children VALUES (10, 1), (20, 2);
         UPDATE parents SET favourite = 10 WHERE id = 1""")
     rig.create()
     rig.source("UPDATE parents SET id = 3 WHERE id = 1; DELETE FROM parents WHERE id = 2; INSERT INTO other VALUES (1)")
     recovers(rig, "parents", "children", "other")
-    assert rig.target("SELECT id FROM audit ORDER BY 1") == [(0,), (1,)], "a table without such keys keeps its triggers"
+    assert rig.target("SELECT id FROM audit ORDER BY 1") == [(0,), (1,)], "a trigger that is enabled ALWAYS fires"
+
+
+@pytest.mark.parametrize("may_set_role", [True, False])
+def test_a_trigger_in_the_target_changes_no_row(rig: Rig, may_set_role: bool) -> None:
+    rig.source("CREATE TABLE notes (id int PRIMARY KEY, edits int); INSERT INTO notes VALUES (1, 0)")
+    user = f"editor_{may_set_role:d}"
+    rig.target(f"CREATE ROLE {user} LOGIN; GRANT ALL ON SCHEMA public TO {user}")
+    if may_set_role:
+        rig.target(f"GRANT SET ON PARAMETER session_replication_role TO {user}")
+    rig.copy(f"create {NAME} {rig.source.url} {rig.target.url_of(user)}")
+    rig.target("""CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.edits = 99; RETURN NEW; END';
+        CREATE TRIGGER stamp BEFORE INSERT OR UPDATE ON notes FOR EACH ROW EXECUTE FUNCTION stamp()""")
+    rig.source("UPDATE notes SET edits = 1")
+    if not may_set_role:
+        expect_failed(rig, notes="triggers that could change the copied rows: stamp")
+        rig.target("ALTER TABLE notes DISABLE TRIGGER stamp")
+    rig.equal("notes", seconds=SECONDS)
 
 
 def test_a_migration_follows_rows_that_wait_for_a_deferred_constraint(rig: Rig):

@@ -23,6 +23,10 @@ def holds_in_time(is_done: Callable[[], object], seconds: float = TIMEOUT_SECOND
         return False
 
 
+#: Where Debezium goes on, so does the comparison.
+ACCEPTED = "unmatched-mask,masked-key,excluded-key,deferrable-key,unlogged-key,unchanged-toast,unlogged-change"
+
+
 class Broker:
     def __init__(self, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         self.bootstrap = start_broker(stack, directory, {"offsets.topic.num.partitions": 1}).bootstrap
@@ -72,7 +76,7 @@ class LazyWorker(Worker):
     def create(self, name: str, config: Settings) -> None:
         if self.kind == "ottla":
             # The masks are for columns that a case may have, also in a key.
-            config = {**config, "errors.accepted.distortions": "legacy,unmatched-mask,masked-key,excluded-key"}
+            config = {**config, "errors.accepted.distortions": ACCEPTED}
             # Generated rows have values that Debezium changes, and columns that it leaves out.
             config.setdefault("event.converting.failure.handling.mode", "warn")
             if self.database == "postgres":

@@ -1,5 +1,8 @@
 //! The defaults of the original connectors that differ from ours, and change which data goes where.
 //!
+//! A connector that moves here gets them in its config. A default that replaces NULL is not among them,
+//! since it writes a value that the source does not have.
+//!
 //! `interop/connect/test_defaults.py` compares all defaults, and lists those that only tune.
 
 use connector::{Plugin, Settings};
@@ -16,9 +19,7 @@ struct Difference {
 
 const HTTP: &str = "io.confluent.connect.http.HttpSinkConnector";
 const S3: &str = "io.confluent.connect.s3.S3SinkConnector";
-const JDBC: &str = "io.confluent.connect.jdbc.JdbcSinkConnector";
 const SYSLOG: &str = "io.confluent.connect.syslog.SyslogSourceConnector";
-const CSV: &str = "com.github.jcustenborder.kafka.connect.spooldir.SpoolDirCsvSourceConnector";
 
 const DIFFERENCES: &[Difference] = &[
     Difference {
@@ -40,19 +41,7 @@ const DIFFERENCES: &[Difference] = &[
         original: "BASE64",
         applies: |it| it.given("format.class").is_some_and(|class| class.contains("JsonFormat")),
     },
-    Difference {
-        class: JDBC,
-        name: "replace.null.with.default",
-        original: "true",
-        applies: |_| true,
-    },
     Difference { class: SYSLOG, name: "syslog.time.zone", original: "UTC", applies: |_| true },
-    Difference {
-        class: CSV,
-        name: "csv.null.field.indicator",
-        original: "NEITHER",
-        applies: |_| true,
-    },
 ];
 
 fn is(settings: &Settings, name: &str, value: &str) -> bool {

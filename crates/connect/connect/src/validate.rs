@@ -191,7 +191,7 @@ pub(crate) async fn validate(
             };
             let mut definition = definition(&setting, &name, group.as_deref(), order);
             let mut value = shown(&setting, given.get(&name)).filter(|_| is_readable);
-            if let Some(default) = default_of_worker(worker, (plugin, given), &name) {
+            if let Some(default) = default_of_worker(worker, &name) {
                 value = value.or_else(|| Some(default.clone()));
                 definition.default_value = Some(default);
             }
@@ -230,18 +230,11 @@ async fn connection_errors(plugin: &Plugin, settings: &Settings) -> Vec<SettingE
 }
 
 /// The default of a connector's setting, if it depends on the worker.
-fn default_of_worker(
-    worker: &Worker,
-    (plugin, config): (&Plugin, &Properties),
-    name: &str,
-) -> Option<String> {
+fn default_of_worker(worker: &Worker, name: &str) -> Option<String> {
     let given = worker.settings().all.given(name).map(str::to_owned);
     match name {
         "key.converter" | "value.converter" => given,
         "header.converter" => Some(given.unwrap_or_else(|| SIMPLE_HEADERS.to_owned())),
-        _ if worker.settings().has_original_defaults => {
-            original_defaults::unset(plugin, &Settings::from_iter(config)).shift_remove(name)
-        }
         _ => None,
     }
 }

@@ -15,7 +15,6 @@ use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
 use crate::loggers::Loggers;
 use crate::meters::{Rules, WorkerMeter};
-use crate::original_defaults;
 use crate::providers::Providers;
 use crate::settings::{Mode, WorkerSettings};
 use crate::store::{ConfigStore, Log, OffsetStore, Producers, StatusStore, WorkerKind};
@@ -174,10 +173,8 @@ impl Worker {
                 tenancy.safe.check(self.catalogue(), plugin, &settings).map(|()| settings)?
             }
         };
-        if !self.settings().has_original_defaults {
-            return Ok(settings);
-        }
-        Ok(settings.values().iter().chain(&original_defaults::unset(plugin, &settings)).collect())
+        crate::adoption::upgrade::check_defaults(self.settings(), plugin, &settings)?;
+        Ok(settings)
     }
 
     /// A client that acts as the owner of a connector, if that has one.

@@ -11,12 +11,13 @@
 //!
 //! Names that no worker has used yet go to the nodes with the first request that needs a worker.
 
-mod upgrade;
+pub(crate) mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client_core::{Admin, Cluster, ProducerConfig, StateTopic, node_of_classic_member};
+use connector::Settings;
 use parking_lot::Mutex;
 use wire::{ErrorCode, Str};
 
@@ -27,6 +28,7 @@ use crate::herder::Herder;
 use crate::settings::{Group, InternalTopic, Mode, WorkerSettings};
 use crate::store::{Entry, Log, NODES_MARK, Producers, Status, WorkerKind, class_of};
 use crate::worker::Worker;
+use crate::{Properties, original_defaults};
 
 const OTHER_NAMES: &str = "to run connectors on the nodes beside it, give connect.group.id, \
                            connect.config.storage.topic, connect.offset.storage.topic and \
@@ -68,6 +70,24 @@ struct Members {
     has_node: bool,
     /// The host of one that is not a node.
     other: Option<Str>,
+}
+
+/// Returns what a connector has to set when the nodes take it over, so that it writes what it wrote.
+pub(crate) fn kept_defaults(worker: &Worker, name: &str, config: &Properties) -> Properties {
+    let class = config.get("connector.class");
+    let Some(plugin) = class.and_then(|it| worker.catalogue().connector(it)) else {
+        return Properties::new();
+    };
+    let is_foreign = |status: Status| {
+        status.worker_kind.or_else(|| upgrade::worker_kind(&status, true)).is_none()
+    };
+    if worker.statuses().connector(name).is_some_and(is_foreign)
+        || upgrade::had_original_defaults(worker.settings())
+    {
+        original_defaults::unset(plugin, &Settings::from_iter(config))
+    } else {
+        Properties::new()
+    }
 }
 
 impl Adoption {

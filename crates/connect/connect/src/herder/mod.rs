@@ -26,6 +26,7 @@ pub(crate) use fencing::Ownership;
 pub(crate) use views::kind_of;
 
 use crate::Properties;
+use crate::adoption::kept_defaults;
 use crate::conflicts::conflict;
 use crate::connector_file::ConnectorFile;
 use crate::error::ApiError;
@@ -77,7 +78,8 @@ impl Herder {
             Mode::Distributed(_) => Some(Group::new()),
         };
         if group.is_some() && worker.settings().is_in_node && worker.settings().tenancy.is_none() {
-            Box::pin(worker.configs().put_nodes_mark()).await?;
+            let kept = |name: &str, config: &Properties| kept_defaults(worker, name, config);
+            Box::pin(worker.configs().put_nodes_mark(kept)).await?;
         }
         let (worker, running) = (worker.clone(), Mutex::default());
         let (leading, levels) = (Mutex::default(), Changed::default());

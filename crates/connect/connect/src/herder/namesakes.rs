@@ -31,7 +31,7 @@ impl Herder {
         if self.may_have_offsets(name, settings).await {
             self.store_mark(name).await
         } else {
-            Ok(())
+            self.forget_origin(name).await
         }
     }
 
@@ -51,6 +51,7 @@ impl Herder {
         if self.may_have_offsets(name, settings).await {
             self.store_mark(name).await
         } else {
+            self.forget_origin(name).await?;
             self.adopt_offsets(name).await
         }
     }

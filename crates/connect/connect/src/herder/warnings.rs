@@ -9,6 +9,7 @@ use super::Herder;
 use crate::error::ApiError;
 use crate::store::TaskId;
 use crate::task::Counts;
+use crate::task::upgrade::ORIGIN;
 
 impl Herder {
     /// The warnings of the chosen tasks, by key. `running` has those of them that run here.
@@ -75,11 +76,29 @@ impl Herder {
             // Any source still has its slot.
             let slot = part.assumptions.get_key_value(RetainedLog::CREATED);
             kept.assumptions.extend(slot.map(|(key, slot)| (key.clone(), slot.clone())));
-            let kept = Some(kept).filter(|it| !it.is_empty() && self.existing(name).is_ok());
+            if self.existing(name).is_err() {
+                kept = JobRecord::default();
+            }
+            // A sink's origin lasts as long as its group's offsets.
+            let origin = part.assumptions.get_key_value(ORIGIN);
+            kept.assumptions.extend(origin.map(|(key, origin)| (key.clone(), origin.clone())));
+            let kept = Some(kept).filter(|it| !it.is_empty());
             let task = TaskId { connector: name.to_owned(), task };
             store.write_record_part(&task, kept.as_ref()).await?;
         }
         store.catch_up().await
+    }
+
+    /// Removes what [`Self::forget_record`] has kept of a deleted sink, whose offsets are gone.
+    pub(super) async fn forget_origin(&self, name: &str) -> Result<(), ApiError> {
+        let store = self.worker().offsets();
+        for (task, part) in store.record_parts(name) {
+            if part.assumptions.contains_key(ORIGIN) {
+                let task = TaskId { connector: name.to_owned(), task };
+                store.write_record_part(&task, None).await?;
+            }
+        }
+        Ok(())
     }
 
     fn task_count(&self, name: &str) -> u32 {

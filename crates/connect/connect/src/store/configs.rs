@@ -37,9 +37,6 @@ pub(crate) struct ConnectorState {
     /// `None` if it is gone, or not there yet.
     pub(crate) settings: Option<Arc<Properties>>,
     pub(crate) target: Target,
-    /// Whether it was created under the policy for distortions, and not by an earlier release or by
-    /// Apache Kafka.
-    has_policy: bool,
     pub(crate) tasks: Vec<Arc<Properties>>,
     /// How many tasks may have written in transactions; `None` if none ever did.
     pub(crate) fencing: Option<u32>,
@@ -86,9 +83,7 @@ impl ConfigState {
         let stored = || serde_json::from_slice::<Stored>(value?).ok();
         if let Some(name) = key.strip_prefix("connector-") {
             let state = self.all.entry(name.to_owned()).or_default();
-            let stored = stored();
-            state.has_policy = stored.as_ref().is_some_and(|it| it.has_policy);
-            state.settings = stored.map(|it| Arc::new(it.properties));
+            state.settings = stored().map(|it| Arc::new(it.properties));
             if state.settings.is_none() {
                 // Another one of this name still has to fence its tasks.
                 let ConnectorState { fencing, needs_fencing, .. } = *state;
@@ -164,8 +159,6 @@ pub(crate) struct Restart {
 #[derive(Deserialize)]
 struct Stored {
     properties: Properties,
-    #[serde(rename = "ottla.distortions", default)]
-    has_policy: bool,
 }
 
 /// The class in the record of a connector.
@@ -174,13 +167,26 @@ pub(crate) fn class_of(record: &[u8]) -> Option<String> {
 }
 
 /// Settings as Kafka Connect stores them, in the order of its maps. It reads only `properties`.
-fn stored(properties: Properties, has_policy: bool) -> Bytes {
+fn stored(properties: Properties, mut whole: JsonObject) -> Bytes {
     let properties = properties.into_iter().map(|(name, value)| (name, value.into())).collect();
-    let mut whole = JsonObject::from_iter([("properties".to_owned(), Value::Object(properties))]);
-    if has_policy {
-        whole.insert("ottla.distortions".to_owned(), true.into());
-    }
+    whole.insert("properties".to_owned(), Value::Object(properties));
     java_order::to_string(&Value::Object(whole)).into()
+}
+
+fn connector_record(name: &str, settings: Properties) -> (Bytes, Option<Bytes>) {
+    (format!("connector-{name}").into(), Some(stored(settings, super::upgrade::connector_fields())))
+}
+
+fn task_records(name: &str, tasks: Vec<Properties>) -> Vec<(Bytes, Option<Bytes>)> {
+    let count = u32::try_from(tasks.len()).unwrap_or(u32::MAX);
+    let mut records = Vec::with_capacity(tasks.len() + 1);
+    for (at, properties) in tasks.into_iter().enumerate() {
+        let key = format!("task-{name}-{at}").into();
+        records.push((key, Some(stored(properties, JsonObject::new()))));
+    }
+    let commit = json(&Commit { tasks: count });
+    records.push((format!("commit-{name}").into(), Some(commit)));
+    records
 }
 
 #[derive(Serialize, Deserialize)]
@@ -249,11 +255,6 @@ impl ConfigStore {
         self.state.lock().connector(name).map(|(_, connector)| connector.tasks.len())
     }
 
-    /// Whether a connector of this name is, or would be, created under the policy for distortions.
-    pub(crate) fn has_policy(&self, name: &str) -> bool {
-        self.state.lock().connector(name).is_none_or(|(_, connector)| connector.has_policy)
-    }
-
     /// Hears of each change.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.changed.clone()
@@ -269,9 +270,7 @@ impl ConfigStore {
     ) -> Result<(), ApiError> {
         let mut records = Vec::new();
         records.extend(target.map(|target| target_record(name, target)));
-        let key = format!("connector-{name}").into();
-        let has_policy = self.has_policy(name);
-        records.push((key, Some(stored(settings.clone(), has_policy))));
+        records.push(connector_record(name, settings.clone()));
         Box::pin(self.replace(name, Some(&settings), records, random)).await
     }
 
@@ -348,22 +347,34 @@ impl ConfigStore {
         name: &str,
         tasks: Vec<Properties>,
     ) -> Result<(), ApiError> {
-        let count = u32::try_from(tasks.len()).unwrap_or(u32::MAX);
-        let mut records = Vec::with_capacity(tasks.len() + 1);
-        for (at, properties) in tasks.into_iter().enumerate() {
-            let key = format!("task-{name}-{at}").into();
-            records.push((key, Some(stored(properties, false))));
-        }
-        let commit = json(&Commit { tasks: count });
-        records.push((format!("commit-{name}").into(), Some(commit)));
-        self.write_as_leader(records, Claim::Again).await
+        self.write_as_leader(task_records(name, tasks), Claim::Again).await
     }
 
-    pub(crate) async fn put_nodes_mark(&self) -> Result<(), ApiError> {
-        if self.state.lock().has_nodes_mark {
+    /// Makes the connectors the nodes', unless they are already. Each first gets the settings that
+    /// `added` returns for its name and config. So do its tasks, which may start before it.
+    pub(crate) async fn put_nodes_mark(
+        &self,
+        added: impl Fn(&str, &Properties) -> Properties,
+    ) -> Result<(), ApiError> {
+        let state = self.state();
+        if state.has_nodes_mark {
             return Ok(());
         }
-        self.write(vec![(NODES_MARK.into(), Some("{}".into()))]).await
+        let mut records = Vec::new();
+        for (name, settings, connector) in state.connectors() {
+            let added = added(name, settings);
+            if added.is_empty() {
+                continue;
+            }
+            tracing::info!("connector {name} keeps its defaults: {added:?}");
+            let extended = |settings: &Arc<Properties>| -> Properties {
+                Properties::clone(settings).into_iter().chain(added.clone()).collect()
+            };
+            records.push(connector_record(name, extended(settings)));
+            records.extend(task_records(name, connector.tasks.iter().map(extended).collect()));
+        }
+        records.push((NODES_MARK.into(), Some("{}".into())));
+        self.write(records).await
     }
 
     /// Reads everything that others have stored.

@@ -10,6 +10,7 @@ mod offsets;
 mod records;
 mod statuses;
 mod topic;
+mod upgrade;
 
 pub(crate) use configs::{
     ConfigState, ConfigStore, NODES_MARK, Restart, Target, class_of, removal_records, target_record,

@@ -1,23 +1,6 @@
 //! The runtime's part of the [policy for distortions](connector::distortion).
 
-use connector::distortion::{ACCEPTED, LEGACY};
-use connector::{Distortion, Error, Errors, Settings, SinkRecord, SinkTask};
-
-use crate::settings::Mode;
-use crate::worker::Worker;
-
-/// Gives a connector that may have run before the policy existed the default that keeps it running.
-/// A standalone worker stores no configs, so any of its connectors may have.
-pub(super) fn with_default(worker: &Worker, connector: &str, settings: Settings) -> Settings {
-    let is_standalone = matches!(worker.settings().mode, Mode::Standalone { .. });
-    let is_new = !is_standalone && worker.configs().has_policy(connector);
-    if is_new || settings.given(ACCEPTED.name).is_some() {
-        return settings;
-    }
-    let mut values = settings.values().clone();
-    values.insert(ACCEPTED.name.to_owned(), LEGACY.to_owned());
-    values.into()
-}
+use connector::{Distortion, Error, Errors, SinkRecord, SinkTask};
 
 /// Keeps a sink from replacing a real value with the placeholder for an unchanged TOAST value.
 ///

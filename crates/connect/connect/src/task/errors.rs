@@ -484,6 +484,10 @@ impl Errors for ErrorPolicy {
         self.distortions.clone()
     }
 
+    fn is_upgraded(&self) -> bool {
+        super::upgrade::is_upgraded(&self.counts.warnings())
+    }
+
     fn blame(&self, topic: &str) {
         if let Some(blame) = &self.blame {
             blame.table(topic);

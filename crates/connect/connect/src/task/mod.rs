@@ -31,6 +31,7 @@ mod sweep;
 mod tables;
 mod topics;
 mod transaction;
+pub(crate) mod upgrade;
 mod versions;
 
 use std::collections::HashMap;
@@ -327,7 +328,6 @@ async fn run(
     })?;
     let settings = worker.resolve(given, plugin)?;
     reject_unsupported(worker, plugin, &settings)?;
-    let settings = distortions::with_default(worker, &context.id.connector, settings);
     let pipeline = pipeline(context, &settings)?;
     let class = plugin.connector().description().class;
     let counts = Arc::clone(&context.counts.errors);
@@ -372,6 +372,8 @@ async fn run(
             let group =
                 consume.consumer(&format!("{SINK_GROUP_PREFIX}{}", context.id.connector))?;
             let cluster = Cluster::new(&context.env, config).counted(&context.counts.traffic);
+            let group_id = group.group_id.clone().unwrap_or_default();
+            Box::pin(upgrade::note_origin(context, commands.clone(), &cluster, &group_id)).await?;
             let mut consumer = Consumer::new(&cluster, group);
             subscribe(&mut consumer, &settings)?;
             let conversion = (pipeline, Arc::new(errors));

@@ -1,15 +1,15 @@
 //! The one policy for data that a connector knows it cannot keep right.
 //!
-//! A distortion is repaired where that is possible. If the write would destroy or disclose data, the
-//! task stops before it, unless the config accepts the distortion by name. Whatever is written or
-//! left out anyway is counted in a warning, so that the job is not healthy.
+//! A distortion is repaired where that is possible. Otherwise the record is rejected, or the task stops
+//! before the write. Only a loss that the config asks for by name is written. That is counted in a
+//! warning, so that the job is not healthy.
 
 mod placeholder;
 mod table;
 
 pub use self::placeholder::{Placeholder, Placeholders, SUPERSEDED, unavailable_columns};
-pub use self::table::{Distortion, Response, Rule};
-use crate::{Error, Setting, SettingError, Settings, Warnings};
+pub use self::table::{Distortion, Rule};
+use crate::{Error, Refused, Setting, SettingError, Settings, Warnings};
 
 /// A setting of every connector.
 pub const ACCEPTED: Setting = Setting::list(
@@ -17,20 +17,17 @@ pub const ACCEPTED: Setting = Setting::list(
     "The distortions that the connector neither repairs nor stops for.",
 )
 .default("");
-/// The value of [`ACCEPTED`] that keeps the behavior of releases without this policy.
-pub const LEGACY: &str = "legacy";
 
-/// The names of distortions that cannot happen any more. A config may still have them.
-const RETIRED: &[&str] = &["null-default"];
+/// Values that accept nothing any more. A stored config may still have them.
+const RETIRED: &[&str] = &["legacy", "null-default"];
 
 /// What a connector's config accepts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
     named: Vec<Distortion>,
-    is_legacy: bool,
 }
 
-/// Why a task stops before a write: the cause, its remedy, and how to accept it.
+/// Why a record must not be written: the cause, its remedy, and how to accept it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{cause}. To accept this instead, set {}={value}", ACCEPTED.name)]
 pub struct Unaccepted {
@@ -45,21 +42,25 @@ impl From<Unaccepted> for Error {
     }
 }
 
+impl From<Unaccepted> for Refused {
+    fn from(stop: Unaccepted) -> Self {
+        Refused(stop.to_string())
+    }
+}
+
 impl Policy {
     /// # Errors
     /// The setting has a name that is unknown, or whose acceptance would have no effect.
     pub fn read(settings: &Settings) -> Result<Self, SettingError> {
-        let acceptable = || Distortion::ALL.iter().copied().filter(|it| it.can_be_accepted());
+        let acceptable = || Distortion::ALL.iter().copied().filter(|it| it.rule().is_refused);
         let mut policy = Policy::default();
         for name in settings.list(&ACCEPTED)? {
             match acceptable().find(|it| it.rule().name.eq_ignore_ascii_case(name)) {
                 Some(distortion) => policy.named.push(distortion),
-                None if name.eq_ignore_ascii_case(LEGACY) => policy.is_legacy = true,
                 None if RETIRED.iter().any(|it| it.eq_ignore_ascii_case(name)) => {}
                 None => {
                     let names = Vec::from_iter(acceptable().map(|it| it.rule().name)).join(", ");
-                    let reason =
-                        format!("contains {name:?}; valid values are {names} and {LEGACY}");
+                    let reason = format!("contains {name:?}; valid values are {names}");
                     return Err(SettingError::new(ACCEPTED.name, reason));
                 }
             }
@@ -67,10 +68,14 @@ impl Policy {
         Ok(policy)
     }
 
+    /// The names of the accepted distortions.
+    pub fn names(&self) -> Vec<&'static str> {
+        self.named.iter().map(|it| it.rule().name).collect()
+    }
+
     /// Whether the task neither repairs the distortion nor stops for it.
     pub fn accepts(&self, distortion: Distortion) -> bool {
-        let is_disclosure = distortion.rule().response == Response::AlwaysStop;
-        self.named.contains(&distortion) || (self.is_legacy && !is_disclosure)
+        self.named.contains(&distortion)
     }
 
     /// Whether the config declares that the result is wanted, so that nothing warns of it.
@@ -82,13 +87,13 @@ impl Policy {
     /// and has no value of a row.
     ///
     /// # Errors
-    /// The task has to stop before it writes the record.
+    /// The record must not be written.
     pub fn check(&self, distortion: Distortion, cause: &str) -> Result<(), Unaccepted> {
-        if distortion.rule().response == Response::Count || self.accepts(distortion) {
+        if self.accepts(distortion) {
             return Ok(());
         }
-        let named = self.named.iter().chain([&distortion]).map(|it| it.rule().name);
-        let names = Vec::from_iter(self.is_legacy.then_some(LEGACY).into_iter().chain(named));
+        let mut names = self.names();
+        names.push(distortion.rule().name);
         Err(Unaccepted { cause: cause.to_owned(), value: names.join(",") })
     }
 }
@@ -97,12 +102,6 @@ impl Distortion {
     /// The key of its warning. `subject` is the table, topic or column that it concerns.
     pub fn key(self, subject: &str) -> String {
         format!("{}{subject}", self.rule().key)
-    }
-
-    /// Whether naming it in [`ACCEPTED`] changes what a task does.
-    pub fn can_be_accepted(self) -> bool {
-        let rule = self.rule();
-        rule.response != Response::Count || rule.repair.is_some() || rule.may_be_intended
     }
 }
 
@@ -128,14 +127,23 @@ mod tests {
 
     fn stopping(accepted: &str) -> Vec<&'static str> {
         let policy = policy(accepted).unwrap();
-        let stops = Distortion::ALL.iter().filter(|it| policy.check(**it, "").is_err());
+        let refused = Distortion::ALL.iter().filter(|it| it.rule().is_refused);
+        let stops = refused.filter(|it| policy.check(**it, "").is_err());
         stops.map(|it| it.rule().name).collect()
     }
 
     #[test]
-    fn a_connector_of_an_earlier_release_stops_only_before_it_discloses_masked_data() {
-        let hiding = ["renamed-masked-column", "unmatched-mask", "masked-key", "excluded-key"];
-        assert_eq!(stopping("legacy"), hiding);
+    fn a_retired_value_accepts_nothing() {
+        assert_eq!(policy("legacy, null-default").unwrap(), Policy::default());
+    }
+
+    #[test]
+    fn no_distortion_is_written_unasked() {
+        for distortion in Distortion::ALL {
+            let rule = distortion.rule();
+            assert!(rule.is_refused || rule.asked_by.is_some(), "{}", rule.name);
+            assert!(Policy::default().check(*distortion, "").is_err(), "{}", rule.name);
+        }
     }
 
     #[test]
@@ -154,14 +162,14 @@ mod tests {
         assert_eq!(
             stop.unwrap_err().to_string(),
             "a cause. To accept this instead, set \
-             errors.accepted.distortions=legacy,cascade,masked-key"
+             errors.accepted.distortions=cascade,masked-key"
         );
     }
 
     #[test]
     fn a_name_without_an_effect_is_rejected() {
         assert!(policy("toast").unwrap_err().reason.contains("toast-placeholder"));
-        assert!(policy("rounding").is_err());
+        assert!(policy("projection").is_err());
     }
 
     #[test]

@@ -1,16 +1,5 @@
 //! Every distortion, and what a task does about it.
 
-/// What a task does about a distortion that it cannot repair.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Response {
-    /// It goes on, and counts it in a warning.
-    Count,
-    /// It stops before the write, which would destroy or disclose data.
-    Stop,
-    /// So does a connector of an earlier release, because the write would disclose masked data.
-    AlwaysStop,
-}
-
 /// The policy for one distortion.
 #[derive(Clone, Copy, Debug)]
 pub struct Rule {
@@ -21,20 +10,27 @@ pub struct Rule {
     pub cause: &'static str,
     /// The repair that accepting the distortion turns off.
     pub repair: Option<&'static str>,
-    pub response: Response,
+    /// The connector's own settings that ask for this loss.
+    pub asked_by: Option<&'static str>,
+    /// Whether it can happen unasked. It is then refused, unless the config accepts it by name.
+    pub is_refused: bool,
     /// Whether a user can want the result, so that accepting it by name also ends the warning.
     pub may_be_intended: bool,
 }
 
-const COUNTED: Rule = Rule {
+const REFUSED: Rule = Rule {
     name: "",
     key: "",
     cause: "",
     repair: None,
-    response: Response::Count,
+    asked_by: None,
+    is_refused: true,
     may_be_intended: false,
 };
 const READ_AGAIN: Option<&str> = Some("The table is read again, unless its rows are messages");
+const NO_CONVERGENCE: Option<&str> = Some("`converge.enabled=false`");
+const NO_READ: Option<&str> =
+    Some("`converge.enabled=false`, or settings by which rows are messages");
 
 /// Defines the enum and its table together, so that neither can lack an entry.
 macro_rules! distortions {
@@ -50,7 +46,7 @@ macro_rules! distortions {
 
             pub fn rule(self) -> Rule {
                 match self {
-                    $(Distortion::$variant => Rule { $($field: $value,)* ..COUNTED },)*
+                    $(Distortion::$variant => Rule { $($field: $value,)* ..REFUSED },)*
                 }
             }
         }
@@ -62,34 +58,29 @@ distortions! {
         name: "toast-placeholder",
         key: "placeholder:",
         cause: "A sink would replace a value with the placeholder for an unchanged TOAST value",
-        response: Response::Stop,
     }
     RenamedMaskedColumn {
         name: "renamed-masked-column",
         key: "mask ",
         cause: "A masked, truncated or excluded column may have a name that no setting hides, and \
                 the source cannot follow it there",
-        response: Response::AlwaysStop,
     }
     UnmatchedMask {
         name: "unmatched-mask",
         key: "unmatched-mask ",
         cause: "A mask, truncation or exclusion has never matched a captured column",
-        response: Response::AlwaysStop,
         may_be_intended: true,
     }
     MaskedKey {
         name: "masked-key",
         key: "masked-key ",
         cause: "The record key has a masked column in clear text",
-        response: Response::AlwaysStop,
         may_be_intended: true,
     }
     ExcludedKey {
         name: "excluded-key",
         key: "excluded-key ",
         cause: "The record key has a column of `column.exclude.list` in clear text",
-        response: Response::AlwaysStop,
         may_be_intended: true,
     }
     DeferrableKey {
@@ -98,7 +89,6 @@ distortions! {
         cause: "PostgreSQL: a transaction removes a deferrable primary key that it has also \
                 written, as `SET id = id + 1` does, so targets may lose a row",
         repair: READ_AGAIN,
-        response: Response::Stop,
     }
     UnloggedKey {
         name: "unlogged-key",
@@ -106,7 +96,6 @@ distortions! {
         cause: "PostgreSQL: the replica identity is an index without the key, so a delete has a \
                 wrong key",
         repair: READ_AGAIN,
-        response: Response::Stop,
     }
     Cascade {
         name: "cascade",
@@ -114,51 +103,28 @@ distortions! {
         cause: "MySQL, MariaDB: a foreign key with `CASCADE` or `SET NULL` may have changed \
                 rows, which the binlog lacks",
         repair: READ_AGAIN,
+        asked_by: NO_CONVERGENCE,
     }
     SortingKey {
         name: "sorting-key",
         key: "key:",
         cause: "ClickHouse: the sorting or partition key has a column outside the record key, so \
                 a change is inserted beside its row",
-        response: Response::Stop,
     }
     UnchangedToast {
         name: "unchanged-toast",
         key: "toast ",
-        cause: "PostgreSQL: an update is published with the placeholder for an unchanged TOAST \
-                value, as with `converge.enabled=false`",
-    }
-    SkippedTruncate {
-        name: "skipped-truncate",
-        key: "truncate ",
-        cause: "The settings skip a `TRUNCATE` that gets no deletes, so targets keep the rows",
+        cause: "PostgreSQL: an update lacks an unchanged TOAST value that cannot be selected, so \
+                its event has a placeholder",
+        asked_by: NO_CONVERGENCE,
     }
     UnloggedChange {
         name: "unlogged-change",
         key: "converge ",
-        cause: "DDL or another row filter has changed a table's rows without events, and the \
-                table is not read again",
-    }
-    NewSnapshot {
-        name: "new-snapshot",
-        key: "new snapshot",
-        cause: "Where no table is read again, a new snapshot has no events for deleted rows",
-    }
-    MissingSnapshot {
-        name: "missing-snapshot",
-        key: "snapshot ",
-        cause: "A signaled snapshot fails, or a table is captured without its existing rows",
-    }
-    InvalidSignal {
-        name: "invalid-signal",
-        key: "signal",
-        cause: "An invalid signal is ignored",
-    }
-    DoubtfulFailover {
-        name: "doubtful-failover",
-        key: "failover",
-        cause: "PostgreSQL: a failover that the settings trust may have lost changes, or the slot is ahead \
-                of Debezium's offset",
+        cause: "A table's rows have changed without events, and a read cannot make up for it: the \
+                table has no key or its own `SELECT` statement, or transforms keep its removed \
+                rows from being deleted",
+        asked_by: NO_READ,
     }
     LoggedStatement {
         name: "logged-statement",
@@ -166,11 +132,42 @@ distortions! {
         cause: "MySQL, MariaDB: a write is logged as a statement, so its changes through a \
                 trigger or a view are missing",
         repair: READ_AGAIN,
+        asked_by: NO_CONVERGENCE,
+    }
+    SkippedTruncate {
+        name: "skipped-truncate",
+        key: "truncate ",
+        cause: "A `TRUNCATE` has neither an event nor deletes, so targets keep the rows",
+        asked_by: Some("`skipped.operations`, `converge.enabled=false`"),
+        is_refused: false,
+    }
+    NewSnapshot {
+        name: "new-snapshot",
+        key: "new snapshot",
+        cause: "A new snapshot has no events for deleted rows",
+        asked_by: NO_READ,
+        is_refused: false,
+    }
+    MissingSnapshot {
+        name: "missing-snapshot",
+        key: "snapshot ",
+        cause: "A table is captured without its existing rows",
+        asked_by: NO_READ,
+        is_refused: false,
+    }
+    DoubtfulFailover {
+        name: "doubtful-failover",
+        key: "failover",
+        cause: "PostgreSQL: a failover may have lost changes",
+        asked_by: Some("`offset.mismatch.strategy`, `converge.enabled=false`"),
+        is_refused: false,
     }
     SkippedEvents {
         name: "skipped-events",
         key: "unreadable",
-        cause: "MySQL, MariaDB: a `handling.mode=warn` setting skips changes",
+        cause: "MySQL, MariaDB: changes that cannot be read are skipped",
+        asked_by: Some("a `handling.mode` of `warn`"),
+        is_refused: false,
     }
     IgnoredDelete {
         name: "ignored-delete",
@@ -180,12 +177,12 @@ distortions! {
     Rounding {
         name: "rounding",
         key: "rounding:",
-        cause: "JDBC: a column rounds a number or a time",
+        cause: "JDBC, ClickHouse, Cassandra: a column would round a number or a time",
     }
     DateRange {
         name: "date-range",
         key: "dates:",
-        cause: "ClickHouse: a date out of range becomes the nearest one",
+        cause: "JDBC: an infinite date would become the nearest one that MySQL has",
     }
     MissingColumn {
         name: "missing-column",
@@ -195,7 +192,9 @@ distortions! {
     Projection {
         name: "projection",
         key: "projection:",
-        cause: "Object stores: `schema.compatibility` projects a field away",
+        cause: "Object stores: a record is projected to a version that lacks one of its fields",
+        asked_by: Some("`schema.compatibility`"),
+        is_refused: false,
     }
     Rollover {
         name: "rollover",

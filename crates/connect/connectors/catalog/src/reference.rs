@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use connector::distortion::{Response, Rule};
+use connector::distortion::Rule;
 use connector::{
     Allowed, Compat, Connector, Default, Description, Distortion, Fencing, Handling, Plugin,
     Setting, SettingType,
@@ -71,27 +71,24 @@ settings with `predicates.ALIAS.`. Attach a predicate to a transform with \
 const DISTORTIONS_HEADING: &str = "
 ## Distortions
 
-What a task does about [data that it cannot keep right](../guide/connect/distortions.md). Unless it \
-repairs a distortion or stops, it counts it in a warning. A name in the last column is a value of \
-`errors.accepted.distortions`, which turns off the repair and the stop.
+What a task does about [data that it cannot keep right](../guide/connect/distortions.md). Without a \
+repair, it stops or rejects the record, unless the config asks for the loss. A name is a value of \
+`errors.accepted.distortions`, which also turns off the repair.
 
-| Cause | Repair | Otherwise | Accepted by |
+| Cause | Repair | Accepted by the name | Asked for by |
 |---|---|---|---|
 ";
 
 fn distortions_section(page: &mut String) {
     page.push_str(DISTORTIONS_HEADING);
     for distortion in Distortion::ALL {
-        let Rule { name, cause, repair, response, may_be_intended, .. } = distortion.rule();
-        let (response, legacy) = match response {
-            Response::Count => ("Warning", " or `legacy`"),
-            Response::Stop => ("**Stop**", " or `legacy`"),
-            Response::AlwaysStop => ("**Stop**", ""),
-        };
-        let silent = if may_be_intended { " (no warning)" } else { "" };
-        let accepted = distortion.can_be_accepted().then(|| format!("`{name}`{silent}{legacy}"));
-        let [repair, accepted] = [repair, accepted.as_deref()].map(Option::unwrap_or_default);
-        let _ = writeln!(page, "| {cause} | {repair} | {response} | {accepted} |");
+        let Rule { name, cause, repair, asked_by, is_refused, may_be_intended, .. } =
+            distortion.rule();
+        let silent = if may_be_intended { " (not counted)" } else { "" };
+        let accepted = is_refused.then(|| format!("`{name}`{silent}"));
+        let [repair, accepted, asked_by] =
+            [repair, accepted.as_deref(), asked_by].map(Option::unwrap_or_default);
+        let _ = writeln!(page, "| {cause} | {repair} | {accepted} | {asked_by} |");
     }
 }
 

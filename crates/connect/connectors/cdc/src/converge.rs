@@ -18,6 +18,7 @@ use crate::incremental::{Incremental, PendingTable};
 use crate::modes::zero;
 use crate::options::{Options, Skipped, SnapshotMode};
 use crate::records::{Operation, Recorder};
+use crate::repair::{self, Need};
 use crate::settings as s;
 use crate::table::Table;
 
@@ -225,7 +226,7 @@ fn transform_classes(settings: &Settings) -> impl Iterator<Item = &str> {
         .filter_map(|it| settings.given(&format!("transforms.{}.type", it.trim())).map(str::trim))
 }
 
-fn has_outbox(settings: &Settings) -> bool {
+pub(crate) fn has_outbox(settings: &Settings) -> bool {
     transform_classes(settings).any(|class| class.ends_with("EventRouter"))
 }
 
@@ -243,9 +244,25 @@ pub(crate) fn set_captured(options: &Options, tables: &[[String; 2]]) {
     options.converge.state.lock().captured = tables.iter().map(|it| topic(options, it)).collect();
 }
 
+/// Shows a difference that the settings ask for, or that a read could not rule out.
 pub(crate) fn report_difference(options: &Options, table: &str, reason: &str) {
     let warning = format!("the topic of {table} may differ from the table: {reason}");
     options.log.count(Distortion::UnloggedChange, table, warning);
+}
+
+/// Stops the task at a known difference that no read repairs, unless the config accepts it.
+fn refuse_difference(options: &Options, table: &str, reason: &str) {
+    let warning = format!("the topic of {table} may differ from the table: {reason}");
+    options.log.distort_or_halt(Distortion::UnloggedChange, table, warning);
+}
+
+/// Handles a read of a table that cannot achieve what is `unmet`.
+pub(crate) fn report_shortfall(options: &Options, table: &str, unmet: Need, reason: &str) {
+    if !options.is_copy && repair::need(options, table) >= Some(unmet) {
+        refuse_difference(options, table, reason);
+    } else {
+        report_difference(options, table, reason);
+    }
 }
 
 /// Shows why the last request for a table failed, until another one succeeds.
@@ -340,11 +357,21 @@ pub(crate) fn reads_again(options: &Options, table: &str) -> bool {
         && (converge.is_forced() || has_snapshot(options, table))
 }
 
-/// Queues a [load](crate::load) of a table whose rows changed without events, or warns of it.
+/// Queues a [load](crate::load) of a table whose rows changed without events, if the settings allow one.
 pub(crate) fn table_changed(options: &Options, incremental: &mut Incremental, path: [String; 2]) {
     let name = path.join(".");
-    if reads_again(options, &name) || has_statement(options, &name) {
+    if reads_again(options, &name) {
+        repair::note_need(options, &name, Need::Rows);
         queue_load(options, incremental, path);
+    } else if has_statement(options, &name) && options.converge.is_enabled {
+        let remedy = "to take a new snapshot, reset the connector's offsets";
+        refuse_difference(
+            options,
+            &name,
+            &format!("DDL changed it, and {OWN_STATEMENT}; {remedy}"),
+        );
+    } else if has_statement(options, &name) {
+        report_difference(options, &name, OWN_STATEMENT);
     } else {
         let reason = "DDL changed its rows or names. Unless its rows are messages, which would be \
                       sent twice, set converge.enabled=true and read the table again";
@@ -376,7 +403,7 @@ pub(crate) fn follows_truncate(options: &Options, table: &Table) -> bool {
 
 /// Returns whether a `TRUNCATE` of this table has an event. By default it has one if no deletes follow.
 pub(crate) fn publishes_truncate(options: &Options, table: &Table) -> bool {
-    let is_unchosen = options.skipped.is_default && options.converge.given.is_none();
+    let is_unchosen = options.skipped.is_default && !options.converge.is_turned_off();
     // This is called for each record, and most connectors read every table with a key again.
     let has_exceptions = options.snapshot_tables.is_some() || !options.statements.is_empty();
     let is_followed = table.key.is_some()
@@ -491,10 +518,11 @@ pub(crate) fn report(
             for distortion in unlogged {
                 options.log.status().clear(&distortion.key(table));
             }
-            crate::repair::finish(options, table);
+            repair::finish(options, table);
         }
         StepOutcome::Refused(reason) => {
-            report_difference(options, table, &format!("deleted rows stay, because {reason}"))
+            let reason = format!("deleted rows stay, because {reason}");
+            report_shortfall(options, table, Need::Deletes, &reason);
         }
     }
     None

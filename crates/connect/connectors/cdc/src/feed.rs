@@ -11,6 +11,8 @@ use std::task::{Context, Poll};
 use connector::{CaptureMeter, Error, JsonObject, Record, SourceOffsets, SourceRecord, Warnings};
 use tokio::sync::mpsc;
 
+use crate::warning_log::{Halt, WarningLog};
+
 /// Where a reader stands.
 pub(crate) trait SourcePosition: Clone + Send + Sync + 'static {
     /// As Debezium stores it.
@@ -37,6 +39,7 @@ pub(crate) struct Outbox<P> {
     chunk: Chunk<P>,
     bytes: usize,
     limits: Limits,
+    halt: Halt,
 }
 
 /// How much may wait, and how often a reader starts again.
@@ -69,6 +72,7 @@ impl<P> Outbox<P> {
         happened_at: i64,
         bytes: usize,
     ) {
+        self.obey_halt().await;
         let start = self.chunk.len();
         self.chunk.extend(records.into_iter().map(|record| Event {
             record: Some(record),
@@ -88,8 +92,17 @@ impl<P> Outbox<P> {
 
     /// Has a position stored without writing a record, after everything that was pushed.
     pub(crate) async fn checkpoint(&mut self, position: P) {
+        self.obey_halt().await;
         self.chunk.push(Event { record: None, position: Some(position), happened_at: 0 });
         self.flush().await;
+    }
+
+    /// After a halt, hands over what precedes it and never returns.
+    async fn obey_halt(&mut self) {
+        if self.halt.get().is_some() {
+            self.flush().await;
+            std::future::pending::<()>().await;
+        }
     }
 
     /// Makes the runtime's poll return, even without records.
@@ -100,6 +113,7 @@ impl<P> Outbox<P> {
 
     /// Waits until the runtime has sent all that was pushed: the reader only runs in a later poll.
     pub(crate) async fn drain(&mut self) {
+        self.obey_halt().await;
         self.flush().await;
         drop(self.chunks.reserve_many(self.chunks.max_capacity()).await);
     }
@@ -141,12 +155,14 @@ pub(crate) struct Feed<P> {
     partition: Arc<JsonObject>,
     offset: Arc<JsonObject>,
     warnings: Warnings,
+    halt: Halt,
 }
 
 /// A reader, and what it hands over.
 struct Running<P> {
     reader: Result<Reader, Result<(), Error>>,
     chunks: mpsc::Receiver<Chunk<P>>,
+    halt: Halt,
 }
 
 impl<P> Running<P> {
@@ -162,6 +178,9 @@ impl<P> Running<P> {
                     return Poll::Ready(self.chunks.try_recv().map_err(|_| ended.clone()));
                 }
                 Ok(reader) => match reader.as_mut().poll(cx) {
+                    _ if let Some(stop) = self.halt.get() => {
+                        self.reader = Err(Err(stop.clone().into()));
+                    }
                     Poll::Ready(ended) => self.reader = Err(ended),
                     Poll::Pending => match self.chunks.poll_recv(cx) {
                         Poll::Ready(Some(chunk)) => return Poll::Ready(Ok(chunk)),
@@ -193,11 +212,15 @@ impl<P: SourcePosition> Feed<P> {
             partition: Arc::new(partition),
             offset: Arc::new(offset),
             warnings: Warnings::default(),
+            halt: Halt::default(),
         }
     }
 
-    /// Restores the warnings about past events, and keeps them in all further offsets.
-    pub(crate) fn with_warnings(mut self, warnings: Warnings, offsets: &SourceOffsets) -> Self {
+    /// Restores the warnings about past events, keeps them in all further offsets, and obeys the
+    /// log's [`Halt`].
+    pub(crate) fn with_log(mut self, log: &WarningLog, offsets: &SourceOffsets) -> Self {
+        self.halt = log.halt();
+        let warnings = log.status();
         if let Some(stored) = offsets.get(&self.partition) {
             warnings.restore(stored);
         }
@@ -214,11 +237,18 @@ impl<P: SourcePosition> Feed<P> {
         }
         let running = self.running.get_or_insert_with(|| {
             let (sender, chunks) = mpsc::channel(self.limits.chunks);
-            let (chunk, limits) = (Vec::new(), self.limits);
+            let limits = self.limits;
             self.meter.queue_opened(limits.chunks.saturating_mul(limits.records));
-            let outbox =
-                Outbox { meter: Arc::clone(&self.meter), chunks: sender, chunk, bytes: 0, limits };
-            Running { reader: Ok((self.start)(self.position.clone(), outbox)), chunks }
+            let outbox = Outbox {
+                meter: Arc::clone(&self.meter),
+                chunks: sender,
+                chunk: Vec::new(),
+                bytes: 0,
+                limits,
+                halt: Arc::clone(&self.halt),
+            };
+            let reader = Ok((self.start)(self.position.clone(), outbox));
+            Running { reader, chunks, halt: Arc::clone(&self.halt) }
         });
         match poll_fn(|cx| running.poll(cx)).await {
             Ok(chunk) => Ok(self.hand_over(chunk)),
@@ -346,6 +376,30 @@ mod tests {
             assert_eq!(records[0].source_offset["n"], 7);
             assert!(matches!(feed.poll().await, Err(Error::Retry(_))));
             assert!(matches!(feed.poll().await, Err(Error::Failed(_))));
+        });
+    }
+
+    #[test]
+    fn a_halt_lets_out_what_precedes_it_and_nothing_else() {
+        let log = WarningLog::default();
+        let of_reader = log.clone();
+        let start: Start<Number> = Box::new(move |_, mut out| {
+            let log = of_reader.clone();
+            Box::pin(async move {
+                out.push([record()], Number(1), 0, 10).await;
+                log.distort_or_halt(connector::Distortion::UnloggedChange, "t", "a cause".into());
+                out.push([record()], Number(2), 0, 10).await;
+                out.checkpoint(Number(3)).await;
+                Ok(())
+            })
+        });
+        env::Env::sim(1).block_on(async move {
+            let feed = Feed::new(JsonObject::new(), None, Limits::new(4, 4, 100), start);
+            let mut feed = feed.with_log(&log, &SourceOffsets::new(Vec::new()));
+            let records = feed.poll().await.unwrap();
+            assert!(records.len() == 1 && records[0].source_offset["n"] == 1);
+            let error = feed.poll().await.unwrap_err();
+            assert!(matches!(error, Error::Failed(text) if text.starts_with("a cause. To accept")));
         });
     }
 

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use connector::{Distortion, SettingError};
+use connector::SettingError;
 use serde_json::{Value as Json, json};
 
 use crate::load::chunk::{ChunkReader, LogMark};
@@ -245,9 +245,7 @@ impl Incremental {
         let log = self.log.clone();
         let ignore = |error: SettingError| {
             tracing::warn!("ignoring signal {}: {error}", signal.id);
-            let warning =
-                format!("an invalid {} signal was ignored; see the worker's log", signal.kind);
-            log.count(Distortion::InvalidSignal, "", warning);
+            log.rejected_signal(&signal.kind);
         };
         match signal.kind.as_str() {
             "snapshot-window-open" | "snapshot-window-close" => {}

@@ -165,7 +165,7 @@ impl Options {
             headers,
             log,
             is_copy: settings.given("ottla.copy").is_some(),
-            repairs: Arc::new(Repairs::read(settings)?),
+            repairs: Arc::new(Repairs::default()),
             retries: Arc::default(),
             added: Arc::default(),
             unchecked: Arc::default(),

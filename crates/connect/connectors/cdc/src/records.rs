@@ -93,6 +93,9 @@ impl Recorder {
             Operation::Truncate if !has_truncates => {
                 if !crate::converge::follows_truncate(&self.options, table) {
                     self.options.log.skipped_truncate(&table.name());
+                } else if skipped.is_default {
+                    let need = crate::repair::Need::Deletes;
+                    crate::repair::note_need(&self.options, &table.name(), need);
                 }
                 return;
             }

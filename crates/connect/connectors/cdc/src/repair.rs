@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use connector::converge::{Converge as _, Reread};
 use connector::distortion::{ACCEPTED, Unaccepted};
-use connector::{Distortion, SettingError, Settings, TablePhase};
+use connector::{Distortion, TablePhase};
 use env::Instant;
 use parking_lot::Mutex;
 
@@ -23,30 +23,28 @@ const REPAIRED: [Distortion; 4] = [
     Distortion::UnloggedKey,
     Distortion::LoggedStatement,
 ];
-/// Precedes the table in the key of an assumption, whose value is the distortion's name or empty.
+/// Precedes the table in the key of an assumption. Its value is a distortion's name, one of the next
+/// two, or empty.
 const DUE: &str = "repair ";
+const ROWS: &str = "rows";
+const DELETES: &str = "deletes";
 /// The stream runs so many times as long as the last repairs took, before the next ones.
 const PAUSE_FACTOR: u32 = 9;
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// The tables that wait for a repair.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Repairs {
-    /// The distortions that the config accepts by name. `legacy` only keeps a task from stopping.
-    unwanted: Vec<Distortion>,
     state: Mutex<State>,
 }
 
-impl Repairs {
-    pub(crate) fn read(settings: &Settings) -> Result<Self, SettingError> {
-        let names = settings.list(&ACCEPTED)?;
-        let is_named =
-            |it: &Distortion| names.iter().any(|name| name.eq_ignore_ascii_case(it.rule().name));
-        Ok(Self {
-            unwanted: REPAIRED.into_iter().filter(is_named).collect(),
-            state: Mutex::default(),
-        })
-    }
+/// What the next read of a table has to achieve. If it cannot, the task stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Need {
+    /// Its rows have changed, so they have to be written again.
+    Rows,
+    /// Rows are gone, so their keys also have to be deleted.
+    Deletes,
 }
 
 #[derive(Debug, Default)]
@@ -60,9 +58,37 @@ struct State {
 }
 
 fn repairs(options: &Options, distortion: Distortion, table: &str) -> bool {
-    writes_deletes(options)
-        && reads_again(options, table)
-        && !options.repairs.unwanted.contains(&distortion)
+    writes_deletes(options) && reads_again(options, table) && !options.log.accepts(distortion)
+}
+
+/// Notes what a queued read is for. A copy parks a table that it cannot read, so it needs no note.
+pub(crate) fn note_need(options: &Options, table: &str, need: Need) {
+    if !options.is_copy && self::need(options, table) < Some(need) {
+        let value = if need == Need::Rows { ROWS } else { DELETES };
+        options.log.status().assume(&format!("{DUE}{table}"), value);
+    }
+}
+
+/// `None` if the table is only read on request.
+pub(crate) fn need(options: &Options, table: &str) -> Option<Need> {
+    match options.log.status().assumed(&format!("{DUE}{table}"))?.as_str() {
+        "" => None,
+        ROWS => Some(Need::Rows),
+        _ => Some(Need::Deletes),
+    }
+}
+
+/// Queues the repair of a table. Returns false if the settings allow none.
+pub(crate) fn queue(options: &Options, distortion: Distortion, table: &str, cause: &str) -> bool {
+    if !repairs(options, distortion, table) {
+        return false;
+    }
+    let warning =
+        format!("the topic of {table} may differ from the table until it is read again: {cause}");
+    options.log.count(distortion, table, warning);
+    options.log.status().assume(&format!("{DUE}{table}"), distortion.rule().name);
+    options.repairs.state.lock().waiting.insert(table.to_owned());
+    true
 }
 
 /// Handles a change after which the topic of a table may differ from it: queues its repair if the
@@ -73,20 +99,21 @@ pub(crate) fn report(
     table: &str,
     cause: &str,
 ) -> Result<(), Unaccepted> {
-    let warning = format!("the topic of {table} may differ from the table");
-    if repairs(options, distortion, table) {
-        options.log.count(distortion, table, format!("{warning} until it is read again: {cause}"));
-        options.log.status().assume(&format!("{DUE}{table}"), distortion.rule().name);
-        options.repairs.state.lock().waiting.insert(table.to_owned());
+    if queue(options, distortion, table, cause) {
         return Ok(());
     }
-    let remedy =
-        if options.log.accepts(distortion) && options.repairs.unwanted.contains(&distortion) {
-            format!("the table is read again if {} lacks {}", ACCEPTED.name, distortion.rule().name)
-        } else {
-            "converge.enabled=true reads such a table again".to_owned()
-        };
-    let warning = format!("{warning}: {cause}; {remedy}");
+    let remedy = if options.log.accepts(distortion) {
+        format!("the table is read again if {} lacks {}", ACCEPTED.name, distortion.rule().name)
+    } else {
+        "converge.enabled=true reads such a table again".to_owned()
+    };
+    let warning = format!("the topic of {table} may differ from the table: {cause}; {remedy}");
+    // Debezium misses these changes too. A delete with a wrong key is worse: it removes a live row.
+    let is_missed = matches!(distortion, Distortion::Cascade | Distortion::LoggedStatement);
+    if is_missed && options.converge.is_turned_off() {
+        options.log.count(distortion, table, warning);
+        return Ok(());
+    }
     options.log.distort(distortion, table, warning)
 }
 
@@ -96,10 +123,8 @@ pub(crate) fn finish(options: &Options, table: &str) {
     if options.repairs.state.lock().waiting.contains(table) {
         return;
     }
-    let (status, key) = (options.log.status(), format!("{DUE}{table}"));
-    if status.assumed(&key).is_some() {
-        status.assume(&key, "");
-    }
+    let status = options.log.status();
+    status.unassume(&format!("{DUE}{table}"));
     for distortion in REPAIRED {
         status.clear(&distortion.key(table));
     }
@@ -168,6 +193,26 @@ mod tests {
         Options::read(env, &settings, "mysql").unwrap()
     }
 
+    #[test]
+    fn a_cascade_without_a_repair_stops_unless_the_config_asks_for_the_loss() {
+        let no_data = ("snapshot.mode", "no_data");
+        let cases: [(&[(&str, &str)], bool); 5] = [
+            (&[], false),
+            (&[no_data], true),
+            (&[no_data, (ACCEPTED.name, "legacy")], true),
+            (&[no_data, (ACCEPTED.name, "cascade")], false),
+            (&[("converge.enabled", "false")], false),
+        ];
+        for (given, stops) in cases {
+            let settings =
+                Settings::from_iter([("topic.prefix", "p")].iter().chain(given).copied());
+            let options = Options::read(&Env::sim(1), &settings, "mysql").unwrap();
+            let reported = report(&options, Distortion::Cascade, "d.t", "a cause");
+            assert_eq!(reported.is_err(), stops, "{given:?}");
+            assert_eq!(options.log.status().entries().contains_key("cascade d.t"), !stops);
+        }
+    }
+
     fn requested(options: &Options, now: Instant) -> Option<String> {
         request_due(options, now);
         options.converge.take_request().map(|request| request.table)
@@ -187,9 +232,7 @@ mod tests {
             assert_eq!(requested(&first, at(99)), None);
             assert_eq!(requested(&first, at(100)).as_deref(), Some("d.t"));
             first.log.status().dismiss();
-            for (accepted, expected) in
-                [("", Some("d.t")), ("cascade", None), ("legacy", Some("d.t"))]
-            {
+            for (accepted, expected) in [("", Some("d.t")), ("cascade", None)] {
                 let restarted = options(&env, accepted);
                 restarted.log.status().restore_record(&first.log.status().record());
                 assert_eq!(requested(&restarted, at(0)).as_deref(), expected);

@@ -1,7 +1,7 @@
 //! Applies the policy for distortions to a running task, and keeps its warnings.
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use connector::distortion::{ACCEPTED, Unaccepted};
 use connector::{Distortion, Policy, SettingError, Warnings};
@@ -11,6 +11,7 @@ use crate::columns::ColumnRules;
 
 /// The most warnings that the status shows under one key.
 const JOINED_MAX: usize = 5;
+const SIGNAL_KEY: &str = "signal";
 
 /// Logs warnings without repeating them. Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +22,11 @@ struct State {
     logged: HashSet<String>,
     status: Warnings,
     policy: Policy,
+    halt: Halt,
 }
+
+/// Once this is set, the task publishes nothing more, stores no later position, and fails.
+pub(crate) type Halt = Arc<OnceLock<Unaccepted>>;
 
 impl WarningLog {
     pub(crate) fn new(policy: Policy) -> Self {
@@ -55,7 +60,8 @@ impl WarningLog {
         self.once(warning);
     }
 
-    /// As [`Self::report`], for a distortion that has happened: it is counted, and outlasts a restart.
+    /// As [`Self::report`], for a loss that the settings ask for, or that is being repaired: it is
+    /// counted, and outlasts a restart.
     pub(crate) fn count(&self, distortion: Distortion, subject: &str, warning: String) {
         self.status().distorted(distortion, subject, &warning);
         self.once(warning);
@@ -71,6 +77,24 @@ impl WarningLog {
         self.state().policy.check(distortion, &warning)?;
         self.count(distortion, subject, warning);
         Ok(())
+    }
+
+    /// As [`Self::distort`], for a caller that cannot return an error. It sets the [`Halt`] instead.
+    pub(crate) fn distort_or_halt(&self, distortion: Distortion, subject: &str, warning: String) {
+        if let Err(stop) = self.distort(distortion, subject, warning) {
+            self.halt().get_or_init(|| stop);
+        }
+    }
+
+    pub(crate) fn halt(&self) -> Halt {
+        Arc::clone(&self.state().halt)
+    }
+
+    /// Reports an invalid signal. Its sender gets no response, so it stays until it is dismissed.
+    pub(crate) fn rejected_signal(&self, kind: &str) {
+        let warning = format!("an invalid {kind} signal was ignored; see the worker's log");
+        self.status().set_lasting(SIGNAL_KEY, &warning);
+        self.status().count(SIGNAL_KEY);
     }
 
     /// Applies the policy to a distortion that lasts as long as a table's definition, and returns its
@@ -172,7 +196,6 @@ mod tests {
             (("topic.prefix", "p"), "id", false),
             (("message.key.columns", "s.t:email"), "id", true),
             (("message.key.columns", "s.t:id"), "email", false),
-            ((ACCEPTED.name, "legacy"), "email", true),
             ((ACCEPTED.name, "masked-key"), "email", false),
         ] {
             let settings =

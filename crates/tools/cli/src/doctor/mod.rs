@@ -14,6 +14,7 @@ mod problems;
 mod settings;
 mod stores;
 mod tiered;
+mod upgrade;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;

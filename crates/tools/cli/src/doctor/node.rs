@@ -12,7 +12,7 @@ use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::problems::Listing;
-use super::{Finding, Findings, access, neighbours, tiered};
+use super::{Finding, Findings, access, neighbours, tiered, upgrade};
 use crate::show::counted;
 use crate::{TIMEOUT, reach};
 
@@ -66,6 +66,7 @@ async fn look_at(
         let count = counted(topics.len() as i64, "topic");
         findings.good(format!("{server} is reachable; {}, {count}", counted(reached, "broker")));
         findings.all.extend(Box::pin(neighbours::look(&admin)).await);
+        findings.all.extend(Box::pin(upgrade::look(&admin, properties, local)).await);
         tiered::damage(&admin, &topics, findings).await;
         transactions(&admin, &topics, findings).await?;
     }

@@ -164,7 +164,6 @@ impl Loads {
                 job.give_up(&options, NO_KEY, NO_KEY);
                 return Ok(false);
             }
-            // It gets another load once it is published.
             Some(Err(ChunkError::Unpublished(cause))) => {
                 job.give_up(&options, &cause, UNPUBLISHED);
                 return Ok(false);
@@ -250,10 +249,20 @@ fn swept_table<P>(chunk: &Chunk, turn: &mut Turn<'_, P>) -> Arc<SnapshotTable> {
 
 impl Job {
     /// Ends a load that cannot make the topic equal to its table. A copy parks the table for the
-    /// `cause`; any other connector goes on with the table's changes, and warns for the `reason`.
+    /// `cause`; any other connector reports the `reason`, and stops if the table needs the load.
     fn give_up(&self, options: &Options, cause: &str, reason: &str) {
         if !parking::fail(options, &self.path, &cause) {
-            converge::report_difference(options, &self.name(), reason);
+            // A table that is not published gets another load once it is.
+            if reason == UNPUBLISHED {
+                converge::report_difference(options, &self.name(), reason);
+            } else {
+                converge::report_shortfall(
+                    options,
+                    &self.name(),
+                    crate::repair::Need::Rows,
+                    reason,
+                );
+            }
             parking::forget_stale(options, &self.name());
         }
     }

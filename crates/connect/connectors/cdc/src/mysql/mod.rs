@@ -206,7 +206,7 @@ impl connector::Source for MySqlSource {
             Box::pin(reader::read(env.clone(), config, history, start, out))
         });
         let feed = Feed::new(partition, position, limits, start);
-        Ok(Box::new(Task(feed.with_warnings(options.log.status(), &offsets), options)))
+        Ok(Box::new(Task(feed.with_log(&options.log, &offsets), options)))
     }
 }
 

@@ -410,7 +410,12 @@ impl Stream<'_> {
             "an update of {table} has a placeholder for an unchanged TOAST value; set REPLICA IDENTITY \
              FULL, or converge.enabled=true with a primary key, and read the table again"
         );
-        self.config.options.log.count(Distortion::UnchangedToast, table, warning);
+        let options = &self.config.options;
+        if options.converge.is_turned_off() {
+            options.log.count(Distortion::UnchangedToast, table, warning);
+        } else {
+            options.log.distort_or_halt(Distortion::UnchangedToast, table, warning);
+        }
         self.drift.toasted.insert(relation);
     }
 

@@ -62,11 +62,13 @@ impl Keys {
         }
     }
 
-    /// Renews the warning of [`Self::describe`], which a read of the table ends. Any later update
-    /// without an old row may have changed the key, and left the former one in the target.
+    /// An update without an old row may have changed the key, and left the former one in the target.
     pub(super) fn check_update(&self, options: &Options, relation: u32, table: &Table) {
-        if options.is_copy && self.unlogged.contains(&relation) {
-            converge::report_difference(options, &table.name(), UNLOGGED);
+        if self.unlogged.contains(&relation) {
+            let name = table.name();
+            if !repair::queue(options, Distortion::UnloggedKey, &name, UNLOGGED) {
+                converge::report_difference(options, &name, UNLOGGED);
+            }
         }
     }
 

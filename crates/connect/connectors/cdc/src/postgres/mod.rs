@@ -180,7 +180,7 @@ impl connector::Source for PostgresSource {
             Box::pin(reader::read(env.clone(), config, position, out, confirmed))
         });
         let feed = Feed::new(partition, position, limits, start);
-        let feed = feed.with_warnings(config.options.log.status(), &offsets);
+        let feed = feed.with_log(&config.options.log, &offsets);
         Ok(Box::new(Task { env: self.env.clone(), config, feed, confirmed, wants_commit: false }))
     }
 }
