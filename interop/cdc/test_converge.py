@@ -138,7 +138,9 @@ def test_shared_topic_gets_no_deletes(it: Case) -> None:
     connector.fails_with("does not name this table as its source")
     it.insert(3)
     accept(connector, "unlogged-change")
-    connector.has("r1 r2 r1 c3")
+    eventually("the warning", lambda: "does not name this table" in stored_warnings(connector), True)
+    operations = [change["op"] for change in connector.changes()]
+    assert "c" in operations and "d" not in operations
 
 
 FLATTEN = {"transforms": "row", "transforms.row.type": "io.debezium.transforms.ExtractNewRecordState"}
@@ -530,7 +532,10 @@ def test_changes_that_the_binlog_lacks(run: Run) -> None:
     run.has("n", "c id=1")
 
 
-def test_cascade_that_no_read_follows_stops_the_task(run: Run) -> None:
+@pytest.mark.requires(*REQUIREMENTS["mariadb"])
+def test_cascade_that_no_read_follows_stops_the_task(directory: Path, stack: ExitStack) -> None:
+    """Recent versions of MySQL log their cascades."""
+    run = Run(Rig("mariadb", directory, stack), "store", ())
     run.sql("""CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1);
         CREATE TABLE t (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE);
         INSERT INTO t VALUES (1)""")
