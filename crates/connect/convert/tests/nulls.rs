@@ -69,6 +69,23 @@ fn protobuf_tells_null_from_an_empty_string_in_a_map() {
 }
 
 #[test]
+fn protobuf_tells_a_null_array_or_map_from_an_empty_one() {
+    let text = || Arc::new(Schema::new(Kind::String));
+    let array = || Schema::new(Kind::Array(text())).optional();
+    let map = Schema::new(Kind::Map(text(), text())).optional();
+    let schema = Schema::of_fields([("none", array()), ("empty", array()), ("m", map)]);
+    let values = vec![Value::Null, Value::Array(Vec::new()), Value::Null];
+    let data = Data::new(Arc::new(schema), Value::Struct(values));
+    assert_eq!(round_trip("ProtobufConverter", Side::Value, &[], &data), Ok(data.value.clone()));
+    let empty = vec![Value::Array(Vec::new()), Value::Array(Vec::new()), Value::Map(Vec::new())];
+    let confluent = [("optional.for.nullables", "true")];
+    assert_eq!(
+        round_trip("ProtobufConverter", Side::Value, &confluent, &data),
+        Ok(Value::Struct(empty))
+    );
+}
+
+#[test]
 fn protobuf_rejects_null_in_a_key_unless_it_is_told_how_to_write_it() {
     let write = |settings| round_trip("ProtobufConverter", Side::Key, settings, &row());
     let error = write(&[]).expect_err("null would become zero").to_string();

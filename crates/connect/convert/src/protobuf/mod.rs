@@ -115,6 +115,10 @@ enum Nulls {
     Rejected,
 }
 
+/// A repeated field cannot be absent, so a message lists the numbers of its null ones in this field.
+/// Protobuf reserves the number: no schema has it, and other readers skip it.
+const NULL_FIELDS: u32 = 19_000;
+
 /// How schemas and data are written and read.
 #[derive(Clone, Copy, Debug)]
 struct Options {
@@ -124,6 +128,8 @@ struct Options {
     /// Whether only `optional` fields are read as nullable.
     optional: bool,
     nulls: Nulls,
+    /// Whether messages have [`NULL_FIELDS`]. A setting for nulls asks for Confluent's bytes.
+    marks_nulls: bool,
     optional_in_proto2: bool,
     wrappers: bool,
     raw_wrappers: bool,
@@ -160,6 +166,7 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
         int_enums: settings.boolean(&INT_ENUMS)?,
         optional: optional == Some(true),
         nulls,
+        marks_nulls: optional.is_none() && nulls == Nulls::Optional,
         optional_in_proto2: settings.boolean(&OPTIONAL_2)?,
         wrappers: settings.boolean(&WRAPPERS)?,
         raw_wrappers: settings.boolean(&RAW_WRAPPERS)?,

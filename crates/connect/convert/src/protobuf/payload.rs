@@ -23,6 +23,7 @@ const OPTIONS: Options = Options {
     struct_for_null: false,
     union_index: true,
     flatten: false,
+    marks_nulls: false,
     replace_null: false,
     generalized: false,
 };
@@ -93,6 +94,7 @@ fn writer(of: &read_schema::Of, turned: &mut Turned) -> Of {
                 default: None,
                 has_presence: field.has_presence,
                 rejects_null: false,
+                marks_null: false,
                 of: match (field.count, writer(&field.of, turned)) {
                     (Count::Map, Of::Message(entry)) => Of::Map(entry),
                     (Count::Many, item) => Of::List(item.into()),

@@ -6,6 +6,7 @@ use ::schema::protobuf::binary::{Fields, Raw};
 use bytes::Bytes;
 use connector::Value;
 
+use super::NULL_FIELDS;
 use super::read_schema::{Count, Field, Message, Of, Record};
 use super::scalar::Scalar;
 use crate::{Allowance, Error};
@@ -52,6 +53,9 @@ fn message(message: &Message, source: &Bytes, memory: &mut Allowance) -> Result<
             return Err(Error::data("Protobuf groups are not supported"));
         }
         let Ok(at) = message.fields.binary_search_by_key(&number, |field| field.number) else {
+            if let (NULL_FIELDS, Raw::Number(null)) = (number, raw) {
+                set_null(message, &mut values, null);
+            }
             continue;
         };
         let field = &message.fields[at];
@@ -93,6 +97,16 @@ fn message(message: &Message, source: &Bytes, memory: &mut Allowance) -> Result<
         set(&mut values[field.at], field, value(&field.of, &whole, memory)?, memory)?;
     }
     Ok(values)
+}
+
+/// Takes an entry of [`NULL_FIELDS`].
+fn set_null(message: &Message, values: &mut [Value], number: u64) {
+    let found = message.fields.binary_search_by_key(&number, |field| field.number.into());
+    if let Some(field) =
+        found.ok().map(|at| &message.fields[at]).filter(|it| it.count != Count::One)
+    {
+        values[field.at] = Value::Null;
+    }
 }
 
 fn set(slot: &mut Value, field: &Field, value: Value, memory: &mut Allowance) -> Result<(), Error> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ::schema::protobuf::binary::{WireType, write_bytes, write_key};
 use connector::Value;
 
+use super::NULL_FIELDS;
 use super::scalar::Scalar;
 use super::special::Special;
 use crate::Error;
@@ -31,6 +32,8 @@ pub(super) struct Field {
     pub(super) has_presence: bool,
     /// Whether a null is an error, since it would be read as zero.
     pub(super) rejects_null: bool,
+    /// Whether a null is listed in [`NULL_FIELDS`], since it would be read as empty.
+    pub(super) marks_null: bool,
     pub(super) of: Of,
 }
 
@@ -76,6 +79,10 @@ pub(super) fn content(out: &mut Vec<u8>, of: &Of, value: &Value) -> Result<(), E
                          key.converter.optional.for.nullables=true, which changes the bytes of all \
                          keys, or false to write the zero",
                     ));
+                }
+                if field.marks_null && value.is_null() {
+                    let number = Value::Int64(field.number.into());
+                    write_field(out, NULL_FIELDS, &Of::Scalar(Scalar::Int64), &number, true)?;
                 }
                 write_field(out, field.number, &field.of, value, field.has_presence)?;
             }

@@ -273,6 +273,10 @@ impl Writer {
             default,
             has_presence,
             rejects_null,
+            marks_null: self.options.marks_nulls
+                && schema.optional
+                && label == "repeated "
+                && member.is_none(),
             of,
         });
         Ok(format!("{label}{word} {name} = {number}{options};\n"))
