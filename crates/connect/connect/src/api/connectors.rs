@@ -208,6 +208,9 @@ struct Reviewed {
     status: ConnectorStatus,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// The cause for each table without which the tasks go on.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    failed_tables: BTreeMap<String, String>,
 }
 
 pub(super) async fn status(call: Call) -> Answer {
@@ -217,7 +220,8 @@ pub(super) async fn status(call: Call) -> Answer {
     let is_wanted = call.query.all("expand").any(|it| it == "runtime")
         && Operation::DescribeConfigs.is_in(operations);
     let warnings = if is_wanted { ignored_settings(&call.herder, name)? } else { Vec::new() };
-    json(200, &Reviewed { status, warnings })
+    let failed_tables = if is_wanted { call.herder.failed_tables(name) } else { BTreeMap::new() };
+    json(200, &Reviewed { status, warnings, failed_tables })
 }
 
 /// A warning for each setting of a connector that has no effect.

@@ -49,7 +49,7 @@ fn with_copies(mut all: Value) -> Value {
         "source_lag_ms": {"type": ["integer", "null"]}, "tables": tables, "notes": texts,
         "rule": {"type": ["object", "null"]},
     }));
-    all["TaskWarnings"] = object(json!({"warnings": texts}));
+    all["TaskWarnings"] = object(json!({"warnings": texts, "accepted": texts}));
     all["CopyStatusList"] = list(named("CopyStatus"));
     let part = json!({"type": ["string", "null"]});
     all["CopyExample"] = object(json!({"key": part, "value": part}));
@@ -92,6 +92,7 @@ pub(super) fn all() -> Value {
         })),
         "ConnectorStateInfo": object(json!({
             "name": text, "connector": state, "tasks": list(named("TaskState")), "type": text,
+            "failed_tables": map(text.clone()),
         })),
         "TaskState": {"allOf": [object(json!({"id": integer, "skipped": integer})), state]},
         "TaskInfoList": list(object(json!({"id": task_id, "config": named("Config")}))),

@@ -1,4 +1,4 @@
-//! The states of a database copy's tables, as its connectors have them.
+//! What connectors know of their tables: their states, and the later names of hidden columns.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +24,16 @@ impl Herder {
         let count = self.worker().configs().task_count(name).unwrap_or(0).max(1);
         let current = parts.into_iter().filter(|(task, _)| (*task as usize) < count);
         current.flat_map(|(_, part)| part.tables).collect()
+    }
+
+    /// The causes of a connector's failed tables, by table.
+    pub(crate) fn failed_tables(&self, name: &str) -> BTreeMap<String, String> {
+        let states = self.table_states(name).into_iter();
+        let failed = states.filter(|(_, state)| state.phase == TablePhase::Failed);
+        let named = failed.map(|(topic, TableState { table, cause, .. })| {
+            (if table.is_empty() { topic } else { table }, cause)
+        });
+        named.collect()
     }
 
     /// Adds the tables that are not current. A failed one is the reason of a job that has no other.

@@ -50,5 +50,6 @@ async fn status(worker: &Worker, name: &str) -> Result<(Value, bool), Error> {
         }
     }
     let is_good = status.connector.state != State::Failed && status.tasks_in(&State::Failed) == 0;
-    Ok((value, is_good))
+    let has_failed_table = value.get("failed_tables").is_some();
+    Ok((value, is_good && !has_failed_table))
 }

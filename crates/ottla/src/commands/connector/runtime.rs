@@ -70,7 +70,13 @@ pub(super) async fn status(worker: &Worker, name: &str) -> Result<(String, bool)
     let body: Value = worker.get(&path).await.map_err(Error::Worker)?;
     let status = ConnectorStatus::deserialize(&body)?;
     let (states, is_good) = shown(&status, &worker.task_warnings(name, &status).await);
-    Ok((format!("{states}{}", lines(&body, &warnings_of(&body))), is_good))
+    let failed = body["failed_tables"].as_object().into_iter().flatten();
+    let failed = String::from_iter(failed.map(|(table, cause)| {
+        let cause = printable(cause.as_str().unwrap_or_default());
+        format!("table {}: FAILED\n  {cause}\n", printable(table))
+    }));
+    let shown = format!("{states}{failed}{}", lines(&body, &warnings_of(&body)));
+    Ok((shown, is_good && failed.is_empty()))
 }
 
 fn warnings_of(body: &Value) -> Vec<String> {

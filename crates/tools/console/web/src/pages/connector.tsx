@@ -159,6 +159,7 @@ export function ConnectorPage({ name, tab = "" }: { name: string; tab: string | 
       </Title>
       <Trouble error={error} has />
       {problem && <Notice tone="bad">{problem}</Notice>}
+      {Object.entries(status.failed_tables ?? {}).map(([table, cause]) => <Notice key={table} tone="bad"><b>Table {table} has failed.</b> {cause}</Notice>)}
       {status.warnings?.map((warning) => <Notice key={warning} tone="warn">{warning}</Notice>)}
       {status.connector.trace && <Failed name={name} subject="The connector" unit={status.connector} />}
       {distinct.map((task) => <Failed key={task.id} name={name} subject={`Task ${troubled.filter(({ trace }) => trace === task.trace).map(({ id }) => id).join(", ")}`} unit={task} />)}

@@ -32,6 +32,8 @@ export interface Status {
   runtime_reason?: string;
   /** The settings that have no effect. */
   warnings?: string[];
+  /** The cause for each table without which the tasks go on. */
+  failed_tables?: Record<string, string>;
 }
 
 /** Lacks the jars' classes until they are scanned. */
