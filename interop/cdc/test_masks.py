@@ -22,6 +22,7 @@ pytestmark = pytest.mark.requires("PostgreSQL", *databases.REQUIREMENTS["mariadb
 SECRET = "s3cret"
 ACCEPTED = "errors.accepted.distortions"
 MASK, EXCLUDE = "column.mask.with.3.chars", "column.exclude.list"
+INCLUDE, LISTED = "column.include.list", "{}.marks.id,{}.users.id,{}.users.note"
 HASH, TRUNCATE = "column.mask.hash.v2.MD5.with.salt.pepper", "column.truncate.to.2.chars"
 USERS = (f"CREATE TABLE users (id int PRIMARY KEY, a text, email varchar(40), note text);"
          f"INSERT INTO users VALUES (1, 'a', '{SECRET}', 'n');")
@@ -195,6 +196,54 @@ def test_a_setting_follows_its_column(source: Source, migration: str, setting: s
     assert not source.leaking()
 
 
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
+def test_a_swap_publishes_no_column_that_the_include_list_lacks(source: Source, is_stopped: bool) -> None:
+    source.sql(USERS)
+    source.start({INCLUDE: LISTED})
+    if is_stopped:
+        source.stop()
+    source.sql(f"{MIGRATIONS['swap'][0]}; INSERT INTO users (id, note) VALUES (2, '{SECRET}')")
+    source.resume()
+    assert "which column.include.list leaves out" in source.failure()
+    assert not source.leaking()
+    source.create({INCLUDE: LISTED + ",{}.users.email,{}.users.x"})
+    until("the restart", lambda: not source.api.failure(source.name))
+    assert source.wait_for("users", 2)["note"] == SECRET
+
+
+def test_other_migrations_pass_an_include_list(source: Source) -> None:
+    source.sql(USERS)
+    source.start({INCLUDE: LISTED})
+    source.stop()
+    source.sql(f"""INSERT INTO users VALUES (2, 'a', '{SECRET}', 'old'); ALTER TABLE users DROP a;
+        ALTER TABLE users RENAME COLUMN email TO mail; ALTER TABLE users RENAME COLUMN note TO former;
+        ALTER TABLE users ADD note text; INSERT INTO users VALUES (3, '{SECRET}', 'old', 'new')""")
+    source.resume()
+    assert source.wait_for("users", 3) == {"id": 3, "note": "new"}
+    source.sync()
+    assert not source.leaking()
+
+
+@only_mariadb
+def test_statements_are_not_published_beside_a_mask(source: Source) -> None:
+    source.sql(USERS)
+    settings = {"connector.class": "io.debezium.connector.mysql.MySqlConnector", "include.query": "true"}
+    for hiding in ({MASK: "{}.users.email"}, {INCLUDE: LISTED}, transform("ReplaceField", "email")):
+        report = source.test(settings | hiding)
+        assert not report["passed"] and "in source.query" in str(report), report
+
+
+def test_the_connection_test_knows_the_renames_of_its_source(source: Source) -> None:
+    source.sql(USERS)
+    settings = {MASK: "{}.users.email", "name": source.name, "table.include.list": "{}.users,{}.marks"}
+    source.start(settings)
+    source.stop()
+    source.sql("DELETE FROM marks; ALTER TABLE users RENAME COLUMN email TO mail")
+    report = source.test(settings)
+    assert report["passed"] and "***" in str(report["samples"]) and SECRET not in str(report), report
+    assert not source.test(settings | {"name": "another"})["passed"]
+
+
 @pytest.mark.parametrize("kind", ["blocking", "incremental"])
 def test_a_signaled_snapshot_is_ahead_of_a_rename(source: Source, kind: str) -> None:
     source.sql(f"{USERS} CREATE TABLE signals (id varchar(64) PRIMARY KEY, type varchar(32), data varchar(2048))")
@@ -307,10 +356,11 @@ def test_a_table_that_only_looks_like_a_partition(source: Source) -> None:
 
 
 @only_postgres
-def test_a_key_column_that_a_transform_masks_stops_the_source(source: Source) -> None:
+@pytest.mark.parametrize(("kind", "distortion"), [("MaskField", "masked-key"), ("ReplaceField", "excluded-key")])
+def test_a_key_column_that_a_transform_hides_stops_the_source(source: Source, kind: str, distortion: str) -> None:
     source.sql(f"CREATE TABLE users (email varchar(40) PRIMARY KEY, id int); INSERT INTO users VALUES ('{SECRET}', 1)")
-    source.create(transform("MaskField", "email"))
-    assert source.failure().endswith(f"{ACCEPTED}=masked-key")
+    source.create(transform(kind, "email"))
+    assert source.failure().endswith(f"{ACCEPTED}={distortion}")
     assert not source.leaking()
 
 

@@ -12,7 +12,7 @@ from postgres_rig import Case, Connector, Server
 
 from harness import install
 from harness.eventually import eventually
-from harness.local_cluster import ottla
+from harness.local_cluster import error_of, ottla
 from harness.plugin import kept_after_failure
 from harness.servers import LOOPBACK, started
 from harness.waiting import until
@@ -47,11 +47,6 @@ def reason(connector: Connector) -> str:
     """Why the job is not healthy."""
     jobs = json.loads(ottla("job", "list", "--format", "json", "--server", connector.worker.bootstrap))
     return "".join(job.get("reason") or "" for job in jobs if job["name"] == connector.name)
-
-
-def warnings(connector: Connector) -> str:
-    jobs = json.loads(ottla("job", "list", "--format", "json", "--server", connector.worker.bootstrap))
-    return "".join(str(job.get("warnings")) for job in jobs if job["name"] == connector.name)
 
 
 def is_rejected(connector: Connector, cause: str) -> None:
@@ -94,6 +89,8 @@ def test_a_later_table_arrives_or_fails_alone(it: Case) -> None:
     connector.has("r1")
     it.sql("DELETE FROM links WHERE id = 1")
     until("the cause", lambda: "public.links cannot be captured" in reason(connector))
+    status = ("connector", "status", connector.name, "--server", connector.worker.bootstrap)
+    assert "table public.links: FAILED" in error_of(lambda: ottla(*status))
     connector.stop()
     it.insert(2)
     connector.resume().has("r1 c2")
@@ -122,31 +119,58 @@ def test_a_table_of_messages_stays_published_without_its_key(it: Case, is_shared
     it.insert(2)
     connector.has("c2")
     it.sql("ALTER TABLE t DROP CONSTRAINT t_pkey")
-    until("the cause", lambda: "public.t stays published" in warnings(connector))
+    eventually("the replica identity", lambda: it.sql("SELECT relreplident FROM pg_class WHERE relname = 't'"), "f")
     for each in [connector, *others]:
         each.store_offset()
     assert "t" in published(it)
     it.insert(3)
-    it.sql("ALTER TABLE t ADD PRIMARY KEY (id); DELETE FROM t WHERE id = 3")
-    until("the cause ends", lambda: "stays published" not in warnings(connector))
-    connector.has("c2 c3 d3")
+    it.sql("UPDATE t SET a = 'new' WHERE id = 2; DELETE FROM t WHERE id = 3")
+    connector.has("c2 c3 u2 d3")
 
 
-def test_a_later_table_of_messages_sends_each_once(it: Case) -> None:
+@pytest.mark.parametrize("key", ["ADD PRIMARY KEY (id)", "REPLICA IDENTITY FULL"], ids=["key", "keyless"])
+def test_a_later_table_of_messages_sends_each_once(it: Case, key: str) -> None:
     connector = it.connector({"snapshot.mode": "no_data", "table.include.list": "public.t,public.u"}).start()
     connector.store_offset()
     connector.stop()
-    it.sql("CREATE TABLE u (id int PRIMARY KEY, a text); INSERT INTO u VALUES (1)")
+    it.sql(f"CREATE TABLE u (id int, a text); ALTER TABLE u {key}; INSERT INTO u VALUES (1)")
     with psycopg.connect(host=LOOPBACK, port=it.server.port, user="postgres", dbname=it.name) as writer:
         # The first read waits for this transaction, so the next rows are both in it and in the stream.
         writer.execute("INSERT INTO u VALUES (2)")
         connector.resume()
         eventually("the publication", lambda: published(it), ["t", "u"])
+        it.sql("INSERT INTO u VALUES (5); DELETE FROM u WHERE id = 5")
         it.sql("INSERT INTO u VALUES (3, 'three'), (4, NULL)")
-        writer.execute("INSERT INTO u VALUES (5); DELETE FROM u WHERE id = 5")
     connector.has("r1 r2 r3 r4 c5 d5", "u")
     it.sql("DELETE FROM u WHERE id = 4; INSERT INTO u VALUES (4)")
     connector.has("r1 r2 r3 r4 c5 d5 d4 c4", "u")
+
+
+def test_a_later_table_of_messages_is_read_after_a_kill_before_the_first_offset(it: Case) -> None:
+    connector = it.connector({"snapshot.mode": "no_data"}).start()
+    connector.stop()
+    # This is what such a task leaves: its publication, and a slot that has not moved.
+    connector.request("DELETE", "/offsets")
+    it.sql(f"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '{connector.name}'")
+    it.sql(f"SELECT pg_create_logical_replication_slot('{connector.name}', 'pgoutput')")
+    it.sql("CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    it.sql("ALTER PUBLICATION dbz_publication ADD TABLE ONLY u")
+    it.sql("CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (1)")
+    it.insert(2)
+    connector.resume().has("r1", "u")
+    connector.has("r1", "v")
+    connector.has("c2")
+
+
+def test_an_outbox_has_to_exist_before_its_source(it: Case) -> None:
+    columns = "(id int PRIMARY KEY, aggregatetype text, aggregateid text, payload text)"
+    it.sql(f"CREATE TABLE first {columns}")
+    connector = it.connector({"table.include.list": "public.first,public.second", "transforms": "box",
+                              "transforms.box.type": "io.debezium.transforms.outbox.EventRouter"})
+    connector.create().fails_with("the outbox table public.second does not exist")
+    connector.stop()
+    it.sql(f"CREATE TABLE second {columns}")
+    connector.resume().wait_streaming()
 
 
 def test_a_later_table_of_messages_is_read_after_a_kill(it: Case) -> None:

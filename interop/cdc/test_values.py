@@ -133,6 +133,16 @@ def test_a_generated_column_is_left_out_only_on_request(it: Case, api: ConnectAp
     ottla("copy", "delete", name, "--yes", *server)
 
 
+def test_a_row_that_is_gone_gets_no_placeholder(it: Case) -> None:
+    it.sql("ALTER TABLE t ALTER b SET STORAGE EXTERNAL; UPDATE t SET b = repeat('x', 9000)")
+    it.sql("INSERT INTO t VALUES (2, 'a', repeat('y', 9000))")
+    connector = it.connector().start()
+    connector.has("r1 r2")
+    it.sql("BEGIN; UPDATE t SET a = 'new' WHERE id = 1; UPDATE t SET id = 3 WHERE id = 2;"
+           "DELETE FROM t WHERE id = 1; DELETE FROM t; COMMIT")
+    connector.has("r1 r2 d2 d1 d3")
+
+
 def test_a_copy_parks_the_table(it: Case, api: ConnectApi) -> None:
     it.sql("CREATE TABLE grids (id int PRIMARY KEY, v int[])")
     server = ("--server", api.bootstrap)

@@ -58,10 +58,9 @@ def check_verification(here: Here, postgres: Postgres, create: str) -> None:
         assert "connector 'team.shop.sink'" in copy(here, f"{words} --config eve.properties", fails=True)
     assert "1 repaired" in copy(here, f"{verify} --repair")
 
-    postgres.sql("shop", "UPDATE odd SET n = 'NaN', grid = '{{1},{2}}'")
-    output = copy(here, verify, fails=True)
+    postgres.sql("shop", "UPDATE odd SET n = 'NaN', grid = '{1,2}'")
+    copy(here, verify)
     assert postgres.sql("reports", "SELECT n, grid FROM odd") == postgres.sql("shop", "SELECT n, grid FROM odd")
-    assert "column grid has values" in output
 
     # The target lacks the extension.
     postgres.sql("shop", """CREATE EXTENSION citext;

@@ -155,6 +155,8 @@ def test_a_postgres_target_keeps_types_and_values(rig: Rig):
     expect_same(rig.source, rig.target, "films")
     rig.copy(f"verify {NAME}")
     rig.source("UPDATE films SET fees = '{{1,2},{3,4}}'")
+    until("the cause", lambda: "several dimensions" in str(rig.status()["tables"]))
+    rig.cluster.connectors("PATCH", f"{NAME}.source/config", {"event.converting.failure.handling.mode": "warn"})
     expect_same(rig.source, rig.target, "films")
 
 

@@ -9,8 +9,8 @@ use crate::{Error, JobRecord, Warnings};
 /// The rule's lists of columns to copy, and to leave out. `column.exclude.list` follows from them.
 pub const COLUMNS: &str = "ottla.copy.columns";
 pub const EXCLUDED_COLUMNS: &str = "ottla.copy.exclude.columns";
-/// Never stored: the notes of [`Note::MaskedName`] as a JSON object, for a reader beside the task.
-pub const MASKED_NAMES: &str = "ottla.masked.columns";
+/// Never stored: notes by their keys as a JSON object, for a test or another reader beside the task.
+pub const NOTES: &str = "ottla.notes";
 
 const PREFIX: &str = "copy ";
 
@@ -32,8 +32,13 @@ pub enum Note {
     MaskedNumber,
     /// The fingerprint of a mask's or an exclusion's expression that has matched a column.
     MatchedMask,
-    /// A table of MySQL, with the positions of its hidden columns by name, as a JSON object.
+    /// Where hidden columns are. In MySQL: a table, with their positions by name as a JSON object. In
+    /// PostgreSQL: `TABLE_OID NUMBER` with a column's position in messages, or a parent table with the
+    /// columns by which its former children are known.
     HiddenPositions,
+    /// A table's OID in PostgreSQL or its name in MySQL, with the earlier names of the columns that
+    /// `column.include.list` leaves out.
+    UnlistedColumns,
     /// A table without a key that has lost rows since it was last checked for equal rows.
     UncheckedTable,
     /// A table of the copy that the source no longer has under its name.
@@ -65,6 +70,7 @@ impl Note {
             Note::MaskedNumber => "masked-number",
             Note::MatchedMask => "matched",
             Note::HiddenPositions => "hidden",
+            Note::UnlistedColumns => "unlisted",
             Note::UncheckedTable => "unchecked",
             Note::DroppedTable => "dropped",
             Note::LogPosition => "position",

@@ -91,8 +91,10 @@ pub(crate) fn current_source(settings: &Settings, record: &JobRecord) -> Setting
         }
     }
     hide_later_names(&mut source, record);
-    let masked = std::collections::BTreeMap::from_iter(Note::MaskedName.all(record));
-    source.insert(connector::rule::MASKED_NAMES.to_owned(), serde_json::json!(masked).to_string());
+    let masked = Note::MaskedName.all(record).into_iter();
+    let masked = masked.map(|(column, origins)| (Note::MaskedName.key(column), origins));
+    let masked = std::collections::BTreeMap::from_iter(masked);
+    source.insert(connector::rule::NOTES.to_owned(), serde_json::json!(masked).to_string());
     Settings::from_iter(source)
 }
 

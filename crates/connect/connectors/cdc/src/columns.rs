@@ -1,10 +1,9 @@
 //! The settings that select, mask and annotate columns, and that choose the record key.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use connector::rule::{self, Note, RecordFull};
-use connector::{Distortion, Kind, Schema, SettingError, Settings, Warnings};
+use connector::{Distortion, JobRecord, Kind, Schema, SettingError, Settings, Warnings};
 use parking_lot::Mutex;
 use sorting::SharedSort as _;
 
@@ -13,6 +12,7 @@ use crate::hidden_columns::{
     BY_NAME, BY_NUMBER, Binding, Dropped, Expression, Parent, TransformFields,
 };
 use crate::mask::{Hash, Mask};
+use crate::progress::fingerprint;
 use crate::settings as s;
 
 /// A column as the database declares it.
@@ -47,6 +47,8 @@ pub(crate) struct ColumnRules {
     pub(crate) parents: Arc<Mutex<Vec<Parent>>>,
     /// Whether the exclusions are those of a copy's rule.
     pub(crate) has_rule: bool,
+    /// That of `column.include.list`, if there is one.
+    pub(crate) include_fingerprint: Option<String>,
 }
 
 /// How the settings hide a column.
@@ -78,8 +80,11 @@ impl ColumnRules {
         let is_copy = settings.given("ottla.copy").is_some();
         let rule_lists = [rule::COLUMNS, rule::EXCLUDED_COLUMNS];
         masks.shared_sort_by_key(|(_, mask)| mask.rank());
+        let selection = IncludeExclude::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?;
+        let list = settings.given(s::COLUMN_INCLUDE.name).filter(|_| selection.include.is_some());
         Ok(ColumnRules {
-            selection: IncludeExclude::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?,
+            selection,
+            include_fingerprint: list.map(|it| fingerprint(&serde_json::json!(it))),
             keys: key_patterns(settings.text(&s::KEY_COLUMNS)?.unwrap_or_default())?,
             masks,
             propagate_columns: Names::read(settings, &s::PROPAGATE_COLUMNS)?,
@@ -94,11 +99,9 @@ impl ColumnRules {
 
     /// Takes the job's record. A reader beside the task gets the notes for it in its settings.
     pub(crate) fn with_record(self, settings: &Settings, record: Warnings) -> Self {
-        let given = settings.given(rule::MASKED_NAMES).unwrap_or_default();
-        let given: BTreeMap<String, String> = serde_json::from_str(given).unwrap_or_default();
-        for (name, origins) in given {
-            record.assume(&BY_NAME.masked.key(&name), &origins);
-        }
+        let given = settings.given(rule::NOTES).unwrap_or_default();
+        let assumptions = serde_json::from_str(given).unwrap_or_default();
+        record.restore_record(&rule::notes(&JobRecord { assumptions, ..JobRecord::default() }));
         ColumnRules { record, ..self }
     }
 
@@ -189,6 +192,7 @@ impl ColumnRules {
             masked.remove(&self.record, subject);
         }
         Note::HiddenPositions.remove(&self.record, subject);
+        Note::UnlistedColumns.remove(&self.record, subject);
     }
 
     /// The columns that have noted origins.
@@ -221,6 +225,15 @@ impl ColumnRules {
             return Ok(!self.excludes(table, column)?);
         }
         self.selection.takes(&format!("{table}.{column}"))
+    }
+
+    pub(crate) fn has_include_list(&self) -> bool {
+        self.selection.include.is_some()
+    }
+
+    /// Returns whether `column.include.list` leaves a name out.
+    pub(crate) fn is_unlisted(&self, table: &str, column: &str) -> Result<bool, SettingError> {
+        Ok(self.has_include_list() && !self.selection.takes(&format!("{table}.{column}"))?)
     }
 
     /// Returns the columns that `message.key.columns` selects; none leaves the primary key.
@@ -331,9 +344,9 @@ impl ColumnRules {
         }))
     }
 
-    /// Returns whether a transform masks a column in the value, and none changes the record key.
-    pub(crate) fn is_masked_only_in_value(&self, table: &str, column: &str) -> bool {
-        self.transformed.masks_only_value(&format!("{table}.{column}"))
+    /// Returns the distortion if a transform hides a column in the value, and none changes the key.
+    pub(crate) fn transformed_key(&self, table: &str, column: &str) -> Option<Distortion> {
+        self.transformed.hides_only_value(&format!("{table}.{column}"))
     }
 
     /// Returns the columns of the record key that the value excludes, or masks by a constant or a hash.
@@ -354,9 +367,10 @@ impl ColumnRules {
         }
         let mut hidden = Vec::new();
         for column in key {
-            if self.excludes(table, column)? {
+            let transformed = self.transformed_key(table, column);
+            if self.excludes(table, column)? || transformed == Some(Distortion::ExcludedKey) {
                 hidden.push((Distortion::ExcludedKey, column));
-            } else if (self.is_masked_only_in_value(table, column)
+            } else if (transformed.is_some()
                 || matches!(
                     self.mask(table, column)?,
                     Some((_, Mask::Constant(_) | Mask::Hash(_)))
@@ -374,9 +388,10 @@ impl ColumnRules {
         Ok(self.treatment(&self.origins(table, column)?)?.mask.map(|index| &self.masks[index]))
     }
 
-    /// Returns whether there is a mask, a truncation, an exclusion, or a transform that hides a column.
+    /// Returns whether there is a mask, a truncation, a list of columns, or a transform that hides one.
     pub(crate) fn hides_columns(&self) -> bool {
-        !self.masks.is_empty() || self.selection.exclude.is_some() || !self.transformed.is_empty()
+        let has_list = self.selection.exclude.is_some() || self.has_include_list();
+        has_list || !self.masks.is_empty() || !self.transformed.is_empty()
     }
 }
 

@@ -9,6 +9,7 @@
 //! before the offsets, so after a crash it can only hide more.
 
 mod transforms;
+mod unlisted;
 mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,7 @@ use connector::{Distortion, SettingError};
 use serde_json::json;
 
 pub(crate) use self::transforms::TransformFields;
+pub(crate) use self::unlisted::{check_renamed, follow_renames};
 pub(crate) use self::upgrade::upgrade_table;
 use crate::columns::ColumnRules;
 use crate::options::Options;

@@ -125,6 +125,19 @@ fn a_working_mask_of_the_last_release_goes_on() {
 }
 
 #[test]
+fn a_rename_to_a_listed_name_stops_until_the_list_has_both() {
+    let ghost = ["s._t_new", "s._t_new"];
+    for (list, passes) in [("s.t.id,s.t.note", false), ("s.t.id,s.t.note,s.t.secret", true)] {
+        let options = options(&[("column.include.list", list)]);
+        let renames = [("note", "old"), ("secret", "note")];
+        assert_eq!(follow_renames(&options, ["s.t", "s.t"], &renames, true).is_ok(), passes);
+        follow_renames(&options, ghost, &renames, true).unwrap();
+        follow_renames(&options, ["s.t", "s._t_old"], &[], true).unwrap();
+        assert_eq!(follow_renames(&options, ["s._t_new", "s.t"], &[], true).is_ok(), passes);
+    }
+}
+
+#[test]
 fn a_full_record_rejects_no_setting_that_matches() {
     let options = options(&[(MASK, "s.t.email")]);
     let record = options.log.status();

@@ -3,7 +3,7 @@
 //! A transform sees one table at a time, so only the source can tell that a name is in none.
 
 use connector::debezium::Adjustment;
-use connector::{SettingError, Settings};
+use connector::{Distortion, SettingError, Settings};
 
 use super::Expression;
 use crate::settings::FIELD_NAMES;
@@ -41,8 +41,8 @@ pub(crate) struct TransformFields {
 struct HiddenField {
     setting: String,
     name: String,
-    /// Whether it is masked in the records of all tables.
-    is_always_masked: bool,
+    /// What it means if the record key has the field; `None` if a predicate may spare the table.
+    in_key: Option<Distortion>,
 }
 
 fn items(list: &str) -> impl Iterator<Item = &str> {
@@ -71,8 +71,12 @@ impl TransformFields {
                     || prefixes.iter().any(|it| name.starts_with(it));
                 if !is_added && !ENVELOPE.contains(&name) {
                     let setting = format!("transforms.{alias}.{setting}");
-                    let is_always_masked = class == "MaskField" && own.given("predicate").is_none();
-                    fields.push(HiddenField { setting, name: name.to_owned(), is_always_masked });
+                    let in_key = match class {
+                        _ if own.given("predicate").is_some() => None,
+                        "MaskField" => Some(Distortion::MaskedKey),
+                        _ => Some(Distortion::ExcludedKey),
+                    };
+                    fields.push(HiddenField { setting, name: name.to_owned(), in_key });
                 }
             }
             let changes_only_key = part == "Key" || class == "ValueToKey";
@@ -112,11 +116,11 @@ impl TransformFields {
         self.fields.iter().find(|it| it.name == name).map(|it| it.setting.as_str())
     }
 
-    /// Returns whether `schema.table.column` is masked in the value, while the key stays as it is.
-    pub(crate) fn masks_only_value(&self, column: &str) -> bool {
-        let is_masked =
-            |it: &HiddenField| it.is_always_masked && it.name == self.field_name(column);
-        !self.changes_key && self.fields.iter().any(is_masked)
+    /// Returns the distortion if `schema.table.column` is hidden in the value, while the key stays as
+    /// it is.
+    pub(crate) fn hides_only_value(&self, column: &str) -> Option<Distortion> {
+        let mut own = self.fields.iter().filter(|it| it.name == self.field_name(column));
+        own.find_map(|it| it.in_key).filter(|_| !self.changes_key)
     }
 
     pub(crate) fn expressions(&self, columns: &[String]) -> impl Iterator<Item = Expression> {

@@ -169,6 +169,10 @@ async fn samples(
         let Current::Table(_, table) = server::current(connection, id, config.flavor).await? else {
             continue;
         };
+        // The source of this name may not have read a rename yet. Looking for one takes long.
+        if super::renames::check_positions(&config.options, id, Some(&table)).is_err() {
+            Box::pin(super::renames::follow_ahead(config, connection, id, &table)).await?;
+        }
         let mapped = config.mapped(id, &table)?;
         let query = rows::query(&config.options.statements, &mapped);
         if !config.options.statements.is_empty() {

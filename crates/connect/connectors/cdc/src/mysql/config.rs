@@ -72,6 +72,11 @@ impl Config {
         if includes_query && flavor == Flavor::MariaDb {
             return Err(SettingError::new(s::INCLUDE_QUERY.name, "is not supported for MariaDB"));
         }
+        if includes_query && options.columns.hides_columns() {
+            let reason = "would publish the values of masked, excluded and unlisted columns in \
+                          source.query; set it to false, or remove the settings that hide columns";
+            return Err(SettingError::new(s::INCLUDE_QUERY.name, reason));
+        }
         let source = Source::new(&options.prefix, flavor);
         Ok(Config {
             flavor,

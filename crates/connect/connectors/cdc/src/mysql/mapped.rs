@@ -29,12 +29,6 @@ pub(crate) struct Mapped {
     log: WarningLog,
 }
 
-impl AsRef<Table> for Mapped {
-    fn as_ref(&self) -> &Table {
-        &self.table
-    }
-}
-
 impl Mapped {
     pub(crate) fn new(
         options: &Options,

@@ -24,7 +24,9 @@ use super::position::BinlogPosition;
 use super::rule::{add_former_name, name};
 use super::server::{Server, binlog_files, end_of_log};
 use crate::feed::SourcePosition as _;
-use crate::hidden_columns::{check_settings, hide_as, lost_track, too_many, upgrade_table};
+use crate::hidden_columns::{
+    check_renamed, check_settings, hide_as, lost_track, too_many, upgrade_table,
+};
 use crate::options::{Options, SnapshotMode};
 use crate::rule::unremembered;
 
@@ -94,6 +96,9 @@ fn set_positions(options: &Options, table: &str, columns: &[String]) -> Result<(
     let (rules, record) = (&options.columns, options.log.status());
     let mut positions = BTreeMap::new();
     for (position, column) in columns.iter().enumerate() {
+        if rules.is_unlisted(table, column)? {
+            positions.insert(column, position);
+        }
         for origin in rules.origins(table, column)? {
             if !rules.hides_any_name(&origin)? {
                 positions.insert(column, position);
@@ -125,6 +130,9 @@ pub(super) fn check_positions(
     let noted: BTreeMap<String, usize> = serde_json::from_str(&noted).unwrap_or_default();
     for (column, position) in noted {
         let found = now.and_then(|it| it.columns.get(position));
+        if let Some(found) = found {
+            check_renamed(options, &table, &column, &found.name)?;
+        }
         let is_hidden = match found {
             Some(found) => options.columns.hides(&table, &found.name)?,
             None => false,
@@ -284,6 +292,9 @@ fn follow_table(
             former = rename.map_or(former, |(old, _)| *old);
             let origins = options.columns.origins(&name(earlier.table), former)?;
             hide_as(options, &name(id), &column.name, &origins)?;
+            if rename.is_some() && config.takes(&id.0, &id.1)? {
+                check_renamed(options, &name(id), former, &column.name)?;
+            }
         }
     }
     Ok(())

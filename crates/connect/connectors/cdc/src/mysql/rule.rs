@@ -12,7 +12,7 @@ use super::connection::MySqlError;
 use super::ddl::{Body, Schemas, Statement, TableId};
 use super::output::Output;
 use super::renames::note_positions;
-use crate::hidden_columns::{BY_NAME, hide_as};
+use crate::hidden_columns::{BY_NAME, follow_renames, hide_as};
 use crate::options::Options;
 use crate::rule::{take_added, unremembered};
 
@@ -64,6 +64,7 @@ pub(super) fn follow_statement(
                 }
             }
             let to = edit.new_name.as_ref().unwrap_or(id);
+            follow_unlisted(config, id, to, &renames)?;
             for (column, origins) in hidden {
                 hide_as(options, &name(to), &column, &origins)?;
             }
@@ -82,6 +83,7 @@ pub(super) fn follow_statement(
                 let earlier = moved.iter().rfind(|it| it.0 == from).map(|it| it.1.clone());
                 let names = earlier.unwrap_or_else(|| columns(from));
                 inherit(options, from, to, &names)?;
+                follow_unlisted(config, from, to, &[])?;
                 note_rename(config, from, to)?;
                 moved.push((to, names));
             }
@@ -91,11 +93,24 @@ pub(super) fn follow_statement(
             inherit(options, other, id, &columns(other))?;
         }
         Statement::DropTables(ids) => {
-            ids.iter().for_each(|id| Note::FormerTable.remove(&options.log.status(), &name(id)));
+            for id in ids {
+                Note::FormerTable.remove(&options.log.status(), &name(id));
+                Note::UnlistedColumns.remove(&options.log.status(), &name(id));
+            }
         }
         _ => {}
     }
     Ok(())
+}
+
+fn follow_unlisted(
+    config: &Config,
+    from: &TableId,
+    to: &TableId,
+    renames: &[(&str, &str)],
+) -> Result<(), MySqlError> {
+    let is_captured = config.takes(&to.0, &to.1)?;
+    Ok(follow_renames(&config.options, [&name(from), &name(to)], renames, is_captured)?)
 }
 
 /// The schema history may lack a table that is not captured. Its noted names are known all the same.

@@ -134,8 +134,8 @@ pub(crate) const ONLY_CAPTURED_DATABASES: Setting = Setting::boolean(
 .group("Schema history");
 pub(crate) const INCLUDE_QUERY: Setting = Setting::boolean(
     "include.query",
-    "Whether source.query has the statement that caused a change, including values of excluded \
-     and masked columns. MySQL only; requires binlog_rows_query_log_events=ON.",
+    "Whether source.query has the statement that caused a change. It is rejected beside a \
+     setting that hides columns. MySQL only; requires binlog_rows_query_log_events=ON.",
 )
 .default("false")
 .importance(Importance::Low)

@@ -2,7 +2,8 @@
 //!
 //! Each offset lists the tables of the connector's own publication. A table enters that list in the
 //! offset that queues its read. So if the task is killed after `ADD TABLE` and before that offset is
-//! stored, the next start finds a table that the list lacks, and reads it.
+//! stored, the next start finds a table that the list lacks, and reads it. Without any offset, the slot
+//! tells which tables are later than the source.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use connector::converge::{Step, StepOutcome};
 
 use super::capture::Capture;
-use super::catalog::{CatalogTable, ReplicaIdentity};
+use super::catalog::{self, CatalogTable, ReplicaIdentity};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
@@ -25,6 +26,12 @@ const IS_AS_CREATED: &str = "SELECT FROM pg_class c JOIN pg_index i ON indrelid 
     AND indisprimary WHERE c.oid = $1::oid AND relfilenode = c.oid AND relnamespace = \
     (SELECT oid FROM pg_namespace WHERE nspname = $2) AND relname = $3 AND NOT EXISTS \
     (SELECT FROM pg_attribute a WHERE attrelid = c.oid AND NOT a.xmin = i.xmin)";
+/// The tables that were added to an existing publication, and created after a slot that has never
+/// moved. The system column `ctid` keeps the ID of the transaction that has created its table.
+const AFTER_SLOT: &str = "SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p ON \
+    p.oid = prpubid JOIN pg_attribute a ON attrelid = prrelid AND attnum = -1 \
+    JOIN pg_replication_slots s ON slot_name = $2 \
+    WHERE pubname = $1 AND NOT r.xmin = p.xmin AND age(a.xmin) <= age(s.catalog_xmin)";
 const INVALID_LIST: &str = "published_tables in the stored offset is not a list of numbers; stop the \
     connector, and remove that key from its offset";
 
@@ -134,6 +141,27 @@ pub(super) async fn unread_at_start(
     }
     unread.extend(setup::unread_tables(connection, config, &published.capture, &lacked).await?);
     Ok(unread)
+}
+
+/// For a source without a snapshot that has a slot, but was killed before its first offset: queues the
+/// first read of the tables that were created since. Returns the queue as an offset has it.
+pub(super) async fn queue_without_offset(
+    connection: &mut Connection,
+    config: &Config,
+    capture: &Capture,
+) -> Result<Option<Arc<str>>, PgError> {
+    let options = &config.options;
+    if capture.added.is_none() {
+        return Ok(None);
+    }
+    let rows = connection.query(AFTER_SLOT, &[&config.publication, &config.slot]).await?;
+    let later = rows.iter().map(|row| catalog::number(row, 0)).collect::<Result<_, _>>()?;
+    let unread = setup::unread_tables(connection, config, capture, &later).await?;
+    let mut incremental = Incremental::restore(None, &options.log);
+    for path in queue_snapshots(options, &mut incremental, &unread) {
+        converge::queue_load(options, &mut incremental, path);
+    }
+    Ok(incremental.state())
 }
 
 /// Queues a first read of tables whose earlier rows were not published. Returns those that are left to

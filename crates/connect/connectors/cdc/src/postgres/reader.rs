@@ -112,13 +112,7 @@ impl Reader<'_> {
                 PgPosition { slot_limit, ..*position }
             }
             StartPosition::Now => {
-                let lsn = match slot {
-                    Some(slot) => slot.confirmed.unwrap_or_default(),
-                    None => {
-                        super::slot_wait::create(self.env, &mut changes, self.config).await?.start
-                    }
-                };
-                PgPosition { lsn, slot_limit: Some(lsn), ..PgPosition::default() }
+                Box::pin(self.first_position(slot, &capture, &mut queries, &mut changes)).await?
             }
             StartPosition::Snapshot => {
                 self.confirmed.clear();
@@ -148,6 +142,26 @@ impl Reader<'_> {
         Box::pin(super::declare::all(self.config, &mut queries, &capture, out)).await?;
         resumed.timeline = timeline;
         Box::pin(self.follow(resumed, (queries, changes), capture, recorder, out)).await
+    }
+
+    /// Where a source without a snapshot begins.
+    async fn first_position(
+        &self,
+        slot: Option<Slot>,
+        capture: &Capture,
+        queries: &mut Connection,
+        changes: &mut Connection,
+    ) -> Result<PgPosition, PgError> {
+        let mut incremental = None;
+        let lsn = match slot {
+            Some(slot) => {
+                incremental =
+                    new_tables::queue_without_offset(queries, self.config, capture).await?;
+                slot.confirmed.unwrap_or_default()
+            }
+            None => super::slot_wait::create(self.env, changes, self.config).await?.start,
+        };
+        Ok(PgPosition { lsn, slot_limit: Some(lsn), incremental, ..PgPosition::default() })
     }
 
     async fn claim_slot(

@@ -320,12 +320,6 @@ fn key_at(relation: &Relation, now: &[CatalogColumn], key: CatalogKey) -> Vec<St
     key.columns.iter().map(renamed).collect::<Option<_>>().unwrap_or_default()
 }
 
-impl AsRef<Table> for Mapped {
-    fn as_ref(&self) -> &Table {
-        &self.table
-    }
-}
-
 impl Mapped {
     /// Returns the columns in which a complete row contradicts the description, which is from the
     /// catalog of another time: a null in a required column, or a label that the enum lacks.
@@ -343,6 +337,13 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
         });
         let grown = grown.map(|(at, _)| *at).filter(|at| self.labels.iter().all(|it| it.0 != *at));
         nulls.map(|(at, _)| at).chain(labels.map(|(at, _)| *at)).chain(grown)
+    }
+
+    /// Returns whether an update gives its row another key.
+    pub(super) fn changes_key(&self, old: &[Cell], new: &[Cell]) -> bool {
+        self.declared.iter().zip(old.iter().zip(new)).any(|(column, (old, new))| {
+            self.key.contains(&column.name) && matches!(old, Cell::Text(_)) && old != new
+        })
     }
 
     /// Reads the rows of a query that selects [`names`](Self::names) in this order.
@@ -452,9 +453,13 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
     ) -> Result<(), PgError> {
         let fidelity = &forms.fidelity;
         let [what, becomes, remedy] = match form {
-            ColumnFormat::Array(_) if exact::has_shape(text) && !fidelity.has_exact_target => [
+            ColumnFormat::Array(_) if exact::has_shape(text) => [
                 "an array with several dimensions or its own bounds",
-                "as a flat array",
+                if fidelity.has_exact_target {
+                    "as a flat array, though the copy's target would get it exactly"
+                } else {
+                    "as a flat array"
+                },
                 "exclude the column, or store it as jsonb",
             ],
             ColumnFormat::Interval

@@ -62,7 +62,7 @@ pub(crate) async fn publish(
     config: &Config,
     alteration: Alteration,
 ) -> Result<Published, PgError> {
-    withdraw(connection, config).await?;
+    Box::pin(withdraw(connection, config)).await?;
     let mut attempt = 0;
     loop {
         attempt += 1;
@@ -108,14 +108,28 @@ pub(crate) async fn publish(
     }
 }
 
-/// Takes out the tables that have lost their replica identity. It is a transaction of its own, because
-/// their updates fail until then, while the rest of a plan may wait for a lock or be rejected.
+/// Takes out the tables that have lost their replica identity, or gives one to those that have to stay.
+/// These are transactions of their own, because the tables' updates fail until then, while the rest of a
+/// plan may wait for a lock or be rejected.
 async fn withdraw(connection: &mut Connection, config: &Config) -> Result<(), PgError> {
     let Some(existing) = Publication::read(connection, &config.publication).await? else {
         return Ok(());
     };
     let catalog = Catalog::read(connection).await?;
-    let Some(statement) = Selection::new(config, &catalog)?.withdrawal(&existing) else {
+    let selection = Selection::new(config, &catalog)?;
+    for table in selection.keyless_messages(&existing) {
+        let name = quote::table(&table.schema, &table.table);
+        let statement = format!("ALTER TABLE {name} REPLICA IDENTITY FULL");
+        // Inserts queue behind it, so it gives up soon. The next check tries again.
+        match connection.simple(&format!("{TRIAL_LOCK_TIMEOUT}; {statement}")).await {
+            Ok(_) => tracing::info!("{name} has lost its key, so its replica identity is now FULL"),
+            Err(error) if error.is(LOCK_NOT_AVAILABLE) || error.is_refusal() => {
+                config.options.log.once(format!("cannot run {statement}: {error}"));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    let Some(statement) = selection.withdrawal(&existing) else {
         return Ok(());
     };
     match connection.simple(&format!("{LOCK_TIMEOUT}; {statement}")).await {

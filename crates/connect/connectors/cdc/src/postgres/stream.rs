@@ -25,6 +25,7 @@ use super::relation::{Describer, Mapped};
 use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
 use super::visibility::Visibility;
+use crate::converge::reads_again;
 use crate::feed::Outbox;
 use crate::incremental::Incremental;
 use crate::records::{Operation, Recorder};
@@ -306,6 +307,9 @@ impl Stream<'_> {
                 if new.contains(&Cell::Unchanged) {
                     Box::pin(self.fill_unchanged(relation, old.as_ref(), &mut new)).await?;
                 }
+                if self.drift.is_superseded {
+                    return Box::pin(self.superseded(lsn, relation, old, new, size)).await;
+                }
                 let rows = (old, Some(new));
                 self.row(lsn, relation, Operation::Update, rows, size).await?;
             }
@@ -354,6 +358,31 @@ impl Stream<'_> {
     pub(super) fn mapped(&self, relation: u32) -> Result<Option<Arc<Mapped>>, PgError> {
         let known = self.relations.get(&relation);
         known.cloned().ok_or_else(|| PgError::malformed("change for an unknown table"))
+    }
+
+    /// An update whose large values could not be selected has no event, since a later one replaces or
+    /// deletes its row. Where rows are messages, nothing would make up for it.
+    async fn superseded(
+        &mut self,
+        lsn: u64,
+        relation: u32,
+        old: Option<OldRow>,
+        new: Vec<Cell>,
+        size: usize,
+    ) -> Result<(), PgError> {
+        let mapped = self.mapped(relation)?;
+        let options = &self.config.options;
+        let Some(mapped) = mapped.filter(|it| reads_again(options, &it.table.name())) else {
+            return self.row(lsn, relation, Operation::Update, (old, Some(new)), size).await;
+        };
+        self.drift.is_superseded = false;
+        // The later event is for the new key.
+        if let Some(old) = old.filter(|old| mapped.changes_key(&old.cells, &new)) {
+            return self.row(lsn, relation, Operation::Delete, (Some(old), None), size).await;
+        }
+        self.step(lsn, "UPDATE");
+        self.out.meter.filtered();
+        Ok(())
     }
 
     async fn row(

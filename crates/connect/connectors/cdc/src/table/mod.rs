@@ -251,11 +251,12 @@ fn check_key(
             )
         };
         let mut own = masks.iter().filter(|(at, _)| at == place);
+        let transformed = options.columns.transformed_key(table, column);
         if own.any(|(_, mask)| matches!(mask, Mask::Constant(_) | Mask::Hash(_)))
-            || options.columns.is_masked_only_in_value(table, column)
+            || transformed == Some(Distortion::MaskedKey)
         {
             masked = Some(cause("masked in"));
-        } else if options.columns.excludes(table, column)? {
+        } else if transformed.is_some() || options.columns.excludes(table, column)? {
             if options.columns.has_rule {
                 let reason = format!("cannot exclude {table}.{column}, which is part of the key");
                 return Err(SettingError::new(connector::rule::EXCLUDED_COLUMNS, reason));

@@ -297,7 +297,9 @@ impl<'a> Selection<'a> {
         if self.maintains(publication) {
             let mut plan = Plan::unchanged(publication);
             self.filter(&mut plan, false);
-            capture.needs_publishing = self.needs_identity || !plan.statements.is_empty();
+            capture.needs_publishing = self.needs_identity
+                || !plan.statements.is_empty()
+                || !self.keyless_messages(publication).is_empty();
             capture.added =
                 publication.is_own.then(|| publication.members.keys().copied().collect());
         }

@@ -7,7 +7,7 @@ use super::super::config::{Config, PublicationMode};
 use super::super::error::PgError;
 use super::super::publication::{Member, OWN_COMMENT, Publication};
 use super::super::quote;
-use super::Selection;
+use super::{Obstacle, Selection};
 
 /// The statements that create or alter a publication, and their result.
 #[derive(Debug)]
@@ -48,6 +48,10 @@ impl Selection<'_> {
                 let text = "no table matches table.include.list, so there is nothing to capture";
                 return Err(PgError::Value(text.to_owned()));
             }
+            // A source that has run may have lost a table, and goes on with the others.
+            if !self.is_snapshot_only() && !plan.publication.slots.contains(&self.config.slot) {
+                self.check_outboxes()?;
+            }
             self.filter(&mut plan, may_remove);
         }
         if self.is_snapshot_only() {
@@ -68,6 +72,46 @@ impl Selection<'_> {
     /// The statement that takes out the tables whose updates and deletes the publication makes fail.
     pub(crate) fn withdrawal(&self, publication: &Publication) -> Option<String> {
         self.alteration("DROP", &self.harmed(publication)).filter(|_| !self.is_snapshot_only())
+    }
+
+    /// The tables of messages that have lost their key. They have to stay published, so only
+    /// `REPLICA IDENTITY FULL` lets the application update them again.
+    pub(crate) fn keyless_messages(&self, publication: &Publication) -> Vec<&CatalogTable> {
+        // Whoever gives replica identities in the config has chosen them.
+        if !publication.is_own || !self.maintains(publication) || !self.config.identities.is_empty()
+        {
+            return Vec::new();
+        }
+        let keyless = self.unidentified.iter().filter(|(_, cause)| **cause == Obstacle::NoKey);
+        let mut tables = Vec::from_iter(keyless.filter_map(|(oid, _)| self.catalog.get(*oid)));
+        tables.retain(|table| {
+            let sent = publication.sends_as(self.catalog, table);
+            !table.has_virtual_column
+                && sent.is_some_and(|it| self.has(it) && self.stays_published(it))
+        });
+        tables
+    }
+
+    /// Fails for an outbox that the include list spells out, and that does not exist. Its first
+    /// messages could be deleted before it is published.
+    fn check_outboxes(&self) -> Result<(), PgError> {
+        let options = &self.config.options;
+        let list = options
+            .tables
+            .include
+            .as_ref()
+            .filter(|_| !options.converge.is_enabled && options.converge.may_route);
+        let names = Vec::from_iter(self.tables().map(CatalogTable::name));
+        let mut missing =
+            list.iter().flat_map(|it| it.usage(&names)).filter(|(_, is_found)| !is_found);
+        match missing.find(|(text, _)| !text.contains(['*', '+', '?', '[', '(', '|'])) {
+            Some((table, _)) => Err(PgError::Value(format!(
+                "the outbox table {table} does not exist, and messages that are deleted before the \
+                 connector publishes a new table would be lost; create it first, or take it out of \
+                 table.include.list"
+            ))),
+            None => Ok(()),
+        }
     }
 
     fn harmed(&self, publication: &Publication) -> BTreeSet<u32> {

@@ -8,6 +8,7 @@
 
 mod parents;
 mod survey;
+mod unlisted;
 
 use std::ops::RangeInclusive;
 
@@ -132,9 +133,11 @@ pub(super) async fn follow(
     let mut attributes = attributes(connection, options, oid, table).await?;
     if attributes.is_empty() && catalog::name(connection, oid).await?.is_none() {
         follow_dropped(options, oid, table, names)?;
+        unlisted::follow_dropped(options, oid, table, names)?;
         check_former_child(connection, options, oid, table, names).await?;
         return Ok(Vec::new());
     }
+    unlisted::follow(options, oid, table, &attributes, names)?;
     // A hidden column may have been renamed before the catalog was first read.
     for (position, name) in names.iter().enumerate() {
         let origins = options.columns.origins(table, name)?;

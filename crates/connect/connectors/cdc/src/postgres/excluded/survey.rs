@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use connector::SettingError;
+use connector::rule::Note;
 use serde_json::json;
 
 use super::{follow, note_parents};
@@ -25,10 +26,10 @@ const INHERITED: &str = "WITH RECURSIVE tree (member, root) AS (SELECT inhrelid,
     JOIN pg_attribute a ON a.attrelid = root AND a.attnum > 0 AND NOT a.attisdropped \
     JOIN pg_class mc ON mc.oid = member JOIN pg_namespace mn ON mn.oid = mc.relnamespace \
     JOIN pg_attribute m ON m.attrelid = member AND m.attname = a.attname GROUP BY 1, 2, 3, 4";
-/// Those of some names and IDs that no column has.
+/// Those of some names and IDs that no column or table has.
 const GONE: &str = "SELECT json_array_elements_text($1::json) COLLATE \"C\" EXCEPT \
     SELECT unnest(ARRAY[lower((nspname || '.' || relname || '.' || attname) COLLATE \"C\"), \
-    c.oid::text || ' ' || attnum::text]) FROM pg_attribute JOIN pg_class c ON c.oid = attrelid \
+    c.oid::text || ' ' || attnum::text, c.oid::text]) FROM pg_attribute JOIN pg_class c ON c.oid = attrelid \
     JOIN pg_namespace n ON n.oid = relnamespace \
     WHERE relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped";
 /// Fewer notes are not worth a scan of all columns.
@@ -130,7 +131,9 @@ async fn bind_children(connection: &mut Connection, config: &Config) -> Result<(
 /// until the slot has passed its last change, so one call finds them, and a later one removes them.
 async fn forget_dropped(connection: &mut Connection, config: &Config) -> Result<(), PgError> {
     let rules = &config.options.columns;
-    let subjects = [rules.subjects(BY_NAME), rules.subjects(BY_NUMBER)].concat();
+    let mut subjects = [rules.subjects(BY_NAME), rules.subjects(BY_NUMBER)].concat();
+    let record = config.options.log.status().record();
+    subjects.extend(Note::UnlistedColumns.all(&record).into_iter().map(|(oid, _)| oid.to_owned()));
     if subjects.len() < FORGETS_FROM {
         return Ok(());
     }
