@@ -101,6 +101,7 @@ impl KafkaStreams {
         }
         Ok(Self(Arc::new(Instance {
             lifecycle: Lifecycle::new(config.threads),
+            is_transactional: AtomicBool::new(mode == Mode::Group && config.wants_exactly_once()),
             config,
             flow: Flow::new(&topology),
             topology,

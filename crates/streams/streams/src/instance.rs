@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client_core::Cluster;
@@ -29,6 +29,8 @@ pub(crate) struct Instance {
     pub(crate) mode: Mode,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) barriers: Mutex<Barriers>,
+    /// Cleared before the threads start, if the brokers do not allow the default.
+    pub(crate) is_transactional: AtomicBool,
     /// Set before a shutdown that deletes the local state.
     pub(crate) discards_state: AtomicBool,
     /// See [`crate::KafkaStreams::skip_small_checkpoints`].
@@ -73,7 +75,7 @@ impl Instance {
     }
 
     pub(crate) fn is_transactional(&self) -> bool {
-        self.config.exactly_once && self.has_group()
+        self.is_transactional.load(Ordering::Relaxed)
     }
 
     pub(crate) fn subtopology(&self, id: u32) -> Option<&Subtopology> {

@@ -14,6 +14,7 @@ mod epochs;
 mod error;
 mod global;
 mod group;
+mod guarantee;
 mod instance;
 mod lifecycle;
 mod metrics;

@@ -13,7 +13,7 @@ use crate::global::GlobalThread;
 use crate::instance::Instance;
 use crate::state::ApplicationState;
 use crate::thread::StreamThread;
-use crate::{State, StreamsError, group, retention, topics};
+use crate::{State, StreamsError, group, guarantee, retention, topics};
 
 /// What the threads of a started instance share.
 pub(crate) struct Session {
@@ -73,13 +73,15 @@ async fn prepare(
     let env = instance.env();
     let deadline = env.now() + instance.cluster.config().api_timeout;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+    let process_id = Str::from(format!("{:032x}", u128::from_be_bytes(env.random().uuid())));
     let protocol = loop {
         let topics = async {
             topics::resolve(instance, true).await?;
             retention::check(instance).await
         };
-        match tokio::try_join!(biased; topics, group::prepare(instance, state)) {
-            Ok((_, protocol)) => break protocol,
+        let guarantee = guarantee::check(instance, &process_id);
+        match tokio::try_join!(biased; topics, guarantee, group::prepare(instance, state)) {
+            Ok((_, (), protocol)) => break protocol,
             Err(Fault::Transient(error)) if env.now() < deadline => {
                 tracing::warn!("application {} cannot start yet: {error}", instance.id());
                 instance.lifecycle.set_transient_error(0, Some(error));
@@ -88,7 +90,6 @@ async fn prepare(
             Err(fault) => return Err(fault.into_error()),
         }
     };
-    let process_id = Str::from(format!("{:032x}", u128::from_be_bytes(env.random().uuid())));
     Ok(Session { instance: Arc::clone(instance), state: Arc::clone(state), process_id, protocol })
 }
 

@@ -15,7 +15,8 @@ use ottla_streams::{
 };
 
 use crate::world::{
-    ByKey, EXACTLY_ONCE, Host, NO_CACHE, REPARTITION, World, show, sleep_ms, strings, write,
+    AT_LEAST_ONCE, ByKey, EXACTLY_ONCE, Host, NO_CACHE, REPARTITION, World, show, sleep_ms,
+    strings, write,
 };
 
 const OUTPUTS: [&str; 4] = ["copies", "counts", "windows", "sessions"];
@@ -150,7 +151,7 @@ fn properties(seed: u64) -> Vec<(&'static str, &'static str)> {
         ("state.cleanup.delay.ms", pick(&["2000", "600000"])),
         ("group.protocol", if seed % 3 == 2 { "classic" } else { "streams" }),
     ];
-    properties.extend((seed % 4 != 3).then_some(EXACTLY_ONCE));
+    properties.push(if seed % 4 == 3 { AT_LEAST_ONCE } else { EXACTLY_ONCE });
     properties
 }
 
@@ -262,7 +263,7 @@ fn count() -> Topology {
 
 #[test]
 fn a_zombie_in_a_broker_does_not_write_after_its_successor() {
-    let properties = [("group.protocol", "streams"), ("commit.interval.ms", "2000")];
+    let properties = [AT_LEAST_ONCE, ("group.protocol", "streams"), ("commit.interval.ms", "2000")];
     World::run(1, 1, async |world| {
         world.create(&[("input", 1), ("counts", 1)]).await;
         let mut host = world.host("zombie");
@@ -286,6 +287,7 @@ fn a_zombie_in_a_broker_does_not_write_after_its_successor() {
 #[test]
 fn a_zombie_restores_what_its_successor_has_written_before_its_own_last_record() {
     let properties = [
+        AT_LEAST_ONCE,
         ("session.timeout.ms", "3000"),
         ("heartbeat.interval.ms", "500"),
         ("commit.interval.ms", "2000"),
@@ -317,6 +319,7 @@ fn a_zombie_restores_what_its_successor_has_written_before_its_own_last_record()
 fn the_broker_rejects_the_late_batches_of_a_zombie() {
     for protocol in ["streams", "classic"] {
         let properties = [
+            AT_LEAST_ONCE,
             ("group.protocol", protocol),
             ("session.timeout.ms", "3000"),
             ("heartbeat.interval.ms", "500"),
@@ -353,7 +356,7 @@ fn no_write_is_lost_after_offsets_were_set_back() {
         World::run(1, 1, async |world| {
             world.create(&[("input", 1), ("counts", 1)]).await;
             let run = async |name| {
-                let streams = world.host(name).start(count(), &[]);
+                let streams = world.host(name).start(count(), &[AT_LEAST_ONCE]);
                 world.processed(&["input"]).await;
                 streams.close().await.unwrap();
             };
@@ -377,7 +380,8 @@ fn no_write_is_lost_after_offsets_were_set_back() {
 /// Both tasks write the only output partition, which the first of them has claimed.
 #[test]
 fn a_task_that_moves_does_not_fence_the_tasks_that_stay() {
-    let properties = [NO_CACHE, ("group.protocol", "streams"), ("commit.interval.ms", "100")];
+    let properties =
+        [AT_LEAST_ONCE, NO_CACHE, ("group.protocol", "streams"), ("commit.interval.ms", "100")];
     World::run(1, 1, async |world| {
         world.create(&[("input", 2), ("counts", 1)]).await;
         let records = ["a", "b", "c", "d", "e", "f"].map(|key| (key, "", 1));

@@ -11,7 +11,8 @@ use ottla_streams::{
 use tokio::time::Instant;
 
 use crate::world::{
-    EXACTLY_ONCE, NO_CACHE, REPARTITION, World, show, sleep_ms, strings, until, word_count, write,
+    AT_LEAST_ONCE, EXACTLY_ONCE, NO_CACHE, REPARTITION, World, show, sleep_ms, strings, until,
+    word_count, write,
 };
 
 const WORDS: [(&str, &str, i64); 3] = [("1", "a", 1), ("2", "b", 2), ("3", "a", 3)];
@@ -23,7 +24,7 @@ async fn word_topics(world: &World) {
 
 #[test]
 fn the_first_results_come_within_a_second_and_repartition_topics_are_purged() {
-    for properties in [&[EXACTLY_ONCE][..], &[]] {
+    for properties in [&[AT_LEAST_ONCE][..], &[]] {
         World::run(1, 1, async |world| {
             word_topics(world).await;
             let streams = world.host("app").create(word_count(), properties);
@@ -57,7 +58,7 @@ fn the_first_results_come_within_a_second_and_repartition_topics_are_purged() {
 }
 
 #[test]
-fn a_crash_under_exactly_once_keeps_the_local_state_and_waits_for_no_timeout() {
+fn a_crash_repeats_nothing_by_default_keeps_the_local_state_and_waits_for_no_timeout() {
     crash("streams");
     crash("classic");
 }
@@ -66,7 +67,7 @@ fn crash(protocol: &str) {
     World::run(1, 1, async |world| {
         word_topics(world).await;
         let never_compacted = ("topic.segment.ms", "9000000000000");
-        let properties = [EXACTLY_ONCE, NO_CACHE, never_compacted, ("group.protocol", protocol)];
+        let properties = [NO_CACHE, never_compacted, ("group.protocol", protocol)];
         let host = world.host("app");
         let first = host.start(word_count(), &properties);
         sleep_ms(31_000).await;

@@ -8,7 +8,7 @@ use ottla_streams::{
 use tokio::time::Instant;
 
 use crate::windows::{final_counts, sum};
-use crate::world::{EXACTLY_ONCE, World, show, sleep_ms, strings, until, write};
+use crate::world::{AT_LEAST_ONCE, EXACTLY_ONCE, World, show, sleep_ms, strings, until, write};
 
 const SMALL_BUFFER: (&str, &str) = ("watermarks.buffer.max.bytes", "20000");
 const SHORT_SESSION: [(&str, &str); 2] =
@@ -43,9 +43,12 @@ async fn funneled(world: &World, count: usize) {
 #[test]
 fn a_window_after_a_repartition_counts_a_whole_backlog() {
     let off = ("watermarks.enable", "false");
-    for properties in
-        [&[][..], &[EXACTLY_ONCE, ("num.stream.threads", "3")], &[SMALL_BUFFER], &[off]]
-    {
+    for properties in [
+        &[AT_LEAST_ONCE][..],
+        &[EXACTLY_ONCE, ("num.stream.threads", "3")],
+        &[SMALL_BUFFER],
+        &[off],
+    ] {
         World::run(1, 1, async |world| {
             // Some partitions stay empty.
             world.create(&[("input", 8), ("counts", 1)]).await;

@@ -20,6 +20,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 
 pub(crate) const EXACTLY_ONCE: (&str, &str) = ("processing.guarantee", "exactly_once_v2");
+pub(crate) const AT_LEAST_ONCE: (&str, &str) = ("processing.guarantee", "at_least_once");
 pub(crate) const NO_CACHE: (&str, &str) = ("statestore.cache.max.bytes", "0");
 
 /// The values of each key, in order.

@@ -18,8 +18,9 @@ use crate::processing_log::QueryLog;
 use crate::schema_rules::QueryRules;
 use crate::server::Server;
 
-/// ksqlDB's defaults, which differ from those of Streams.
+/// ksqlDB's default, which differs from that of Streams.
 pub(super) const CACHE_BYTES: usize = 10_000_000;
+/// ksqlDB's default, for push queries. A persistent query commits sooner, since readers wait for it.
 pub(super) const COMMIT_INTERVAL_MS: u64 = 2_000;
 /// The default of a topic's `message.timestamp.after.max.ms`.
 const AHEAD_MAX_MS: i64 = 3_600_000;
@@ -142,12 +143,11 @@ pub(super) async fn build(
     let topology = query.topology(&hooks).map_err(|it| it.to_string())?;
 
     let mut config = StreamsConfig::new(&server.config.group_of(&query.id), "localhost:9092");
-    let (cache, commit) = (CACHE_BYTES.to_string(), COMMIT_INTERVAL_MS.to_string());
+    let cache = CACHE_BYTES.to_string();
     let threads = query.parallelism().min(server.config.threads).max(1).to_string();
     let defaults = [
         ("num.stream.threads", &*threads),
         ("cache.max.bytes.buffering", &*cache),
-        ("commit.interval.ms", &*commit),
         ("isolation.level", "read_committed"),
     ];
     let given = of_server.iter().chain(&query.streams_properties);
@@ -163,6 +163,7 @@ pub(super) async fn build(
     for (name, value) in defaults.into_iter().chain(given).chain(fixed) {
         config.set(name, value).map_err(|error| error.to_string())?;
     }
+    config.fail_at_deleted_input();
     configure_view(&mut config, query, in_memory);
     config.follow_cuts(query.has_epochs().then(|| Arc::clone(cuts)));
     config.store_warnings(Arc::<QueryLog>::clone(log));

@@ -32,7 +32,7 @@ pub(crate) enum GroupProtocol {
 /// ```
 /// # use ottla_streams::StreamsConfig;
 /// let mut config = StreamsConfig::new("word-count", "localhost:9092");
-/// config.set("processing.guarantee", "exactly_once_v2")?.set("producer.linger.ms", "20")?;
+/// config.set("num.stream.threads", "2")?.set("producer.linger.ms", "20")?;
 /// assert!(config.set("processing.garantee", "exactly_once_v2").is_err());
 /// # Ok::<(), ottla_streams::StreamsError>(())
 /// ```
@@ -41,7 +41,8 @@ pub struct StreamsConfig {
     pub(crate) application_id: String,
     pub(crate) endpoint: Option<HostInfo>,
     pub(crate) threads: usize,
-    pub(crate) exactly_once: bool,
+    /// `None` is exactly-once, unless another setting or the brokers rule it out.
+    pub(crate) exactly_once: Option<bool>,
     commit_interval: Option<Duration>,
     pub(crate) checkpoint_interval: Duration,
     pub(crate) purge_interval: Duration,
@@ -66,6 +67,7 @@ pub struct StreamsConfig {
     pub(crate) assignment_interval: Option<Duration>,
     pub(crate) may_update_topology: bool,
     pub(crate) needs_all_input: bool,
+    pub(crate) fails_at_deleted_input: bool,
     pub(crate) prefers_standby: bool,
     pub(crate) cuts: Option<std::sync::Arc<crate::Cuts>>,
     pub(crate) warnings: Option<std::sync::Arc<dyn crate::WarningStore>>,
@@ -86,7 +88,14 @@ impl StreamsConfig {
     /// Fails the application if input was deleted before it was processed. Unlike with
     /// `auto.offset.reset=none`, a partition without an offset is still read.
     #[doc(hidden)]
+    pub fn fail_at_deleted_input(&mut self) {
+        self.fails_at_deleted_input = true;
+    }
+
+    /// Also fails it if a repartition topic lacks records, or a source topic is replaced.
+    #[doc(hidden)]
     pub fn require_all_input(&mut self) {
+        self.fail_at_deleted_input();
         self.needs_all_input = true;
     }
 
@@ -116,7 +125,7 @@ impl StreamsConfig {
             application_id: application_id.to_owned(),
             endpoint: None,
             threads: 1,
-            exactly_once: false,
+            exactly_once: None,
             commit_interval: None,
             checkpoint_interval: Duration::from_secs(30),
             purge_interval: Duration::from_secs(30),
@@ -139,6 +148,7 @@ impl StreamsConfig {
             assignment_interval: None,
             may_update_topology: false,
             needs_all_input: false,
+            fails_at_deleted_input: false,
             prefers_standby: false,
             cuts: None,
             warnings: None,
@@ -227,7 +237,6 @@ impl StreamsConfig {
     /// Checks what no single property shows.
     pub(crate) fn validate(&self) -> Result<(), StreamsError> {
         let id = &self.application_id;
-        let timeout = self.producer().transaction_timeout;
         let reason = if id.is_empty() {
             "application.id is required".to_owned()
         } else if !is_legal_name(id) {
@@ -235,23 +244,36 @@ impl StreamsConfig {
         } else if self.sends_late_letters && self.task.dead_letter_topic.is_none() {
             "errors.dead.letter.queue.late.records requires errors.dead.letter.queue.topic.name"
                 .to_owned()
-        } else if !self.exactly_once {
-            return Ok(());
-        } else if let Some(needed) = self.clients.against_exactly_once() {
-            format!("processing.guarantee=exactly_once_v2 requires {needed}")
-        } else if self.commit_interval(Duration::MAX) >= timeout {
-            let timeout_ms = timeout.as_millis();
-            format!("commit.interval.ms must be less than transaction.timeout.ms ({timeout_ms})")
+        } else if let (Some(true), Some(reason)) = (self.exactly_once, self.against_exactly_once())
+        {
+            reason
         } else {
             return Ok(());
         };
         Err(StreamsError::Config(reason))
     }
 
+    /// Returns why the other settings rule out transactions, if they do.
+    fn against_exactly_once(&self) -> Option<String> {
+        if let Some(needed) = self.clients.against_exactly_once() {
+            return Some(format!("processing.guarantee=exactly_once_v2 requires {needed}"));
+        }
+        let timeout = self.producer().transaction_timeout;
+        (self.commit_interval(Duration::MAX, true) >= timeout).then(|| {
+            let timeout_ms = timeout.as_millis();
+            format!("commit.interval.ms must be less than transaction.timeout.ms ({timeout_ms})")
+        })
+    }
+
+    /// Tells whether the settings ask for exactly-once, or leave it as the default.
+    pub(crate) fn wants_exactly_once(&self) -> bool {
+        self.exactly_once.unwrap_or_else(|| self.against_exactly_once().is_none())
+    }
+
     /// Returns the interval of a thread whose tasks have run for this time. Without transactions
     /// the default grows from 100 ms to a second, so that the first results leave the caches early.
-    pub(crate) fn commit_interval(&self, running: Duration) -> Duration {
-        let longest = Duration::from_millis(if self.exactly_once { 100 } else { 1_000 });
+    pub(crate) fn commit_interval(&self, running: Duration, is_transactional: bool) -> Duration {
+        let longest = Duration::from_millis(if is_transactional { 100 } else { 1_000 });
         self.commit_interval
             .unwrap_or_else(|| (running / 2).clamp(Duration::from_millis(100), longest))
     }
@@ -271,7 +293,7 @@ impl StreamsConfig {
     }
 
     pub(crate) fn main_consumer(&self) -> ConsumerConfig {
-        self.clients.consumer("main.consumer.", self.exactly_once)
+        self.clients.consumer("main.consumer.", self.exactly_once != Some(false))
     }
 
     pub(crate) fn restore_consumer(&self) -> ConsumerConfig {
@@ -284,7 +306,7 @@ impl StreamsConfig {
     }
 
     pub(crate) fn global_consumer(&self) -> ConsumerConfig {
-        let config = self.clients.consumer("global.consumer.", self.exactly_once);
+        let config = self.clients.consumer("global.consumer.", self.exactly_once != Some(false));
         ConsumerConfig { offset_reset: OffsetReset::None, ..config }
     }
 

@@ -41,7 +41,8 @@ pub(super) const SETTINGS: &[(&str, Setter)] = &[
     ("num.stream.threads", |c, v| put(&mut c.threads, within(v, 1, THREADS_MAX))),
     ("processing.exception.handler", |c, v| put(&mut c.task.processing_handler, handler(v))),
     ("processing.guarantee", |c, v| {
-        put(&mut c.exactly_once, one_of(v, &[("at_least_once", false), ("exactly_once_v2", true)]))
+        let words = [("at_least_once", Some(false)), ("exactly_once_v2", Some(true))];
+        put(&mut c.exactly_once, one_of(v, &words))
     }),
     ("production.exception.handler", production_handler),
     ("repartition.purge.interval.ms", |c, v| put(&mut c.purge_interval, millis(v))),

@@ -84,8 +84,8 @@ pub(crate) async fn prepare(
 
 /// Returns what the next instance in this state directory needs to fence this one.
 pub(crate) fn instance_note(session: &Session) -> String {
-    let config = &session.instance.config;
-    format!("{} {} {}", session.process_id, config.threads, config.exactly_once)
+    let instance = &session.instance;
+    format!("{} {} {}", session.process_id, instance.config.threads, instance.is_transactional())
 }
 
 /// Removes the members of the instance that crashed in this state directory, and aborts its

@@ -62,7 +62,7 @@ impl StreamThread {
         if self.tasks.active.values().any(|task| task.needs_commit()) {
             let running = self.running_since.map_or(Duration::ZERO, |since| now - since);
             let next = self.schedule.committed.unwrap_or(now)
-                + self.instance.config.commit_interval(running);
+                + self.instance.config.commit_interval(running, self.instance.is_transactional());
             self.schedule.commit.get_or_insert(next);
         }
         let requests = self.tasks.active.values_mut().map(|task| task.take_commit_request());

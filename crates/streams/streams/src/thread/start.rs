@@ -142,7 +142,12 @@ async fn input_positions(
                     format!("has the offsets {start} to {end}, but {offset} is committed");
                 // Others continue as in Kafka Streams: only processed records are purged, so an offset
                 // that was copied or lost can be out of range although nothing is missing.
-                if instance.config.needs_all_input && (*is_internal || offset < start) {
+                let is_fatal = if *is_internal {
+                    instance.config.needs_all_input
+                } else {
+                    instance.config.fails_at_deleted_input && offset < start
+                };
+                if is_fatal {
                     let lost = format!("{topic}-{partition} {problem}, so records are lost");
                     return Err(cannot_continue(&lost));
                 }

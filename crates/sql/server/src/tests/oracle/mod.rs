@@ -23,7 +23,7 @@ struct Run<'a> {
     random: Random,
     case: Case,
     producer: Producer,
-    /// Only then may servers crash, since the default guarantee counts some records twice.
+    /// Only then may servers crash, since at-least-once counts some records twice.
     is_exactly_once: bool,
     has_watermarks: bool,
     /// The first one serves the push query, and stays.
@@ -34,10 +34,10 @@ impl Run<'_> {
     fn add_server(&mut self) {
         let is_free = |host: &&str| self.servers.iter().all(|it| it.host != *host);
         let Some(host) = ["a", "b", "c"].into_iter().find(is_free) else { return };
-        // The default, which the other tests shorten.
+        // ksqlDB's default, with which caches merge many updates.
         let mut settings = vec![("commit.interval.ms", "2000")];
         settings
-            .extend(self.is_exactly_once.then_some(("processing.guarantee", "exactly_once_v2")));
+            .extend((!self.is_exactly_once).then_some(("processing.guarantee", "at_least_once")));
         settings.extend((!self.has_watermarks).then_some(("watermarks.enable", "false")));
         self.servers.push(self.world.start(host, &settings));
     }
