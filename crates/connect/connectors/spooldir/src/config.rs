@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use connector::{Data, Importance, Schema, Setting, SettingError, Settings, Value};
 use convert::DateFormat;
@@ -48,10 +49,12 @@ pub(crate) struct Config {
     pub(crate) finished: Option<PathBuf>,
     pub(crate) errors: Option<PathBuf>,
     pub(crate) pattern: Regex,
+    pub(crate) pattern_text: String,
     pub(crate) marker_extension: String,
     pub(crate) cleanup: Cleanup,
     pub(crate) halts: bool,
-    pub(crate) age_ms: i64,
+    /// If `None`, it depends on what is known of the file's writer.
+    pub(crate) minimum_age: Option<Duration>,
     pub(crate) pause_ms: u64,
     pub(crate) batch: usize,
     pub(crate) stamp: TimestampSource,
@@ -107,9 +110,10 @@ const HALT_ON_ERROR: Setting = Setting::boolean(
 .group("Files");
 const AGE: Setting = Setting::long(
     "file.minimum.age.ms",
-    "How long a file must be unmodified before it is read, in milliseconds.",
+    "How long a file must be unmodified before it is read, in milliseconds. If not set, up to a \
+     minute, depending on how it arrived. A file that is open for writing is never read.",
 )
-.default("0")
+.or_nothing()
 .between(0, i64::MAX)
 .group("Files");
 const POLL_INTERVAL: Setting =
@@ -189,13 +193,15 @@ const VALUE_NAME: Setting =
         .group("Records");
 const CHARSET: Setting = Setting::string(
     "file.charset",
-    "Character set of the files, such as UTF-8 or windows-1252. Detected if not set.",
+    "Character set of the files, such as windows-1252. If not set, a file must be UTF-8 or have a \
+     byte order mark.",
 )
 .or_nothing()
 .group("Files");
 const CSV_CHARSET: Setting = Setting::string(
     "csv.file.charset",
-    "Character set of the files, such as UTF-8 or windows-1252. Detected if not set.",
+    "Character set of the files, such as windows-1252. If not set, a file must be UTF-8 or have a \
+     byte order mark.",
 )
 .or_nothing()
 .group("Table");
@@ -203,7 +209,6 @@ const HEADER: Setting = Setting::boolean(
     "csv.first.row.as.header",
     "Whether the first row is a header with the field names.",
 )
-.default("false")
 .importance(Importance::High)
 .group("Table");
 const SEPARATOR: Setting = Setting::int(
@@ -235,7 +240,7 @@ const NULLS: Setting = Setting::string(
     "csv.null.field.indicator",
     "Which empty fields are null: those without quotes, those with quotes, both or neither.",
 )
-.default("BOTH")
+.default("EMPTY_SEPARATORS")
 .one_of(&["EMPTY_SEPARATORS", "EMPTY_QUOTES", "BOTH", "NEITHER"])
 .group("Table");
 const SKIP: Setting = Setting::int(
@@ -275,6 +280,10 @@ macro_rules! with_common {
 }
 
 impl Format {
+    pub(crate) const fn charset_setting(self) -> &'static Setting {
+        if matches!(self, Format::Csv) { &CSV_CHARSET } else { &CHARSET }
+    }
+
     pub(crate) const fn settings(self) -> &'static [Setting] {
         const CSV: &[Setting] = with_common![
             HEADER,
@@ -347,18 +356,19 @@ impl Config {
             finished: path(&FINISHED)?,
             errors: path(&ERRORS)?,
             pattern: pattern.map_err(|e| SettingError::new(PATTERN.name, e.to_string()))?,
+            pattern_text: settings.required(&PATTERN)?.to_owned(),
             marker_extension: settings.required(&PROCESSING)?.to_owned(),
             cleanup: cleanup(settings)?,
             halts: settings.boolean(&HALT_ON_ERROR)?,
-            age_ms: settings.integer(&AGE)?,
+            minimum_age: settings
+                .text(&AGE)?
+                .map(|_| number(&AGE).map(Duration::from_millis))
+                .transpose()?,
             pause_ms: number(&POLL_INTERVAL)?,
             batch: size(&BATCH)?,
             stamp: stamp(settings)?,
             has_headers: settings.required(&METADATA)?.eq_ignore_ascii_case("HEADERS"),
-            charset: charset(
-                settings,
-                if format == Format::Csv { &CSV_CHARSET } else { &CHARSET },
-            )?,
+            charset: charset(settings, format.charset_setting())?,
             schema: shape(settings, &SCHEMA)?.map(Arc::new),
             value_name: settings.required(&VALUE_NAME)?.to_owned(),
             key_name: match key.as_ref().and_then(|key| key.name.as_deref()) {
@@ -370,7 +380,7 @@ impl Config {
                 None => owned(settings.list(&KEY_FIELDS)?),
             },
             times: times(settings)?,
-            dialect: dialect(settings)?,
+            dialect: dialect(format, settings)?,
             element: settings.text(&ELEMENT)?.map(str::to_owned),
             share: (size(&TASK)?, size(&TASKS)?),
         };
@@ -450,7 +460,16 @@ fn times(settings: &Settings) -> Result<TimeParser, SettingError> {
     Ok(TimeParser { formats: formats.collect::<Result<_, _>>()?, zone })
 }
 
-fn dialect(settings: &Settings) -> Result<CsvDialect, SettingError> {
+fn has_header(settings: &Settings) -> Result<bool, SettingError> {
+    if settings.given(HEADER.name).is_none() {
+        let reason =
+            "is required: true if the first row has the field names, false if it is a record";
+        return Err(SettingError::new(HEADER.name, reason));
+    }
+    settings.boolean(&HEADER)
+}
+
+fn dialect(format: Format, settings: &Settings) -> Result<CsvDialect, SettingError> {
     let optional = |setting: &Setting| -> Result<Option<i64>, SettingError> {
         settings.text(setting)?.map(|_| settings.integer(setting)).transpose()
     };
@@ -468,7 +487,7 @@ fn dialect(settings: &Settings) -> Result<CsvDialect, SettingError> {
             "NEITHER" => (false, false),
             _ => (true, true),
         },
-        has_header: settings.boolean(&HEADER)?,
+        has_header: format == Format::Csv && has_header(settings)?,
         skip: optional(&SKIP)?.map(i64::unsigned_abs),
         exact_names: settings.boolean(&EXACT)?,
     })

@@ -1,6 +1,7 @@
 //! The connectors, one for each format.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ::connector::{
     Connector, Description, Effects, Error, Plugin, Report, SettingError, Settings, Source,
@@ -140,8 +141,8 @@ impl Connector for SpoolDir {
         if !report.passed() {
             return report;
         }
-        let mut task =
-            Task::new(&self.env, Config { batch: SAMPLES, ..config }, &SourceOffsets::default());
+        let config = Config { batch: SAMPLES, minimum_age: Some(Duration::ZERO), ..config };
+        let mut task = Task::new(&self.env, config, &SourceOffsets::default());
         match task.sample() {
             Ok(None) => report.warning("files", "no file matches the pattern yet"),
             Ok(Some((name, records))) => {

@@ -4,6 +4,7 @@
 //! deleted only once all of its records are safe.
 
 mod archive;
+mod arrivals;
 mod compat;
 mod config;
 mod connector;
@@ -14,6 +15,8 @@ mod records;
 mod shape;
 mod task;
 mod text;
+#[cfg_attr(not(target_os = "linux"), path = "no_writers.rs")]
+mod writers;
 mod xml;
 
 pub use crate::connector::plugins;

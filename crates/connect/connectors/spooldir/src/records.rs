@@ -24,7 +24,7 @@ pub(crate) trait Records: Send {
 
 /// Opens a file as the settings say.
 pub(crate) fn open(file: File, config: &Arc<Config>) -> Result<Box<dyn Records>, String> {
-    let text = Text::new(file, config.charset).map_err(|error| reason(&error))?;
+    let text = Text::new(file, config).map_err(|error| reason(&error))?;
     Ok(match config.format {
         Format::Csv => Box::new(Csv::open(text, config)?),
         Format::Json => Box::new(Json::open(text, config, true)),

@@ -1,6 +1,7 @@
-//! A task: finds files, reads them, and puts them away once their records are safe.
+//! A task: finds complete files, checks each to its end, reads it, and puts it away once its
+//! records are safe.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,28 +10,37 @@ use std::time::Duration;
 use async_trait::async_trait;
 use connector::{
     Data, Error, Header, JsonObject, Kind, Record, Schema, SourceOffsets, SourceRecord, SourceTask,
-    Value, logical,
+    Value, Warnings, logical,
 };
 use convert::DateFormat;
-use env::{Env, Metadata};
+use env::{Env, File, Metadata};
 
+use crate::arrivals::{Arrivals, is_same, is_temporary};
 use crate::config::{Cleanup, Config, TimestampSource};
 use crate::records::{Records, open};
+
+/// Records that one poll checks, before the runtime gets its turn.
+const CHECKED_PER_POLL: usize = 20_000;
+/// A file that has grown still has so many of its last bytes in their place.
+const TAIL_BYTES: u64 = 1 << 10;
 
 pub(crate) struct Task {
     env: Env,
     config: Arc<Config>,
     /// Where files stood when the task began.
     before: SourceOffsets,
+    arrivals: Arrivals,
+    /// The first pass over the current file, which publishes nothing.
+    checking: Option<Box<dyn Records>>,
     current: Option<(Input, Box<dyn Records>)>,
     /// Files that were read, and wait until their records are safe.
     read: Vec<Input>,
     /// Files that stay where they are, and are not read again unless their time changes.
     left: BTreeMap<String, i64>,
-    /// Names that were found and not looked at yet.
-    found: VecDeque<String>,
-    /// How often the folder was looked at.
-    looks: u64,
+    /// Complete files that were not opened yet.
+    found: VecDeque<(String, Metadata)>,
+    /// The files at the first look at the directory, until they are opened.
+    initial: Option<BTreeSet<String>>,
     key: Option<(Arc<Schema>, Arc<Schema>)>,
     /// The name and the schema of the header with a record's number.
     number: (Arc<str>, Arc<Schema>),
@@ -43,6 +53,8 @@ struct Input {
     modified_ms: i64,
     /// The file as it was opened, to notice when another takes its name.
     opened: Metadata,
+    /// Its last bytes then.
+    tail: Vec<u8>,
     partition: Arc<JsonObject>,
     headers: Vec<Header>,
     /// Where the task goes on after the last records that were returned.
@@ -59,13 +71,15 @@ impl Task {
     pub(crate) fn new(env: &Env, config: Config, offsets: &SourceOffsets) -> Self {
         Task {
             env: env.clone(),
+            arrivals: Arrivals::new(env, &config),
+            checking: None,
             config: Arc::new(config),
             before: offsets.clone(),
             current: None,
             read: Vec::new(),
             left: BTreeMap::new(),
             found: VecDeque::new(),
-            looks: 0,
+            initial: None,
             key: None,
             number: ("file.offset".into(), long().into()),
         }
@@ -76,6 +90,7 @@ impl Task {
         if !self.open_next()? {
             return Ok(None);
         }
+        self.check();
         let records = self.records();
         match self.current.as_ref().map(|(input, _)| input).or_else(|| self.read.last()) {
             Some(Input { name, fault: Some(fault), .. }) => {
@@ -91,15 +106,11 @@ impl Task {
         if self.found.is_empty() {
             self.look()?;
         }
-        while let Some(name) = self.found.pop_front() {
+        while let Some((name, complete)) = self.found.pop_front() {
             let path = self.config.input.join(&name);
-            // It may have been taken away since.
-            let Ok(found) = self.env.files().metadata(&path) else { continue };
-            let is_known = self.left.get(&name) == Some(&found.modified_ms)
-                || self.read.iter().any(|input| input.name == name);
-            let is_young = self.env.clock().wall_ms() - found.modified_ms < self.config.age_ms;
-            if !is_known && !is_young {
-                self.open(name, path, found)?;
+            // It may have been changed or taken away since.
+            if self.env.files().metadata(&path).is_ok_and(|now| is_same(&now, &complete)) {
+                self.open(name, path, complete)?;
                 return Ok(true);
             }
         }
@@ -110,19 +121,23 @@ impl Task {
         let folder = &self.config.input;
         let failed = |error: io::Error| Error::Retry(format!("{}: {error}", folder.display()));
         let files = self.env.files().read_dir(folder).map_err(failed)?;
-        self.found.clear();
+        self.left.retain(|name, _| files.binary_search_by(|file| file.name.cmp(name)).is_ok());
+        let mut unread = Vec::new();
         for name in files.into_iter().filter(|file| !file.is_dir).map(|file| file.name) {
             let matches = self.config.pattern.matches(&name);
             if matches.map_err(|error| Error::Failed(error.to_string()))?
                 && self.is_ours(&name)
                 && !name.ends_with(&self.config.marker_extension)
+                && !is_temporary(&name, &self.config.pattern_text)
+                && !self.read.iter().any(|input| input.name == name)
+                && let Ok(found) = self.env.files().metadata(folder.join(&name))
+                && self.left.get(&name) != Some(&found.modified_ms)
             {
-                self.found.push_back(name);
+                unread.push((name, found));
             }
         }
-        self.looks += 1;
-        let found = &self.found;
-        self.left.retain(|name, _| found.binary_search(name).is_ok());
+        self.initial.get_or_insert_with(|| unread.iter().map(|(name, _)| name.clone()).collect());
+        self.found = self.arrivals.complete(&self.config, unread).into();
         Ok(())
     }
 
@@ -136,12 +151,17 @@ impl Task {
     fn open(&mut self, name: String, path: PathBuf, opened: Metadata) -> Result<(), Error> {
         let (len, modified_ms) = (opened.len, opened.modified_ms);
         let partition = JsonObject::from_iter([("fileName".to_owned(), name.clone().into())]);
+        let failed = |error: io::Error| Error::Retry(format!("{}: {error}", path.display()));
+        let first_pass = self.env.files().open(&path, env::OpenOptions::read()).map_err(failed)?;
+        let file = self.env.files().open(&path, env::OpenOptions::read()).map_err(failed)?;
+        let tail = tail(&file, len).map_err(failed)?;
+        let is_initial = self.initial.as_mut().is_some_and(|names| names.remove(&name));
         let known = self.before.get(&partition).filter(|offset| {
             // Another file may have the name of one that was read before. Offsets of other
             // connectors do not tell, and hold for what is there at first.
             match offset.get("modified") {
                 Some(before) => before.as_i64() == Some(modified_ms),
-                None => self.looks == 1,
+                None => is_initial,
             }
         });
         let done = known.and_then(|offset| offset.get("offset")?.as_u64()).unwrap_or(0);
@@ -151,6 +171,7 @@ impl Task {
             name,
             modified_ms,
             opened,
+            tail,
             partition: Arc::new(partition),
             headers,
             offset: offset(done, modified_ms),
@@ -159,18 +180,9 @@ impl Task {
             fault: None,
             path,
         };
-        let file = self.env.files().open(&input.path, env::OpenOptions::read());
-        let file =
-            file.map_err(|error| Error::Retry(format!("{}: {error}", input.path.display())))?;
-        match open(file, &self.config) {
-            Ok(mut records) => {
-                while input.count < done && input.fault.is_none() {
-                    match records.next() {
-                        Ok(Some(_)) => input.count += 1,
-                        Ok(None) => break,
-                        Err(fault) => input.fault = Some(fault),
-                    }
-                }
+        match open(first_pass, &self.config).and_then(|it| Ok((it, open(file, &self.config)?))) {
+            Ok((checking, records)) => {
+                self.checking = Some(checking);
                 self.current = Some((input, records));
             }
             Err(fault) => {
@@ -181,13 +193,38 @@ impl Task {
         Ok(())
     }
 
+    /// Goes on with the first pass, and returns whether it has ended.
+    fn check(&mut self) -> bool {
+        let Some(mut file) = self.checking.take() else { return true };
+        for _ in 0..CHECKED_PER_POLL {
+            let fault = match self.next_value(&mut *file) {
+                Ok(Some(_)) => continue,
+                Ok(None) => None,
+                Err(fault) => Some(fault),
+            };
+            if let Some((input, _)) = &mut self.current {
+                input.fault = fault;
+            }
+            return true;
+        }
+        self.checking = Some(file);
+        false
+    }
+
+    fn next_value(&self, file: &mut dyn Records) -> Result<Option<Data>, String> {
+        file.next()?.map(|value| self.checked(value)).transpose()
+    }
+
     /// Reads records of the open file. At its end it is no longer the current one.
     fn records(&mut self) -> Vec<SourceRecord> {
         let mut records = Vec::new();
         let Some((mut input, mut file)) = self.current.take() else { return records };
         let (now, mut is_open) = (self.env.clock().wall_ms(), input.fault.is_none());
+        let count_before = input.count;
         while records.len() < self.config.batch && is_open {
-            match file.next().and_then(|value| value.map(|it| self.checked(it)).transpose()) {
+            match self.next_value(&mut *file) {
+                // An earlier task has written it.
+                Ok(Some(_)) if input.count < input.safe => input.count += 1,
                 Ok(Some(value)) => {
                     input.count += 1;
                     records.push(self.record(&input, value, now));
@@ -195,6 +232,12 @@ impl Task {
                 Ok(None) => is_open = false,
                 Err(fault) => (input.fault, is_open) = (Some(fault), false),
             }
+        }
+        if self.is_written_to(&input) {
+            // These records may be cut off, or be parts of two files.
+            input.count = count_before;
+            self.read.push(input);
+            return Vec::new();
         }
         // Only the last record has an offset of its own; to make one for each costs more than to
         // read a few records again.
@@ -208,6 +251,22 @@ impl Task {
             self.read.push(input)
         }
         records
+    }
+
+    /// Whether a file has changed in place. One that was replaced can still be read to its end.
+    fn is_written_to(&self, input: &Input) -> bool {
+        let now = self.env.files().metadata(&input.path);
+        now.is_ok_and(|now| {
+            now.created_ns == input.opened.created_ns && !is_same(&now, &input.opened)
+        })
+    }
+
+    /// Whether more was appended to a file, so that reading it again would repeat its records.
+    fn has_grown(&self, input: &Input, now: &Metadata) -> bool {
+        let file = self.env.files().open(&input.path, env::OpenOptions::read());
+        now.created_ns == input.opened.created_ns
+            && now.len > input.opened.len
+            && file.and_then(|it| tail(&it, input.opened.len)).is_ok_and(|it| it == input.tail)
     }
 
     /// Rejects a value that lacks a field which the settings name.
@@ -292,9 +351,16 @@ impl Task {
             std::mem::take(&mut self.read).into_iter().partition(|input| input.safe >= input.count);
         self.read = waiting;
         for input in safe {
-            let identity = |file: &Metadata| (file.len, file.modified_ms, file.created_ns);
             let now = self.env.files().metadata(&input.path);
-            if now.is_ok_and(|now| identity(&now) != identity(&input.opened)) {
+            if let Some(now) = now.ok().filter(|now| !is_same(now, &input.opened)) {
+                if input.safe > 0 && self.has_grown(&input, &now) {
+                    return Err(Error::Failed(format!(
+                        "{} has grown after {} of its records were written, of which the last may \
+                         be cut off; remove them from the file or accept their repetition, and \
+                         upload files under a temporary name or raise file.minimum.age.ms",
+                        input.name, input.safe
+                    )));
+                }
                 tracing::warn!("{} changed while it was read, and is read again", input.name);
                 continue;
             }
@@ -343,6 +409,13 @@ impl Task {
     }
 }
 
+/// The last bytes of a file's first `len`.
+fn tail(file: &File, len: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; len.min(TAIL_BYTES) as usize];
+    file.read_exact_at(&mut bytes, len.saturating_sub(TAIL_BYTES))?;
+    Ok(bytes)
+}
+
 /// The offset after so many records of a file.
 fn offset(count: u64, modified_ms: i64) -> Arc<JsonObject> {
     let offset = [("offset", count.into()), ("modified", modified_ms.into())];
@@ -382,6 +455,10 @@ fn headers(name: &str, path: &Path, len: u64, modified_ms: i64) -> Vec<Header> {
 
 #[async_trait]
 impl SourceTask for Task {
+    fn warnings(&self) -> Option<Warnings> {
+        Some(self.arrivals.warnings.clone())
+    }
+
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         loop {
             self.put_away()?;
@@ -396,6 +473,9 @@ impl SourceTask for Task {
             if self.current.is_none() && !self.open_next()? {
                 self.env.sleep(Duration::from_millis(self.config.pause_ms)).await;
                 continue;
+            }
+            if !self.check() {
+                return Ok(Vec::new());
             }
             let records = self.records();
             if !records.is_empty() {

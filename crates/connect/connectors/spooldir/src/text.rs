@@ -1,14 +1,18 @@
-//! A file as text in UTF-8, whatever its encoding is.
+//! A file as text in UTF-8, decoded by its byte order mark, the setting or its XML declaration.
 
 use std::io::{self, BufRead, Read};
 
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use env::File;
 
+use crate::config::{Config, Format};
 use crate::records::RECORD_BYTES_MAX;
 
-/// Bytes that are read at a time; the first ones tell the encoding.
+/// Bytes that are read at a time.
 const CHUNK_BYTES: usize = 256 << 10;
+
+/// An XML declaration ends within so many bytes.
+const DECLARATION_BYTES: usize = 1 << 10;
 
 pub(crate) struct Text {
     file: File,
@@ -16,6 +20,9 @@ pub(crate) struct Text {
     at: u64,
     raw: Vec<u8>,
     decoder: Decoder,
+    /// The name of the setting for the character set.
+    setting: &'static str,
+    is_charset_set: bool,
     ready: Vec<u8>,
     /// How many of those were taken.
     taken: usize,
@@ -27,18 +34,24 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    /// `charset` is the name of the encoding, if it is known.
-    pub(crate) fn new(file: File, charset: Option<&'static Encoding>) -> io::Result<Self> {
-        let mut first = vec![0; CHUNK_BYTES];
-        let count = file.read_at(&mut first, 0)?;
-        first.truncate(count);
-        let encoding = charset.unwrap_or_else(|| guess(&first));
+    pub(crate) fn new(file: File, config: &Config) -> io::Result<Self> {
+        let encoding = match config.charset {
+            Some(given) => given,
+            None if config.format == Format::Xml => {
+                let mut first = [0; DECLARATION_BYTES];
+                let count = file.read_at(&mut first, 0)?;
+                declared(&first[..count]).unwrap_or(UTF_8)
+            }
+            None => UTF_8,
+        };
         Ok(Text {
             file,
             at: 0,
             raw: Vec::new(),
             // It takes a mark at the beginning away, and obeys it.
             decoder: encoding.new_decoder(),
+            setting: config.format.charset_setting().name,
+            is_charset_set: config.charset.is_some(),
             ready: Vec::new(),
             taken: 0,
             is_at_end: false,
@@ -73,9 +86,21 @@ impl Text {
         );
         self.ready.truncate(written);
         self.raw.drain(..read);
-        if let DecoderResult::Malformed(..) = result {
-            let (name, at) = (self.decoder.encoding().name(), self.at - self.raw.len() as u64);
-            let text = format!("invalid {name} at byte {at}; set the file's charset");
+        let setting = self.setting;
+        if let DecoderResult::Malformed(length, after) = result {
+            let name = self.decoder.encoding().name();
+            let end = self.at - self.raw.len() as u64;
+            let at = end.saturating_sub(u64::from(length) + u64::from(after));
+            let text =
+                format!("invalid {name} at byte {at}; set {setting} to the file's character set");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
+        // UTF-16 without a byte order mark can be valid UTF-8 too.
+        let is_start = self.at == count as u64;
+        if is_start && !self.is_charset_set && self.ready.iter().take(2).any(|byte| *byte == 0) {
+            let text = format!(
+                "the text starts with a NUL character, as UTF-16 does; set {setting} to the file's character set"
+            );
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
         Ok(())
@@ -112,51 +137,6 @@ impl Read for Text {
     }
 }
 
-/// Finds the encoding by the beginning of a file.
-fn guess(first: &[u8]) -> &'static Encoding {
-    if let Some((encoding, _)) = Encoding::for_bom(first) {
-        return encoding;
-    }
-    // Most signs of texts in UTF-16 have a zero as one of their two bytes.
-    let zeros = |odd: usize| {
-        let bytes = first.iter().take(1_000).skip(odd).step_by(2);
-        bytes.clone().filter(|byte| **byte == 0).count() * 2 > bytes.count()
-    };
-    if first.len() > 1 && zeros(1) {
-        return UTF_16LE;
-    }
-    if first.len() > 1 && zeros(0) {
-        return UTF_16BE;
-    }
-    if let Some(declared) = declared(first) {
-        return declared;
-    }
-    match std::str::from_utf8(first) {
-        Ok(_) => UTF_8,
-        // The last sign may be cut off.
-        Err(error) if error.error_len().is_none() => UTF_8,
-        Err(_) if looks_western(first) => {
-            tracing::warn!(
-                "a file is not valid UTF-8, and is read as windows-1252; set file.charset, or \
-                 csv.file.charset for CSV"
-            );
-            WINDOWS_1252
-        }
-        // Decoding reports the byte, and asks for the character set.
-        Err(_) => UTF_8,
-    }
-}
-
-/// Western text has accented letters one or two at a time. Cyrillic, Greek and East Asian encodings
-/// have whole words of such bytes, and damaged UTF-8 has valid sequences.
-fn looks_western(bytes: &[u8]) -> bool {
-    let is_letter = |byte: &u8| *byte >= 0xC0;
-    !bytes.windows(4).any(|run| run.iter().all(|byte| !byte.is_ascii()))
-        && !bytes.windows(3).any(|run| run.iter().all(is_letter))
-        && !bytes.windows(2).any(|pair| matches!(pair, [0xC2 | 0xC3, 0x80..=0xBF]))
-        && !bytes.iter().any(|byte| matches!(byte, 0x81 | 0x8D | 0x8F | 0x90 | 0x9D))
-}
-
 /// The encoding in the first line of an XML document.
 fn declared(first: &[u8]) -> Option<&'static Encoding> {
     let end = first.iter().position(|byte| *byte == b'>')?;
@@ -164,28 +144,6 @@ fn declared(first: &[u8]) -> Option<&'static Encoding> {
     let (_, after) = line.split_once("encoding")?;
     let after = after.trim_start_matches(['=', ' ']);
     let name = after.strip_prefix(['"', '\''])?.split(['"', '\'']).next()?;
-    Encoding::for_label(name.as_bytes())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn encodings_are_found() {
-        let wide: Vec<u8> = "id;name".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for (bytes, expected) in [
-            (&b"\xef\xbb\xbfid"[..], UTF_8),
-            (b"\xff\xfei\0", UTF_16LE),
-            (&wide, UTF_16LE),
-            (b"caf\xe9, cr\xe8me", WINDOWS_1252),
-            (b"\xcc\xee\xf1\xea\xe2\xe0 in windows-1251", UTF_8),
-            (b"caf\xc3\xa9 and caf\xe9 mixed", UTF_8),
-            ("café".as_bytes(), UTF_8),
-            (b"<?xml version='1.0' encoding='ISO-8859-2'?>", encoding_rs::ISO_8859_2),
-            (b"", UTF_8),
-        ] {
-            assert_eq!(guess(bytes), expected, "{bytes:?}");
-        }
-    }
+    // A declaration that can be read as ASCII is not in UTF-16, whatever it says.
+    Encoding::for_label(name.as_bytes()).map(Encoding::output_encoding)
 }

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write as _;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, SystemTime};
 
-use connector::{Error, Settings, Source, SourceOffsets, SourceRecord};
+use connector::{Error, Settings, Source, SourceOffsets, SourceRecord, SourceTask};
 use convert::java_text;
 use env::{Env, OsOptions, TempDir};
 
@@ -14,6 +18,22 @@ struct SpoolDir {
 
 const CSV: &str = "SpoolDirCsvSourceConnector";
 const HEADER: (&str, &str) = ("csv.first.row.as.header", "true");
+const NO_HEADER: (&str, &str) = ("csv.first.row.as.header", "false");
+const LINES: &str = "SpoolDirLineDelimitedSourceConnector";
+
+/// Appends to a file, and dates it back so that it has stood still.
+fn append(file: &mut fs::File, content: &[u8]) {
+    file.write_all(content).expect("it is written");
+    file.set_modified(SystemTime::now() - Duration::from_secs(3_600)).expect("its time is set");
+}
+
+/// The values that a task has at once.
+fn ready(task: &mut dyn SourceTask) -> Vec<String> {
+    match pin!(task.poll()).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(records) => values(&records.expect("no error")),
+        Poll::Pending => Vec::new(),
+    }
+}
 
 impl SpoolDir {
     fn new(files: &[(&str, &[u8])]) -> Self {
@@ -22,7 +42,10 @@ impl SpoolDir {
             fs::create_dir(folder.path().join(name)).expect("a folder");
         }
         for (name, content) in files {
-            fs::write(folder.path().join("in").join(name), content).expect("it is written");
+            append(
+                &mut fs::File::create(folder.path().join("in").join(name)).expect("a file"),
+                content,
+            );
         }
         SpoolDir { env: Env::os(&OsOptions::default()).expect("threads start"), folder }
     }
@@ -56,17 +79,19 @@ impl SpoolDir {
         })
     }
 
-    /// The error that a file with good records before its fault ends in.
+    /// The error that rejects a file before its first record.
     fn fault(&self, class: &str, more: &[(&str, &str)]) -> String {
-        self.env.block_on(async {
-            let source = self.source(class);
-            let started = source.start(self.settings(more), SourceOffsets::default());
-            let mut task = started.await.expect("it starts");
-            match task.poll().await {
-                Ok(_) => task.poll().await.expect_err("the file is rejected").to_string(),
-                Err(error) => error.to_string(),
-            }
-        })
+        self.read(class, more).expect_err("the file is rejected").to_string()
+    }
+
+    fn create(&self, name: &str) -> fs::File {
+        let path = self.folder.path().join("in").join(name);
+        fs::File::options().create(true).append(true).open(path).expect("a file")
+    }
+
+    async fn start(&self, class: &str, more: &[(&str, &str)]) -> Box<dyn SourceTask> {
+        let source = self.source(class);
+        source.start(self.settings(more), SourceOffsets::default()).await.expect("it starts")
     }
 
     fn names(&self, folder: &str) -> Vec<String> {
@@ -104,7 +129,6 @@ fn tables_are_read_however_they_were_saved() {
         european.replace(';', "\t").into_bytes(),
         plain.replace('\n', "\r\n").into_bytes(),
         format!("\u{feff}{plain}").into_bytes(),
-        latin(plain),
         wide(&european),
         format!("sep=;\r\n{european}").into_bytes(),
         format!("Customers of May\n\n{plain}").into_bytes(),
@@ -116,6 +140,7 @@ fn tables_are_read_however_they_were_saved() {
     ] {
         check(CSV, &[HEADER], &content);
     }
+    check(CSV, &[HEADER, ("csv.file.charset", "windows-1252")], &latin(plain));
 }
 
 #[test]
@@ -158,7 +183,7 @@ fn skipped_lines_are_physical_lines() {
 #[test]
 fn a_backslash_is_text_in_a_file_that_is_valid_without_escapes() {
     let folder = SpoolDir::new(&[("a", br#""C:\dir\","",5" disk"#)]);
-    let records = folder.read(CSV, &[("csv.null.field.indicator", "NEITHER")]).expect("a row");
+    let records = folder.read(CSV, &[NO_HEADER]).expect("a row");
     assert_eq!(values(&records), [r#"Struct{column01=C:\dir\,column02=,column03=5" disk}"#]);
 }
 
@@ -182,8 +207,11 @@ fn what_would_need_a_guess_is_rejected_with_its_line() {
             "line 2 has 2 fields, but the header has 1",
         ),
         (CSV, &[HEADER], b"id,name\n1,Ann\n2", "line 3 has 1 field, but the header has 2"),
-        (CSV, &[], b"1,5;2,5\n3,5;4,5\n", "set csv.separator.char"),
-        (CSV, &[HEADER], b"city\n\xcc\xee\xf1\xea\xe2\xe0\n", "set the file's charset"),
+        (CSV, &[NO_HEADER], b"1,5;2,5\n3,5;4,5\n", "set csv.separator.char"),
+        (CSV, &[HEADER], b"city\n\xcc\xee\xf1\xea\xe2\xe0\n", "set csv.file.charset"),
+        (CSV, &[HEADER], b"city\n\xa3\xf3d\x9f\n", "invalid UTF-8 at byte 5; set csv.file.charset"),
+        (LINES, &[], b"caf\xe9\n", "set file.charset"),
+        (LINES, &[], b"a\0b\0\n\0", "set file.charset"),
         (CSV, &key, b"id\n1\n", "no field ID"),
         (JSON, &[], b"[{\"a\": 1},\n", "line 2: the file ends inside a JSON array"),
         (JSON, &[], b"1\n99999999999999999999", "line 2: 99999999999999999999 does not fit"),
@@ -264,7 +292,7 @@ fn elements_become_records() {
 fn a_file_is_put_away_when_its_records_are_safe() {
     let folder = SpoolDir::new(&[("a", b"1\n2\n3\n"), ("b", b"4"), ("c", b"")]);
     let lines = "SpoolDirLineDelimitedSourceConnector";
-    let more = [("batch.size", "2")];
+    let more = [("batch.size", "2"), ("file.minimum.age.ms", "0")];
     folder.env.block_on(async {
         let source = folder.source(lines);
         let place = |records: &[SourceRecord]| {
@@ -308,7 +336,8 @@ fn a_file_that_replaces_one_before_its_cleanup_is_read_too() {
     let folder = SpoolDir::new(&[("a", b"1\n")]);
     folder.env.block_on(async {
         let source = folder.source("SpoolDirLineDelimitedSourceConnector");
-        let started = source.start(folder.settings(&[]), SourceOffsets::default());
+        let started = source
+            .start(folder.settings(&[("file.minimum.age.ms", "0")]), SourceOffsets::default());
         let mut task = started.await.expect("it starts");
         let first = task.poll().await.expect("a line").remove(0);
         fs::write(folder.folder.path().join("in/a"), "8\n9\n").expect("it is written");
@@ -327,8 +356,101 @@ fn the_test_of_a_connection_reads_and_changes_nothing() {
         let report = source.test(&folder.settings(&[HEADER])).await;
         assert!(report.passed(), "{report:?}");
         assert_eq!(java_text(&report.samples[0].value), "Struct{id=1}");
-        let report = source.test(&folder.settings(&[("input.path", "/no/folder")])).await;
+        let report = source.test(&folder.settings(&[HEADER, ("input.path", "/no/folder")])).await;
         assert!(!report.passed());
     });
     assert_eq!(folder.names("in"), ["a.csv"]);
+}
+
+#[test]
+fn quotes_make_an_empty_string_and_the_header_setting_is_required() {
+    let folder = SpoolDir::new(&[("a", b"a,b,c\n1,\"\",\n")]);
+    assert_eq!(values(&folder.read(CSV, &[HEADER]).expect("a row")), ["Struct{a=1,b=}"]);
+    let missing = folder.source(CSV).validate(&folder.settings(&[]));
+    assert!(missing[0].to_string().contains(HEADER.0), "{missing:?}");
+    let folder = SpoolDir::new(&[("a", b"a\n\"\"\n\nx\n")]);
+    assert_eq!(values(&folder.read(CSV, &[HEADER]).expect("rows")), ["Struct{a=}", "Struct{a=x}"]);
+}
+
+#[test]
+fn a_late_fault_rejects_a_file_before_its_first_record() {
+    let content = format!("id,n\n{}3\n", "1,2\n".repeat(2_500));
+    let folder = SpoolDir::new(&[("a", content.as_bytes())]);
+    assert!(folder.fault(CSV, &[HEADER]).contains("line 2502 has 1 field"));
+    assert_eq!(folder.names("bad"), ["a"]);
+}
+
+#[test]
+fn temporary_names_are_skipped_unless_the_pattern_names_them() {
+    let folder =
+        SpoolDir::new(&[(".a.Xy12", b"1"), ("a.csv.filepart", b"2"), ("b.TMP", b"3"), ("c", b"4")]);
+    assert_eq!(values(&folder.read(LINES, &[]).expect("a line")), ["4"]);
+    let named = folder.read(LINES, &[("input.file.pattern", r".*\.TMP")]);
+    assert_eq!(values(&named.expect("a line")), ["3"]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_stalled_upload_is_read_when_its_writer_has_closed_it() {
+    for begins_before_the_task in [true, false] {
+        let folder = SpoolDir::new(&[]);
+        folder.env.block_on(async {
+            let begin = || {
+                let mut file = folder.create("a");
+                append(&mut file, b"1\n");
+                file
+            };
+            let early = begins_before_the_task.then(begin);
+            let mut task = folder.start(LINES, &[]).await;
+            let mut upload = early.unwrap_or_else(begin);
+            assert_eq!(ready(&mut *task), [""; 0]);
+            append(&mut upload, b"25");
+            assert_eq!(ready(&mut *task), [""; 0]);
+            append(&mut upload, b"00\n");
+            drop(upload);
+            assert_eq!(ready(&mut *task), ["1", "2500"]);
+        });
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_fresh_file_waits_unless_it_was_renamed() {
+    let folder = SpoolDir::new(&[]);
+    let path = |name: &str| folder.folder.path().join("in").join(name);
+    folder.env.block_on(async {
+        let mut task = folder.start(LINES, &[]).await;
+        let later = SystemTime::now() + Duration::from_secs(3_600);
+        for name in ["a", "b.tmp"] {
+            let mut file = folder.create(name);
+            file.write_all(name.as_bytes()).expect("it is written");
+            file.set_modified(later).expect("its time is set");
+        }
+        fs::rename(path("b.tmp"), path("b")).expect("it is renamed");
+        assert_eq!(ready(&mut *task), ["b.tmp"]);
+    });
+}
+
+#[test]
+fn a_file_that_grows_after_it_was_read_stops_the_task() {
+    let folder = SpoolDir::new(&[("a", b"25")]);
+    folder.env.block_on(async {
+        let mut task = folder.start(LINES, &[]).await;
+        let first = task.poll().await.expect("a line").remove(0);
+        append(&mut folder.create("a"), b"00\n");
+        let offset = ((*first.source_partition).clone(), (*first.source_offset).clone());
+        let error =
+            task.committed(&SourceOffsets::new(vec![offset])).await.expect_err("it has grown");
+        assert!(error.to_string().starts_with("a has grown after 1 of its records"), "{error}");
+    });
+}
+
+#[test]
+fn lines_end_in_any_way_and_a_space_may_belong_to_the_separator() {
+    let folder = SpoolDir::new(&[("a", b"1\r2\r\n\n3\0\n4")]);
+    assert_eq!(values(&folder.read(LINES, &[]).expect("lines")), ["1", "2", "", "3\0", "4"]);
+    for (content, expected) in [("a, b, c\n1, x, \n", "a=1,b=x"), ("a,b,c\n1, x,\n", "a=1,b= x")] {
+        let records = SpoolDir::new(&[("a", content.as_bytes())]).read(CSV, &[HEADER]);
+        assert_eq!(values(&records.expect("a row")), [format!("Struct{{{expected}}}")]);
+    }
 }

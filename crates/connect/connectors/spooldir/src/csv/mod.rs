@@ -36,6 +36,8 @@ pub(crate) struct Csv {
     columns: Vec<Option<usize>>,
     /// The number of fields that a row must have.
     width: usize,
+    /// Whether the header has a space after each separator, which is then no part of a field.
+    is_spaced: bool,
     config: Arc<Config>,
 }
 
@@ -59,6 +61,7 @@ impl Csv {
             schema: Arc::new(Schema::new(Kind::String)),
             columns: Vec::new(),
             width: 0,
+            is_spaced: false,
             config: Arc::clone(config),
         };
         match (dialect.has_header && csv.read()?, &config.schema) {
@@ -67,6 +70,8 @@ impl Csv {
             (false, Some(schema)) => csv.use_schema(Arc::clone(schema)),
             (false, None) => {}
         }
+        csv.is_spaced =
+            csv.row.iter().skip(1).all(|name| name.starts_with(b" ")) && csv.row.len() > 1;
         Ok(csv)
     }
 
@@ -74,7 +79,11 @@ impl Csv {
     fn read(&mut self) -> Result<bool, String> {
         self.rows.input.restart();
         while self.rows.read(&mut self.row).map_err(|error| error.to_string())? {
-            if !self.row.is_blank() {
+            // In a table of one column, `""` is a value.
+            let is_empty_string = self.width == 1
+                && self.row.len() == 1
+                && matches!(self.row.get(0), Some((_, true)));
+            if !self.row.is_blank() || is_empty_string {
                 return Ok(true);
             }
         }
@@ -120,7 +129,11 @@ impl Csv {
 
     fn field(&self, at: usize) -> Result<Value, String> {
         let (bare_is_null, quoted_is_null) = self.config.dialect.nulls;
-        match self.row.get(at) {
+        let field = match self.row.get(at) {
+            Some(([b' ', rest @ ..], false)) if self.is_spaced && at > 0 => Some((rest, false)),
+            field => field,
+        };
+        match field {
             None => Ok(Value::Null),
             Some(([], false)) if bare_is_null => Ok(Value::Null),
             Some(([], true)) if quoted_is_null => Ok(Value::Null),
