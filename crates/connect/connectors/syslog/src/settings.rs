@@ -63,8 +63,7 @@ const TOPIC: Setting = Setting::string("topic", "Topic to write to.")
 const TOPIC_PREFIX: &str = "topic.prefix";
 const CHARSET: Setting = Setting::string(
     "syslog.charset",
-    "Character set of messages. Defaults to UTF-8, with windows-1252 for messages that are not \
-     valid UTF-8.",
+    "Character set of messages, such as windows-1252. If not set, they must be UTF-8.",
 )
 .or_nothing()
 .importance(Importance::Low);

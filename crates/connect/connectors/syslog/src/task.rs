@@ -1,18 +1,34 @@
 //! A task: makes records of what the listener receives.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{Error, JsonObject, Record, SourceRecord, SourceTask, Value};
-use encoding_rs::WINDOWS_1252;
+use encoding_rs::{DecoderResult, Encoding, UTF_8};
 use env::Env;
 
+use crate::frames::Frame;
 use crate::listener::{Listener, Received};
-use crate::message;
+use crate::message::{self, Message};
 use crate::record::{ReceivedMessage, Shape};
 use crate::settings::Config;
 use crate::time::Calendar;
+
+const UNDECODABLE: &str = "the message has invalid characters, so its bytes are escaped; set syslog.charset to the \
+    sender's character set";
+
+/// Returns `None` if the bytes are not valid in the character set.
+fn decode(frame: &Frame, charset: Option<&'static Encoding>) -> Option<String> {
+    // RFC 5424 marks a text in UTF-8, after the header.
+    let has_mark = || frame.bytes.windows(4).any(|it| it == b" \xEF\xBB\xBF");
+    let mut decoder = charset.filter(|_| !has_mark()).unwrap_or(UTF_8).new_decoder();
+    let room = decoder.max_utf8_buffer_length_without_replacement(frame.bytes.len())?;
+    let mut text = String::with_capacity(room);
+    // A truncated message may end inside a character.
+    let (result, _) =
+        decoder.decode_to_string_without_replacement(&frame.bytes, &mut text, !frame.is_cut);
+    (result == DecoderResult::InputEmpty).then_some(text)
+}
 
 pub(crate) struct Task {
     config: Config,
@@ -31,14 +47,16 @@ impl Task {
     }
 
     fn record(&self, received: &Received) -> (Record, Option<i64>) {
-        let bytes = &received.frame.bytes;
-        let whole = match (self.config.charset, str::from_utf8(bytes)) {
-            (Some(charset), _) => charset.decode_without_bom_handling(bytes).0,
-            (None, Ok(text)) => Cow::Borrowed(text),
-            (None, Err(_)) => WINDOWS_1252.decode_without_bom_handling(bytes).0,
-        };
+        let decoded = decode(&received.frame, self.config.charset);
+        let is_text = decoded.is_some();
+        // No sender repeats a message, so stopping at this one would lose those of all senders.
+        let whole = decoded.unwrap_or_else(|| received.frame.bytes.escape_ascii().to_string());
         let calendar = Calendar { zone: self.config.zone.clone(), now: received.at };
-        let message = message::read(&whole, &calendar);
+        let message = if is_text {
+            message::read(&whole, &calendar)
+        } else {
+            Message { text: Some(&whole), reason: Some(UNDECODABLE), ..Message::default() }
+        };
         let happened_at = message.at;
         let record = self.shape.record(ReceivedMessage {
             message,

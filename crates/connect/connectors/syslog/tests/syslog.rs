@@ -72,7 +72,8 @@ fn a_message_becomes_the_record_of_confluents_connector() {
 fn nothing_is_dropped_for_its_form_or_its_encoding() {
     let env = Env::sim(2);
     env.block_on(async {
-        let mut task = start(&env, &[("topic.prefix", "old")]).await.expect("the port is free");
+        let more = [("topic.prefix", "old"), ("syslog.charset", "windows-1252")];
+        let mut task = start(&env, &more).await.expect("the port is free");
         datagrams(&env, &[b"<13>link d\xf6wn\r\n\0", b"\n", b"x"]).await;
         let records = receive(&mut task, 2).await;
         assert_eq!(&*records[0].record.topic, "old");
@@ -191,4 +192,25 @@ fn wrong_settings_are_named() {
     check(&[("syslog.time.zone", "Mars")], "syslog.time.zone");
     check(&[("syslog.listener", "TCPSSL")], "syslog.ssl.cert.chain.path");
     check(&[("syslog.ssl.cert.chain.path", "/c.pem")], "syslog.ssl.key.path");
+}
+
+#[test]
+fn a_character_set_is_never_guessed() {
+    const LODZ: &[u8] = b"<34>1 - h a - - - \xa3\xf3d\x9f";
+    let env = Env::sim(7);
+    env.block_on(async {
+        let mut task = start(&env, &[]).await.expect("the port is free");
+        datagrams(&env, &[LODZ]).await;
+        let record = receive(&mut task, 1).await.remove(0);
+        assert_eq!(field(&record, "type"), "UNKNOWN");
+        assert_eq!(field(&record, "rawMessage"), r"<34>1 - h a - - - \xa3\xf3d\x9f");
+        assert!(java_text(&record.record.headers[0].data).contains("set syslog.charset"));
+        task.stop().await;
+        let mut task =
+            start(&env, &[("syslog.charset", "windows-1250")]).await.expect("it is free");
+        datagrams(&env, &[LODZ, "<34>1 - h a - - - \u{feff}Łódź".as_bytes()]).await;
+        for record in receive(&mut task, 2).await {
+            assert_eq!(field(&record, "message"), "Łódź");
+        }
+    });
 }
