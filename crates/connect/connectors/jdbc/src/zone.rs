@@ -14,15 +14,29 @@ pub(crate) struct Zone {
 impl Zone {
     /// Reads the setting. UTC needs no database of time zones on this machine.
     pub(crate) fn read(settings: &Settings, setting: &Setting) -> Result<Self, SettingError> {
-        let name = settings.required(setting)?.trim().to_owned();
-        let zone = match name.as_str() {
+        let name = settings.required(setting)?.trim();
+        Self::named(name).ok_or_else(|| {
+            let reason = format!("is {name:?}, which is not in this host's time zone database");
+            SettingError::new(setting.name, reason)
+        })
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let zone = match name {
             "UTC" | "Z" | "GMT" | "Etc/UTC" => TimeZone::UTC,
-            name => TimeZone::get(name).map_err(|_| {
-                let reason = format!("is {name:?}, which is not in this host's time zone database");
-                SettingError::new(setting.name, reason)
-            })?,
+            name => TimeZone::get(name).ok()?,
         };
-        Ok(Zone { name, zone })
+        Some(Zone { name: name.to_owned(), zone })
+    }
+
+    /// A zone that is always so many seconds ahead of UTC.
+    pub(crate) fn fixed(seconds: i32) -> Option<Self> {
+        let offset = Offset::from_seconds(seconds).ok()?;
+        Some(if seconds == 0 {
+            Self::utc()
+        } else {
+            Zone { name: offset.to_string(), zone: TimeZone::fixed(offset) }
+        })
     }
 
     pub(crate) fn utc() -> Self {

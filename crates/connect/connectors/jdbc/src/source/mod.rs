@@ -1,13 +1,16 @@
 //! Brings rows of tables into topics: asks for new ones again and again.
 
 mod form;
+mod horizon;
 mod origin;
 mod position;
 mod reading;
 mod selection;
+mod server_zone;
 mod settings;
 mod tables;
 mod task;
+mod uncommitted;
 
 use std::time::Duration;
 
@@ -29,6 +32,8 @@ use task::Task;
 /// How long a test waits for rows to show.
 const SAMPLES_TIME: Duration = Duration::from_secs(3);
 const SAMPLES: usize = 3;
+/// The first poll may have to wait for a transaction.
+const SAMPLES_INTERVAL_MS: u64 = 250;
 
 const DESCRIPTION: Description = Description {
     class: "io.confluent.connect.jdbc.JdbcSourceConnector",
@@ -118,7 +123,7 @@ impl Connector for JdbcSource {
             }
         }
         // One more than is shown, since a row may be held back until the next is known.
-        let config = SourceConfig { rows: SAMPLES + 1, ..config };
+        let config = SourceConfig { rows: SAMPLES + 1, interval_ms: SAMPLES_INTERVAL_MS, ..config };
         let mut task = Task::new(&self.env, config, SourceOffsets::default());
         match tokio::time::timeout(SAMPLES_TIME, task.poll()).await {
             Ok(Ok(records)) => {
@@ -128,8 +133,8 @@ impl Connector for JdbcSource {
             Ok(Err(error)) => report.bad("rows", error.to_string()),
             Err(_) => report.warning(
                 "rows",
-                "no rows arrived within three seconds: the tables are empty, or the incrementing \
-                 or timestamp columns have no index",
+                "no rows arrived within three seconds: the tables are empty, the incrementing \
+                 or timestamp columns have no index, or a transaction is open",
             ),
         }
         report

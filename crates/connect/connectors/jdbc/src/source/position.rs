@@ -2,6 +2,7 @@
 
 use connector::JsonObject;
 
+use super::horizon::Limit;
 use super::settings::{Mode, SourceConfig};
 use crate::dialect::Dialect;
 use crate::table::TableName;
@@ -51,6 +52,8 @@ pub(crate) struct Followed {
     pub(crate) timestamps: Vec<String>,
     /// Whether the timestamps are MySQL's `TIMESTAMP`, which sessions see in UTC.
     pub(crate) is_utc: bool,
+    /// The columns that tell rows with the same timestamp apart.
+    pub(crate) identity: Vec<String>,
 }
 
 impl SourceConfig {
@@ -63,64 +66,99 @@ impl SourceConfig {
     }
 }
 
-/// The query for the rows of a table, or of the query of the settings, after a position. `now` is
-/// in microseconds since 1970.
-pub(crate) fn query(
-    config: &SourceConfig,
-    table: Option<&TableName>,
-    position: Position,
-    followed: &Followed,
-    now: i64,
-) -> String {
-    let sql = config.address.dialect();
-    let mut text = match &config.query {
-        Some(query) if config.mode == Mode::Bulk => query.clone(),
-        _ => format!("SELECT * FROM {}", config.relation(table)),
-    };
-    let counter = sql.quote(&followed.counter);
-    let time = time(sql, &followed.timestamps);
-    let utc = Zone::utc();
-    let zone = if followed.is_utc { &utc } else { &config.zone };
-    let known = position.time.map(|micros| sql.moment(micros, zone));
-    let before_now = format!("{time} < {}", sql.now(config.delay_ms, zone, now));
-    let after = position.counter.map(|number| format!("{counter} > {number}"));
-    let (conditions, order) = match config.mode {
-        Mode::Bulk => (vec![], None),
-        Mode::Incrementing => (vec![after], Some(counter)),
-        Mode::Timestamp => {
-            let after = known.map(|known| format!("{time} > {known}"));
-            (vec![after, Some(before_now)], Some(time.clone()))
+/// The rows of a table, or of the query of the settings, after a position.
+pub(super) struct Scan<'a> {
+    pub(super) config: &'a SourceConfig,
+    pub(super) table: Option<&'a TableName>,
+    pub(super) position: Position,
+    pub(super) followed: &'a Followed,
+}
+
+impl Scan<'_> {
+    /// What rows are ordered by first: their timestamp, or else their ID.
+    pub(super) fn key(&self) -> String {
+        let sql = self.config.address.dialect();
+        if self.config.follows_time() {
+            time(sql, &self.followed.timestamps)
+        } else {
+            self.counter()
         }
-        Mode::TimestampIncrementing => {
-            let after = known.map(|known| match after {
-                Some(after) => format!("({time} > {known} OR ({time} = {known} AND {after}))"),
-                None => format!("{time} > {known}"),
-            });
-            (vec![after, Some(before_now)], Some(format!("{time}, {counter}")))
+    }
+
+    fn counter(&self) -> String {
+        self.config.address.dialect().quote(&self.followed.counter)
+    }
+
+    fn zone(&self) -> Zone {
+        if self.followed.is_utc { Zone::utc() } else { self.config.zone.clone() }
+    }
+
+    pub(super) fn select(&self, list: &str, conditions: &[String]) -> String {
+        let select = format!("SELECT {list} FROM {}", self.config.relation(self.table));
+        if conditions.is_empty() {
+            select
+        } else {
+            format!("{select} WHERE {}", conditions.join(" AND "))
         }
-    };
-    let conditions: Vec<String> = conditions.into_iter().flatten().collect();
-    if !conditions.is_empty() {
-        text.push_str(&format!(" WHERE {}", conditions.join(" AND ")));
     }
-    if config.mode == Mode::Timestamp
-        && let Some((rows, locking)) = split_limit(&config.suffix)
-    {
-        // The next query starts after the page's last timestamp, so this one needs all its rows.
-        return format!(
-            "{text} AND {time} <= (SELECT max(page_time) FROM (SELECT {time} AS page_time FROM {} \
-             WHERE {} ORDER BY 1 LIMIT {rows}) AS limited_rows) ORDER BY {time} {locking}",
-            config.relation(table),
-            conditions.join(" AND "),
-        );
+
+    pub(super) fn after_position(&self) -> Vec<String> {
+        let sql = self.config.address.dialect();
+        let key = self.key();
+        let known = self.position.time.map(|micros| sql.moment(micros, &self.zone()));
+        let after = self.position.counter.map(|number| format!("{} > {number}", self.counter()));
+        match (self.config.mode, known, after) {
+            (Mode::Incrementing, _, Some(after)) => vec![after],
+            (Mode::TimestampIncrementing, Some(known), Some(after)) => {
+                vec![format!("({key} > {known} OR ({key} = {known} AND {after}))")]
+            }
+            (Mode::Timestamp | Mode::TimestampIncrementing, Some(known), _) => {
+                vec![format!("{key} > {known}")]
+            }
+            _ => Vec::new(),
+        }
     }
-    if let Some(order) = order {
-        text.push_str(&format!(" ORDER BY {order}"));
+
+    pub(super) fn conditions(&self, limit: &Limit) -> Vec<String> {
+        let sql = self.config.address.dialect();
+        let key = self.key();
+        let mut conditions = self.after_position();
+        conditions.push(match limit.horizon {
+            None => "1 = 0".to_owned(),
+            Some(id) if self.config.mode == Mode::Incrementing => format!("{key} <= {id}"),
+            Some(micros) => format!("{key} < {}", sql.horizon(micros, &self.zone())),
+        });
+        conditions.extend(limit.uncommitted.as_ref().map(|first| match first.key.parse::<i64>() {
+            // MySQL would compare a string with an integer as floats.
+            Ok(id) => format!("{key} < {id}"),
+            Err(_) => format!("{key} < {}", sql.literal(&first.key)),
+        }));
+        conditions
     }
-    if !config.suffix.is_empty() {
-        text.push_str(&format!(" {}", config.suffix));
+
+    /// The query for the rows up to a limit.
+    pub(super) fn query(&self, limit: &Limit) -> String {
+        let SourceConfig { mode, query, suffix, .. } = self.config;
+        let key = self.key();
+        let conditions = self.conditions(limit);
+        let select = self.select("*", &conditions);
+        let text = match (mode, split_limit(suffix)) {
+            (Mode::Bulk, _) => query.clone().unwrap_or_else(|| self.select("*", &[])),
+            // The next query starts after the page's last timestamp, so this one needs all its rows.
+            (Mode::Timestamp, Some((rows, locking))) => {
+                let page = self.select(&format!("{key} AS page_time"), &conditions);
+                return format!(
+                    "{select} AND {key} <= (SELECT max(page_time) FROM ({page} ORDER BY 1 LIMIT {rows}) \
+                     AS limited_rows) ORDER BY {key} {locking}"
+                );
+            }
+            (Mode::Timestamp | Mode::Incrementing, _) => format!("{select} ORDER BY {key}"),
+            (Mode::TimestampIncrementing, _) => {
+                format!("{select} ORDER BY {key}, {}", self.counter())
+            }
+        };
+        if suffix.is_empty() { text } else { format!("{text} {suffix}") }
     }
-    text
 }
 
 /// Returns the row count and the locking clause of a suffix that has nothing else.
@@ -175,27 +213,17 @@ impl Dialect {
         }
     }
 
-    /// The time so many milliseconds ago. When clocks are about to go back, it stays before the
+    /// The literal for the end of a query. When clocks are about to go back, it stays before the
     /// hour that will repeat, since rows with those times are still to come.
-    fn now(self, delay_ms: i64, zone: &Zone, now: i64) -> String {
+    fn horizon(self, micros: i64, zone: &Zone) -> String {
         match self {
             // PostgreSQL takes a timestamp in a repeated hour for the later one.
-            Dialect::Postgres => {
-                format!("CURRENT_TIMESTAMP - INTERVAL '{delay_ms} milliseconds'")
-            }
+            Dialect::Postgres => format!("TIMESTAMPTZ '{}+00'", timestamp(micros)),
             Dialect::Mysql => {
-                let then = now - delay_ms * 1_000;
-                let shift = zone.offset(then) * 1_000 - delay_ms;
-                let local = format!("UTC_TIMESTAMP(6) + INTERVAL {} MICROSECOND", shift * 1_000);
-                match zone.after_next_transition(then) {
-                    Some(limit) => format!("LEAST({local}, TIMESTAMP '{}')", timestamp(limit)),
-                    None => local,
-                }
+                let limit = zone.after_next_transition(micros).unwrap_or(i64::MAX);
+                format!("TIMESTAMP '{}'", timestamp(zone.local(micros).min(limit)))
             }
-            Dialect::Sqlite => {
-                let (seconds, rest) = (delay_ms / 1_000, delay_ms % 1_000);
-                format!("strftime('%Y-%m-%d %H:%M:%f', 'now', '-{seconds}.{rest:03} seconds')")
-            }
+            Dialect::Sqlite => self.moment(micros, &Zone::utc()),
         }
     }
 
@@ -258,7 +286,9 @@ mod tests {
         now: i64,
     ) -> String {
         let (counter, timestamps) = (config.counter.clone(), config.timestamps.clone());
-        query(config, table, position, &Followed { counter, timestamps, is_utc: false }, now)
+        let followed = &Followed { counter, timestamps, is_utc: false, identity: Vec::new() };
+        Scan { config, table, position, followed }
+            .query(&Limit { horizon: Some(now), ..Limit::default() })
     }
 
     #[test]
@@ -285,8 +315,7 @@ mod tests {
             text(&config, None, Position { counter: None, time: Some(NOW) }, NOW)
         };
         assert!(text("jdbc:postgresql:shop").contains("\"at\" > '2025-10-26 02:30:00+02:00:00'"));
-        let limit = "LEAST(UTC_TIMESTAMP(6) + INTERVAL 7200000000 MICROSECOND, \
-                     TIMESTAMP '2025-10-26 02:00:00')";
+        let limit = "< TIMESTAMP '2025-10-26 02:00:00'";
         assert!(text("jdbc:mysql://db/shop").contains(limit));
     }
 
@@ -314,8 +343,8 @@ mod tests {
             text(&config(&both), Some(&table), position, 0),
             "SELECT * FROM \"s\".\"a\"\"b\" WHERE (COALESCE(\"changed\", \"made\") > \
              '1970-01-01 00:00:01' OR (COALESCE(\"changed\", \"made\") = '1970-01-01 00:00:01' AND \
-             \"id\" > 7)) AND COALESCE(\"changed\", \"made\") < CURRENT_TIMESTAMP - INTERVAL '0 \
-             milliseconds' ORDER BY COALESCE(\"changed\", \"made\"), \"id\""
+             \"id\" > 7)) AND COALESCE(\"changed\", \"made\") < TIMESTAMPTZ \
+             '1970-01-01 00:00:00+00' ORDER BY COALESCE(\"changed\", \"made\"), \"id\""
         );
         let of_query = [
             ("mode", "incrementing"),
@@ -326,7 +355,7 @@ mod tests {
         let config = config(&of_query);
         assert_eq!(
             text(&config, None, Position::default(), 0),
-            "SELECT * FROM (SELECT * FROM a WHERE b = 1) AS read_rows ORDER BY \"id\""
+            "SELECT * FROM (SELECT * FROM a WHERE b = 1) AS read_rows WHERE \"id\" <= 0 ORDER BY \"id\""
         );
     }
 }

@@ -22,6 +22,11 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// The texts of a row.
 pub(crate) type Row = Vec<Option<Vec<u8>>>;
 
+/// A value of a row; `None` for null.
+pub(crate) fn text(row: &Row, at: usize) -> Option<&str> {
+    std::str::from_utf8(row.get(at)?.as_ref()?).ok()
+}
+
 pub(crate) struct Query {
     pub(crate) text: String,
     /// The only table of which it selects all columns.

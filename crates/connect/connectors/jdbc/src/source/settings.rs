@@ -1,5 +1,7 @@
 //! The settings of the source, under Confluent's and Aiven's names.
 
+use std::time::Duration;
+
 use connector::{Importance, Setting, SettingError, Settings};
 
 use super::form::Numbers;
@@ -22,7 +24,9 @@ pub(crate) enum Mode {
 #[derive(Clone, Debug)]
 pub(crate) struct SourceConfig {
     pub(crate) address: Address,
+    /// If it is not set, UTC until the task has asked the server.
     pub(crate) zone: Zone,
+    pub(crate) is_zone_set: bool,
     pub(crate) mode: Mode,
     /// The column that counts up; if it is empty, the one that the database itself counts up.
     pub(crate) counter: String,
@@ -46,7 +50,7 @@ pub(crate) struct SourceConfig {
     pub(crate) tables_interval_ms: u64,
     pub(crate) rows: usize,
     pub(crate) numbers: Numbers,
-    pub(crate) delay_ms: i64,
+    pub(crate) delay: Option<Duration>,
     /// Where to begin, in microseconds since 1970; `None` is with the first row.
     pub(crate) begin: Option<i64>,
     pub(crate) first_counter: Option<i64>,
@@ -59,9 +63,10 @@ const USER: Setting = Setting::string("connection.user", "Database user.")
     .group("Connection");
 const ZONE: Setting = Setting::string(
     "db.timezone",
-    "Time zone of database timestamps without one, such as UTC or Europe/Berlin.",
+    "Time zone of database timestamps without one, such as UTC or Europe/Berlin. Defaults to the \
+     server's.",
 )
-.default("UTC")
+.or_nothing()
 .group("Connection");
 pub(crate) const INCLUDE: Setting =
     Setting::list("table.whitelist", "Tables to read, as table or schema.table.")
@@ -111,10 +116,10 @@ const TIMESTAMPS: Setting = Setting::list(
 .group("Rows");
 const DELAY: Setting = Setting::long(
     "timestamp.delay.interval.ms",
-    "How old a row's timestamp must be before it is read, so that earlier transactions can \
-     commit, in milliseconds.",
+    "How much longer a row waits before it is read, in milliseconds. Open transactions are waited for \
+     anyway; this is for timestamps from an application's clock, and for a replica.",
 )
-.default("0")
+.or_nothing()
 .between(0, 1_000_000_000_000)
 .group("Rows");
 const BEGIN: Setting = Setting::long(
@@ -268,8 +273,10 @@ impl SourceConfig {
         let (has_tables, has_views) = types(settings)?;
         let queries = [settings.text(&QUERY)?, settings.text(&MASKED_QUERY)?].into_iter().flatten();
         let mut queries = queries.map(|query| query.trim().trim_end_matches(';'));
+        let is_zone_set = settings.text(&ZONE)?.is_some_and(|name| !name.trim().is_empty());
         let config = SourceConfig {
-            zone: Zone::read(settings, &ZONE)?,
+            zone: if is_zone_set { Zone::read(settings, &ZONE)? } else { Zone::utc() },
+            is_zone_set,
             mode: mode(settings)?,
             counter: column(settings.required(&COUNTER)?.trim()),
             timestamps: settings.list(&TIMESTAMPS)?.into_iter().map(column).collect(),
@@ -290,7 +297,7 @@ impl SourceConfig {
             tables_interval_ms: number(&TABLES_INTERVAL)?,
             rows: usize::try_from(number(&ROWS)?).unwrap_or(1),
             numbers: numbers(settings)?,
-            delay_ms: settings.integer(&DELAY)?,
+            delay: optional(&DELAY)?.map(|ms| Duration::from_millis(ms.unsigned_abs())),
             begin: optional(&BEGIN)?.or(optional(&AIVEN_BEGIN)?).map(|ms| ms.saturating_mul(1_000)),
             first_counter: optional(&FIRST_COUNTER)?,
             refuses_null: settings.boolean(&REFUSES_NULL)?,

@@ -82,10 +82,9 @@ pub(super) async fn followed(
         counter: config.counter.clone(),
         timestamps: config.timestamps.clone(),
         is_utc: false,
+        identity: Vec::new(),
     };
-    let needs_types = config.address.dialect() == Dialect::Mysql
-        && config.follows_time()
-        && !config.zone.is_utc();
+    let needs_types = config.address.dialect() == Dialect::Mysql && config.follows_time();
     if config.mode == Mode::Bulk || table.is_none() && !needs_types {
         return Ok(followed);
     }
@@ -133,11 +132,28 @@ pub(super) async fn followed(
         followed.timestamps = check_null(&times)?;
         let instants =
             times.iter().filter(|column| column.form == ColumnFormat::UtcTimestamp).count();
-        if needs_types && instants > 0 && instants < times.len() {
+        if !config.zone.is_utc() && instants > 0 && instants < times.len() {
             let reason = "mixes TIMESTAMP and DATETIME columns, which needs db.timezone=UTC";
             return Err(Error::Failed(format!("{subject} {reason}")));
         }
         followed.is_utc = instants > 0;
+        followed.identity = identity(config, &followed, &columns);
     }
     Ok(followed)
+}
+
+/// The columns that tell rows with the same timestamp apart. Times and floats may be computed anew
+/// by each query.
+fn identity(config: &SourceConfig, followed: &Followed, columns: &[ResultColumn]) -> Vec<String> {
+    use ColumnFormat::{Bytes, Int8, Int16, Int32, Int64, Number, Text};
+    if config.follows_counter() {
+        return vec![followed.counter.clone()];
+    }
+    let is_stable = |it: &&ResultColumn| {
+        matches!(it.form, Int8 | Int16 | Int32 | Int64 | Number { .. } | Text | Bytes)
+    };
+    match columns.iter().find(|it| it.counts) {
+        Some(counter) => vec![counter.name.clone()],
+        None => columns.iter().filter(is_stable).map(|it| it.name.clone()).collect(),
+    }
 }

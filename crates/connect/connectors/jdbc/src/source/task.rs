@@ -1,6 +1,7 @@
 //! A task of the source: reads one table after the other, and what is new in each.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,18 +11,23 @@ use connector::{
     Warnings,
 };
 use connector_io::Error as RemoteError;
+use connector_io::logical::time::parse_timestamp;
 use env::{Env, Instant};
 
-use super::form::ResultColumn;
+use super::form::{ColumnFormat, ResultColumn};
+use super::horizon::{Blocker, Horizon, Limit};
 use super::origin::{Origin, Probe};
-use super::position::{Followed, Position, query};
-use super::reading::{Part, Query, Reader, Row};
+use super::position::{Followed, Position, Scan};
+use super::reading::{Part, Query, Reader, Row, text};
+use super::server_zone::{ServerZone, TableZone, server_zone};
 use super::settings::{Mode, SourceConfig};
 use super::tables::{followed, tables};
 use crate::table::TableName;
 
 /// The runtime drops a poll at each commit, so the check of a large table without an index may never end.
 const PROBES_MAX: u32 = 3;
+/// After this long, the status names the transaction that a table waits for.
+const BLOCKED_WARNING_AFTER: Duration = Duration::from_secs(60);
 
 pub(super) struct Task {
     env: Env,
@@ -31,8 +37,23 @@ pub(super) struct Task {
     tables_to_poll: Vec<PolledTable>,
     /// When tables are looked for again.
     list_at: Instant,
+    /// `None` until the server was asked, and if `db.timezone` is set.
+    server_zone: Option<ServerZone>,
+    search: Option<Search>,
     current: Option<Current>,
     warnings: Warnings,
+}
+
+/// The queries for a table's [`Limit`]. They have the task's reader, and outlast a dropped poll.
+struct Search {
+    polled: usize,
+    running: Pin<Box<dyn Future<Output = Found> + Send>>,
+}
+
+struct Found {
+    reader: Reader,
+    horizon: Horizon,
+    limit: Result<Limit, Error>,
 }
 
 /// A table, or the query of the settings.
@@ -50,6 +71,12 @@ struct PolledTable {
     /// The last result's columns and their schema, which most often is the next one's, too.
     shape: Option<Shape>,
     next_at: Instant,
+    horizon: Horizon,
+    /// The pause after the current poll.
+    pause: Duration,
+    /// What has held the last polls back, and since when.
+    blocker: Option<(Blocker, Instant)>,
+    zone: TableZone,
 }
 
 #[derive(Clone)]
@@ -73,22 +100,18 @@ impl Task {
     pub(super) fn new(env: &Env, config: SourceConfig, offsets: SourceOffsets) -> Self {
         let reader = Reader::new(env, &config.address, &config.zone);
         let now = env.now();
-        let mut task = Task {
+        Task {
             env: env.clone(),
             reader,
             offsets,
             tables_to_poll: Vec::new(),
             list_at: now,
+            server_zone: None,
+            search: None,
             current: None,
             warnings: Warnings::default(),
             config,
-        };
-        if task.config.query.is_some() {
-            let partition = BTreeMap::from([("query", "query")]);
-            let polled = task.polled(None, &partition, task.config.topic_prefix.clone());
-            task.tables_to_poll.push(polled);
         }
-        task
     }
 
     fn polled(
@@ -104,7 +127,12 @@ impl Task {
             counter: self.config.first_counter,
             time: self.config.begin.map(|at| self.begin(at)),
         };
+        let zone = self.server_zone.as_ref().map(|it| it.of_table(known)).unwrap_or_default();
         PolledTable {
+            horizon: Horizon::default(),
+            pause: Duration::MAX,
+            blocker: None,
+            zone,
             position: known.map_or_else(begin, Position::read),
             origin: known.and_then(|it| it.get(SourceOffsets::ORIGIN)?.as_str()).map(str::to_owned),
             probes: 0,
@@ -161,31 +189,92 @@ impl Task {
         }
     }
 
-    /// Waits until a table is due, and asks for its new rows. Returns a checkpoint if its origin
-    /// has changed.
-    async fn begin_next(&mut self) -> Result<Option<SourceRecord>, Error> {
-        let looks = self.tables_to_poll.is_empty() || self.env.now() >= self.list_at;
-        if self.config.query.is_none() && looks {
+    async fn find_zone_and_tables(&mut self) -> Result<(), Error> {
+        if !self.config.is_zone_set && self.server_zone.is_none() {
+            let found = server_zone(&mut self.reader, self.config.address.dialect()).await?;
+            if let ServerZone::Known(zone) = &found
+                && !zone.is_utc()
+            {
+                self.config.zone = zone.clone();
+                self.reader = Reader::new(&self.env, &self.config.address, zone);
+            }
+            self.server_zone = Some(found);
+        }
+        let is_first = self.tables_to_poll.is_empty();
+        if self.config.query.is_some() && is_first {
+            let partition = BTreeMap::from([("query", "query")]);
+            let polled = self.polled(None, &partition, self.config.topic_prefix.clone());
+            self.tables_to_poll.push(polled);
+        } else if self.config.query.is_none() && (is_first || self.env.now() >= self.list_at) {
             self.find_tables().await?;
         }
+        Ok(())
+    }
+
+    /// Waits until a table is due, and starts the search for its limit. Returns a checkpoint if its
+    /// origin has changed.
+    async fn begin_next(&mut self) -> Result<Option<SourceRecord>, Error> {
+        self.find_zone_and_tables().await?;
         let due = self.tables_to_poll.iter().enumerate().min_by_key(|(_, polled)| polled.next_at);
         let Some((at, next_at)) = due.map(|(at, polled)| (at, polled.next_at)) else {
             return Ok(None);
         };
         self.env.sleep_until(next_at).await;
         let polled = &mut self.tables_to_poll[at];
-        let PolledTable { table, position, followed: known, .. } = polled;
-        let followed = match known {
-            Some(followed) => followed,
-            None => known.insert(followed(&mut self.reader, &self.config, table.as_ref()).await?),
+        let followed = match &polled.followed {
+            Some(followed) => followed.clone(),
+            None => followed(&mut self.reader, &self.config, polled.table.as_ref()).await?,
         };
-        let now = self.env.clock().wall_ms().saturating_mul(1_000);
-        let text = query(&self.config, table.as_ref(), *position, followed, now);
+        polled.followed = Some(followed.clone());
         let checkpoint =
             polled.check_origin(&mut self.reader, &self.config, &self.warnings).await?;
-        self.reader.ask(Query { text, table: polled.table.clone(), rows: self.config.rows });
-        self.current = Some(Current { polled: at, held: None });
+        let env = self.env.clone();
+        let config = self.config.clone();
+        let table = polled.table.clone();
+        let position = polled.position;
+        let mut horizon = std::mem::take(&mut polled.horizon);
+        let unconnected = Reader::new(&env, &config.address, &config.zone);
+        let mut reader = std::mem::replace(&mut self.reader, unconnected);
+        let running = Box::pin(async move {
+            let scan =
+                Scan { config: &config, table: table.as_ref(), position, followed: &followed };
+            let limit = match config.mode {
+                Mode::Bulk => Ok(Limit::default()),
+                _ => horizon.advance(&env, &mut reader, &scan).await,
+            };
+            Found { reader, horizon, limit }
+        });
+        self.search = Some(Search { polled: at, running });
         Ok(checkpoint)
+    }
+
+    /// Waits for the limit that is being searched, and asks for the new rows up to it.
+    async fn ask(&mut self) -> Result<(), Error> {
+        let Some(Search { polled: at, running }) = &mut self.search else { return Ok(()) };
+        let at = *at;
+        let Found { reader, horizon, limit } = running.await;
+        self.search = None;
+        self.reader = reader;
+        let polled = &mut self.tables_to_poll[at];
+        polled.horizon = horizon;
+        let limit = limit?;
+        let was_early = polled.pause < Duration::from_millis(self.config.interval_ms);
+        polled.pause = self.config.pause(&limit, was_early);
+        polled.note_blocker(&limit, self.env.now(), &self.warnings);
+        let Some(followed) = &polled.followed else { return Ok(()) };
+        let scan = Scan {
+            config: &self.config,
+            table: polled.table.as_ref(),
+            position: polled.position,
+            followed,
+        };
+        self.reader.ask(Query {
+            text: scan.query(&limit),
+            table: polled.table.clone(),
+            rows: self.config.rows,
+        });
+        self.current = Some(Current { polled: at, held: None });
+        Ok(())
     }
 
     fn shape(&mut self, at: usize, columns: Vec<ResultColumn>) -> Result<(), Error> {
@@ -233,6 +322,7 @@ impl Task {
         };
         for row in rows {
             let polled = &mut self.tables_to_poll[current.polled];
+            polled.check_zone(&shape, &row)?;
             let position = self.config.position(polled, &shape, &row)?;
             let value = self.config.value(polled, &shape, row)?;
             match (self.config.mode, position.time) {
@@ -256,7 +346,7 @@ impl Task {
     /// Ends a result: the row that was held back was the last of its time.
     fn end(&mut self, current: Current) -> Vec<SourceRecord> {
         let polled = &mut self.tables_to_poll[current.polled];
-        polled.next_at = self.env.now() + Duration::from_millis(self.config.interval_ms);
+        polled.next_at = self.env.now() + polled.pause;
         polled.probes = polled.probes.min(PROBES_MAX - 1);
         let Some(((value, time), shape)) = current.held.zip(polled.shape.clone()) else {
             return Vec::new();
@@ -268,7 +358,7 @@ impl Task {
 
 impl SourceConfig {
     fn position(&self, polled: &PolledTable, shape: &Shape, row: &Row) -> Result<Position, Error> {
-        let text = |at: usize| std::str::from_utf8(row.get(at)?.as_ref()?).ok();
+        let text = |at: usize| text(row, at);
         let wrong = |at: usize, what: &str| {
             let (name, value) = (&shape.columns[at].name, text(at).unwrap_or("null"));
             Error::Failed(format!(
@@ -315,6 +405,36 @@ impl SourceConfig {
 }
 
 impl PolledTable {
+    fn note_blocker(&mut self, limit: &Limit, now: Instant, warnings: &Warnings) {
+        let same = self.blocker.take().filter(|(known, _)| Some(known) == limit.blocker.as_ref());
+        self.blocker = same.or_else(|| Some((limit.blocker.clone()?, now)));
+        let key = format!("blocked:{}", self.topic);
+        match &self.blocker {
+            Some((Blocker { name, .. }, since))
+                if now.saturating_duration_since(*since) >= BLOCKED_WARNING_AFTER =>
+            {
+                warnings.set(&key, &format!("new rows for {} wait until {name} ends", self.topic));
+            }
+            _ => warnings.clear(&key),
+        }
+    }
+
+    /// Fails at a value that depends on a time zone which is in doubt.
+    fn check_zone(&self, shape: &Shape, row: &Row) -> Result<(), Error> {
+        let Some(error) = &self.zone.error else { return Ok(()) };
+        let is_local = |at: &usize| {
+            let form = shape.columns[*at].form;
+            (form == ColumnFormat::Timestamp
+                || form == ColumnFormat::Date && shape.times.contains(at))
+                && text(row, *at)
+                    .and_then(parse_timestamp)
+                    .is_some_and(|(_, offset)| offset.is_none())
+        };
+        let Some(at) = (0..shape.columns.len()).find(is_local) else { return Ok(()) };
+        let name = &shape.columns[at].name;
+        Err(Error::Failed(format!("{}: column {name} has no time zone, and {error}", self.topic)))
+    }
+
     async fn check_origin(
         &mut self,
         reader: &mut Reader,
@@ -374,6 +494,7 @@ impl PolledTable {
         let mut offset = self.position.offset();
         offset
             .extend(self.origin.as_deref().map(|it| (SourceOffsets::ORIGIN.to_owned(), it.into())));
+        self.zone.add_to(&mut offset);
         Arc::new(offset)
     }
 
@@ -403,10 +524,12 @@ impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         loop {
             if self.current.is_none()
+                && self.search.is_none()
                 && let Some(checkpoint) = self.begin_next().await?
             {
                 return Ok(vec![checkpoint]);
             }
+            self.ask().await?;
             let part = self.reader.part().await;
             let Some(mut current) = self.current.take() else { continue };
             let records = match part {
