@@ -166,6 +166,10 @@ def test_recent_mysql_logs_cascades(api, stack, directory):
     api.request("DELETE", "/connectors/logged")
 
 
+#: Without it, a sink fails at records that were deleted before it had read them.
+SKIPS = {"consumer.override.auto.offset.reset": "earliest"}
+
+
 def sink(it, api):
     """A JDBC sink from the topic with the case's name into the table `sunk`."""
     ottla("topic", "create", it.name, "--server", api.bootstrap)
@@ -175,7 +179,8 @@ def sink(it, api):
         "connection.url": f"jdbc:postgresql://127.0.0.1:{it.server.port}/{it.name}", "connection.user": "postgres",
         "table.name.format": "sunk", "insert.mode": "upsert", "pk.mode": "kafka", "pk.fields": "t,p,o",
         "key.converter": "org.apache.kafka.connect.storage.StringConverter",
-        "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false"})
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
+        **SKIPS})
 
 
 def write(it, api, *numbers):
@@ -290,7 +295,8 @@ def test_warning_moves_to_another_worker_past_one_of_apache_kafka(api, directory
     with ExitStack() as stack:
         first = run(stack, 1, "ottla")
         first.create(name, {"connector.class": "org.apache.kafka.connect.file.FileStreamSinkConnector", "file": out,
-                            "topics": name, "value.converter": "org.apache.kafka.connect.storage.StringConverter"})
+                            "topics": name, "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+                            **SKIPS})
         deliver(first, "a")
         stop(first, name)
         ottla("record", "write", name, "--server", api.bootstrap, stdin="b\nc\n")

@@ -176,7 +176,6 @@ def test_the_tables_of_sinks_equal_their_views_after_a_recovery(
             site.ottla("connector", "pause", name.upper())
             site.await_job(name.upper(), "paused", "")
             site.ottla("connector", "resume", name.upper())
-    await_records(site, len(VIEWS))
     site.back_up()
 
     # The oracle does not get these, since the recovery loses them.

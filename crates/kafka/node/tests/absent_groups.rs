@@ -321,3 +321,28 @@ fn an_explicit_delete_retention_waits_for_no_group() {
         assert_eq!(world.tombstones().await, [0; 0]);
     });
 }
+
+/// Commits offset 1 of four segments, and checks the log start on these days.
+fn assert_starts(group: &'static str, metadata: &'static str, starts: [(i64, i64); 2]) {
+    with_topic(&[("segment.ms", "1000")], async |world| {
+        world.fill_segments().await;
+        let offset = GroupOffset { metadata: metadata.into(), ..GroupOffset::new(1) };
+        let offsets = [((TOPIC, 0), offset)].into();
+        world.admin.alter_group_offsets(&group.into(), &offsets).await.expect("a commit");
+        for (day, start) in starts {
+            world.go_to_day(day).await;
+            assert_eq!(offset_of(&world.cluster, -2).await, start, "{group} on day {day}");
+        }
+    });
+}
+
+#[test]
+fn retention_waits_for_a_sink_or_a_query_for_one_more_period() {
+    assert_starts("connect-archive", "ottla-checkpoint topic=A", [(13, 1), (15, 4)]);
+    assert_starts("_confluent-ksql-default_query_MV_V_1", "", [(13, 1), (15, 4)]);
+}
+
+#[test]
+fn retention_waits_for_no_group_that_is_only_named_like_a_sink() {
+    assert_starts("connect-archive", "", [(6, 0), (8, 4)]);
+}

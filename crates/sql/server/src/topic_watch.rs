@@ -28,11 +28,6 @@ impl TopicWatch {
         Self { cluster: cluster.clone(), ids: vec![None; names.len()], names }
     }
 
-    /// The first ID that a check has found for a topic.
-    pub(crate) fn id_of(&self, name: &str) -> Option<Uuid> {
-        self.ids[self.names.iter().position(|it| it.as_str() == name)?]
-    }
-
     /// Asks the brokers once, and returns the topics in their order.
     pub(crate) async fn check(&mut self) -> Vec<(Str, TopicState)> {
         let response = self.cluster.metadata(Some(&self.names)).await;

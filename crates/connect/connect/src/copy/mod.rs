@@ -35,7 +35,7 @@ use security::Operation;
 
 pub(crate) use added::{AddedTopics, current_sink, current_source, current_topics};
 pub(crate) use draft::CopyRequest;
-pub(crate) use relation::{SinkRequest, is_append_only};
+pub(crate) use relation::{SinkRequest, is_append_only, key_of_topic};
 pub(crate) use rule::check_columns;
 
 use crate::Properties;

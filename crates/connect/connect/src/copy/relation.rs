@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
-use connector::{Data, Record, Settings, Value};
+use connector::{Data, JobRecord, Record, Settings, TopicId, Value};
 use env::{Wait, WaitError};
 use serde::Deserialize;
+use wire::Str;
 
 use super::address::Address;
 use super::configs::{self, set, set_given};
@@ -15,6 +16,7 @@ use super::{Copies, System};
 use crate::Properties;
 use crate::error::ApiError;
 use crate::owner::OWNER;
+use crate::store::TaskId;
 use crate::validate::Depth;
 
 const ROWS: &str = "io.ottla.connect.SqlRows";
@@ -47,6 +49,11 @@ pub(crate) fn is_append_only(settings: &Settings) -> Option<bool> {
         && settings.given("delete.enabled") == Some("true")
         && settings.given("topics").is_some_and(|it| !it.contains(','));
     is_unchanged.then(|| settings.given(APPEND_ONLY) == Some("true"))
+}
+
+/// The key of a topic's ID among the assumptions of any sink's record.
+pub(crate) fn key_of_topic(topic: &str) -> String {
+    format!("topic {topic}")
 }
 
 #[derive(Default, Deserialize)]
@@ -134,6 +141,7 @@ impl Copies<'_> {
             }
             error
         })?;
+        Box::pin(self.store_topic_id(name, &request.topic)).await?;
         Box::pin(self.herder.put(name, config, (None, false), Depth::Offline)).await?;
         // The missing schema has just been created.
         let warnings = steps.iter().filter(|it| {
@@ -141,6 +149,20 @@ impl Copies<'_> {
                 && !matches!(it.cause, Some(connector::WarningCause::MissingSchema))
         });
         Ok(warnings.map(|it| format!("target: {}: {}", it.name, it.detail)).collect())
+    }
+
+    /// A backup that has the sink then has the ID too, and its restore tells that the table may have
+    /// later rows, although the sink had not committed yet.
+    async fn store_topic_id(self, name: &str, topic: &str) -> Result<(), ApiError> {
+        let worker = self.herder.worker();
+        let topics = [Str::copy_from(topic)];
+        let admin = self.admin()?;
+        let found = admin.cluster().metadata(Some(&topics)).await?.topics;
+        let Some(found) = found.first().filter(|it| !it.topic_id.is_zero()) else { return Ok(()) };
+        let mut part = JobRecord::default();
+        part.assumptions.insert(key_of_topic(topic), TopicId(found.topic_id.0).to_string());
+        let task = TaskId { connector: name.to_owned(), task: 0 };
+        worker.offsets().write_record_part(&task, Some(&part)).await
     }
 
     /// A row of nulls, as the task would get it.

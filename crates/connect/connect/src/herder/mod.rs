@@ -267,6 +267,7 @@ impl Herder {
         if let Err(error) = self.forget_record(name).await {
             tracing::warn!("cannot remove the warnings of connector {name}: {error}");
         }
+        Box::pin(self.release_checkpoints(name, &settings)).await;
         if let Err(error) = Box::pin(self.mark_left_offsets(name, &settings)).await {
             tracing::warn!("cannot mark the offsets of connector {name}: {error}");
         }

@@ -1,10 +1,16 @@
 //! Offsets of connectors, read and changed by people.
 
-use client_core::{Admin, Cluster, GroupOffset};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use checkpoint::{Checkpoint, is_checkpoint};
+use client_core::{Admin, Cluster, CommittedOffsets, GroupOffset, TopicPartition};
 use connector::{JsonObject, Plugin, Settings, SourceOffsets};
+use env::Wait;
 use serde_json::{Value, json};
 use system_topics::jobs::SINK_GROUP_PREFIX;
-use wire::{ErrorCode, Str};
+use wire::offset_spec::EARLIEST;
+use wire::{ErrorCode, Str, Uuid};
 
 use super::views::{OffsetView, OffsetsView};
 use super::{Herder, SinkOffsetChanges, SourceOffsetChanges};
@@ -17,13 +23,19 @@ const TOPIC: &str = "kafka_topic";
 const PARTITION: &str = "kafka_partition";
 const OFFSET: &str = "kafka_offset";
 
+/// How long a deletion waits for the sink's tasks to leave their group.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
+/// After that, the wait goes on in the background. A worker that has crashed leaves with its session.
+const LATE_RELEASE_TIMEOUT: Duration = Duration::from_secs(600);
+
 impl Herder {
     pub(crate) async fn offsets(&self, name: &str) -> Result<OffsetsView, ApiError> {
         let settings = self.existing(name)?;
         let offsets = match self.plugin(&settings) {
             Some(Plugin::Sink(_)) => {
                 let (admin, group) = self.sink_group(name, &settings)?;
-                let committed = admin.group_offsets(&group, None).await?;
+                let mut committed = admin.group_offsets(&group, None).await?;
+                committed.retain(|_, it| !is_start(it));
                 let view = |((topic, partition), offset): ((Str, i32), GroupOffset)| {
                     let partition = json!({TOPIC: topic.as_str(), PARTITION: partition});
                     view(partition, json!({OFFSET: offset.offset}))
@@ -74,9 +86,11 @@ impl Herder {
                 }
             }
             _ => {
-                if self.worker().settings().exactly_once {
+                // Only a source that has written in transactions has the count of its tasks.
+                if state.connector(name).is_some_and(|(_, it)| it.fencing.is_some()) {
                     // A task that has not heard of the stop would go on from other offsets.
                     self.have_fenced(name).await?;
+                    self.worker().offsets().catch_up().await?;
                 }
                 let changes = match changes {
                     Some(changes) => changes,
@@ -91,6 +105,50 @@ impl Herder {
         }
         self.adopt_offsets(name).await?;
         Ok(format!("The offsets for this connector have been {done} successfully"))
+    }
+
+    /// Ends retention's wait for a connector that was just deleted, if it was a sink.
+    pub(super) async fn release_checkpoints(&self, name: &str, settings: &Properties) {
+        if !matches!(self.plugin(settings), Some(Plugin::Sink(_))) {
+            return;
+        }
+        let release = self.release_within(name, settings, RELEASE_TIMEOUT);
+        if matches!(tokio::time::timeout(RELEASE_TIMEOUT, release).await, Ok(Ok(()))) {
+            return;
+        }
+        let herder = self.clone();
+        let name = name.to_owned();
+        let settings = settings.clone();
+        drop(self.worker().env().spawn("release checkpoints", async move {
+            if let Err(error) = herder.release_within(&name, &settings, LATE_RELEASE_TIMEOUT).await
+            {
+                tracing::warn!(
+                    "retention still waits for the deleted connector {name}, until its consumer \
+                     group is deleted: {error}"
+                );
+            }
+        }));
+    }
+
+    async fn release_within(
+        &self,
+        name: &str,
+        settings: &Properties,
+        timeout: Duration,
+    ) -> Result<(), ApiError> {
+        let (admin, group) = self.sink_group(name, settings)?;
+        let attempt = || async {
+            // The checkpoints belong to a new connector of the same name by now.
+            if self.existing(name).is_ok() {
+                return Ok(Some(()));
+            }
+            release(&admin, &group).await
+        };
+        let reason = "the tasks of a deleted sink to leave its consumer group";
+        let wait = Wait { reason, timeout, interval: timeout / 30 };
+        let env = self.worker().env();
+        let released = env.poll_until(wait, client_core::Error::may_pass, attempt).await;
+        released.map_err(|error| ApiError::internal(error.to_string()))
     }
 
     /// Deletes the offsets that a new sink with these settings would start from.
@@ -188,21 +246,20 @@ async fn alter_group(
     group: &Str,
     changes: SinkOffsetChanges,
 ) -> Result<(), ApiError> {
-    let (mut set, mut removed) = (std::collections::BTreeMap::new(), Vec::new());
+    let mut set = BTreeMap::new();
+    let mut removed = Vec::new();
     for ((topic, partition), offset) in changes {
         let at = (Str::copy_from(&topic), partition);
         match offset {
             None => removed.push(at),
-            Some(offset) => {
-                let offset = GroupOffset { offset, leader_epoch: -1, metadata: Str::new() };
-                set.insert(at, offset);
-            }
+            Some(offset) => _ = set.insert(at, offset),
         }
     }
     if !set.is_empty() {
         // A commit for an unknown partition is retried until it times out.
         let mut names: Vec<Str> = set.keys().map(|(topic, _)| topic.clone()).collect();
         names.dedup();
+        let mut altered = Vec::new();
         for topic in admin.cluster().metadata(Some(&names)).await?.topics {
             if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
                 return Err(ApiError::bad(format!(
@@ -210,8 +267,11 @@ async fn alter_group(
                     topic.name.unwrap_or_default()
                 )));
             }
+            let own = set.iter().filter(|((name, _), _)| Some(name) == topic.name.as_ref());
+            altered.extend(own.map(|(at, offset)| (at.clone(), topic.topic_id, *offset)));
         }
-        admin.alter_group_offsets(group, &set).await?;
+        let offsets = for_altered(admin, group, altered).await?;
+        admin.alter_group_offsets(group, &offsets).await?;
     }
     if !removed.is_empty() {
         for (_, result) in admin.delete_group_offsets(group, &removed).await? {
@@ -219,4 +279,68 @@ async fn alter_group(
         }
     }
     Ok(())
+}
+
+/// Whether the offset only says where the sink began. Kafka Connect has none then.
+fn is_start(committed: &GroupOffset) -> bool {
+    Checkpoint::parse(&committed.metadata, committed.offset).is_some_and(|it| it.is_start)
+}
+
+/// The checkpoints for offsets that a person has set, given the IDs of their topics. An offset below
+/// the log start means that start, or the sink would fail there. This also moves the starts of the
+/// other partitions, which the person does not see.
+async fn for_altered(
+    admin: &Admin,
+    group: &Str,
+    altered: Vec<(TopicPartition, Uuid, i64)>,
+) -> Result<CommittedOffsets, client_core::Error> {
+    let mut checkpoints = BTreeMap::new();
+    for (at, committed) in admin.group_offsets(group, None).await? {
+        let checkpoint = Checkpoint::parse(&committed.metadata, committed.offset);
+        checkpoints.extend(checkpoint.filter(|it| it.is_start).map(|it| (at, it)));
+    }
+    checkpoints.extend(altered.into_iter().map(|(at, id, next)| (at, Checkpoint::at(id, next))));
+    let partitions = checkpoints.keys().cloned().collect();
+    for (at, start) in admin.offsets(partitions, EARLIEST, false).await? {
+        // A partition that is offline keeps the offset as it was given.
+        if let (Some(checkpoint), Ok(start)) = (checkpoints.get_mut(&at), start) {
+            checkpoint.position.next = checkpoint.position.next.max(start);
+        }
+    }
+    let offset = |it: Checkpoint| GroupOffset {
+        metadata: it.to_string().into(),
+        ..GroupOffset::new(it.position.next)
+    };
+    Ok(checkpoints.into_iter().map(|(at, it)| (at, offset(it))).collect())
+}
+
+/// Leaves plain offsets in the group of a deleted sink, so that retention no longer waits for it.
+/// Returns `None` while a task is still in the group.
+async fn release(admin: &Admin, group: &Str) -> Result<Option<()>, client_core::Error> {
+    let mut plain = CommittedOffsets::new();
+    let mut starts = Vec::new();
+    for (at, committed) in admin.group_offsets(group, None).await? {
+        if is_start(&committed) {
+            starts.push(at.clone());
+        }
+        if is_checkpoint(&committed.metadata) {
+            plain.insert(at, GroupOffset::new(committed.offset));
+        }
+    }
+    if plain.is_empty() {
+        return Ok(Some(()));
+    }
+    match admin.alter_group_offsets(group, &plain).await {
+        Err(client_core::Error::Refused { code: ErrorCode::UnknownMemberId, .. }) => {
+            return Ok(None);
+        }
+        result => result?,
+    }
+    // This needs a further permission, without which the offsets stay, as any others do.
+    if !starts.is_empty()
+        && let Err(error) = admin.delete_group_offsets(group, &starts).await
+    {
+        tracing::debug!("group {group} keeps the offsets at which its sink began: {error}");
+    }
+    Ok(Some(()))
 }

@@ -17,7 +17,7 @@ use super::batch::Batch;
 use super::commands::{Command, Commands, stopped};
 use super::cuts::Gate;
 use super::errors::{Cause, ErrorPolicy, FailedRecord, Outage, Subject};
-use super::inputs::Inputs;
+use super::inputs::{Inputs, Positions};
 use super::leased::Halt;
 use super::parking::Parking;
 use super::pipeline::Pipeline;
@@ -54,6 +54,7 @@ pub(super) struct SinkRun<'a> {
     /// Whether the task's partitions had no committed offset at its first skipped record.
     pub(super) is_new: Option<bool>,
     pub(super) inputs: Inputs<'a>,
+    pub(super) positions: Positions,
     pub(super) resync: Option<Resync>,
     pub(super) added: Option<super::added::AddedTables>,
     pub(super) parking: Parking,
@@ -84,6 +85,7 @@ impl<'a> SinkRun<'a> {
             is_unflushed: false,
             is_new: None,
             inputs: Inputs::new(context),
+            positions: Positions::default(),
             resync: None,
             added: None,
             parking: Parking::default(),
@@ -98,8 +100,7 @@ impl<'a> SinkRun<'a> {
         sink: &dyn Sink,
         mut settings: Settings,
     ) -> Result<(), Error> {
-        self.inputs.is_copy = settings.given(crate::copy::COPY).is_some();
-        self.inputs.is_append_only = crate::copy::is_append_only(&settings);
+        self.inputs.configure(&settings);
         let result = loop {
             self.take_added_tables(&mut settings)?;
             let Some(mut task) = self.start(sink, &settings).await? else { break Ok(()) };
@@ -166,6 +167,7 @@ impl<'a> SinkRun<'a> {
             self.consumer.resume(at);
         }
         self.put.clear();
+        self.positions = Positions::default();
         self.lease = None;
         self.consumer.set_paused(false);
     }
@@ -202,11 +204,15 @@ impl<'a> SinkRun<'a> {
                     commit_due = commit_due.min(env.now() + RETRY_PAUSE_MAX);
                 }
             }
+            if task.wants_commit() && !Box::pin(self.commit_for_sink(task)).await? {
+                continue;
+            }
             let records = self.poll_to_cut(task).await?;
             self.context.counts.polled(records.len(), env.clock().wall_ms());
             if self.inputs.is_copy && !records.is_empty() {
                 commit_due = commit_due.min(env.now() + COPY_COMMIT_DELAY);
             }
+            self.positions.note(&records);
             let mut batch = self.convert(records).await?;
             super::distortions::screen(task, &*self.errors, &mut batch.records)?;
             if let Some(resync) = &mut self.resync {
@@ -239,10 +245,12 @@ impl<'a> SinkRun<'a> {
 
     /// Moves the offsets to commit past the transaction markers and aborted records that end a
     /// partition. Only valid between batches, when every polled record was put or rewound.
-    fn pass_markers(&mut self) {
+    pub(super) fn pass_markers(&mut self) {
+        self.take_jumps();
         for (at, partition) in &self.opened {
             if let Some(end) = self.consumer.end_offset(at).filter(|end| *end > 0)
                 && self.consumer.position(at) == Some(end)
+                && !self.positions.has_jumped(at)
             {
                 self.put.insert(partition.clone(), end);
             }
@@ -287,6 +295,7 @@ impl<'a> SinkRun<'a> {
                 gone.extend(partitions);
             }
         }
+        gone.iter().for_each(|at| self.positions.close(at));
         let gone: Vec<_> = gone.iter().filter_map(|at| self.opened.remove(at)).collect();
         if !gone.is_empty() {
             gone.iter().for_each(|partition| _ = self.put.remove(partition));
@@ -301,11 +310,8 @@ impl<'a> SinkRun<'a> {
         if !moved.is_empty() {
             records.retain(|it| !moved.contains(&(it.topic.clone(), it.partition)));
         }
+        self.check_positions(task, &mut records).await?;
         self.drop_parked(&mut records);
-        if self.report_jumps(task) {
-            // A sink that keeps its offsets in the target passes the gap with its next write.
-            self.context.try_to_save_record(false).await;
-        }
         let count = self.opened.len() as u64;
         self.context.counts.partitions.store(count, std::sync::atomic::Ordering::Relaxed);
         Ok(records)
@@ -332,21 +338,6 @@ impl<'a> SinkRun<'a> {
             }
         }
         found
-    }
-
-    /// Warns of the positions that their partitions no longer had. Returns whether there are any.
-    fn report_jumps(&mut self, task: &dyn SinkTask) -> bool {
-        let mut has_jumped = false;
-        for at in self.opened.keys() {
-            let Some(jump) = self.consumer.take_jump(at) else { continue };
-            has_jumped = true;
-            if jump.end < jump.start && task.identifies_by_offset(&at.0) {
-                self.inputs.report_reused_offsets(&at.0);
-            } else if jump.end > jump.start {
-                self.inputs.report_unread(at, jump);
-            }
-        }
-        has_jumped
     }
 
     /// Opens the new partitions whose topic is known. Returns those whose position the sink has moved.
@@ -386,6 +377,7 @@ impl<'a> SinkRun<'a> {
             if let Some(id) = partition.topic_id {
                 Box::pin(self.check_input(task, &at.0, id)).await;
             }
+            self.positions.open(at.clone());
             self.opened.insert(at, partition);
         }
         self.lease = self.consumer.lease();

@@ -109,12 +109,7 @@ enum ConnectorCommand {
     DismissWarnings { name: String },
     /// Makes a connector start over, or removes the offsets that a deleted source connector has left.
     /// A running connector is stopped meanwhile.
-    ResetOffsets {
-        name: String,
-        /// Resets the offsets. Without it, the command only shows them.
-        #[arg(long)]
-        execute: bool,
-    },
+    ResetOffsets(reset::ResetArguments),
     /// Deletes a connector. Its topics and the data it wrote are kept. So are its offsets, unless it
     /// has created a replication slot, which is dropped together with them.
     Delete {
@@ -263,8 +258,8 @@ impl Worker {
                 self.dismiss_warnings(&name).await.map_err(|it| it.to_string())?;
                 String::new()
             }
-            ConnectorCommand::ResetOffsets { name, execute } => {
-                Box::pin(reset::run(self, &name, execute)).await.map_err(|it| it.to_string())?
+            ConnectorCommand::ResetOffsets(arguments) => {
+                Box::pin(reset::run(self, &arguments)).await.map_err(|it| it.to_string())?
             }
             ConnectorCommand::Delete { name, yes, keep_slot } => {
                 let deleted = Box::pin(delete::connector(self, &name, yes, keep_slot)).await;

@@ -50,8 +50,10 @@ async fn assert_warns(world: &World, text: &str) {
     expect(world, (NODE, "GET /connectors/c/tasks/0/warnings"), json!({}), (200, text)).await;
 }
 
+/// It may skip deleted records.
 fn sink(tasks: u32) -> Value {
     json!({
+        "consumer.override.auto.offset.reset": "earliest",
         "connector.class": "FileStreamSink", "file": "/out", "topics": "t", "tasks.max": tasks,
         "key.converter": "StringConverter", "value.converter": "StringConverter",
     })
@@ -93,6 +95,30 @@ fn a_sinks_loss_outlasts_its_tasks_until_it_is_dismissed() {
             send(&world, request, json!({}), status).await;
             assert_eq!(warnings(&world).await, "", "after {request}");
         }
+    });
+}
+
+#[test]
+fn a_sink_fails_at_deleted_records_until_its_offset_is_set() {
+    with_tenants(async |world| {
+        let mut config = sink(1);
+        config.as_object_mut().unwrap().remove("consumer.override.auto.offset.reset");
+        append(&super_user(&world.env), "t", "first").await;
+        send(&world, "PUT /config", config, 201).await;
+        overtake(&world).await;
+        let status = (NODE, "GET /connectors/c/status");
+        for _ in 0..2 {
+            expect(&world, status, json!({}), (200, "offsets 1 to 2 of t-0 were deleted")).await;
+            send(&world, "POST /restart?includeTasks=true", json!({}), 202).await;
+        }
+        send(&world, "PUT /stop", json!({}), 204).await;
+        let partition = json!({"kafka_topic": "t", "kafka_partition": 0});
+        let offsets = json!({"offsets": [{"partition": partition, "offset": {"kafka_offset": 1}}]});
+        send(&world, "PATCH /offsets", offsets, 200).await;
+        send(&world, "PUT /resume", json!({}), 202).await;
+        send(&world, "PUT /stop", json!({}), 204).await;
+        let offsets = (NODE, "GET /connectors/c/offsets");
+        expect(&world, offsets, json!({}), (200, r#""kafka_offset":4"#)).await;
     });
 }
 

@@ -14,7 +14,7 @@ use tokio::sync::{OnceCell, watch};
 use wire::Str;
 
 use super::state::{SERVER_KEY, State};
-use super::{Accepted, Entry, Note, Snapshot};
+use super::{Accepted, Entry, Note, Snapshot, TopicIds};
 use crate::config::Config;
 use crate::error::{ApiError, Code, Result};
 use crate::peers::Servers;
@@ -272,6 +272,11 @@ impl CommandLog {
     /// The stored warnings of a query, as far as this server has read.
     pub(crate) fn record_of(&self, query: &str) -> JobRecord {
         self.state.records.lock().get(query)
+    }
+
+    /// The IDs of a query's topics, if a note has replaced those of its statement.
+    pub(crate) fn topic_ids_of(&self, query: &str) -> Option<TopicIds> {
+        self.state.records.lock().topic_ids(query)
     }
 
     /// Appends a note and applies it, unless the topic is no longer that of this `generation`.

@@ -14,4 +14,4 @@ pub(crate) use log::CommandLog;
 pub(crate) use record::{Action, Entry};
 pub(crate) use snapshot::{Origin, Snapshot};
 pub(crate) use state::Accepted;
-pub(crate) use warnings::Note;
+pub(crate) use warnings::{Note, TopicIds};

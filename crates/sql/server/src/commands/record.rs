@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use security::Owner;
 use serde::{Deserialize, Serialize};
 
-use super::Note;
+use super::{Note, TopicIds};
 
 /// The version of the format, in a field that ksqlDB's records do not have.
 const FORMAT: u32 = 1;
@@ -40,6 +40,9 @@ pub(crate) struct Entry {
     /// Set if it only raises or dismisses the warnings of a query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) note: Option<Note>,
+    /// Set if it starts a query of ksqlDB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) topic_ids: Option<TopicIds>,
     /// The IDs of the topics that it deletes. Mirror links read the fields from here on, and `base`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) dropped_topics: Vec<String>,
@@ -92,6 +95,7 @@ impl Entry {
             action,
             migrates: None,
             note: None,
+            topic_ids: None,
             dropped_topics: Vec::new(),
             dropped_groups: Vec::new(),
             added_topics: Vec::new(),

@@ -40,6 +40,7 @@ pub(crate) struct Origin {
     pub(crate) user: Option<Owner>,
     pub(crate) properties: BTreeMap<String, String>,
     pub(crate) script: Script,
+    pub(crate) topic_ids: Option<super::TopicIds>,
 }
 
 impl Snapshot {
@@ -97,6 +98,7 @@ impl Snapshot {
                 user: entry.owner(),
                 properties: entry.properties.clone(),
                 script: Script::after(before.map(|it| &it.0.script), command),
+                topic_ids: entry.topic_ids.clone(),
             }),
         };
         let sources = catalog.sources().map(|source| {

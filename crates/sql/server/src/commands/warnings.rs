@@ -22,15 +22,34 @@ pub(crate) struct Note {
     /// The texts by key.
     #[serde(default)]
     pub(crate) warnings: BTreeMap<String, String>,
+    /// They replace those of the query's statement.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) topic_ids: Option<TopicIds>,
 }
 
-/// The records of the queries that have warnings, by their ID.
+/// The topics that a query of ksqlDB runs on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TopicIds {
+    /// The ID of the command topic at that time.
+    pub(crate) command_topic: String,
+    /// The IDs of its sources and its sink, by name.
+    pub(crate) topics: BTreeMap<String, String>,
+}
+
+/// What the notes say of each query, by its ID.
 #[derive(Default)]
-pub(super) struct QueryRecords(BTreeMap<String, JobRecord>);
+pub(super) struct QueryRecords {
+    warnings: BTreeMap<String, JobRecord>,
+    topic_ids: BTreeMap<String, TopicIds>,
+}
 
 impl QueryRecords {
     pub(super) fn get(&self, query: &str) -> JobRecord {
-        self.0.get(query).cloned().unwrap_or_default()
+        self.warnings.get(query).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn topic_ids(&self, query: &str) -> Option<TopicIds> {
+        self.topic_ids.get(query).cloned()
     }
 
     pub(super) fn apply(&mut self, note: &Note, snapshot: &Snapshot) {
@@ -38,19 +57,21 @@ impl QueryRecords {
             return;
         }
         if note.dismisses {
-            self.0.remove(&note.query);
+            self.warnings.remove(&note.query);
         }
+        self.topic_ids.extend(note.topic_ids.clone().map(|ids| (note.query.clone(), ids)));
         for (key, text) in &note.warnings {
-            let record = self.0.entry(note.query.clone()).or_default();
+            let record = self.warnings.entry(note.query.clone()).or_default();
             record.warnings.insert(key.clone(), Warning { text: text.clone(), count: 0 });
         }
     }
 
     /// Forgets the queries that a command has ended.
     pub(super) fn follow(&mut self, before: &Snapshot, after: &Snapshot) {
-        self.0.retain(|id, _| {
-            before.queries.get(id.as_str()).is_some_and(|it| after.has_query(id, it.created))
-        });
+        let lasts =
+            |id: &str| before.queries.get(id).is_some_and(|it| after.has_query(id, it.created));
+        self.warnings.retain(|id, _| lasts(id));
+        self.topic_ids.retain(|id, _| lasts(id));
     }
 }
 

@@ -15,7 +15,6 @@ use tokio::sync::watch;
 use super::application::{build, follow_indexes, with_sql_remedy};
 use super::encrypted;
 use super::placement::{Observed, Seat};
-use super::replaced::KnownTopics;
 use super::topics::Dependencies;
 use crate::authors::AuthorCheck;
 use crate::commands::Origin;
@@ -99,7 +98,6 @@ pub(crate) struct Running {
     pub(super) status: Mutex<Status>,
     pub(super) observed: Observed,
     author: AuthorCheck,
-    topics: KnownTopics,
     desired: watch::Sender<Desired>,
     progress: watch::Sender<Progress>,
 }
@@ -123,7 +121,6 @@ impl Running {
             step: Mutex::default(),
             observed: Observed::default(),
             author: AuthorCheck::default(),
-            topics: KnownTopics::default(),
             desired: watch::Sender::new(Desired::Run(Arc::clone(query), Arc::clone(origin), mode)),
             progress: watch::Sender::new(Progress::Changing),
         });
@@ -339,9 +336,11 @@ impl Running {
         self.author.check(server, query, origin)?;
         self.status.lock().unaligned_topics = query.unaligned_topics();
         let mut dependencies = Dependencies::new(server, query);
-        let checked = dependencies.check().await;
-        self.topics.compare(query, &dependencies, &*self.log);
-        checked?;
+        dependencies.check().await?;
+        // A server that cannot reach the command topic keeps its queries running.
+        if let Err(error) = Box::pin(self.compare_topics(server, query, origin)).await {
+            tracing::warn!("query {} cannot compare the IDs of its topics: {error}", self.id);
+        }
         Box::pin(rules.load(server, query.schema_ids())).await.map_err(|error| error.message)?;
         crate::tables::audit(server, query).await.map_err(|error| error.message)?;
         *tasks = Some(server.fit_input_tasks(query).await.map_err(|error| error.message)?);

@@ -7,7 +7,7 @@ use client_core::{Admin, GroupOffset};
 use schema_client::SchemaId;
 use sql::{PersistentQuery, QueryDefinition};
 use wire::offset_spec::{EARLIEST, LATEST};
-use wire::{ErrorCode, Str, Uuid};
+use wire::{ErrorCode, Str};
 
 use crate::error::{ApiError, Result};
 use crate::facts;
@@ -43,8 +43,6 @@ pub(super) struct Dependencies<'a> {
     server: &'a Server,
     topics: TopicWatch,
     roles: Vec<Role>,
-    /// As of the last check.
-    states: Vec<(Str, TopicState)>,
     schema_ids: [Option<i32>; 2],
     /// The schemas whose rules have compiled. Other rules get another ID.
     writable_ids: BTreeSet<i32>,
@@ -66,26 +64,15 @@ impl<'a> Dependencies<'a> {
             server,
             topics,
             roles,
-            states: Vec::new(),
             schema_ids: query.schema_ids(),
             writable_ids: BTreeSet::new(),
         }
     }
 
-    pub(super) fn id_of(&self, topic: &str) -> Option<Uuid> {
-        self.topics.id_of(topic)
-    }
-
-    pub(super) fn is_missing(&self, topic: &str) -> bool {
-        self.states
-            .iter()
-            .any(|(name, state)| name.as_str() == topic && *state == TopicState::Missing)
-    }
-
     /// Returns what is missing, or was created again since an earlier call.
     async fn problem(&mut self) -> Option<String> {
-        self.states = self.topics.check().await;
-        for ((topic, state), role) in self.states.iter().zip(&self.roles) {
+        let states = self.topics.check().await;
+        for ((topic, state), role) in states.iter().zip(&self.roles) {
             let noun = match role {
                 Role::Source => "source",
                 Role::Sink => "sink",

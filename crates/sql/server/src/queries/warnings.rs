@@ -59,8 +59,13 @@ impl Running {
             for text in warnings.values() {
                 tracing::warn!("query {}: {text}", self.id);
             }
-            let note =
-                Note { query: self.id.clone(), created: self.created, dismisses: false, warnings };
+            let note = Note {
+                query: self.id.clone(),
+                created: self.created,
+                dismisses: false,
+                warnings,
+                topic_ids: None,
+            };
             server.commands.append_note(note, snapshot.generation).await?;
         }
         for key in unstored.keys() {

@@ -218,6 +218,7 @@ async fn append(
         let action = Action::statement(plan.command.clone(), &snapshot.catalog, &server.host);
         let mut entry = Entry::new(snapshot.version, server.env.random().u64(), &plan.id, action);
         entry.set_owner(owner);
+        entry.topic_ids = Box::pin(server.topic_ids_of(started)).await?;
         entry.hands_over = handed_over.map(|query| query.id.clone());
         entry.properties.clone_from(session.properties());
         record_drops(server, &mut entry, &snapshot.catalog, &after, &plan.delete_topics).await?;

@@ -42,6 +42,7 @@ pub(super) async fn warnings(
             created: origin.created,
             dismisses: true,
             warnings: BTreeMap::new(),
+            topic_ids: None,
         });
     }
     server.commands.latest().await?;

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use checkpoint::{Fingerprint, Found, Position, Verdict};
 use client_core::Isolation::{ReadCommitted, ReadUncommitted};
 use client_core::{Admin, GroupOffset, ProducerRecord, TopicPartition};
 use ottla_streams::offset_at_commit;
 use sql::{Comparison, InputRecord, Ledger, PersistentQuery, Source};
 use system_topics::commit_metadata::for_copy;
-use system_topics::origin::Fate;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -224,29 +224,40 @@ async fn check_inputs(
         let asked: Vec<_> = log.describe().await?.1.filter(|it| *it == partition).collect();
         let first = log.offsets(asked.clone(), EARLIEST, ReadUncommitted).await?;
         let end = log.offsets(asked, LATEST, ReadUncommitted).await?;
-        let has_expired = match first.get(&partition).filter(|first| last.offset < **first) {
-            Some(first) => {
-                let gaps = Admin::new(&log.cluster).restore_gaps(&log.topic).await?;
-                gaps.fate(partition, last.offset, *first) == Fate::Expired
-            }
-            None => false,
+        let (Some(&start), Some(&high_watermark)) = (first.get(&partition), end.get(&partition))
+        else {
+            return Err(has_lost_records(&source.topic, partition));
         };
-        let is_kept = Some(&last.offset) < end.get(&partition)
-            && (committed.is_some_and(|it| last.offset < read_until(it))
-                || has_expired
-                || log
-                    .read_at(vec![(partition, last.offset)])
-                    .await?
-                    .pop()
-                    .is_some_and(|it| it.timestamp == last.timestamp));
-        if !is_kept {
-            let topic = &source.topic;
-            return Err(inconsistent(&format!(
-                "partition {partition} of topic {topic} has lost records that were already processed"
-            )));
+        // The offset was committed in this topic, or copied together with the records before it.
+        if last.offset < high_watermark && committed.is_some_and(|it| last.offset < read_until(it))
+        {
+            continue;
+        }
+        let gaps = Admin::new(&log.cluster).restore_gaps(&log.topic).await?;
+        let now =
+            checkpoint::Log { partition, start, high_watermark, is_same_topic: false, gaps: &gaps };
+        // A ledger has only the timestamp of a record.
+        let fingerprint = |timestamp| Fingerprint::new(last.offset, timestamp, None, None);
+        let position = Position::after(fingerprint(last.timestamp));
+        let mut found = None;
+        if let Some(offset) = position.offset_to_read(&now) {
+            let record = log.read_at(vec![(partition, offset)]).await?.pop();
+            found =
+                Some(record.map_or(Found::Nothing, |it| Found::Record(fingerprint(it.timestamp))));
+        }
+        // A task that finds its own offset expired fails with that cause.
+        let verdict = position.verdict(&now, found);
+        if !verdict.continues() && verdict != Verdict::Expired {
+            return Err(has_lost_records(&source.topic, partition));
         }
     }
     Ok(())
+}
+
+fn has_lost_records(topic: &str, partition: i32) -> ApiError {
+    inconsistent(&format!(
+        "partition {partition} of topic {topic} has lost records that were already processed"
+    ))
 }
 
 impl Audit<'_> {

@@ -171,7 +171,8 @@ impl StreamThread {
                 () = calls.0.notified() => {}
                 snapshot = prober.changed() => self.tasks.accept_probe(snapshot),
                 records = consumer.poll_partitions(timeout.min(IDLE_MAX)) => {
-                    self.tasks.accept_input(records?);
+                    let records = records.inspect_err(|error| self.warn_of_truncation(error))?;
+                    self.tasks.accept_input(records);
                 }
                 records = poll(restore_consumer) => {
                     self.tasks.accept_changelogs(records?)?;
@@ -195,7 +196,8 @@ impl StreamThread {
     async fn poll_consumers(&mut self) -> Result<bool, Fault> {
         let caught_up = |tasks: &Tasks| tasks.active.values().map(|t| t.caught_up()).sum::<usize>();
         let before = caught_up(&self.tasks);
-        let records = self.tasks.consumer.poll_partitions(Duration::ZERO).await?;
+        let polled = self.tasks.consumer.poll_partitions(Duration::ZERO).await;
+        let records = polled.inspect_err(|error| self.warn_of_truncation(error))?;
         let mut fetched = !records.is_empty();
         self.tasks.accept_input(records);
         if let Some(consumer) = &mut self.tasks.restore_consumer {
@@ -204,6 +206,16 @@ impl StreamThread {
             self.tasks.accept_changelogs(records)?;
         }
         Ok(fetched || caught_up(&self.tasks) != before)
+    }
+
+    /// The tasks start again at their committed offsets, and keep what they made of the lost records.
+    fn warn_of_truncation(&self, error: &client_core::Error) {
+        if let (client_core::Error::Truncated { .. }, Some(warnings)) =
+            (error, &self.instance.config.warnings)
+        {
+            warnings
+                .warn_inexact(&format!("{error}, so results may have records that it has lost"));
+        }
     }
 
     fn publish(&mut self) {

@@ -232,7 +232,9 @@ impl SinkRun<'_> {
         }
         let jump = attempt.consumer.take_jump(&attempt.at);
         if let Some(jump) = jump.filter(|it| it.start > 0 && it.end > it.start) {
-            self.inputs.report_unread(&attempt.at, jump);
+            let error = self.inputs.overtaken(&attempt.at, &jump);
+            self.table_states().fail(&attempt.at.0, "", &error.to_string());
+            return Err(error);
         }
         if attempt.skips_replaced {
             blame.with_later(&attempt.at.0, |later| {
@@ -275,8 +277,9 @@ impl SinkRun<'_> {
         }
         attempt.held_since = None;
         self.context.save_record().await?;
-        let offsets = BTreeMap::from([(attempt.at.clone(), attempt.start)]);
-        self.consumer.commit_offsets(&offsets).await.map_err(retry)?;
+        let checkpoint = self.positions.checkpoint(&attempt.partition, attempt.start, 0);
+        let checkpoints = BTreeMap::from([(attempt.partition.clone(), checkpoint)]);
+        self.commit_checkpoints(checkpoints).await.map_err(retry)?;
         self.table_states().set_position(&attempt.at.0, &attempt.start.to_string());
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Makes the table of a `CREATE SINK` equal to its topic again, after a restore or a failover.
+//! Makes the table of a `CREATE SINK` equal to its topic again, after a restore, a failover or a truncation.
 //!
 //! The table may have changes that the topic has lost, or those of a cluster that had replaced this
 //! one until its fence was lifted. The task takes these steps:
@@ -9,7 +9,7 @@
 //!    Then it moves the table's other rows to a table beside it, unless it has skipped a record.
 //! 3. *Rewrite*: it reads the topic again, and writes only the last record of each key. So no row goes
 //!    through its older values. An append-only topic needs that only after a lifted fence, because
-//!    the other cluster has removed the rows that it lacked.
+//!    the other cluster has removed the rows that it lacked, and after a truncation.
 //!
 //! The task's record gets the topic's new ID only at the end, so after a crash it starts over.
 
@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use checkpoint::Verdict as TopicVerdict;
 use client_core::{Admin, Cluster, OffsetReset};
 use connector::{Error, RemovedRows, SinkRecord, SinkTask, TopicId, Value};
 use system_topics::origin::Gaps;
@@ -27,7 +28,7 @@ use wire::offset_spec::{EARLIEST, LATEST};
 
 use self::rows::{ENTRIES_MAX, TopicRows, Verdict};
 use super::BACKOFF;
-use super::inputs::{Relation, Replacement};
+use super::inputs::Replacement;
 use super::leased::Halt;
 use super::sink::SinkRun;
 
@@ -95,13 +96,23 @@ impl SinkRun<'_> {
         let found = self.inputs.replacement(topic, id, &self.consumer, &self.cluster).await;
         // A partition that is opened meanwhile is not at the position of the current step.
         let unfinished = self.resync.take().map(|it| it.replacement);
-        let Some(replacement) = found.or(unfinished) else {
-            return self.inputs.accept(topic, id);
-        };
+        match found.or(unfinished) {
+            Some(replacement) => self.handle_replacement(task, topic, id, replacement).await,
+            None => self.inputs.accept(topic, id),
+        }
+    }
+
+    /// Begins to compare the table of a `CREATE SINK` with its topic. Any other sink warns.
+    pub(super) async fn handle_replacement(
+        &mut self,
+        task: &mut dyn SinkTask,
+        topic: &Str,
+        id: TopicId,
+        replacement: Replacement,
+    ) {
         let Some(is_append_only) = self.inputs.is_append_only else {
             let uses_offsets = task.identifies_by_offset(topic);
-            let relation = replacement.relation(&self.cluster, topic, id).await;
-            self.inputs.report_replaced(topic, relation, uses_offsets, &self.cluster).await;
+            self.inputs.report_replaced(topic, id, &replacement, uses_offsets, &self.cluster).await;
             return self.inputs.accept(topic, id);
         };
         let text = format!(
@@ -156,21 +167,25 @@ impl SinkRun<'_> {
                 return;
             }
         }
-        match resync.replacement.relation(&self.cluster, &resync.topic, resync.id).await {
-            Ok(Relation::Rewound(origin)) => self.survey(origin.gaps),
-            Ok(Relation::Reinstated) => self.survey(Gaps::default()),
-            Ok(Relation::Pending) => {}
-            Ok(Relation::Continues) => self.end_resync(),
-            Ok(Relation::OtherCopy) => self.give_up("it has not read the topic that was copied"),
-            Ok(Relation::Unrecorded) => self.give_up("the cluster has no record of that event"),
-            Ok(Relation::Recreated) => {
+        let verdict = resync.replacement.verdict(&self.cluster, &resync.topic, resync.id).await;
+        let (verdict, origin) = match verdict {
+            Ok(found) => found,
+            Err(error) => {
+                tracing::debug!("task {}: cannot read the origin yet: {error}", self.context.id);
+                return;
+            }
+        };
+        match verdict {
+            TopicVerdict::Rewound => self.survey(origin.map(|it| it.gaps).unwrap_or_default()),
+            TopicVerdict::Restoring => {}
+            TopicVerdict::OtherCopy => self.give_up("it has not read the topic that was copied"),
+            TopicVerdict::Recreated => {
                 // Nobody has asked for an earlier state, and the table may have the only copy of its rows.
                 self.inputs.report_recreated(&resync.topic);
                 self.end_resync();
             }
-            Err(error) => {
-                tracing::debug!("task {}: cannot read the origin yet: {error}", self.context.id);
-            }
+            verdict if verdict.continues() => self.end_resync(),
+            _ => self.give_up("the cluster has no record of that event"),
         }
     }
 
@@ -219,7 +234,7 @@ impl SinkRun<'_> {
                         "it cannot tell the rows of lost records from those of expired ones",
                     );
                 } else if matches!(resync.rows, TopicRows::Appended(_))
-                    && !resync.replacement.is_reinstated
+                    && matches!(resync.replacement, Replacement::OtherId(_))
                 {
                     self.end_resync();
                 } else {

@@ -1,15 +1,21 @@
 //! Compares the topics that a sink finds with what it has assumed of them, also before a restart.
 
+mod last_record;
+mod positions;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use checkpoint::{Checkpoint, ReadTopics, Verdict};
 use client_core::{Admin, Cluster, Consumer, TopicPartition};
-use connector::TopicId;
-use system_topics::origin::{Event, TopicOrigin, has_room_for_gap};
+use connector::{Error, Settings, TopicId};
+use system_topics::origin::{TopicOrigin, has_room_for_gap};
 use wire::{Str, Uuid};
 
+pub(super) use self::positions::Positions;
 use super::Context;
 use super::resync::logs_of;
+use crate::copy::key_of_topic;
 
 /// For so long after an activation, a topic with another ID is taken to come from that recovery.
 const RECOVERY_MS: i64 = 86_400_000;
@@ -17,69 +23,41 @@ const RECOVERY_MS: i64 = 86_400_000;
 /// A sink remembers so many of the topics that it has read under one name.
 const EARLIER_MAX: usize = 8;
 
-const RESTORED: &str = "restored or failed over";
-const REINSTATED: &str = "replaced by that of another cluster for a time";
-
-/// What a sink knows of the topics whose name another one has taken.
+/// Why a topic may no longer continue what a sink has read.
 #[derive(Clone)]
-pub(super) struct Replacement {
-    /// The IDs that its tasks have read last. The backup of an older release may have none.
-    last: Vec<String>,
-    /// Those before them. The same backup may be restored twice.
-    earlier: Vec<String>,
-    /// A restore or a failover keeps the group's offsets, and a deletion removes them.
-    has_offsets: bool,
+pub(super) enum Replacement {
+    /// Another topic has taken the name.
+    OtherId(ReadTopics),
     /// The topic is the same, but a cluster that had replaced this one has run the sink meanwhile.
-    pub(super) is_reinstated: bool,
-}
-
-/// How the topic that has taken the name relates to what the sink has read.
-pub(super) enum Relation {
-    /// It has all those records.
-    Continues,
-    /// It is an earlier state of them.
-    Rewound(TopicOrigin),
-    /// It is the same topic, but the target has followed another cluster's copy for a time.
     Reinstated,
-    /// Its restore has not finished.
-    Pending,
-    /// It is a copy of a topic that the sink has not read.
-    OtherCopy,
-    /// It has the sink's offsets but no origin, as after a restore by an older release.
-    Unrecorded,
-    Recreated,
+    /// The topic is the same, but a partition has lost the sink's last record.
+    Truncated,
 }
 
 impl Replacement {
     /// Completes "topic NAME was".
     pub(super) fn event(&self) -> &'static str {
-        if self.is_reinstated { REINSTATED } else { RESTORED }
+        match self {
+            Self::OtherId(_) => "restored or failed over",
+            Self::Reinstated => "replaced by that of another cluster for a time",
+            Self::Truncated => "truncated",
+        }
     }
 
-    pub(super) async fn relation(
+    /// Returns the verdict, and the topic's origin if that applies to the sink's target.
+    pub(super) async fn verdict(
         &self,
         cluster: &Cluster,
         topic: &Str,
         id: TopicId,
-    ) -> Result<Relation, client_core::Error> {
-        if self.is_reinstated {
-            return Ok(Relation::Reinstated);
+    ) -> Result<(Verdict, Option<TopicOrigin>), client_core::Error> {
+        if matches!(self, Self::Reinstated) {
+            return Ok((Verdict::Rewound, None));
         }
         let admin = Admin::new(cluster);
         let origin = cluster.retrying(|| admin.topic_origin(topic)).await?;
-        // A broker that lags describes the former topic.
-        let Some(origin) = origin.filter(|it| it.topic_id == Uuid(id.0).to_string()) else {
-            return Ok(if self.has_offsets { Relation::Unrecorded } else { Relation::Recreated });
-        };
-        let continued = origin.continues.parse::<Uuid>().unwrap_or_default();
-        let continued = TopicId(continued.0).to_string();
-        let is_last = self.last.is_empty() || self.last.contains(&continued);
-        Ok(match origin.event {
-            Event::Restoring => Relation::Pending,
-            Event::Promotion if is_last => Relation::Continues,
-            _ if is_last || self.earlier.contains(&continued) => Relation::Rewound(origin),
-            _ => Relation::OtherCopy,
-        })
+        let Self::OtherId(read) = self else { return Ok((Verdict::Rewound, origin)) };
+        Ok((read.verdict(Uuid(id.0), origin.as_ref()), origin))
     }
 }
 
@@ -91,10 +69,14 @@ pub(super) struct Inputs<'a> {
     pub(super) is_copy: bool,
     /// Set for a sink of `CREATE SINK`.
     pub(super) is_append_only: Option<bool>,
+    /// Whether the user has set `auto.offset.reset`, which says where to continue after deleted records.
+    pub(super) may_skip_deleted: bool,
 }
 
-fn key_of(topic: &str) -> String {
-    format!("topic {topic}")
+/// Reads the IDs that a record has.
+fn ids(texts: &[String]) -> Vec<Uuid> {
+    let numbers = texts.iter().filter_map(|text| u128::from_str_radix(text, 16).ok());
+    numbers.map(|number| Uuid(number.to_be_bytes())).collect()
 }
 
 fn key_of_earlier(topic: &str) -> String {
@@ -107,7 +89,24 @@ fn key_of_reinstated(topic: &str) -> String {
 
 impl<'a> Inputs<'a> {
     pub(super) fn new(context: &'a Context) -> Self {
-        Self { context, opened: BTreeMap::new(), is_copy: false, is_append_only: None }
+        Self {
+            context,
+            opened: BTreeMap::new(),
+            is_copy: false,
+            is_append_only: None,
+            may_skip_deleted: false,
+        }
+    }
+
+    pub(super) fn configure(&mut self, settings: &Settings) {
+        const RESET: &str = "auto.offset.reset";
+        self.is_copy = settings.given(crate::copy::COPY).is_some();
+        self.is_append_only = crate::copy::is_append_only(settings);
+        let worker = &self.context.worker.settings().all;
+        let is_set = settings.given(&format!("consumer.override.{RESET}")).is_some()
+            || worker.given(&format!("consumer.{RESET}")).is_some();
+        // These sinks promise a complete table, and their configs are not the user's.
+        self.may_skip_deleted = is_set && !self.is_copy && self.is_append_only.is_none();
     }
 
     /// Returns `None` if a topic is the one that the sink has read, or has been checked in this run.
@@ -122,33 +121,29 @@ impl<'a> Inputs<'a> {
             if former == id {
                 return None;
             }
-            let (last, earlier) = (vec![former.to_string()], self.earlier(topic));
-            return Some(Replacement { last, earlier, has_offsets: false, is_reinstated: false });
+            let last = vec![Uuid(former.0)];
+            let earlier = ids(&self.earlier(topic));
+            return Some(Replacement::OtherId(ReadTopics { last, earlier, has_offsets: false }));
         }
         // A task that has this ID has made the comparison already.
-        let assumed = self.assumed(&key_of(topic));
+        let assumed = self.assumed(&key_of_topic(topic));
         if assumed.contains(&id.to_string()) {
             let reinstated = self.context.worker.settings().reinstated.clone()?;
             let is_known = self.assumed(&key_of_reinstated(topic)).contains(&reinstated);
-            return (!is_known).then(|| Replacement {
-                last: assumed,
-                earlier: Vec::new(),
-                has_offsets: true,
-                is_reinstated: true,
-            });
+            return (!is_known).then_some(Replacement::Reinstated);
         }
-        // The backup of an older release may have no IDs.
-        if assumed.is_empty() && !self.is_recovered() {
+        let mut read = committed_topics(topic, consumer, cluster).await;
+        if !assumed.is_empty() {
+            read.last = ids(&assumed);
+        } else if read.last.contains(&Uuid(id.0)) {
             return None;
         }
-        // A deletion removes the offsets, and a task that has committed since then has warned.
-        let has_offsets = has_offsets(topic, consumer, cluster).await;
-        (has_offsets || !assumed.is_empty()).then(|| Replacement {
-            last: assumed,
-            earlier: self.earlier(topic),
-            has_offsets,
-            is_reinstated: false,
-        })
+        // A backup or a standby may have the sink from before it had stored any ID. Without offsets it
+        // looks new, but `CREATE SINK` stores the ID before the sink.
+        let may_have_written = read.has_offsets || self.is_append_only.is_some();
+        let is_replaced = !read.last.is_empty() || (self.is_recovered() && may_have_written);
+        read.earlier = ids(&self.earlier(topic));
+        is_replaced.then_some(Replacement::OtherId(read))
     }
 
     /// The IDs that the name has had, oldest first. This run's may not be stored yet.
@@ -165,7 +160,7 @@ impl<'a> Inputs<'a> {
         if let Some(reinstated) = &self.context.worker.settings().reinstated {
             warnings.assume(&key_of_reinstated(topic), reinstated);
         }
-        let former = warnings.assume(&key_of(topic), &id).filter(|former| *former != id);
+        let former = warnings.assume(&key_of_topic(topic), &id).filter(|former| *former != id);
         if let Some(former) = former.filter(|_| self.is_append_only.is_some()) {
             let mut earlier = self.earlier(topic);
             earlier.push(former);
@@ -184,35 +179,36 @@ impl<'a> Inputs<'a> {
     pub(super) async fn report_replaced(
         &self,
         topic: &Str,
-        relation: Result<Relation, client_core::Error>,
+        id: TopicId,
+        replacement: &Replacement,
         uses_offsets: bool,
         cluster: &Cluster,
     ) {
-        let event =
-            if matches!(relation, Ok(Relation::Reinstated)) { REINSTATED } else { RESTORED };
-        let is_restored = match relation {
-            Ok(Relation::Continues) => return,
-            Ok(Relation::Recreated) => {
+        let may_differ = match replacement.verdict(cluster, topic, id).await.map(|(it, _)| it) {
+            Ok(verdict) if verdict.continues() => return,
+            Ok(Verdict::Recreated) => {
                 self.report_recreated(topic);
                 if uses_offsets {
                     self.report_reused_offsets(topic);
                 }
                 return;
             }
-            Ok(Relation::Rewound(origin)) => origin.event == Event::Restore,
-            Ok(Relation::Unrecorded) => match logs_of(cluster, topic).await {
+            // A repartition gives the topic another ID too, and stores no origin.
+            Ok(Verdict::Unknown) if !self.is_recovered() => match logs_of(cluster, topic).await {
                 Ok(logs) => logs.values().any(|log| has_room_for_gap(0..log.end)),
                 Err(_) => true,
             },
-            Ok(Relation::Pending | Relation::OtherCopy | Relation::Reinstated) => true,
+            Ok(_) => true,
             Err(error) => {
                 tracing::warn!("cannot read the origin of topic {topic}: {error}");
                 true
             }
         };
         // A copy is verified after each recovery.
-        let may_differ = if self.is_recovered() { !self.is_copy } else { is_restored };
-        if may_differ {
+        let is_verified =
+            self.is_copy && self.is_recovered() && !matches!(replacement, Replacement::Truncated);
+        if may_differ && !is_verified {
+            let event = replacement.event();
             let remedy = if self.is_copy {
                 "run `ottla copy verify --repair`"
             } else {
@@ -250,7 +246,20 @@ impl<'a> Inputs<'a> {
         parts.values().filter_map(|it| it.assumptions.get(key).cloned()).collect()
     }
 
-    /// Warns of records that were deleted before the sink had read them.
+    /// The error of a sink that may not skip these deleted offsets.
+    pub(super) fn overtaken(&self, at: &TopicPartition, offsets: &Range<i64>) -> Error {
+        let (topic, partition) = at;
+        Error::Failed(format!(
+            "offsets {} to {} of {topic}-{partition} were deleted, as by retention, before the sink \
+             had read them. To continue without them, run `ottla connector reset-offsets {} \
+             --skip-deleted --execute`",
+            offsets.start,
+            offsets.end - 1,
+            self.context.id.connector
+        ))
+    }
+
+    /// Warns of records that were deleted before a sink that may skip them had read them.
     pub(super) fn report_unread(&self, at: &TopicPartition, offsets: Range<i64>) {
         let (topic, partition) = at;
         let warnings = self.context.counts.errors.warnings();
@@ -288,18 +297,24 @@ impl<'a> Inputs<'a> {
     }
 }
 
-/// Whether the sink's group is known to have an offset for any partition of the topic.
-async fn has_offsets(topic: &Str, consumer: &Consumer, cluster: &Cluster) -> bool {
+/// What the offsets of the sink's group say of a topic, as far as they can be read.
+async fn committed_topics(topic: &Str, consumer: &Consumer, cluster: &Cluster) -> ReadTopics {
     let fetching = async {
         let partitions = cluster.partitions(topic, false).await?;
         let all: Vec<_> = partitions.iter().map(|it| (topic.clone(), it.partition_index)).collect();
         consumer.committed(&all).await
     };
+    let mut read = ReadTopics::default();
     match fetching.await {
-        Ok(offsets) => !offsets.is_empty(),
-        Err(error) => {
-            tracing::warn!("cannot fetch the offsets of topic {topic}: {error}");
-            false
+        Ok(offsets) => {
+            for committed in offsets.values() {
+                let checkpoint = Checkpoint::parse(&committed.metadata, committed.offset);
+                read.last.extend(checkpoint.map(|it| it.topic_id));
+                // Another task may just have committed its start in the new topic.
+                read.has_offsets |= !checkpoint.is_some_and(|it| it.is_start);
+            }
         }
+        Err(error) => tracing::warn!("cannot fetch the offsets of topic {topic}: {error}"),
     }
+    read
 }
