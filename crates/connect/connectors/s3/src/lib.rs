@@ -16,6 +16,7 @@ mod settings;
 mod store;
 mod task;
 mod time;
+mod upgrade;
 mod view;
 
 use std::sync::Arc;
@@ -84,6 +85,8 @@ impl Sink for ObjectSink {
         settings: Settings,
         errors: Arc<dyn Errors>,
     ) -> Result<Box<dyn SinkTask>, Error> {
+        let settings =
+            if errors.is_upgraded() { upgrade::keep_layout(&settings) } else { settings };
         Ok(Box::new(Task::new(self.env.clone(), self.config(&settings)?, errors)?))
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! All objects of a partition end together. The next ones begin with the next offset, so a new task
 //! that starts from the committed offset makes the same objects again, under the same names.
+//!
+//! An end by the clock cannot be repeated. So its offset is committed before the next record is
+//! taken; after a crash before that, a longer object replaces the one of the same name.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
@@ -32,7 +35,9 @@ pub(crate) struct Partition {
     /// The first record that is in no object of the bucket.
     pub(crate) first: Option<i64>,
     /// When the first record of the open objects was made, and when it was taken.
-    pub(crate) began: Option<(i64, i64)>,
+    began: Option<(i64, i64)>,
+    /// Whether objects were ended by the clock, and their offset is not committed yet.
+    pub(crate) awaits_commit: bool,
     /// An object for each output.
     open: BTreeMap<Group, Vec<Object>>,
     /// Objects that have ended, and that the server does not have yet.
@@ -58,6 +63,18 @@ impl Partition {
         self.records = 0;
         (self.began, self.last_group) = (None, None);
         (self.value_schema, self.key_schema) = (None, None);
+    }
+
+    /// Returns whether the open objects have waited for as long as the schedule allows.
+    pub(crate) fn is_due(&self, config: &Config, now: i64) -> bool {
+        let schedule = self.began.zip(config.rotation.schedule);
+        schedule.is_some_and(|((_, taken), schedule)| now - taken >= schedule)
+    }
+
+    /// Ends the objects at a record that a later task would not choose again.
+    pub(crate) fn end_by_clock(&mut self) {
+        self.awaits_commit |= !self.open.is_empty();
+        self.end();
     }
 
     /// Returns whether the objects end before this record.

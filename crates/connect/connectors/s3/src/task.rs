@@ -105,29 +105,38 @@ impl SinkTask for Task {
         for record in records {
             self.take(record, now).await?;
         }
-        if let Some(schedule) = self.config.rotation.schedule {
-            for partition in self.partitions.values_mut() {
-                if partition.began.is_some_and(|(_, taken)| now - taken >= schedule) {
-                    partition.end();
-                    partition.settle(&self.store, &self.config).await?;
-                }
-            }
-        }
         Ok(())
+    }
+
+    fn wants_commit(&self) -> bool {
+        let now = self.env.clock().wall_ms();
+        self.partitions.values().any(|it| it.awaits_commit || it.is_due(&self.config, now))
+    }
+
+    fn committed(&mut self) {
+        for partition in self.partitions.values_mut() {
+            partition.awaits_commit = false;
+        }
     }
 
     async fn flush(
         &mut self,
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+        let now = self.env.clock().wall_ms();
         let mut safe = read.clone();
-        for (location, offset) in &mut safe {
+        for (location, &offset) in read {
             let Some(partition) = self.partitions.get_mut(location) else { continue };
-            if self.config.rotation.at_flush {
-                partition.end();
+            // While a batch is retried, `read` may be in the middle of an object that has ended.
+            if partition.next > offset {
+                safe.remove(location);
+                continue;
+            }
+            if self.config.rotation.at_flush || partition.is_due(&self.config, now) {
+                partition.end_by_clock();
             }
             partition.settle(&self.store, &self.config).await?;
-            *offset = partition.first.unwrap_or(*offset).min(*offset);
+            safe.insert(location.clone(), partition.first.unwrap_or(offset).min(offset));
         }
         Ok(safe)
     }

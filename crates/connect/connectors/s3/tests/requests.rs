@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use connector::{
     Data, Error, Header, Kind, Outcome, Review, Schema, Settings, Sink, SinkRecord, SinkTask, Value,
@@ -501,4 +502,48 @@ fn settings_that_would_have_no_effect_are_rejected() {
         errors.extend(sink.validate(&settings));
         assert_eq!(errors.iter().map(|error| &*error.name).collect::<Vec<_>>(), [given[0].0]);
     }
+}
+
+#[test]
+fn a_quiet_partition_is_written_after_ten_minutes_and_committed_before_its_next_record() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let (mut task, _) = start(&env, &[BYTES, ("flush.size", "10")]).await;
+        let records = [text(0, "a"), text(1, "b")];
+        let partition = records[0].origin.clone();
+        let read = BTreeMap::from([(partition.clone(), 2)]);
+        task.put(&records).await.unwrap();
+        env.sleep(Duration::from_secs(599)).await;
+        assert!(!task.wants_commit());
+        assert_eq!(task.flush(&read).await.unwrap()[&partition], 0);
+        env.sleep(Duration::from_secs(1)).await;
+        assert!(task.wants_commit());
+        assert_eq!(task.flush(&read).await.unwrap()[&partition], 2);
+        assert!(task.wants_commit(), "the commit may fail");
+        task.committed();
+        assert!(!task.wants_commit());
+    });
+    assert_eq!(objects(&server), pairs(&[("partition%3D0/0.bin", "a\nb\n")]));
+}
+
+#[test]
+fn no_offset_inside_a_written_object_is_committed() {
+    Server::new(accept).run(async |env| {
+        let (mut task, _) = start(&env, &[BYTES, ("flush.size", "2")]).await;
+        task.put(&[text(0, "a")]).await.unwrap();
+        // To the runtime, a batch counts as read only when all of it is taken.
+        task.put(&[text(1, "b")]).await.unwrap();
+        let read = BTreeMap::from([(text(0, "").origin, 1)]);
+        assert_eq!(task.flush(&read).await.unwrap(), BTreeMap::new());
+    });
+}
+
+#[test]
+fn a_record_is_filed_under_its_own_day() {
+    let server = Server::new(accept);
+    server.run(async |env| {
+        let (mut task, _) = start(&env, &[BYTES, ("partitioner.class", "DailyPartitioner")]).await;
+        task.put(&[text(0, "a")]).await.unwrap();
+    });
+    assert_eq!(objects(&server), pairs(&[("year%3D2020/month%3D01/day%3D01/0.bin", "a\n")]));
 }

@@ -1,11 +1,10 @@
 //! The settings that Aiven's sinks share: formats and object names.
 
 use connector::{Compat, Importance, Setting, SettingError, Settings};
-use connector_io::logical::standard::LOGICAL_TYPES;
 use object_storage::cloud::{Location, Service};
 
 use super::confluent::{AVRO_CODEC, avro_codec};
-use super::{Config, Nulls, Output, Rotation, check_names, compression, word};
+use super::{Config, LOGICAL_TYPES, Nulls, Output, Rotation, check_names, compression, word};
 use crate::conditions::Conditions;
 use crate::evolution::Compatibility;
 use crate::format::{AvroOptions, Compression, Field, Format, Layout, ParquetCodec};
@@ -26,7 +25,7 @@ const TIME_SOURCE: Setting = Setting::string(
     "file.name.timestamp.source",
     "Source of {{timestamp}} in object names: the wall clock, or the record's timestamp.",
 )
-.default("WALLCLOCK")
+.default("EVENT")
 .one_of(&["WALLCLOCK", "EVENT"])
 .group("Names");
 const TEMPLATE: Setting = Setting::string(

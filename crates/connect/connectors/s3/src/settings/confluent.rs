@@ -1,11 +1,10 @@
 //! The settings that Confluent's sinks share: formats, object names and rotation.
 
 use connector::{Compat, Importance, Setting, SettingError, Settings};
-use connector_io::logical::standard::LOGICAL_TYPES;
 use convert::DateFormat;
 use object_storage::cloud::Location;
 
-use super::{Config, Nulls, Output, Rotation, check_names, optional, word};
+use super::{Config, LOGICAL_TYPES, Nulls, Output, Rotation, check_names, optional, word};
 use crate::conditions::Conditions;
 use crate::evolution::Compatibility;
 use crate::format::{AvroCodec, AvroOptions, Compression, Format, Layout, ParquetCodec};
@@ -103,10 +102,9 @@ const INTERVAL: Setting = Setting::long(
 .group("Objects");
 const SCHEDULE: Setting = Setting::long(
     "rotate.schedule.interval.ms",
-    "Wall-clock interval after which objects are committed, in milliseconds. -1 disables it. When \
-     enabled, a restart can write a record to two objects.",
+    "Wall-clock interval after which objects are committed, in milliseconds. -1 disables it.",
 )
-.default("-1")
+.default("600000")
 .between(-1, i64::MAX)
 .group("Objects");
 const ON_CHANGE: Setting = Setting::boolean(
@@ -196,7 +194,7 @@ const EXTRACTOR: Setting = Setting::string(
     "timestamp.extractor",
     "Source of the timestamp for time-based partitioning: Wallclock, Record or RecordField.",
 )
-.default("Wallclock")
+.default("Record")
 .group("Names");
 const TIME_FIELD: Setting = Setting::string(
     "timestamp.field",

@@ -16,6 +16,14 @@ use crate::format::{Compression, Format};
 use crate::names::Naming;
 use crate::view::View;
 
+const LOGICAL_TYPES: Setting = Setting::boolean(
+    "logical.types",
+    "Whether Debezium's and Avro's dates, timestamps and decimals keep their meaning in Parquet files, \
+     instead of becoming integers, text and structs.",
+)
+.default("true")
+.group("Objects");
+
 /// When objects end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Rotation {
@@ -25,7 +33,7 @@ pub(crate) struct Rotation {
     pub(crate) interval: Option<i64>,
     /// With an interval, also when a record belongs in another directory than the one before.
     pub(crate) on_directory_change: bool,
-    /// When so much time has passed; objects then differ after a restart.
+    /// When so many milliseconds have passed since the first record was taken.
     pub(crate) schedule: Option<i64>,
     /// Before a partition would write to more directories than this.
     pub(crate) open_max: Option<usize>,
