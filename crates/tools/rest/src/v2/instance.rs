@@ -64,6 +64,34 @@ pub(super) enum Topics {
     Assigned(Vec<TopicPartition>),
 }
 
+const SUPPORTED: &str = "name, format, auto.offset.reset, auto.commit.enable, isolation.level, \
+                         fetch.min.bytes or consumer.request.timeout.ms";
+/// Kafka's consumer settings that do not change which records arrive. They are ignored.
+const TUNING: &[&str] = &[
+    "auto.commit.interval.ms",
+    "check.crcs",
+    "client.id",
+    "client.rack",
+    "connections.max.idle.ms",
+    "consumer.request.max.bytes",
+    "default.api.timeout.ms",
+    "fetch.max.bytes",
+    "fetch.max.wait.ms",
+    "fetch.wait.max.ms",
+    "heartbeat.interval.ms",
+    "max.partition.fetch.bytes",
+    "max.poll.interval.ms",
+    "max.poll.records",
+    "metadata.max.age.ms",
+    "receive.buffer.bytes",
+    "reconnect.backoff.max.ms",
+    "reconnect.backoff.ms",
+    "request.timeout.ms",
+    "retry.backoff.max.ms",
+    "retry.backoff.ms",
+    "send.buffer.bytes",
+    "session.timeout.ms",
+];
 /// The bit of Read in "authorized operations".
 const READ: i32 = 1 << 3;
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -111,8 +139,8 @@ impl Instance {
         let patience = number(timeout, new.request_timeout_ms.as_ref(), 1_000)?.max(0);
         let min_bytes = number("fetch.min.bytes", new.fetch_min_bytes.as_ref(), 1)?.max(1);
         let isolation = match new.isolation_level.as_deref() {
-            None | Some("read_uncommitted") => Isolation::ReadUncommitted,
-            Some("read_committed") => Isolation::ReadCommitted,
+            Some("read_uncommitted") => Isolation::ReadUncommitted,
+            None | Some("read_committed") => Isolation::ReadCommitted,
             Some(other) => {
                 let what = format!(
                     "invalid isolation.level '{other}'; expected read_committed or read_uncommitted"
@@ -120,11 +148,9 @@ impl Instance {
                 return Err(Error::new(42204, what));
             }
         };
-        if !new.others.is_empty() {
-            let names: Vec<_> = new.others.keys().take(20).collect();
-            tracing::warn!(
-                "a consumer of group {group:?} has settings without an effect: {names:?}"
-            );
+        if let Some(name) = new.others.keys().find(|name| !TUNING.contains(&name.as_str())) {
+            let what = format!("{name} is not a supported consumer setting; use {SUPPORTED}");
+            return Err(Error::new(42204, what));
         }
         let config = ConsumerConfig {
             isolation,
