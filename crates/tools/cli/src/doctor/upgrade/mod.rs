@@ -5,6 +5,7 @@ mod rules;
 use client_core::Admin;
 use config::ServerConfig;
 use env::Env;
+use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use serde_json::Value;
 use web::client::ClientRequest;
@@ -38,23 +39,23 @@ async fn list(
     admin: &Admin,
     properties: &Properties,
     findings: &mut Findings,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let env = admin.cluster().env();
-    let mut jobs = job_status::list(admin).await.map_err(|error| error.to_string())?.jobs;
+    let mut jobs = job_status::list(admin).await?.jobs;
     jobs.retain(|job| job.tenant.is_none() && matches!(&*job.kind, "source" | "sink"));
     // A request would start a worker that has not run yet.
     if jobs.is_empty() {
         return Ok(());
     }
-    let found = Service::find(admin, properties, &system_topics::CONNECT, None).await;
-    let service = found.map_err(|error| error.to_string())?;
-    let service = service.ok_or("no broker shows you the listener of Kafka Connect")?;
-    let all = get(env, &service, "/connectors?expand=info".to_owned()).await?;
+    let service = Service::find(admin, properties, &system_topics::CONNECT, None).await?;
+    let hidden = || Error::Refused("no broker shows you the listener of Kafka Connect".to_owned());
+    let service = service.ok_or_else(hidden)?;
+    let all = get(env, &service, "/connectors?expand=info".to_owned()).await?.unwrap_or_default();
     for job in &jobs {
         let connector =
             Connector { config: &all[&job.name]["info"]["config"], warnings: &job.warnings };
         let rules = rules::matching(&connector);
-        if rules.is_empty() || is_upgraded(env, &service, &job.name).await {
+        if rules.is_empty() || !awaits_upgrade(env, &service, &job.name).await? {
             continue;
         }
         for rule in rules {
@@ -65,18 +66,25 @@ async fn list(
     Ok(())
 }
 
-/// Whether an upgraded node runs the connector: 0.3.0 does not say what a config accepts.
-async fn is_upgraded(env: &Env, service: &Service, name: &str) -> bool {
+/// Whether a node of 0.3.0 runs the connector: it does not say what a config accepts. A Java connector
+/// has no such route, and its jar stays the same.
+async fn awaits_upgrade(env: &Env, service: &Service, name: &str) -> Result<bool, Error> {
     let path = format!("/connectors/{}/tasks/0/warnings", web::url::encode(name));
-    get(env, service, path).await.is_ok_and(|answer| answer.get("accepted").is_some())
+    Ok(get(env, service, path).await?.is_some_and(|answer| answer.get("accepted").is_none()))
 }
 
-async fn get(env: &Env, service: &Service, target: String) -> Result<Value, String> {
+/// `None` if there is no such resource.
+async fn get(env: &Env, service: &Service, target: String) -> Result<Option<Value>, Error> {
     let (headers, body) = Default::default();
     let request = ClientRequest { method: web::Method::GET, target, headers, body };
-    let response = service.send(env, request, crate::TIMEOUT).await.map_err(|it| it.to_string())?;
-    if !response.is_success() {
-        return Err(response.summary());
+    let response = service.send(env, request, crate::TIMEOUT).await?;
+    if response.status == 404 {
+        return Ok(None);
     }
-    serde_json::from_slice(&response.body).map_err(|error| error.to_string())
+    if !response.is_success() {
+        return Err(Error::Refused(response.summary()));
+    }
+    serde_json::from_slice(&response.body)
+        .map(Some)
+        .map_err(|error| Error::Refused(error.to_string()))
 }
