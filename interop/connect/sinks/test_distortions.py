@@ -1,18 +1,22 @@
 """Takes each distortion through each sink that keeps a table: the target equals the source, or a job has stopped
-and says why. Sinks have only the settings that they need to apply changes. StarRocks has no server here.
+and says why. Sinks have only the settings that they need to write by key. StarRocks has no server here.
 """
 
 import json
 import re
+import time
 from contextlib import ExitStack
-from typing import NamedTuple
+from decimal import Decimal
+from pathlib import Path
+from typing import Any, NamedTuple
 
 import cassandra.auth
 import cassandra.cluster
+import confluent_kafka
 import look
 import pytest
 from sink_run import send
-from web import ELASTICSEARCH, OpenSearch
+from web import ELASTICSEARCH, OPENSEARCH, OpenSearch
 
 from harness import databases
 from harness.eventually import eventually
@@ -21,7 +25,7 @@ from harness.nodes import ROOT
 from harness.plugin import kept_after_failure
 from harness.servers import output, started
 from harness.waiting import until
-from harness.worker import STRING, count_records, start_built_in, strings
+from harness.worker import JSON, STRING, count_records, start_built_in, strings
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat", *databases.REQUIREMENTS["mariadb"])
 
@@ -53,6 +57,9 @@ class Case(NamedTuple):
 
 #: The source goes on, so that each sink has to cope.
 THROUGH_SINKS = {
+    "deleted": Case("", "DELETE FROM t WHERE id = 1"),
+    "truncated": Case("", "TRUNCATE t; INSERT INTO t VALUES (3, 'z', 'c')"),
+    "truncate_event": Case("", "TRUNCATE t", NO_REPAIR | {"skipped.operations": "none"}),
     "toast": Case("toast-placeholder", "UPDATE t SET state = 'c' WHERE id = 1", NO_REPAIR),
     "toast_new_key": Case("toast-placeholder", "UPDATE t SET id = 3 WHERE id = 1", NO_REPAIR),
     "toast_of_deleted_row": Case("toast-placeholder", "BEGIN; UPDATE t SET state = 'c'; DELETE FROM t WHERE id = 2; "
@@ -71,6 +78,18 @@ STOPPING = {
     "shifted": Case("deferrable-key", "UPDATE t SET id = id + 1", NO_REPAIR, DEFERRABLE),
     "unlogged": Case("unlogged-key", "DELETE FROM t WHERE id = 1", NO_REPAIR, INDEXED),
 }
+#: Plain JSON, by case: a field and its value.
+VALUES = {
+    "digits": ("n", "1.000000000000000001"),
+    "unsigned": ("n", "18446744073709551615"),
+    "places": ("cents", "1.2345"),
+    "microseconds": ("at", '"2026-01-01T00:00:00.000001Z"'),
+    "far_date": ("at", '"9999-12-31T00:00:00Z"'),
+    "null": ("cents", "null"),
+    "new_field": ("city", '"Oslo"'),
+}
+PLAIN = {f"{part}.converter{name}": value for part in ("key", "value")
+         for name, value in {"": JSON, ".schemas.enable": "false"}.items()}
 STATE_AS_KEY = {"message.key.columns": "public.t:state"}
 #: The source can neither repair it nor prevent it, and says so: by case, the warning.
 COUNTED = {
@@ -108,8 +127,8 @@ class Site:
                 "database.server.id": 100 + len(self.cases)} if case.is_binlog else
                {"database.dbname": name, "publication.name": "own", "publication.autocreate.mode": "disabled",
                 "status.update.interval.ms": 300})
-        config = server.connector(name, self.api.bootstrap) | own | case.settings
-        config |= {"provide.transaction.metadata": None, "skipped.operations": None}
+        config = server.connector(name, self.api.bootstrap) | own
+        config |= {"provide.transaction.metadata": None, "skipped.operations": None} | case.settings
         self.api.create(name, {setting: value for setting, value in config.items() if value is not None})
 
     def run(self, name, case):
@@ -152,7 +171,7 @@ class Site:
 
     def stops(self, name, distortion):
         failure = until(f"{name} stops", lambda: self.api.failure(name))
-        assert re.search(rf"set {ACCEPTED}=(legacy,)?{distortion}$", failure), failure
+        assert re.search(rf"set {ACCEPTED}=(.*,)?{distortion}$", failure), failure
 
     def accept(self, name, accepted):
         self.api.create(name, self.api.request("GET", f"/connectors/{name}/config") | {ACCEPTED: accepted})
@@ -191,13 +210,29 @@ class Target:
 
     #: The cases in which the sink has to stop.
     stops = ("toast", "toast_new_key")
+    #: What its error says of a truncate event that no deletes follow.
+    truncate_error = "truncate"
+    #: The cases of `VALUES` that it has to reject, each with a part of its error.
+    rejects: dict[str, str] = {}
 
     def __init__(self, site, directory, stack):
         self.server = self.start(site, directory, stack)
 
+    def plain_sink(self, table: str) -> dict[str, Any] | None:
+        """Prepares a table for `VALUES` from the topic of its name. `None` if another class has those cases."""
+        return None
+
+    def plain_row(self, table: str) -> dict[str, Any] | None:
+        raise NotImplementedError
+
+
+def exact(text: str | bytes) -> Any:
+    return json.loads(text, parse_float=Decimal)
+
 
 class Jdbc(Target):
     stops = ("toast_new_key",)
+    rejects = {"places": "=rounding", "microseconds": "=rounding", "new_field": "no column city"}
 
     def start(self, site, directory, stack):
         return site.postgres
@@ -206,14 +241,23 @@ class Jdbc(Target):
         self.server.query(f"CREATE TABLE {table} (id int PRIMARY KEY, big text, state text)")
         return {"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "collection.name.format": table,
                 "connection.url": f"jdbc:postgresql://127.0.0.1:{self.server.port}/postgres",
-                "connection.username": "postgres", "insert.mode": "upsert", "primary.key.mode": "record_key",
-                "delete.enabled": "true"}
+                "connection.username": "postgres", "insert.mode": "upsert", "primary.key.mode": "record_key"}
+
+    def plain_sink(self, table: str) -> dict[str, Any]:
+        config = self.sink(table, table)
+        self.server.query(f"ALTER TABLE {table} ADD n numeric, ADD cents numeric(9, 2), ADD at timestamp(3)")
+        return config
+
+    def plain_row(self, table: str) -> dict[str, Any] | None:
+        return exact(self.server.query(f"SELECT to_json(it) FROM {table} it") or "null")
 
     def read(self, table):
         return by_id(map(json.loads, self.server.query(f"SELECT to_json(it) FROM {table} it").splitlines()))
 
 
 class Redis(Target):
+    truncate_error = "no key"
+
     def start(self, site, directory, stack):
         self.databases = []
         return started(stack, databases.Redis(directory / "redis"))
@@ -233,6 +277,9 @@ class Redis(Target):
 
 
 class ClickHouse(Target):
+    rejects = {"places": "=rounding", "microseconds": "=rounding", "far_date": "outside the range",
+               "null": "not Nullable", "new_field": "no column for the field city"}
+
     def start(self, site, directory, stack):
         return started(stack, databases.Chdb(directory / "clickhouse"))
 
@@ -246,6 +293,16 @@ class ClickHouse(Target):
 
     def read(self, table):
         return by_id(look.clickhouse(self.server, f"SELECT * FROM {table} FINAL FORMAT JSONEachRow"))
+
+    def plain_sink(self, table: str) -> dict[str, Any]:
+        config = self.sink(table, table)
+        look.clickhouse(self.server, f"ALTER TABLE {table} ADD COLUMN n Decimal(38, 18), "
+                        "ADD COLUMN cents Decimal(9, 2), ADD COLUMN at DateTime")
+        return config
+
+    def plain_row(self, table: str) -> dict[str, Any] | None:
+        rows = look.clickhouse(self.server, f"SELECT toString(it.n) AS n FROM {table} it FORMAT JSONEachRow")
+        return {"n": Decimal(rows[0]["n"])} if rows else None
 
 
 class MongoDb(Target):
@@ -261,7 +318,15 @@ class MongoDb(Target):
 
     def mode(self):
         return {"document.id.strategy": "com.mongodb.kafka.connect.sink.processor.id.strategy.FullKeyStrategy",
-                "delete.on.null.values": "true", **transforms("row", "copy")}
+                **transforms("row", "copy")}
+
+    def plain_sink(self, table: str) -> dict[str, Any] | None:
+        return self.sink(table, table)
+
+    def plain_row(self, table: str) -> dict[str, Any] | None:
+        document = self.database[table].find_one()
+        return document and {name: value if value is None or isinstance(value, str | dict) else Decimal(str(value))
+                             for name, value in document.items()}
 
     def read(self, table):
         return by_id(it | it["_id"] for it in self.database[table].find())
@@ -273,10 +338,11 @@ class MongoDbHandler(MongoDb):
     def mode(self):
         return {"change.data.capture.handler": "com.mongodb.kafka.connect.sink.cdc.debezium.rdbms.RdbmsHandler"}
 
+    def plain_sink(self, table: str) -> None:
+        return None
+
 
 class Search(Target):
-    method = "insert"
-
     def start(self, site, directory, stack):
         self.indices = {}
         return started(stack, OpenSearch(directory / "search"))
@@ -284,19 +350,35 @@ class Search(Target):
     def sink(self, table, topic):
         self.indices[table] = topic
         return {"connector.class": ELASTICSEARCH, "connection.url": f"http://127.0.0.1:{self.server.port}",
-                "behavior.on.null.values": "delete", "write.method": self.method, **transforms("row", "copy", "id")}
+                **transforms("row", "copy", "id")}
 
     def read(self, table):
         return by_id(self.server.documents(self.indices[table]).values())
 
+    def plain_sink(self, table: str) -> dict[str, Any]:
+        self.server.ask(f"/{table}", {"mappings": {"properties": {"n": {"type": "double"}}}}, "PUT")
+        return self.sink(table, table)
+
+    def plain_row(self, table: str) -> dict[str, Any] | None:
+        text = output("curl", "-s", f"http://127.0.0.1:{self.server.port}/{table}/_doc/1")
+        return exact(text).get("_source")
+
 
 class SearchUpsert(Search):
-    method = "upsert"
+    """The server reads the numbers of an update as doubles, as it does for its index."""
+
     stops = ("toast_new_key",)
+
+    def sink(self, table: str, topic: str) -> dict[str, Any]:
+        return super().sink(table, topic) | {"connector.class": OPENSEARCH, "index.write.method": "upsert"}
+
+    def plain_sink(self, table: str) -> None:
+        return None
 
 
 class Cassandra(Target):
     stops = ("toast_new_key",)
+    rejects = {"microseconds": "=rounding"}
 
     def start(self, site, directory, stack):
         server = started(stack, databases.Cassandra(directory / "cassandra"))
@@ -323,6 +405,16 @@ class Cassandra(Target):
     def read(self, table):
         return by_id(row._asdict() for row in self.session.execute(f"SELECT * FROM shop.{table}"))
 
+    def plain_sink(self, table: str) -> dict[str, Any]:
+        config = self.sink(table, table)
+        self.session.execute(f"ALTER TABLE shop.{table} ADD (n decimal, cents decimal, at timestamp, city text)")
+        field, _ = VALUES[table.partition("_")[2]]
+        return config | {f"topic.{table}.shop.{table}.mapping": f"id=key.id, big=value.big, {field}=value.{field}"}
+
+    def plain_row(self, table: str) -> dict[str, Any] | None:
+        row = self.session.execute(f"SELECT JSON * FROM shop.{table}").one()
+        return row and exact(row[0])
+
 
 def needs(kind, *requirements):
     return pytest.param(kind, marks=pytest.mark.requires(*requirements), id=kind.__name__)
@@ -340,11 +432,40 @@ def test_the_target_equals_the_source_or_the_sink_has_stopped(sources, kind, dir
         site.api.create(sink, {"topics": site.topic(name), **target.sink(sink, site.topic(name))})
         stack.callback(site.delete, sink)
     for name, sink in sinks.items():
-        if name in target.stops:
+        if name == "truncate_event":
+            assert target.truncate_error in until(f"{sink} stops", lambda sink=sink: site.api.failure(sink))
+        elif name in target.stops:
             site.stops(sink, THROUGH_SINKS[name].distortion)
             assert PLACEHOLDER not in str(target.read(sink))
         else:
             eventually(sink, lambda sink=sink: site.api.failure(sink) or target.read(sink), site.rows(name))
+            assert not site.warnings(sink)
+    check_values(site, target, stack)
+
+
+def comparable(field: str, value: Any) -> Any:
+    """A time is compared without its notation."""
+    return re.sub(r"[ T]|(\.0+)?Z?$", "", value) if field == "at" and value else value
+
+
+def check_values(site: Site, target: Target, stack: ExitStack) -> None:
+    sinks = {}
+    for name, (field, text) in VALUES.items():
+        sink = f"{type(target).__name__.lower()}_{name}"
+        if config := target.plain_sink(sink):
+            send(site.api.bootstrap, sink, [('{"id": 1}', f'{{"id": 1, "big": "x", "{field}": {text}}}')])
+            site.api.create(sink, {"topics": sink, **config, **PLAIN})
+            stack.callback(site.delete, sink)
+            sinks[name] = sink
+    for name, sink in sinks.items():
+        field, text = VALUES[name]
+        found = until(f"{sink} writes or stops", lambda sink=sink: site.api.failure(sink) or target.plain_row(sink))
+        if name in target.rejects:
+            assert target.rejects[name] in str(found), sink
+            assert not target.plain_row(sink)
+        else:
+            assert isinstance(found, dict), found
+            assert comparable(field, found[field]) == comparable(field, exact(text)), sink
             assert not site.warnings(sink)
 
 
@@ -362,18 +483,51 @@ def test_clickhouse_stops_before_it_inserts_a_change_beside_its_row(sources, dir
     sources.warns("sorted", "keeps deleted or outdated rows")
 
 
-@pytest.mark.requires("micromamba")
-def test_a_sink_of_an_earlier_release_goes_on_with_a_warning(sources, directory, stack):
-    site, redis, jdbc = sources, Redis(sources, directory, stack), Jdbc(sources, directory, stack)
-    configs = {"old_toast": {"topics": site.topic("toast"), **redis.sink("old_toast", "")},
-               "old_null": {"topics": site.topic("kept_null"), **jdbc.sink("old_null", "")}}
-    for name, config in configs.items():
-        stored = json.dumps({"properties": strings({"name": name, **config})})
-        send(site.api.bootstrap, "connect-configs", [(f"connector-{name}", stored)])
-        stack.callback(site.delete, name)
-    site.warns("old_toast", "has a placeholder for an unchanged TOAST value")
-    eventually("the old result", lambda: redis.read("old_toast").get(1), (PLACEHOLDER, "c"))
-    eventually("the NULL", lambda: jdbc.read("old_null").get(3), ("z", None))
+def test_a_sink_of_an_earlier_release_asks_before_it_deletes(sources: Site, directory: Path, stack: ExitStack) -> None:
+    site, name, topic = sources, "old_delete", sources.topic("deleted")
+    target = Jdbc(site, directory, stack)
+    config = strings({"name": name, "topics": topic, **target.sink(name, topic)})
+    output("kcat", "-b", site.api.bootstrap, "-G", f"connect-{name}", "-X", "auto.offset.reset=earliest", "-c", 2,
+           "-q", topic)
+    target.server.query(f"INSERT INTO {name} VALUES (1, 'x', 'a')")
+    send(site.api.bootstrap, "connect-configs", [(f"connector-{name}", json.dumps({"properties": config}))])
+    stack.callback(site.delete, name)
+    assert "set delete.enabled=true" in until("it asks", lambda: site.api.failure(name))
+    assert target.read(name) == {1: ("x", "a")}
+    site.api.create(name, config | {"delete.enabled": "true"})
+    eventually("the delete", lambda: target.read(name), {})
+
+
+def test_an_accepted_rounding_is_written_and_counted(site: Site, directory: Path, stack: ExitStack) -> None:
+    name, target = "rounded", Jdbc(site, directory, stack)
+    send(site.api.bootstrap, name, [('{"id": 1}', '{"cents": 1.2345}')])
+    site.api.create(name, {"topics": name, **target.plain_sink(name), **PLAIN, ACCEPTED: "rounding"})
+    stack.callback(site.delete, name)
+    assert until("the row", lambda: target.plain_row(name))["cents"] == Decimal("1.23")
+    site.warns(name, "column cents")
+
+
+@pytest.mark.requires("Apache Kafka")
+def test_opensearch_keeps_the_newest_record_of_a_key(site: Site, directory: Path, stack: ExitStack) -> None:
+    """The backlog of a key's old partition is read after its new one, and a clock goes back within a partition."""
+    name, target = "moved", Search(site, directory, stack)
+    ottla("topic", "create", name, "--partitions", 2, "--server", site.api.bootstrap)
+    site.api.create(name, {"topics": name, **target.plain_sink(name), **PLAIN})
+    stack.callback(site.delete, name)
+    producer = confluent_kafka.Producer({"bootstrap.servers": site.api.bootstrap})
+    now = int(time.time() * 1000)
+
+    def write(key: int, big: str, partition: int, age_ms: int) -> None:
+        producer.produce(name, json.dumps({"id": key, "big": big}), json.dumps({"id": key}), partition,
+                         timestamp=now - age_ms)
+        assert producer.flush(30) == 0
+
+    write(1, "new", 1, 0)
+    write(2, "old", 0, 0)
+    eventually("the first documents", lambda: len(target.read(name)), 2)
+    write(1, "old", 0, 5000)
+    write(2, "new", 0, 5000)
+    eventually("the documents", lambda: target.read(name), {1: ("new", None), 2: ("new", None)})
 
 
 @pytest.mark.parametrize("name", STOPPING)
@@ -395,7 +549,7 @@ def test_an_idle_source_warns_of_a_masked_key(site, stack, is_binlog):
     settings = MASK | {"message.key.columns": r".*\.t:state", ACCEPTED: "masked-key"}
     site.run(name, Case("", "SELECT 1", settings, is_binlog=is_binlog))
     stack.callback(site.delete, name)
-    site.accept(name, "legacy")
+    site.accept(name, "")
     site.warns(name, "will stop at the next record")
     assert not site.api.failure(name)
     site.sql(name, "UPDATE t SET big = 'new'")
@@ -432,4 +586,4 @@ def test_every_distortion_with_a_repair_or_a_stop_has_a_case():
     cases = {case.distortion for case in (THROUGH_SINKS | STOPPING).values()}
     # These are in cdc/test_masks.py.
     cases |= {"renamed-masked-column", "unmatched-mask", "excluded-key"}
-    assert listed == (cases | {"masked-key", "sorting-key"}) - {""}
+    assert listed == (cases | {"masked-key", "sorting-key", "rounding"}) - {""}

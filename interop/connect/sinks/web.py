@@ -112,7 +112,7 @@ def run(scenario, run, rows):
                        "index.write.method": "upsert"},
         "http": {"connector.class": HTTP, "topics": "flat", "http.api.url": f"http://127.0.0.1:{web.port}/${{topic}}",
                  "request.method": "PUT", "request.body.format": "json", "batch.max.size": 10, "batch.json.as.array": "true",
-                 "retry.backoff.ms": 10}})
+                 "retry.backoff.ms": 10, "behavior.on.null.values": "ignore"}})
     one.wait(lambda: len(search.documents("flat")) == half)
     search.kill()
     scenario.send(run.broker.bootstrap, "flat", pairs[half:])

@@ -1,13 +1,18 @@
 //! Reads the envelope of a Debezium change event: `op`, `before`, `after` and `source`.
 
 pub use crate::adjustment::Adjustment;
-use crate::{Data, Value};
+use crate::{Data, Record, Value};
 
 /// The default placeholder for a large (TOASTed) value that an update has not changed.
 pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
 /// The header of a TRUNCATE event that is followed by a delete for each of its rows.
 pub const DELETES_FOLLOW: &str = "__ottla.deletes.follow";
+
+/// Whether a record has the header [`DELETES_FOLLOW`].
+pub fn deletes_follow(record: &Record) -> bool {
+    record.headers.iter().any(|header| &*header.name == DELETES_FOLLOW)
+}
 
 /// The placeholder in a binary column of schemaless JSON.
 const UNAVAILABLE_BASE64: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";

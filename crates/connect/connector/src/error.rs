@@ -16,3 +16,14 @@ pub enum Error {
     #[error("{0}")]
     Failed(String),
 }
+
+impl Error {
+    /// Stops a sink that ran before deletes applied by default, at its first delete. The arguments are
+    /// the two answers, each as `setting=value`.
+    pub fn undecided_delete(applying: &str, ignoring: &str) -> Self {
+        Error::Failed(format!(
+            "a record asks for a delete, and this sink applied none before the upgrade; set \
+             {applying} to apply deletes from now on, or {ignoring} to keep deleted data"
+        ))
+    }
+}

@@ -149,7 +149,7 @@ pub(crate) fn plain(out: &mut String, value: &Value) {
         Value::Int16(number) => write!(out, "{number}"),
         Value::Int32(number) => write!(out, "{number}"),
         Value::Int64(number) => write!(out, "{number}"),
-        Value::String(text) => write!(out, "{text}"),
+        Value::String(text) | Value::Number(text) => write!(out, "{text}"),
         Value::Float32(n) => return float(out, n.is_finite(), &|out| write_f32(out, *n)),
         Value::Float64(n) => return float(out, n.is_finite(), &|out| write_f64(out, *n)),
         Value::Bytes(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => Ok(()),

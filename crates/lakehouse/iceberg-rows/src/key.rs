@@ -27,7 +27,7 @@ fn encode(value: &Value, out: &mut Vec<u8>) {
         }
         Value::Float32(number) => head(3, bits(f64::from(*number))),
         Value::Float64(number) => head(3, bits(*number)),
-        Value::String(text) => {
+        Value::String(text) | Value::Number(text) => {
             head(4, text.len() as u64);
             out.extend_from_slice(text.as_bytes());
         }

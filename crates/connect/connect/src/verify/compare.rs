@@ -144,7 +144,6 @@ impl Comparison {
         Scan {
             columns: self.shape.columns.clone(),
             has_null_arrays: ends.has_null_arrays(),
-            date_ranges: self.shape.date_ranges.clone(),
             wanted,
         }
     }

@@ -278,14 +278,6 @@ impl Ends for TableEnds<'_> {
         {
             shape.unsupported = Some("the sink does not consume its topic");
         }
-        if let Some(sink) = &both.sink
-            && shape.unsupported.is_none()
-        {
-            let topic = both.route(&sink.settings, &self.topic(&shape)?)?;
-            let call = sink.tables.date_ranges(&sink.settings, &topic, &shape);
-            let ranges = both.during(self.reading(), CATALOG_TIMEOUT, call).await?;
-            shape.date_ranges = ranges;
-        }
         Ok(shape)
     }
 

@@ -35,6 +35,7 @@ fn write(value: &Value) -> Json {
         // As text, because JSON has no infinity.
         Value::Float32(number) => json!(["float", number.to_string()]),
         Value::Float64(number) => json!(["double", number.to_string()]),
+        Value::Number(text) => json!(["number", **text]),
         Value::Bytes(bytes) => json!(["bytes", hex::encode(bytes)]),
         Value::Array(items) => json!(["array", all(items)]),
         Value::Struct(fields) => json!(["struct", all(fields)]),
@@ -58,6 +59,7 @@ fn read(json: &Json) -> Option<Value> {
             "int64" => Value::Int64(content.as_i64()?),
             "float" => Value::Float32(content.as_str()?.parse().ok()?),
             "double" => Value::Float64(content.as_str()?.parse().ok()?),
+            "number" => Value::number(content.as_str()?),
             "bytes" => Value::Bytes(hex::decode(content.as_str()?).ok()?.into()),
             "array" => Value::Array(all()?),
             "struct" => Value::Struct(all()?),

@@ -4,7 +4,6 @@
 //! No database sorts or hashes for the other, so collations and type names do not matter.
 
 mod checksums;
-mod dates;
 mod form;
 mod report;
 mod shape;
@@ -17,7 +16,6 @@ use twox_hash::XxHash3_64;
 
 use crate::{Error, Setting, Settings, Value};
 pub use checksums::Checksums;
-pub use dates::DateRanges;
 pub use form::Form;
 pub use report::{Difference, DifferenceKind, Report, Request, Status, TableReport, Verdict};
 pub use shape::{Column, Projection, Shape};
@@ -106,16 +104,6 @@ pub trait SinkTables: Send + Sync {
     /// Whether an array can be null. Otherwise a null one is stored as empty.
     fn has_null_arrays(&self) -> bool;
 
-    /// The columns of this topic's table in which the sink stores the nearest date that fits.
-    async fn date_ranges(
-        &self,
-        _settings: &Settings,
-        _topic: &str,
-        _shape: &Shape,
-    ) -> Result<DateRanges, Error> {
-        Ok(DateRanges::new())
-    }
-
     /// Gives the scanner all rows of the table for this topic and captured table, if it exists.
     async fn read(
         &self,
@@ -139,9 +127,6 @@ pub enum Wanted {
 pub struct Scan {
     pub columns: Vec<Column>,
     pub has_null_arrays: bool,
-    /// Iceberg tables have none.
-    #[serde(skip)]
-    pub date_ranges: DateRanges,
     pub wanted: Wanted,
 }
 
@@ -150,9 +135,6 @@ impl Scan {
     pub fn hash(&self, row: &[Value], is_key: bool, buffer: &mut Vec<u8>) -> u64 {
         buffer.clear();
         for (column, value) in self.columns.iter().zip(row).filter(|it| it.0.is_key == is_key) {
-            let range = self.date_ranges.get(&column.field);
-            let nearest = range.and_then(|it| dates::clamp(&column.form, value, it));
-            let value = nearest.as_ref().unwrap_or(value);
             let is_empty = !self.has_null_arrays && matches!(column.form, Form::Array(_));
             let text = column.form.text(value).or_else(|| is_empty.then(|| "[]".into()));
             // No UTF-8 text has these bytes.

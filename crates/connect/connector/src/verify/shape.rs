@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DateRanges, Form};
+use super::Form;
 use crate::logical::Logical;
 use crate::{Field, Kind, Schema, Value};
 
@@ -25,8 +25,6 @@ pub struct Shape {
     pub columns: Vec<Column>,
     /// The columns whose types cannot be compared.
     pub skipped: Vec<String>,
-    /// Those of the target.
-    pub date_ranges: DateRanges,
     /// Why no row can be compared.
     pub unsupported: Option<&'static str>,
 }

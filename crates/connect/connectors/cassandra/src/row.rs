@@ -1,7 +1,7 @@
 //! Binds the parts of a record to a statement.
 
 use connector::debezium::is_unavailable;
-use connector::{Data, Refused, Schema, SinkRecord, Value};
+use connector::{Data, Distortion, Errors, Refused, Schema, SinkRecord, Value};
 use env::Env;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::{CqlValue, MaybeUnset};
@@ -19,6 +19,7 @@ const GREGORIAN: i64 = 0x01B2_1DD2_1381_4000;
 /// mapping has another.
 pub(crate) fn bind<'a>(
     env: &Env,
+    errors: &dyn Errors,
     table: &Table,
     writer: &'a Writer,
     record: &SinkRecord,
@@ -53,8 +54,15 @@ pub(crate) fn bind<'a>(
                 bound.push(MaybeUnset::Unset);
                 continue;
             }
-            (_, Some(origin)) => value(record, origin)
-                .and_then(|(value, schema)| convert(variable.typ(), value, schema)),
+            (_, Some(origin)) => value(record, origin).and_then(|(value, schema)| {
+                if temporal::is_cut_off(variable.typ(), value, schema) {
+                    let subject = format!("{}:{name}", table.topic);
+                    let cause = format!("the type of {name} would cut off the end of a time");
+                    let accepted = errors.distort(Distortion::Rounding, &subject, &cause);
+                    accepted.map_err(|stop| stop.to_string())?;
+                }
+                convert(variable.typ(), value, schema)
+            }),
             (_, None) => Ok(None),
         };
         bound.push(match converted.map_err(wrong)? {

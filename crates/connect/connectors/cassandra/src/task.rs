@@ -88,7 +88,7 @@ impl Task {
                 if table.topic != topic {
                     continue;
                 }
-                match bind(&self.env, table, writer, record, at) {
+                match bind(&self.env, &*self.errors, table, writer, record, at) {
                     Ok((statement, values)) => {
                         requests.push(connection.execute(statement, values));
                         sent.push(record);

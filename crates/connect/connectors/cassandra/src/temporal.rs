@@ -4,6 +4,7 @@
 
 use connector::{Schema, Value, logical};
 use jiff::{Span, Timestamp, civil, tz};
+use scylla::frame::response::result::{ColumnType, NativeType};
 use scylla::value::{CqlDate, CqlDuration, CqlTime, CqlTimestamp};
 
 const MICRO: i128 = 1_000;
@@ -46,6 +47,21 @@ fn since_epoch(value: &Value, schema: Option<&Schema>, unit: i128) -> Option<i64
         (None, None) => return value.as_integer(),
     };
     nanos.div_euclid(unit).try_into().ok()
+}
+
+/// Whether a point in time is more precise than a column of this type, which then cuts it off.
+pub(crate) fn is_cut_off(column: &ColumnType<'_>, value: &Value, schema: Option<&Schema>) -> bool {
+    let unit = match column {
+        ColumnType::Native(NativeType::Timestamp) => MILLI,
+        ColumnType::Native(NativeType::Date) => DAY,
+        _ => return false,
+    };
+    let nanos = match (value.as_text(), counts(schema)) {
+        (Some(text), _) => parse_instant(text.trim()).map(Timestamp::as_nanosecond),
+        (None, Some(Counts::SinceEpoch(own))) => value.as_integer().map(|it| i128::from(it) * own),
+        (None, _) => None,
+    };
+    nanos.is_some_and(|nanos| nanos % unit != 0)
 }
 
 /// A text without a time zone is in UTC, as in the Java connector.

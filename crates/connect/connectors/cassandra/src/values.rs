@@ -102,7 +102,7 @@ fn is(schema: Option<&Schema>, name: &str) -> bool {
 /// Any number, exactly.
 fn number(value: &Value, schema: Option<&Schema>) -> Option<Decimal> {
     match value {
-        Value::String(text) => text.trim().parse().ok(),
+        Value::String(text) | Value::Number(text) => text.trim().parse().ok(),
         Value::Float32(number) => number.to_string().parse().ok(),
         Value::Float64(number) => number.to_string().parse().ok(),
         Value::Bytes(bytes) if is(schema, logical::DECIMAL) => {

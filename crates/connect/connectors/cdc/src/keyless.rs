@@ -50,6 +50,7 @@ fn encode(value: &Value, out: &mut Vec<u8>) {
         }
         Value::Float32(it) => tagged(b'f', &f64::from(*it).to_be_bytes()),
         Value::Float64(it) => tagged(b'f', &it.to_be_bytes()),
+        Value::Number(it) => tagged(b'n', it.as_bytes()),
         Value::String(it) => tagged(b's', it.as_bytes()),
         Value::Bytes(it) => tagged(b'x', it),
         Value::Array(items) | Value::Struct(items) => {

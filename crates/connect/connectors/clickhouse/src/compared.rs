@@ -1,7 +1,7 @@
 //! Reads the sink's tables for a verification, in pages along their sorting key.
 
 use async_trait::async_trait;
-use connector::verify::{DateRanges, Form, Scanner, Shape, SinkTables, TablePath};
+use connector::verify::{Form, Scanner, SinkTables, TablePath};
 use connector::{Error, Settings, Value};
 use serde_json::Value as Json;
 
@@ -11,7 +11,6 @@ use crate::row::VERSION;
 use crate::server::{Server, literal, quote};
 use crate::settings::Config;
 use crate::table::{Column, Table};
-use crate::temporal::DateRules;
 
 /// A page grows from the first number of rows until its values take about this much memory.
 const PAGE_BYTES: usize = 8 << 20;
@@ -23,28 +22,6 @@ const VALUE_BYTES: usize = 64;
 impl SinkTables for ClickHouse {
     fn has_null_arrays(&self) -> bool {
         false
-    }
-
-    async fn date_ranges(
-        &self,
-        settings: &Settings,
-        topic: &str,
-        shape: &Shape,
-    ) -> Result<DateRanges, Error> {
-        let (config, mut ranges) = (Config::read(settings)?, DateRanges::new());
-        if !config.migrates && !config.saturates_dates {
-            return Ok(ranges);
-        }
-        let mut server = Server::new(&self.env, &config).map_err(Error::Failed)?;
-        let rules = DateRules { is_wide: server.features().await?.has_wide_dates, saturates: true };
-        let table = Table::read(&mut server, &config.table(topic)).await?;
-        // A saturated key can merge rows, which is a difference.
-        for column in shape.columns.iter().filter(|it| !it.is_key) {
-            let range =
-                column_of(&table, &column.field).and_then(|it| rules.stored_range(&it.column_type));
-            ranges.extend(range.map(|it| (column.field.clone(), it)));
-        }
-        Ok(ranges)
     }
 
     async fn read(

@@ -5,17 +5,16 @@ use std::fmt::Write as _;
 use connector::{Kind, Refused, Schema, Value};
 
 use crate::column_type::ColumnType;
-use crate::temporal::DateRules;
-use crate::value;
+use crate::value::{self, ValueRules};
 
 /// Returns the expression for a column of the type `of`. `Err` describes the value.
 pub(crate) fn expression(
     value: &Value,
     schema: &Schema,
     of: &str,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<String, Refused> {
-    let text = text(value, schema, &ColumnType::parse(of), dates)?;
+    let text = text(value, schema, &ColumnType::parse(of), rules)?;
     Ok(format!("CAST({} AS {of})", quoted(&text)))
 }
 
@@ -35,20 +34,20 @@ fn text(
     value: &Value,
     schema: &Schema,
     of: &ColumnType,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<Vec<u8>, Refused> {
     let items = match (value, &schema.kind, of) {
-        (_, _, ColumnType::Nullable(inner)) => return text(value, schema, inner, dates),
+        (_, _, ColumnType::Nullable(inner)) => return text(value, schema, inner, rules),
         (Value::Array(items), Kind::Array(element), ColumnType::Array(inner)) => {
-            let items = items.iter().map(|it| item(it, element, inner, dates));
+            let items = items.iter().map(|it| item(it, element, inner, rules));
             format!("[{}]", items.collect::<Result<Vec<_>, _>>()?.join(","))
         }
         (Value::Map(pairs), Kind::Map(key, element), ColumnType::Map(keys, values)) => {
             let pair = |it: &(Value, Value)| {
                 Ok(format!(
                     "{}:{}",
-                    item(&it.0, key, keys, dates)?,
-                    item(&it.1, element, values, dates)?
+                    item(&it.0, key, keys, rules)?,
+                    item(&it.1, element, values, rules)?
                 ))
             };
             format!(
@@ -61,7 +60,7 @@ fn text(
         }
         _ => {
             let mut json = Vec::new();
-            value::write(&mut json, value, Some(schema), of, dates).map_err(Refused)?;
+            value::write(&mut json, value, Some(schema), of, rules).map_err(Refused)?;
             let Ok(text) = serde_json::from_slice::<String>(&json) else { return Ok(json) };
             // A cast does not read ISO 8601, and the column's time zone is UTC.
             if matches!(of, ColumnType::DateTime64 { .. }) {
@@ -79,14 +78,14 @@ fn item(
     value: &Value,
     schema: &Schema,
     of: &ColumnType,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<String, Refused> {
     if value.is_null() {
         return Ok("NULL".to_owned());
     }
-    let text = text(value, schema, of, dates)?;
+    let text = text(value, schema, of, rules)?;
     Ok(match of {
-        ColumnType::Nullable(inner) => return item(value, schema, inner, dates),
+        ColumnType::Nullable(inner) => return item(value, schema, inner, rules),
         ColumnType::Integer { .. }
         | ColumnType::Float { .. }
         | ColumnType::Decimal { .. }

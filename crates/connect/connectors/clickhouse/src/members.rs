@@ -45,7 +45,7 @@ pub(crate) fn item_schema(schema: Option<&Schema>) -> Option<&Schema> {
     }
 }
 
-/// Takes one member from each struct of an array. A missing member is a null without a schema, which
+/// Takes one member from each struct of an array. A missing member is a null, which
 /// the server replaces with its default. `has_column` says which names belong to another column.
 pub(crate) fn array(
     items: &[Value],
@@ -65,6 +65,12 @@ pub(crate) fn array(
     let field = find(fields.map(|it| (&*it.name, &it.schema)), member);
     let schema = field.map(|(_, it)| Schema::new(Kind::Array(it.clone())).into());
     Data { schema, value: Value::Array(values.collect()) }
+}
+
+/// Whether a struct of an array has this member, and it is null.
+pub(crate) fn has_null(items: &[Value], schema: Option<&Schema>, member: &str) -> bool {
+    let mut members = items.iter().flat_map(|item| of(item, item_schema(schema)));
+    members.any(|(name, value, _)| value.is_null() && name.eq_ignore_ascii_case(member))
 }
 
 /// Adds the paths of the members, at any depth, that a column of this type has no place for.

@@ -18,7 +18,7 @@ use crate::lineage::{self, Layout};
 use crate::row::{IS_DELETED, MARKER_COMMENT, SPARE_MARKER, VERSION, operation};
 use crate::server::{Server, literal, quote};
 use crate::table::{Column, Table, TableName};
-use crate::temporal::DateRules;
+use crate::value::ValueRules;
 use crate::version::Versions;
 
 /// Precedes the type in the comment of a column that the sink created. No other column is changed.
@@ -59,7 +59,7 @@ pub(crate) struct Replica {
     table: Table,
     /// Whether [`IS_DELETED`] stays free for a column that the source may get.
     prefers_spare: bool,
-    pub(crate) dates: DateRules,
+    pub(crate) rules: ValueRules,
     checked: Option<Checked>,
 }
 
@@ -87,7 +87,7 @@ impl Replica {
             topic: Arc::clone(&origin.topic),
             table,
             prefers_spare,
-            dates: DateRules::default(),
+            rules: ValueRules::default(),
             checked: None,
         })
     }
@@ -279,7 +279,7 @@ impl Replica {
             let fill = definition.and_then(|it| it.fill(&field.name));
             let default = fill.map(|it| {
                 let expression =
-                    default::expression(it, &field.schema, &type_name(&field.schema), self.dates);
+                    default::expression(it, &field.schema, &type_name(&field.schema), self.rules);
                 expression.map_err(|reason| {
                     Refused(format!("a default for column {} that is not {reason}", field.name))
                 })

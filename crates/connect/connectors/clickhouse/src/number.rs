@@ -1,6 +1,6 @@
 //! JSON literals for integer, floating-point and decimal columns.
 
-use connector::{Decimal, Value};
+use connector::{Decimal, Rounding, Value};
 use connector_io::logical::Logical;
 
 /// The literal for an integer column of so many bits.
@@ -30,23 +30,26 @@ pub(crate) fn integer(
     if fits { Ok(text) } else { Err(out_of_range(&text)) }
 }
 
-/// The literal for a decimal column. Floating-point numbers are rounded; exact ones must fit.
+/// The literal for a decimal column. Unless it `rounds`, the number must fit.
 pub(crate) fn decimal(
     value: &Value,
     logical: Option<&Logical>,
     precision: u32,
     scale: u32,
+    rounds: bool,
 ) -> Result<String, String> {
-    let number = match floating(value) {
-        Some(float) => {
-            let shortest = exact(value, logical)?.with_scale(scale.cast_signed());
-            let rounded = || format!("{float:.*}", scale as usize).parse().ok();
-            shortest.or_else(rounded).ok_or_else(|| out_of_range(&float.to_string()))?
-        }
+    let number = exact(value, logical)?;
+    // A double's digits beyond the fifteenth are the noise of binary arithmetic.
+    let without_noise = || {
+        let digits = format!("{:.14e}", value.as_double()?);
+        digits.parse::<Decimal>().ok()?.with_scale(scale.cast_signed())
+    };
+    let number = match number.with_scale(scale.cast_signed()).or_else(without_noise) {
+        Some(scaled) => scaled,
+        None if rounds => number.rounded(scale.cast_signed(), Rounding::HalfUp),
         None => {
-            let number = exact(value, logical)?;
-            let scaled = number.with_scale(scale.cast_signed());
-            scaled.ok_or_else(|| format!("{number}, which has more than {scale} decimal places"))?
+            let text = number.to_string();
+            return Err(format!("{text:.100}, which has more than {scale} decimal places"));
         }
     };
     let text = number.plain();
@@ -54,8 +57,13 @@ pub(crate) fn decimal(
     if digits.count() <= precision as usize { Ok(text) } else { Err(out_of_range(&text)) }
 }
 
-/// The literal for a floating-point column.
-pub(crate) fn float(value: &Value, logical: Option<&Logical>, bits: u32) -> Result<String, String> {
+/// The literal for a floating-point column. Unless it `rounds`, 32 bits must keep the digits.
+pub(crate) fn float(
+    value: &Value,
+    logical: Option<&Logical>,
+    bits: u32,
+    rounds: bool,
+) -> Result<String, String> {
     let special = value.as_text().and_then(|text| text.parse().ok());
     let number = match floating(value).or(special) {
         Some(number) => number,
@@ -70,8 +78,14 @@ pub(crate) fn float(value: &Value, logical: Option<&Logical>, bits: u32) -> Resu
         f64::INFINITY => "\"inf\"".to_owned(),
         f64::NEG_INFINITY => "\"-inf\"".to_owned(),
         _ if bits == 64 => format!("{number:?}"),
-        _ if (number as f32).is_finite() => format!("{:?}", number as f32),
-        _ => return Err(out_of_range(&format!("{number:?}"))),
+        _ if !(number as f32).is_finite() => return Err(out_of_range(&format!("{number:?}"))),
+        _ => {
+            let text = format!("{:?}", number as f32);
+            if !rounds && f64::from(number as f32) != number && text.parse() != Ok(number) {
+                return Err(format!("{number:?}, which has more digits than 32 bits keep"));
+            }
+            text
+        }
     })
 }
 
@@ -90,7 +104,7 @@ fn exact(value: &Value, logical: Option<&Logical>) -> Result<Decimal, String> {
         (Value::Boolean(value), _) => Some(u8::from(*value).to_string()),
         (Value::Float32(number), _) => Some(format!("{number:?}")),
         (Value::Float64(number), _) => Some(format!("{number:?}")),
-        (Value::String(text), _) => Some(text.trim().to_owned()),
+        (Value::String(text) | Value::Number(text), _) => Some(text.trim().to_owned()),
         _ => value.as_integer().map(|number| number.to_string()),
     };
     text.and_then(|text| text.parse().ok()).ok_or_else(|| "not a finite number".to_owned())

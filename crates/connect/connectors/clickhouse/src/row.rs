@@ -1,6 +1,6 @@
 //! Turns records into rows, and rows into lines of JSONEachRow.
 
-use connector::debezium::{Envelope, Operation};
+use connector::debezium::{Envelope, Operation, deletes_follow};
 use connector::{Data, Refused, Schema, SinkRecord, Value};
 use convert::JsonCodec;
 
@@ -8,8 +8,7 @@ use crate::column_type::ColumnType;
 use crate::members::{self, Member, structs};
 use crate::settings::Config;
 use crate::table::{Column, NestedColumn, Table};
-use crate::temporal::DateRules;
-use crate::value;
+use crate::value::{self, ValueRules};
 use crate::version::Versions;
 
 pub(crate) const VERSION: &str = "_version";
@@ -17,6 +16,11 @@ pub(crate) const IS_DELETED: &str = "is_deleted";
 /// Replaces [`IS_DELETED`] in a database copy, and for a table that has such a column itself.
 pub(crate) const SPARE_MARKER: &str = "_ottla_deleted";
 pub(crate) const MARKER_COMMENT: &str = "marks deleted rows";
+
+const TOMBSTONE: &str = "the record is a tombstone, but the sink deletes only by change events, with \
+    debeziumCDCEnabled=true; to keep deleted rows, set behavior.on.null.values=ignore";
+const TRUNCATE: &str = "the change event truncates a table, which only schema.evolution=full \
+    applies; to keep its rows, set behavior.on.null.values=ignore";
 
 /// The fields of a record that are written.
 pub(crate) struct Row {
@@ -46,6 +50,7 @@ fn is_blank(value: &Value, schema: Option<&Schema>) -> bool {
             Value::String(text) => text.is_empty() || text.starts_with("1970-01-01"),
             Value::Bytes(bytes) => bytes.iter().all(|byte| *byte == 0),
             Value::Boolean(value) => !value,
+            Value::Number(_) => false,
             Value::Float32(number) => *number == 0.0,
             Value::Float64(number) => *number == 0.0,
             other => other.as_integer().is_none_or(|number| number == 0),
@@ -66,7 +71,9 @@ impl Row {
                 let change = Change { version: versions.of(record), is_deleted: true };
                 return Row::new(record.record.key.clone(), Some(change));
             }
-            Value::Null => return Ok(None),
+            // After a delete event, it has nothing more to say.
+            Value::Null if config.changes || config.ignores_deletes => return Ok(None),
+            Value::Null => return Err(Refused(TOMBSTONE.to_owned())),
             Value::String(text) if config.parses_json => {
                 parsed = JsonCodec::new(false).read(&text.to_string().into()).map_err(Refused)?;
                 &parsed
@@ -82,10 +89,12 @@ impl Row {
                 ("after", event.after(), false)
             }
             Some(Operation::Message) => return Ok(None),
-            Some(Operation::Truncate) => {
-                tracing::warn!(topic = &*record.record.topic, "ignoring a truncate event");
+            Some(Operation::Truncate)
+                if config.ignores_deletes || deletes_follow(&record.record) =>
+            {
                 return Ok(None);
             }
+            Some(Operation::Truncate) => return Err(Refused(TRUNCATE.to_owned())),
             Some(Operation::Unknown) | None => {
                 return Err(Refused("the change event has an unknown `op`".to_owned()));
             }
@@ -152,6 +161,17 @@ impl Row {
         paths
     }
 
+    /// Returns the path of a value that the table would lose, for lack of a column.
+    pub(crate) fn lost_field(&self, table: &Table) -> Option<String> {
+        if self.change.is_some_and(|change| change.is_deleted) {
+            return None;
+        }
+        self.unmatched(table).into_iter().find(|path| {
+            let is_null = self.data.field(path).is_some_and(|(value, _)| value.is_null());
+            !is_null && !table.computed.contains(path)
+        })
+    }
+
     pub(crate) fn has_column(&self, table: &Table, field: &str) -> bool {
         self.column(table, field).is_some()
             || self.nested(table, field).next().is_some()
@@ -185,7 +205,7 @@ impl Row {
         &self,
         table: &Table,
         config: &Config,
-        dates: DateRules,
+        rules: ValueRules,
     ) -> Result<Vec<u8>, Refused> {
         let mut nested = Vec::new();
         let mut members = Vec::with_capacity(table.columns.len());
@@ -202,7 +222,12 @@ impl Row {
                     let columns = self.nested(table, name);
                     let has_column = |name: &str| columns.clone().any(|it| it.member == name);
                     let array = |member| members::array(items, schema, member, has_column);
-                    nested.extend(columns.clone().map(|it| (it.position, array(it.member))));
+                    nested.extend(columns.clone().map(|it| {
+                        // A member that is missing gets its default, as a missing field does.
+                        let fills_nulls =
+                            rules.fills_nulls || !members::has_null(items, schema, it.member);
+                        (it.position, array(it.member), ValueRules { fills_nulls, ..rules })
+                    }));
                 }
                 continue;
             };
@@ -213,30 +238,30 @@ impl Row {
             if std::mem::replace(&mut is_taken[at], true) {
                 return Err(Refused(format!("several fields map to column {}", column.name)));
             }
-            members.push((column, value, schema));
+            members.push((column, value, schema, rules));
         }
-        let nested = nested.iter().filter(|(at, _)| !is_taken[*at]);
-        members
-            .extend(nested.map(|(at, it)| (&table.columns[*at], &it.value, it.schema.as_deref())));
+        for (at, array, rules) in nested.iter().filter(|(at, ..)| !is_taken[*at]) {
+            members.push((&table.columns[*at], &array.value, array.schema.as_deref(), *rules));
+        }
         if members.is_empty() {
             let reason = "no field of the record value matches a column of the table";
             return Err(Refused(reason.to_owned()));
         }
         for (name, value) in metadata.iter().flatten() {
-            members.extend(table.position(name).map(|at| (&table.columns[at], value, None)));
+            members.extend(table.position(name).map(|at| (&table.columns[at], value, None, rules)));
         }
         // A delete event may have only the key.
         let is_deleted = self.change.is_some_and(|change| change.is_deleted);
         let mut out = vec![b'{'];
-        for (column, value, schema) in members {
-            let has_default = column.has_default || is_deleted || config.null_as_default;
+        for (column, value, schema, rules) in members {
+            let has_default = column.has_default || is_deleted || rules.fills_nulls;
             if value.is_null() && has_default && !column.column_type.accepts_null() {
                 continue;
             }
             out.extend_from_slice(if out.len() > 1 { b"," } else { b"" });
             value::string(&mut out, column.name.as_bytes());
             out.push(b':');
-            write_value(&mut out, column, value, schema, config, dates)?;
+            write_value(&mut out, column, value, schema, config, rules)?;
         }
         out.extend_from_slice(b"}\n");
         Ok(out)
@@ -249,17 +274,14 @@ fn write_value(
     value: &Value,
     schema: Option<&Schema>,
     config: &Config,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<(), Refused> {
     // Null would become the default, which is for the rows that are older than the column.
     if value.is_null() && config.migrates && matches!(column.column_type, ColumnType::Array(_)) {
         out.extend_from_slice(b"[]");
         return Ok(());
     }
-    // Saturated keys could merge rows, so only the user may ask for them.
-    let saturates = dates.saturates && (config.saturates_dates || !column.is_key);
-    let dates = DateRules { saturates, ..dates };
-    value::write(out, value, schema, &column.column_type, dates).map_err(|reason| {
+    value::write(out, value, schema, &column.column_type, rules).map_err(|reason| {
         Refused(format!("the value for column {} {} is {reason}", column.name, column.type_name))
     })
 }

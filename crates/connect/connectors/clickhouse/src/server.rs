@@ -121,7 +121,7 @@ impl Server {
         let last_dates = "concat(toString(toDate32('9999-12-31')), \
                           toString(toDateTime64('9999-12-31', 0, 'UTC')))";
         let has_wide_dates = match self.value(last_dates, "").await {
-            Ok(dates) => dates.starts_with("9999-12-319999-12-31"),
+            Ok(rules) => rules.starts_with("9999-12-319999-12-31"),
             Err(error @ RemoteError::Retriable(_)) => return Err(error),
             // It lacks the types, or rejects the dates.
             Err(_) => false,

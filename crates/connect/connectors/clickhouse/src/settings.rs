@@ -43,6 +43,8 @@ pub(crate) struct Config {
     /// The user accepts that fields without a column are left out.
     pub(crate) skips_unknown_fields: bool,
     pub(crate) changes: bool,
+    /// The user accepts that tombstones and truncate events leave their rows.
+    pub(crate) ignores_deletes: bool,
     /// Whether tables are created and altered to follow the change events.
     pub(crate) migrates: bool,
     /// Whether `ottla copy` created the connector.
@@ -116,7 +118,8 @@ const SPLIT: Setting =
         .group("Tables");
 const EVOLVE: Setting = Setting::boolean(
     "auto.evolve",
-    "Whether to add missing columns. Otherwise fields without a column are ignored.",
+    "Whether to add missing columns. Otherwise a record with a field that has no column is \
+     rejected.",
 )
 .default("false")
 .group("Tables");
@@ -126,6 +129,13 @@ const CHANGES: Setting = Setting::boolean(
      ReplacingMergeTree(_version, is_deleted).",
 )
 .default("false")
+.group("Tables");
+const NULLS: Setting = Setting::string(
+    "behavior.on.null.values",
+    "How to handle a tombstone or a truncate event that the sink cannot apply. `fail` rejects it.",
+)
+.default("fail")
+.one_of(&["fail", "ignore"])
 .group("Tables");
 const EVOLUTION: Setting = Setting::string(
     "schema.evolution",
@@ -239,6 +249,7 @@ pub(crate) const ALL: &[Setting] = &[
     SKIP_MISSING,
     FORMAT,
     CHANGES,
+    NULLS,
     EVOLUTION,
 ];
 
@@ -291,6 +302,7 @@ impl Config {
             skips_missing_tables: settings.boolean(&SKIP_MISSING)?,
             parses_json: settings.required(&FORMAT)?.eq_ignore_ascii_case("json"),
             changes: settings.boolean(&CHANGES)?,
+            ignores_deletes: settings.required(&NULLS)?.eq_ignore_ascii_case("ignore"),
             migrates: migrates(settings)?,
             is_copy: settings.given("ottla.copy").is_some(),
         })

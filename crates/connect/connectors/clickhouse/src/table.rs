@@ -3,7 +3,6 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use connector::{Distortion, Errors};
 use connector_io::Error as RemoteError;
 use env::{Env, Instant};
 
@@ -13,8 +12,7 @@ use crate::row::{IS_DELETED, MARKER_COMMENT, Row, SPARE_MARKER, VERSION};
 use crate::server::{Server, literal, on_cluster, quote, text};
 use crate::settings::Config;
 
-/// Further fields without a column are ignored without a new look at the table, and without a
-/// warning.
+/// Further fields without a column cause no new look at the table.
 const IGNORED_MAX: usize = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -157,13 +155,12 @@ impl Cached {
 pub(crate) struct Tables {
     env: Env,
     config: Arc<Config>,
-    errors: Arc<dyn Errors>,
     cached: HashMap<TableName, Cached>,
 }
 
 impl Tables {
-    pub(crate) fn new(env: &Env, config: Arc<Config>, errors: Arc<dyn Errors>) -> Self {
-        Tables { env: env.clone(), config, errors, cached: HashMap::new() }
+    pub(crate) fn new(env: &Env, config: Arc<Config>) -> Self {
+        Tables { env: env.clone(), config, cached: HashMap::new() }
     }
 
     /// Reads all tables again on their next use.
@@ -217,17 +214,8 @@ impl Tables {
         }
         let old = self.cached.remove(name).filter(|old| old.table.exists() == table.exists());
         let mut ignored = old.map(|old| old.ignored).unwrap_or_default();
-        for field in row.unmatched(&table) {
-            if ignored.len() < IGNORED_MAX && ignored.insert(field.clone()) {
-                let text = format!(
-                    "table {name} has no column for the field {field}, which is left out; add one, or \
-                     to accept this, add input_format_skip_unknown_fields=1 to clickhouseSettings"
-                );
-                if table.exists() && !self.config.skips_unknown_fields {
-                    self.errors.count(Distortion::MissingColumn, &format!("{name}:{field}"), &text);
-                }
-            }
-        }
+        let room = IGNORED_MAX.saturating_sub(ignored.len());
+        ignored.extend(row.unmatched(&table).into_iter().take(room));
         let (table, expires) = (Arc::new(table), self.env.now() + self.config.refresh);
         let cached = Cached { table: Arc::clone(&table), expires, is_current: true, ignored };
         self.cached.insert(name.clone(), cached);

@@ -7,33 +7,9 @@ use connector_io::logical::Logical;
 use connector_io::logical::time::{self, DAY, SECOND};
 
 use crate::column_type::ColumnType;
-use crate::value::string;
+use crate::value::{ValueRules, string};
 
-/// What the server can store, and what happens to other dates.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct DateRules {
-    /// `Date32` and `DateTime64` hold the years 1 to 9999, not only 1900 to 2299.
-    pub(crate) is_wide: bool,
-    /// A date out of range becomes the nearest one in range.
-    pub(crate) saturates: bool,
-}
-
-impl DateRules {
-    /// The first and last value of a column of dates or timestamps, at its precision.
-    pub(crate) fn stored_range(self, column: &ColumnType) -> Option<RangeInclusive<i128>> {
-        match column {
-            ColumnType::Nullable(inner) | ColumnType::Array(inner) => self.stored_range(inner),
-            ColumnType::Date
-            | ColumnType::Date32
-            | ColumnType::DateTime
-            | ColumnType::DateTime64 { .. } => {
-                let (first, last) = self.range(column).into_inner();
-                Some(first..=last - last % tick(column))
-            }
-            _ => None,
-        }
-    }
-
+impl ValueRules {
     /// In nanoseconds since 1970.
     fn range(self, column: &ColumnType) -> RangeInclusive<i128> {
         let (first, end) = match column {
@@ -63,15 +39,16 @@ fn tick(column: &ColumnType) -> i128 {
     }
 }
 
-/// Appends a value for a date or timestamp column. Digits beyond its precision are cut off.
+/// Appends a value for a date or timestamp column.
 pub(crate) fn write(
     out: &mut Vec<u8>,
     value: &Value,
     logical: Option<&Logical>,
     column: &ColumnType,
-    rules: DateRules,
+    rules: ValueRules,
 ) -> Result<(), String> {
     let (range, tick) = (rules.range(column), tick(column));
+    let is_cut_off = |nanos: i128| nanos % tick != 0 && !rules.rounds;
     let nanos = match (logical, value, value.as_integer()) {
         (Some(Logical::Date(days)), ..) => i128::from(*days) * DAY,
         (Some(Logical::LocalTimestamp(nanos) | Logical::Instant(nanos)), ..) => *nanos,
@@ -85,6 +62,9 @@ pub(crate) fn write(
         (None, Value::String(text), _) => match time::parse_timestamp(text) {
             // The server reads it in the column's time zone.
             Some((nanos, None)) if tick != DAY && range.contains(&nanos) => {
+                if is_cut_off(nanos) {
+                    return Err(too_precise(nanos));
+                }
                 string(out, text.as_bytes());
                 return Ok(());
             }
@@ -96,6 +76,9 @@ pub(crate) fn write(
         },
         (None, Value::Float64(number), _) if tick != DAY => {
             seconds(&format!("{number:?}")).ok_or("not a valid timestamp")?
+        }
+        (None, Value::Number(text), _) if tick != DAY => {
+            seconds(text).ok_or("not a valid timestamp")?
         }
         // Servers differ in the unit of a bare number, so it is sent as text.
         (None, _, Some(ticks)) => i128::from(ticks) * tick,
@@ -111,6 +94,9 @@ pub(crate) fn write(
             date(*range.end())
         ));
     }
+    if range.contains(&nanos) && is_cut_off(nanos) {
+        return Err(too_precise(nanos));
+    }
     let nanos = nanos.clamp(*range.start(), *range.end());
     let date = time::format_date(time::days(nanos));
     let text = match tick {
@@ -119,6 +105,11 @@ pub(crate) fn write(
     };
     string(out, text.as_bytes());
     Ok(())
+}
+
+fn too_precise(nanos: i128) -> String {
+    let shown = time::format_timestamp(nanos);
+    format!("{shown}, which is more precise than the type; use a finer DateTime64")
 }
 
 /// Reads a Unix timestamp in seconds, as nanoseconds.

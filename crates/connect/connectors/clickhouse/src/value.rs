@@ -6,7 +6,23 @@ use connector_io::logical::Logical;
 
 use crate::column_type::ColumnType;
 use crate::number;
-use crate::temporal::{self, DateRules};
+use crate::temporal;
+
+/// What the server can store, and which changes of a value the config allows.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ValueRules {
+    /// `Date32` and `DateTime64` hold the years 1 to 9999, not only 1900 to 2299.
+    pub(crate) is_wide: bool,
+    /// A date out of range becomes the nearest one in range.
+    pub(crate) saturates: bool,
+    /// A number or a time loses the digits that its column does not keep.
+    pub(crate) rounds: bool,
+    /// A null becomes the default of a type that is not `Nullable`.
+    pub(crate) fills_nulls: bool,
+}
+
+const NOT_NULLABLE: &str = "null, but the type is not Nullable; make it so, or to store its \
+    default, add input_format_null_as_default=1 to clickhouseSettings";
 
 /// Appends a value for a column. `Err` describes the value, and why it does not fit.
 pub(crate) fn write(
@@ -14,39 +30,40 @@ pub(crate) fn write(
     value: &Value,
     schema: Option<&Schema>,
     column: &ColumnType,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<(), String> {
     let logical = schema.map(|schema| Logical::decode(value, schema)).transpose()?.flatten();
     let logical = logical.as_ref();
     match column {
-        _ if value.is_null() && (schema.is_none() || column.accepts_null()) => {
+        _ if value.is_null() && (rules.fills_nulls || column.accepts_null()) => {
             out.extend_from_slice(b"null");
         }
-        _ if value.is_null() => return Err("null, but the type is not Nullable".to_owned()),
+        _ if value.is_null() => return Err(NOT_NULLABLE.to_owned()),
         ColumnType::Nullable(inner)
             if **inner == ColumnType::Uuid && value.as_text() == Some("") =>
         {
             out.extend_from_slice(b"null")
         }
-        ColumnType::Nullable(inner) => write(out, value, schema, inner, dates)?,
+        ColumnType::Nullable(inner) => write(out, value, schema, inner, rules)?,
         ColumnType::Integer { bits, signed } => {
             out.extend_from_slice(number::integer(value, logical, *bits, *signed)?.as_bytes());
         }
         ColumnType::Float { bits } => {
-            out.extend_from_slice(number::float(value, logical, *bits)?.as_bytes());
+            out.extend_from_slice(number::float(value, logical, *bits, rules.rounds)?.as_bytes());
         }
         ColumnType::Decimal { precision, scale } => {
-            out.extend_from_slice(number::decimal(value, logical, *precision, *scale)?.as_bytes());
+            let text = number::decimal(value, logical, *precision, *scale, rules.rounds)?;
+            out.extend_from_slice(text.as_bytes());
         }
         ColumnType::Date
         | ColumnType::Date32
         | ColumnType::DateTime
         | ColumnType::DateTime64 { .. } => {
-            temporal::write(out, value, logical, column, dates)?;
+            temporal::write(out, value, logical, column, rules)?;
         }
         ColumnType::String => match (value, logical) {
             (Value::String(text), _) => string(out, text.as_bytes()),
-            (_, None | Some(Logical::Duration(_))) => as_string(out, value, schema, dates)?,
+            (_, None | Some(Logical::Duration(_))) => as_string(out, value, schema, rules)?,
             (_, Some(logical)) => string(out, logical.to_string().as_bytes()),
         },
         _ => match (column, value, logical) {
@@ -56,7 +73,7 @@ pub(crate) fn write(
             }
             (ColumnType::Json, Value::String(text), _) => json_object(out, text)?,
             (ColumnType::Tuple(_) | ColumnType::Json, Value::Struct(_), _) | (_, _, None) => {
-                physical(out, value, schema, column, dates)?;
+                physical(out, value, schema, column, rules)?;
             }
             (_, _, Some(logical)) => string(out, logical.to_string().as_bytes()),
         },
@@ -69,10 +86,10 @@ fn as_string(
     out: &mut Vec<u8>,
     value: &Value,
     schema: Option<&Schema>,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<(), String> {
     let mut json = Vec::new();
-    physical(&mut json, value, schema, &ColumnType::Any, dates)?;
+    physical(&mut json, value, schema, &ColumnType::Any, rules)?;
     if json.starts_with(b"\"") {
         out.append(&mut json)
     } else {
@@ -95,16 +112,17 @@ fn physical(
     value: &Value,
     schema: Option<&Schema>,
     column: &ColumnType,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<(), String> {
     match value {
         Value::Null => out.extend_from_slice(b"null"),
         Value::Boolean(value) => out.extend_from_slice(value.to_string().as_bytes()),
         Value::String(text) => string(out, text.as_bytes()),
         Value::Bytes(bytes) => string(out, bytes),
+        Value::Number(text) => out.extend_from_slice(text.as_bytes()),
         Value::Float32(_) | Value::Float64(_) => {
             let bits = if matches!(value, Value::Float32(_)) { 32 } else { 64 };
-            out.extend_from_slice(number::float(value, None, bits)?.as_bytes());
+            out.extend_from_slice(number::float(value, None, bits, true)?.as_bytes());
         }
         Value::Int8(_) | Value::Int16(_) | Value::Int32(_) | Value::Int64(_) => {
             out.extend_from_slice(value.as_integer().unwrap_or_default().to_string().as_bytes());
@@ -117,11 +135,11 @@ fn physical(
             out.push(b'[');
             for (at, entry) in values.iter().enumerate() {
                 out.extend_from_slice(if at > 0 { b"," } else { b"" });
-                write(out, entry, element, member_type(column, at, None), dates)?;
+                write(out, entry, element, member_type(column, at, None), rules)?;
             }
             out.push(b']');
         }
-        Value::Map(_) | Value::Struct(_) => object(out, value, schema, column, dates)?,
+        Value::Map(_) | Value::Struct(_) => object(out, value, schema, column, rules)?,
     }
     Ok(())
 }
@@ -131,7 +149,7 @@ fn object(
     value: &Value,
     schema: Option<&Schema>,
     column: &ColumnType,
-    dates: DateRules,
+    rules: ValueRules,
 ) -> Result<(), String> {
     let mut members = Vec::new();
     match (value, schema.map(|schema| &schema.kind)) {
@@ -161,7 +179,7 @@ fn object(
         out.extend_from_slice(if at > 0 { b"," } else { b"" });
         let name = key.as_text().map(|name| element_name(column, name));
         let mut json = Vec::new();
-        write(&mut json, name.as_ref().unwrap_or(&key), key_schema, key_type, dates)?;
+        write(&mut json, name.as_ref().unwrap_or(&key), key_schema, key_type, rules)?;
         if json.starts_with(b"\"") {
             out.append(&mut json)
         } else {
@@ -169,7 +187,7 @@ fn object(
         }
         out.push(b':');
         let name = name.as_ref().and_then(Value::as_text);
-        write(out, entry, schema, member_type(column, at, name), dates)?;
+        write(out, entry, schema, member_type(column, at, name), rules)?;
     }
     out.push(b'}');
     Ok(())

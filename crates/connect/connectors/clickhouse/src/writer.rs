@@ -6,18 +6,17 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use connector::debezium::Operation;
 use connector::{Distortion, Error, Errors, Refused, SinkRecord, TopicPartition};
 use connector_io::Error as RemoteError;
 use env::Env;
 
 use crate::error::IN_VIEW;
 use crate::migration::{Plan, Replica};
-use crate::row::{Row, operation};
+use crate::row::Row;
 use crate::server::{Server, literal};
 use crate::settings::Config;
 use crate::table::{TableName, Tables};
-use crate::temporal::DateRules;
+use crate::value::ValueRules;
 use crate::version::Versions;
 
 pub(crate) struct Writer {
@@ -66,7 +65,7 @@ impl Writer {
         Ok(Writer {
             env: env.clone(),
             server: Server::new(env, &config).map_err(Error::Failed)?,
-            tables: Tables::new(env, Arc::clone(&config), Arc::clone(&errors)),
+            tables: Tables::new(env, Arc::clone(&config)),
             config,
             errors,
             versions: Versions::default(),
@@ -93,8 +92,7 @@ impl Writer {
         let mut replicas = std::mem::take(&mut self.replicas);
         self.unfinished = None;
         let (mut records, mut start) = (Cow::Borrowed(original), 0);
-        let dates =
-            DateRules { is_wide: self.server.features().await?.has_wide_dates, saturates: true };
+        let rules = self.rules().await?;
         for (at, record) in original.iter().enumerate() {
             self.culprit = Some(Arc::clone(&record.origin.topic));
             let name = self.config.table(&record.record.topic);
@@ -109,7 +107,7 @@ impl Writer {
                     )
                 }
             };
-            replica.dates = dates;
+            replica.rules = rules;
             if !replica.exists() {
                 self.errors.may_create(&record.origin.topic)?;
             }
@@ -176,9 +174,17 @@ impl Writer {
         sent
     }
 
+    async fn rules(&mut self) -> Result<ValueRules, Error> {
+        Ok(ValueRules {
+            is_wide: self.server.features().await?.has_wide_dates,
+            saturates: self.config.saturates_dates,
+            rounds: false,
+            fills_nulls: self.config.null_as_default,
+        })
+    }
+
     async fn blocks(&mut self, records: &[SinkRecord]) -> Result<Vec<Block>, Error> {
-        let is_wide = self.server.features().await?.has_wide_dates;
-        let dates = DateRules { is_wide, saturates: self.config.saturates_dates };
+        let rules = self.rules().await?;
         let mut tables: BTreeMap<TableName, Vec<_>> = BTreeMap::new();
         let mut is_refreshed = false;
         self.tables.begin_batch();
@@ -186,23 +192,18 @@ impl Writer {
             self.culprit = Some(Arc::clone(&record.origin.topic));
             let row = match Row::of(&self.config, record, &mut self.versions) {
                 Ok(Some(row)) => row,
-                Ok(None) => {
-                    if operation(record) == Some(Operation::Truncate) {
-                        self.errors.dropped("a truncate event needs schema.evolution=full");
-                    }
-                    continue;
-                }
+                Ok(None) => continue,
                 Err(reason) => {
                     self.report(record, reason).await?;
                     continue;
                 }
             };
             let name = self.config.table(&record.record.topic);
-            let mut line = self.line(&name, record, &row, dates).await?;
+            let mut line = self.line(&name, record, &row, rules).await?;
             // A column may have been widened since the table was read.
             if matches!(line, Some(Err(_))) && !std::mem::replace(&mut is_refreshed, true) {
                 self.tables.invalidate();
-                line = self.line(&name, record, &row, dates).await?;
+                line = self.line(&name, record, &row, rules).await?;
             }
             match line {
                 Some(Ok(line)) => tables.entry(name).or_default().push((at, line)),
@@ -223,7 +224,7 @@ impl Writer {
         name: &TableName,
         record: &SinkRecord,
         row: &Row,
-        dates: DateRules,
+        rules: ValueRules,
     ) -> Result<Option<Result<Vec<u8>, Refused>>, Error> {
         let table = self.tables.get(&mut self.server, name, row).await?;
         if !table.exists() {
@@ -235,20 +236,27 @@ impl Writer {
         if let Some(column) = row.missed_key(&table, record) {
             Box::pin(self.report_missed_row(name, column)).await?;
         }
-        let line = row.line(&table, &self.config, dates);
-        // Databases often mark an open end with `infinity` or 9999-12-31, and a copy has no wider type.
-        if line.is_err()
-            && self.config.migrates
-            && let Ok(nearest) =
-                row.line(&table, &self.config, DateRules { saturates: true, ..dates })
+        if !self.config.skips_unknown_fields
+            && let Some(field) = row.lost_field(&table)
         {
-            let text = format!(
-                "table {name} has the nearest date in place of one outside ClickHouse's range; to \
-                 accept this, add date_time_overflow_behavior=saturate to clickhouseSettings"
-            );
-            self.errors.count(Distortion::DateRange, &name.to_string(), &text);
-            return Ok(Some(Ok(nearest)));
+            return Ok(Some(Err(Refused(format!(
+                "table {name} has no column for the field {field}; add one, set auto.evolve=true, \
+                 or to leave it out, add input_format_skip_unknown_fields=1 to clickhouseSettings"
+            )))));
         }
+        let line = row.line(&table, &self.config, rules).or_else(|Refused(reason)| {
+            let rounded = row.line(&table, &self.config, ValueRules { rounds: true, ..rules })?;
+            // The status keeps the text of an accepted distortion, so that one has no value.
+            let cause = if self.errors.policy().accepts(Distortion::Rounding) {
+                format!("table {name} rounds values that have more digits than their columns keep")
+            } else {
+                reason
+            };
+            match self.errors.distort(Distortion::Rounding, &name.to_string(), &cause) {
+                Ok(()) => Ok(rounded),
+                Err(stop) => Err(Refused(stop.to_string())),
+            }
+        });
         Ok(Some(line))
     }
 

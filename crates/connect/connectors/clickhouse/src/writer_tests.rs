@@ -8,6 +8,8 @@ const COLUMNS: &str = r#"{"name":"id","type":"Int16"}
 {"name":"total","type":"Int64"}
 {"name":"_version","type":"UInt64"}"#;
 
+const SKIP_UNKNOWN: &str = "input_format_skip_unknown_fields=1";
+
 fn server(mut insert: impl FnMut(&Seen) -> Option<&'static str> + Send + 'static) -> Mock {
     Mock::new(move |seen| match &seen.line {
         line if line.contains("system.columns") => (200, COLUMNS.to_owned()),
@@ -81,7 +83,8 @@ fn a_field_fills_the_column_that_differs_only_in_case() {
         let values =
             [r#"{"Total": 1}"#, r#"{"Total": 2, "total": 3}"#, r#"{"Total": 4, "TOTAL": 5}"#];
         let records: Vec<_> = (0..).zip(values).map(|(at, value)| record("t", at, value)).collect();
-        writer(&env, &errors).insert(&records, None).await.expect("written");
+        let mut writer = writer_with(&env, &errors, ("clickhouseSettings", SKIP_UNKNOWN));
+        writer.insert(&records, None).await.expect("written");
         assert_eq!(inserts(&server)[0].body, "{\"total\":1}\n{\"total\":3}\n");
         assert_eq!(errors.take(), [(2, "several fields map to column total".to_owned())]);
     });
@@ -89,7 +92,8 @@ fn a_field_fills_the_column_that_differs_only_in_case() {
 
 #[test]
 fn the_next_batch_fills_a_table_or_column_that_was_missing() {
-    let mut lookups = ["", r#"{"name":"id","type":"Int16"}"#, COLUMNS].into_iter();
+    let only_id = r#"{"name":"id","type":"Int16"}"#;
+    let mut lookups = ["", only_id, only_id, COLUMNS].into_iter();
     let server = Mock::new(move |seen| match &seen.line {
         line if line.contains("system.columns") => {
             (200, lookups.next().expect("a complete table is cached").to_owned())
@@ -101,7 +105,7 @@ fn the_next_batch_fills_a_table_or_column_that_was_missing() {
         let mut writer =
             writer_with(&env, &Arc::default(), ("suppressTableExistenceException", "true"));
         let whole = "{\"id\":1,\"total\":2}\n";
-        for line in ["", "{\"id\":1}\n", whole, whole] {
+        for line in ["", "", whole, whole] {
             let batch = [record("t", 0, whole), record("t", 1, whole)];
             writer.insert(&batch, None).await.expect("written");
             let written: String = inserts(&server).into_iter().map(|seen| seen.body).collect();
@@ -145,7 +149,7 @@ fn a_change_that_misses_its_row_by_the_sorting_key_is_noticed() {
 }
 
 #[test]
-fn a_copy_stores_the_nearest_date_with_a_warning_except_in_its_key() {
+fn a_copy_rejects_a_date_out_of_range() {
     let columns = r#"{"name":"id","type":"Date","is_in_sorting_key":1}
 {"name":"until","type":"Date"}"#;
     let server = Mock::new(move |seen| {
@@ -162,9 +166,8 @@ fn a_copy_stores_the_nearest_date_with_a_warning_except_in_its_key() {
             record("t", 1, r#"{"id":"9999-12-31","until":"2020-01-01"}"#),
         ];
         writer.expect("a writer").insert(&rows, None).await.expect("inserted");
-        assert!(inserts(&server)[0].body.contains(r#""until":"2149-06-06""#));
-        assert!(matches!(errors.take()[..], [(1, _)]));
-        assert_eq!(errors.take_warnings().len(), 1);
+        assert_eq!(inserts(&server), []);
+        assert!(matches!(errors.take()[..], [(0, _), (1, _)]));
     });
 }
 
@@ -203,14 +206,21 @@ fn a_missed_row_stops_the_task_if_the_table_replaces_rows() {
 }
 
 #[test]
-fn a_field_without_a_column_is_a_warning_unless_that_is_accepted() {
-    for (accepted, count) in [("", 1), ("input_format_skip_unknown_fields=1", 0)] {
+fn what_the_table_would_lose_is_rejected_unless_the_config_asks_for_that() {
+    for (value, setting, cause) in [
+        (r#"{"id": 1, "city": "Oslo"}"#, ("clickhouseSettings", SKIP_UNKNOWN), "the field city"),
+        (r#"{"id": null}"#, ("clickhouseSettings", "input_format_null_as_default=1"), "Nullable"),
+        ("null", ("behavior.on.null.values", "ignore"), "a tombstone"),
+    ] {
         server(|_| None).run(async |env| {
+            let mut row = record("t", 0, "{}");
+            row.record.value = convert::JsonCodec::new(false).read(&value.into()).expect("JSON");
+            let rows = [row];
             let errors = Arc::<Reported>::default();
-            let mut writer = writer_with(&env, &errors, ("clickhouseSettings", accepted));
-            let rows = [0, 1].map(|offset| record("t", offset, r#"{"id": 1, "city": "Oslo"}"#));
-            writer.insert(&rows, None).await.expect("written");
-            assert_eq!(errors.take_warnings().len(), count, "{accepted}");
+            writer_with(&env, &errors, ("ssl", "false")).insert(&rows, None).await.expect("done");
+            assert!(matches!(&errors.take()[..], [(0, it)] if it.contains(cause)), "{value}");
+            writer_with(&env, &errors, setting).insert(&rows, None).await.expect("done");
+            assert_eq!(errors.take(), []);
         });
     }
 }

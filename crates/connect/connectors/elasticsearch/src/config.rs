@@ -24,15 +24,16 @@ pub(crate) struct Config {
     pub(crate) ignore_schemas: bool,
     pub(crate) schemaless: Vec<String>,
     pub(crate) compact_maps: bool,
-    pub(crate) has_logical_types: bool,
-    pub(crate) nulls: Nulls,
+    /// `None` if the config leaves it open, as also in `nulls`.
+    pub(crate) has_logical_types: Option<bool>,
+    pub(crate) nulls: Option<Nulls>,
     /// For documents that the server cannot parse or map.
     pub(crate) malformed: Handling,
     /// For documents whose version the server has already.
     pub(crate) conflicts: Handling,
     /// For records that cannot become a document.
     pub(crate) invalid: Handling,
-    /// The header that has the version of a document, instead of the record's offset.
+    /// The header that has the version of a document, instead of the record's timestamp and offset.
     pub(crate) version_header: Option<String>,
     pub(crate) upsert: bool,
     pub(crate) indices: Vec<(String, String)>,
@@ -81,11 +82,22 @@ impl Config {
         if is_keyless && self.ids == Ids::Key { Ids::Place } else { self.ids }
     }
 
-    /// Whether a version conflict is examined, and the version overridden if it is another partition's.
+    /// Whether a topic's records replace or update the document with their key.
+    pub(crate) fn is_keyed(&self, topic: &str) -> bool {
+        self.ids_of(topic) == Ids::Key && self.stream.is_none()
+    }
+
+    pub(crate) fn nulls_of(&self, topic: &str) -> Nulls {
+        match self.nulls {
+            Some(nulls) => nulls,
+            None if self.is_keyed(topic) => Nulls::Delete,
+            None => Nulls::Refuse,
+        }
+    }
+
+    /// Whether a version conflict is examined, and the version overridden if it is the partition's own.
     pub(crate) fn overrides_versions(&self) -> bool {
-        let has_offsets =
-            self.ids == Ids::Key && self.version_header.is_none() && self.stream.is_none();
-        has_offsets && self.conflicts == Handling::Ignore
+        self.ids == Ids::Key && self.version_header.is_none() && self.stream.is_none()
     }
 
     /// Returns the name of a topic's index or data stream, as the server allows names.

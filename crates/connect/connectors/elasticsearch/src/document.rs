@@ -12,30 +12,39 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 
 use super::config::{Config, Ids, Nulls, Stream};
+use super::mapping::Rewrite;
 
-/// Appends the lines for a record. Returns false if there is nothing to write. With `overridden`,
-/// they replace the document of that version.
+const TOMBSTONE: &str = "the record has no value; set behavior.on.null.values to delete or ignore";
+
+/// Where a record is written, and how.
+pub(crate) struct Destination<'a> {
+    pub(crate) index: &'a str,
+    pub(crate) rewrite: Option<Rewrite>,
+    /// The version of the document to replace, in place of the record's own.
+    pub(crate) overridden: Option<i64>,
+}
+
+/// Appends the lines for a record. Returns false if there is nothing to write.
 pub(crate) fn append(
     out: &mut Vec<u8>,
     config: &Config,
-    index: &str,
+    to: &Destination<'_>,
     record: &SinkRecord,
-    overridden: Option<i64>,
     writer: &mut JsonCodec,
 ) -> Result<bool, Refused> {
     let data = &record.record.value;
     let (topic, is_gone) = (&record.record.topic, data.value.is_null());
-    match config.nulls {
+    match config.nulls_of(topic) {
         _ if !is_gone => {}
         Nulls::Ignore => return Ok(false),
         Nulls::Delete if record.record.key.value.is_null() => return Ok(false),
         Nulls::Delete => {}
-        Nulls::Refuse => return Err(Refused("the record has no value".to_owned())),
+        Nulls::Refuse => return Err(Refused(TOMBSTONE.to_owned())),
     }
     let ids = config.ids_of(topic);
     // Generated IDs are unknown; a tombstone can only mean the document with its key.
     let ids = if is_gone && ids == Ids::None { Ids::Key } else { ids };
-    let mut target = json!({ "_index": index });
+    let mut target = json!({ "_index": to.index });
     match ids {
         Ids::Key => target["_id"] = id(&record.record.key)?.into(),
         Ids::Place => {
@@ -50,15 +59,16 @@ pub(crate) fn append(
         (None, true) => "update",
         (None, false) => "index",
     };
-    // Updates count versions themselves, so a delete with an offset as its version could lose.
+    // Updates count versions themselves, so a delete with an external version could lose.
     if ids == Ids::Key && !config.upsert && config.stream.is_none() {
-        target["version"] = overridden.map_or_else(|| version(config, record), Ok)?.into();
-        target["version_type"] = overridden.map_or("external", |_| "external_gte").into();
+        target["version"] = to.overridden.map_or_else(|| version(config, record), Ok)?.into();
+        target["version_type"] =
+            if config.overrides_versions() { "external_gte" } else { "external" }.into();
     }
     if action == "update" {
         target["retry_on_conflict"] = 5.into();
     }
-    let document = if is_gone { None } else { Some(document(config, record, writer)?) };
+    let document = if is_gone { None } else { Some(document(config, to, record, writer)?) };
     out.extend_from_slice(json!({ action: target }).to_string().as_bytes());
     out.push(b'\n');
     if let Some(document) = document {
@@ -94,7 +104,7 @@ pub(crate) fn id(key: &Data) -> Result<String, Refused> {
 }
 
 fn version(config: &Config, record: &SinkRecord) -> Result<i64, Refused> {
-    let Some(name) = &config.version_header else { return Ok(record.offset) };
+    let Some(name) = &config.version_header else { return Ok(crate::version::of(record)) };
     let header = record.record.headers.iter().rev().find(|header| *header.name == **name);
     let version = header.and_then(|header| match header.data.value.as_integer() {
         Some(number) => Some(number),
@@ -105,6 +115,7 @@ fn version(config: &Config, record: &SinkRecord) -> Result<i64, Refused> {
 
 fn document(
     config: &Config,
+    to: &Destination<'_>,
     record: &SinkRecord,
     writer: &mut JsonCodec,
 ) -> Result<Vec<u8>, Refused> {
@@ -112,11 +123,10 @@ fn document(
     if !matches!(data.value, Value::Struct(_) | Value::Map(_)) {
         return Err(Refused("a document must be a JSON object".to_owned()));
     }
-    let rewritten = match data.schema.as_ref().filter(|_| config.has_logical_types) {
-        Some(schema) => Some(Data::new(
-            Style::Text.schema(schema),
-            Style::Text.value(schema, &data.value).map_err(Refused)?,
-        )),
+    let rewritten = match &to.rewrite {
+        Some(Rewrite { from, to }) => {
+            Some(Data::new(Arc::clone(to), Style::Text.value(from, &data.value).map_err(Refused)?))
+        }
         None => None,
     };
     let data = rewritten.as_ref().unwrap_or(data);

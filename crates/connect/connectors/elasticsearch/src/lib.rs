@@ -3,12 +3,12 @@
 
 mod compat;
 mod config;
-mod conflicts;
 mod document;
 mod mapping;
 mod server;
 mod settings;
 mod task;
+mod version;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,6 @@ const ELASTICSEARCH: Description = Description {
         ("connection.url", "http://localhost:9200"),
         ("connection.username", "elastic"),
         ("connection.password", "secret"),
-        ("behavior.on.null.values", "delete"),
     ],
     tested_with: "OpenSearch 2.19 only, not with Elasticsearch itself",
     settings: settings::ELASTICSEARCH,
@@ -53,7 +52,6 @@ const OPENSEARCH: Description = Description {
         ("connection.url", "http://localhost:9200"),
         ("connection.username", "admin"),
         ("connection.password", "secret"),
-        ("behavior.on.null.values", "delete"),
     ],
     tested_with: "OpenSearch 2.19",
     settings: settings::OPENSEARCH,
@@ -114,8 +112,8 @@ impl Connector for SearchSink {
 impl Sink for SearchSink {
     fn fencing(&self) -> Fencing {
         Fencing::Version(
-            "A document's external version is its record's offset. The index remembers that of a \
-             deleted document for `index.gc_deletes`. Upserts have only the lease.",
+            "A document's external version is its record's timestamp and offset. The index \
+             remembers that of a deleted document for `index.gc_deletes`. Upserts have only the lease.",
         )
     }
 

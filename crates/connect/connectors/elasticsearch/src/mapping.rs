@@ -1,8 +1,50 @@
 //! The types of fields, from the schema of a value.
 
-use connector::{Kind, Schema, logical};
-use connector_io::logical::standard::{DATE_TEXT, DECIMAL_TEXT};
+use std::sync::Arc;
+
+use connector::{Field, Kind, Schema, logical};
+use connector_io::logical::standard::{DATE_TEXT, DECIMAL_TEXT, Style};
 use serde_json::{Value as Json, json};
+
+/// How the dates and decimals of a schema are rewritten for an index.
+#[derive(Clone)]
+pub(crate) struct Rewrite {
+    /// The record's schema, without the logical types that keep their physical form.
+    pub(crate) from: Arc<Schema>,
+    pub(crate) to: Arc<Schema>,
+}
+
+impl Rewrite {
+    /// Leaves out the fields that `mappings` has in their physical form.
+    pub(crate) fn new(schema: &Schema, mappings: &Json) -> Self {
+        let from = as_mapped(schema, mappings);
+        Rewrite { to: Style::Text.schema(&from), from }
+    }
+}
+
+fn as_mapped(schema: &Schema, mapping: &Json) -> Arc<Schema> {
+    if mapping.is_null() {
+        return Arc::new(schema.clone());
+    }
+    let takes_iso_dates = matches!(mapping["type"].as_str(), Some("date" | "date_nanos"))
+        && mapping["format"].as_str().is_none_or(|it| it.contains("date_optional_time"));
+    let with = |kind| Schema { kind, ..schema.clone() };
+    Arc::new(match (Style::Text.schema(schema).name.as_deref(), &schema.kind) {
+        (Some(DATE_TEXT), _) if !takes_iso_dates => Schema { name: None, ..schema.clone() },
+        (Some(DECIMAL_TEXT), _) if mapping["properties"].is_object() => {
+            Schema { name: None, ..schema.clone() }
+        }
+        (_, Kind::Array(item)) => with(Kind::Array(as_mapped(item, mapping))),
+        (_, Kind::Struct(fields)) => {
+            let field = |it: &Field| Field {
+                name: Arc::clone(&it.name),
+                schema: as_mapped(&it.schema, &mapping["properties"][&*it.name]),
+            };
+            with(Kind::Struct(fields.iter().map(field).collect()))
+        }
+        _ => schema.clone(),
+    })
+}
 
 /// Returns the mapping for values of this schema; `None` if it is no struct.
 pub(crate) fn mapping(schema: &Schema, compact_maps: bool) -> Option<Json> {

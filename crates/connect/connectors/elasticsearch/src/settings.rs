@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use connector::{Importance, Setting, SettingError, Settings};
-use connector_io::logical::standard::LOGICAL_TYPES;
 use connector_io::{
     Auth, Endpoint, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, read_proxy, tls_settings,
 };
@@ -103,13 +102,24 @@ const COMPACT: Setting = Setting::boolean(
 .default("true")
 .importance(Importance::Low)
 .group("Data Conversion");
-const NULL_DOC: &str = "How to handle tombstones (records with a null value).";
-const NULLS_FAIL: Setting = Setting::string("behavior.on.null.values", NULL_DOC)
-    .default("fail")
-    .one_of(&["ignore", "delete", "fail"])
-    .importance(Importance::Low)
-    .group("Data Conversion");
-const NULLS_IGNORE: Setting = NULLS_FAIL.default("ignore");
+const LOGICAL_TYPES: Setting = Setting::boolean(
+    "logical.types",
+    "Whether Debezium's and Avro's dates, timestamps and decimals keep their meaning, instead of \
+     becoming integers and structs. If it is not set, they do, except where the index or the sink \
+     has the other form already.",
+)
+.or_nothing()
+.importance(Importance::Low)
+.group("Data Conversion");
+const NULLS: Setting = Setting::string(
+    "behavior.on.null.values",
+    "How to handle tombstones (records with a null value). The default is `delete` if the record \
+     key is the document ID, and otherwise `fail`.",
+)
+.or_nothing()
+.one_of(&["ignore", "delete", "fail"])
+.importance(Importance::Low)
+.group("Data Conversion");
 const MALFORMED: Setting = Setting::string(
     "behavior.on.malformed.documents",
     "How to handle documents that the server cannot parse or map. `fail` sends them to the dead \
@@ -121,7 +131,8 @@ const MALFORMED: Setting = Setting::string(
 .group("Data Conversion");
 const VERSION: Setting = Setting::string(
     "external.version.header",
-    "Header that holds the external document version. Defaults to using the record offset.",
+    "Header that holds the external document version. Defaults to using the record's timestamp \
+     and offset.",
 )
 .default("")
 .importance(Importance::Low)
@@ -177,7 +188,7 @@ const STREAM_NAMESPACE: Setting = Setting::string(
 .group("Data Stream");
 const CONFLICTS: Setting = Setting::string(
     "behavior.on.version.conflict",
-    "How to handle a document that exists with the same or a later version, as after a restart. \
+    "How to handle a document that exists with a later version, from another partition or header. \
      `report` and `fail` follow errors.tolerance.",
 )
 .default("ignore")
@@ -253,7 +264,7 @@ pub(super) const ELASTICSEARCH: &[Setting] = &[
     SCHEMALESS_TOPICS,
     COMPACT,
     LOGICAL_TYPES,
-    NULLS_FAIL,
+    NULLS,
     MALFORMED,
     VERSION,
     METHOD,
@@ -291,7 +302,7 @@ pub(super) const OPENSEARCH: &[Setting] = &[
     SCHEMALESS_TOPICS,
     COMPACT,
     LOGICAL_TYPES,
-    NULLS_IGNORE,
+    NULLS,
     MALFORMED,
     INDEX_METHOD,
     INDICES,
@@ -323,7 +334,7 @@ pub(super) fn elasticsearch(settings: &Settings) -> Result<Config, SettingError>
             (&PROXY_HOST, &PROXY_PORT),
             Some((&PROXY_USER, &PROXY_PASSWORD)),
         )?,
-        ..common(settings, ids, "elastic.https.", &NULLS_FAIL)?
+        ..common(settings, ids, "elastic.https.")?
     };
     let wants_tls = settings.required(&PROTOCOL)?.eq_ignore_ascii_case("ssl");
     if wants_tls && config.nodes.iter().any(|node| !node.secure) {
@@ -399,18 +410,12 @@ pub(super) fn opensearch(settings: &Settings) -> Result<Config, SettingError> {
         is_external: !existing.is_empty(),
         indices: [existing, pairs(settings, &INDICES)?].concat(),
         conflicts: handling(settings, &CONFLICTS)?,
-        ..common(settings, ids, if has_own_tls { "connection." } else { "" }, &NULLS_IGNORE)?
+        ..common(settings, ids, if has_own_tls { "connection." } else { "" })?
     })
 }
 
 /// Reads what both families have.
-fn common(
-    settings: &Settings,
-    ids: Ids,
-    tls_prefix: &str,
-    nulls: &Setting,
-) -> Result<Config, SettingError> {
-    let word = |setting| settings.required(setting).map(str::to_ascii_lowercase);
+fn common(settings: &Settings, ids: Ids, tls_prefix: &str) -> Result<Config, SettingError> {
     let topics = |setting| -> Result<Vec<String>, SettingError> {
         Ok(settings.list(setting)?.into_iter().map(str::to_owned).collect())
     };
@@ -433,12 +438,15 @@ fn common(
         ignore_schemas: settings.boolean(&SCHEMALESS)?,
         schemaless: topics(&SCHEMALESS_TOPICS)?,
         compact_maps: settings.boolean(&COMPACT)?,
-        has_logical_types: settings.boolean(&LOGICAL_TYPES)?,
-        nulls: match word(nulls)?.as_str() {
+        has_logical_types: settings
+            .given(LOGICAL_TYPES.name)
+            .map(|_| settings.boolean(&LOGICAL_TYPES))
+            .transpose()?,
+        nulls: settings.text(&NULLS)?.map(|word| match word.to_ascii_lowercase().as_str() {
             "ignore" => Nulls::Ignore,
             "delete" => Nulls::Delete,
             _ => Nulls::Refuse,
-        },
+        }),
         malformed: handling(settings, &MALFORMED)?,
         conflicts: Handling::Ignore,
         invalid: if settings.boolean(&DROP_INVALID)? { Handling::Warn } else { Handling::Report },

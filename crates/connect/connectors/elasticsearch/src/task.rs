@@ -1,43 +1,54 @@
 //! A task: bulk requests, of which each document has an outcome of its own.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use connector::{
-    Assigned, Distortion, Error, Errors, Placeholders, Refused, SinkRecord, SinkTask,
-    TopicPartition,
+    Assigned, Distortion, Error, Errors, Placeholders, Refused, SchemaMap, SinkRecord, SinkTask,
+    TopicPartition, Value,
 };
-use connector_io::logical::standard::Style;
 use connector_io::{Error as RemoteError, Method, Retries, encode};
 use convert::JsonCodec;
-use env::{Env, Instant};
-use sorting::CollectMap as _;
+use env::Env;
+use serde_json::{Map, Value as Json};
 
 use super::config::{Config, Handling, Ids};
-use super::conflicts::{Conflicts, DocumentId, stored_version};
-use super::document;
-use super::mapping::mapping;
+use super::document::{self, Destination};
+use super::mapping::{Rewrite, mapping};
 use super::server::{Outcome, Server};
+use super::version;
 
-const ALIAS_CHECK_INTERVAL: Duration = Duration::from_secs(300);
-const ROLLED_OVER: &str = "has several indices, and updates and deletes miss the documents outside \
-    its write index. Write to one index, or set key.ignore=true if documents never change";
+const ROLLED_OVER: &str = "has several indices, and updates and deletes would miss the documents \
+    outside its write index. Write to one index, or set key.ignore=true if documents never change";
 
 pub(crate) struct Task {
+    env: Env,
     config: Arc<Config>,
     server: Server,
     writer: JsonCodec,
     errors: Arc<dyn Errors>,
     retries: Retries,
-    /// Indices that are there. An alias has the time of its next check for a rollover.
-    known: HashMap<String, Option<Instant>>,
+    /// Indices that are there.
+    known: HashMap<String, Index>,
     /// Records of the current batch that need nothing more if it is repeated.
     done: HashSet<(TopicPartition, i64)>,
-    conflicts: Conflicts,
+}
+
+/// What is known of an index, an alias or a data stream.
+struct Index {
+    /// Those that decide which fields keep their physical form.
+    mappings: Json,
+    rewrites: SchemaMap<Rewrite>,
+    /// Whether it is an alias with keyed documents, which each batch checks for a rollover.
+    may_roll_over: bool,
+}
+
+/// A record that has to replace the document with this version.
+struct Override<'a> {
+    record: &'a SinkRecord,
+    version: i64,
 }
 
 /// Lines for some records.
@@ -63,20 +74,25 @@ impl From<RemoteError> for Failed {
 impl Task {
     pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
         Ok(Task {
+            env: env.clone(),
             server: Server::new(env, &config).map_err(Error::Failed)?,
             writer: JsonCodec::new(false),
             errors,
             retries: Retries::new(env, config.retries),
             known: HashMap::new(),
             done: HashSet::new(),
-            conflicts: Conflicts::default(),
             config: Arc::new(config),
         })
     }
 
+    /// A sink that ran before the upgrade keeps the physical forms, also in its next index.
+    fn has_logical_types(&self) -> bool {
+        self.config.has_logical_types.unwrap_or_else(|| !self.errors.is_upgraded())
+    }
+
     /// Creates the index of a record if it is missing, and maps its schema if it has no mappings.
-    async fn prepare(&mut self, index: &str, record: &SinkRecord) -> Result<(), RemoteError> {
-        if self.known.get(index).is_some_and(|due| due.is_none_or(|due| self.retries.now() < due)) {
+    async fn prepare(&mut self, index: &str, record: &SinkRecord) -> Result<(), Failed> {
+        if self.known.contains_key(index) {
             return Ok(());
         }
         let config = Arc::clone(&self.config);
@@ -84,14 +100,15 @@ impl Task {
         let ignores =
             config.ignore_schemas || config.schemaless.iter().any(|known| **known == **topic);
         let schema = record.record.value.schema.as_ref().filter(|_| !ignores);
-        let rewritten =
-            schema.filter(|_| config.has_logical_types).map(|it| Style::Text.schema(it));
-        let types =
-            rewritten.as_ref().or(schema).and_then(|schema| mapping(schema, config.compact_maps));
+        let rewrite =
+            schema.filter(|_| self.has_logical_types()).map(|it| Rewrite::new(it, &Json::Null));
+        let schema = rewrite.as_ref().map(|it| &it.to).or(schema);
+        let types = schema.and_then(|schema| mapping(schema, config.compact_maps));
         let mut indices = self.server.indices(index).await?;
         if indices.is_empty() {
             self.create(index).await?;
-            if types.is_some() && config.stream.is_none() {
+            // A template may have given it mappings.
+            if record.record.value.schema.is_some() {
                 indices = self.server.indices(index).await?;
             }
         }
@@ -102,13 +119,29 @@ impl Task {
             let path = format!("/{}/_mapping", encode(index, b""));
             self.server.call(Method::PUT, path, Some(types.to_string().into())).await?;
         }
-        let updates = config.ids_of(topic) == Ids::Key && config.stream.is_none();
-        if updates && indices.len() > 1 {
-            self.errors.count(Distortion::Rollover, index, &format!("alias {index} {ROLLED_OVER}"));
+        self.remember(index, &indices, config.is_keyed(topic)).map_err(Failed::Reported)
+    }
+
+    /// Takes the indices that a name stands for. It fails if keyed documents would be in several.
+    fn remember(
+        &mut self,
+        name: &str,
+        indices: &Map<String, Json>,
+        is_keyed: bool,
+    ) -> Result<(), Error> {
+        if is_keyed && indices.len() > 1 {
+            let cause = format!("alias {name} {ROLLED_OVER}");
+            self.errors.distort(Distortion::Rollover, name, &cause)?;
         }
-        let may_roll_over = updates && indices.len() == 1 && !indices.contains_key(index);
-        let due = may_roll_over.then(|| self.retries.now() + ALIAS_CHECK_INTERVAL);
-        self.known.insert(index.to_owned(), due);
+        // The names of rolled-over indices ascend. A setting that is given holds for every field.
+        let newest = indices.values().next_back();
+        let deciding = newest.filter(|_| self.config.has_logical_types.is_none());
+        let index = Index {
+            mappings: deciding.map_or(Json::Null, |it| it["mappings"].clone()),
+            rewrites: SchemaMap::default(),
+            may_roll_over: is_keyed && indices.len() == 1 && !indices.contains_key(name),
+        };
+        self.known.insert(name.to_owned(), index);
         Ok(())
     }
 
@@ -129,30 +162,18 @@ impl Task {
     /// Notes that a record needs nothing more.
     fn finish(&mut self, record: &SinkRecord) {
         self.done.insert((record.origin.clone(), record.offset));
-        if !self.conflicts.is_empty()
-            && let Some(id) = self.document_id(record)
-        {
-            self.conflicts.release(&id, record);
-        }
     }
 
-    fn document_id(&self, record: &SinkRecord) -> Option<DocumentId> {
+    /// The index and the ID of a record's document.
+    fn document_id(&self, record: &SinkRecord) -> Option<(String, String)> {
         Some((self.config.index(&record.record.topic), document::id(&record.record.key).ok()?))
     }
 
-    /// Handles a version conflict. One about an offset is ignored only once it proves to be a replay.
-    async fn conflict(&mut self, record: &SinkRecord, reason: String) -> Result<(), Failed> {
-        let mut handling = self.config.conflicts;
-        if self.config.overrides_versions()
-            && let Some((id, version)) = self.document_id(record).zip(stored_version(&reason))
-        {
-            if self.conflicts.hold(id, record, version) {
-                self.done.insert((record.origin.clone(), record.offset));
-                return Ok(());
-            }
-            handling = Handling::Warn;
-        }
-        self.refuse(record, handling, reason).await
+    /// Returns the version that has rejected a record, unless the record has to yield to it.
+    fn overridable(&self, record: &SinkRecord, reason: &str) -> Option<i64> {
+        let now = self.env.clock().wall_ms();
+        let stored = version::stored(reason).filter(|_| self.config.overrides_versions())?;
+        (!version::is_of_other_partition(stored, record, now)).then_some(stored)
     }
 
     /// Unlike a version conflict, this leaves the index without the record's data.
@@ -189,40 +210,57 @@ impl Task {
         Ok(())
     }
 
-    async fn write(&mut self, records: &[SinkRecord]) -> Result<(), Failed> {
+    /// Returns the lines for a record; none if it is ignored or rejected.
+    async fn lines(
+        &mut self,
+        record: &SinkRecord,
+        overridden: Option<i64>,
+    ) -> Result<Vec<u8>, Failed> {
         let config = Arc::clone(&self.config);
-        let mut bulk = Bulk::default();
-        let lost = self.conflicts.lost_updates();
-        if let count @ 1.. = lost.iter().filter(|it| it.version != it.record.offset).count() {
-            tracing::warn!(
-                "replacing {count} documents whose versions are offsets of another partition"
-            );
+        let index = config.index(&record.record.topic);
+        let value = &record.record.value;
+        let is_default_delete = value.value.is_null()
+            && config.nulls.is_none()
+            && config.is_keyed(&record.record.topic);
+        if is_default_delete && self.errors.is_upgraded() {
+            return Err(Failed::Reported(Error::undecided_delete(
+                "behavior.on.null.values=delete",
+                "behavior.on.null.values=ignore",
+            )));
         }
-        let lost = lost.iter().map(|it| (&it.record, Some(it.version)));
-        for (record, overridden) in lost.chain(records.iter().map(|record| (record, None))) {
+        let mut rewrite = None;
+        let is_object = matches!(value.value, Value::Struct(_) | Value::Map(_));
+        if let Some(schema) =
+            value.schema.as_ref().filter(|_| is_object && self.has_logical_types())
+        {
+            self.prepare(&index, record).await?;
+            rewrite = self.known.get_mut(&index).map(|Index { mappings, rewrites, .. }| {
+                rewrites.get_or_insert(schema, || Rewrite::new(schema, mappings)).clone()
+            });
+        }
+        let to = Destination { index: &index, rewrite, overridden };
+        let mut lines = Vec::new();
+        match document::append(&mut lines, &config, &to, record, &mut self.writer) {
+            Ok(true) => self.prepare(&index, record).await?,
+            Ok(false) => {}
+            Err(Refused(reason)) => self.reject(record, config.invalid, reason).await?,
+        }
+        Ok(lines)
+    }
+
+    async fn write(&mut self, records: &[SinkRecord]) -> Result<(), Failed> {
+        self.known.retain(|_, index| !index.may_roll_over);
+        let mut bulk = Bulk::default();
+        for record in records {
             if self.done.contains(&(record.origin.clone(), record.offset)) {
                 continue;
             }
-            let index = config.index(&record.record.topic);
-            let mut lines = Vec::new();
-            match document::append(
-                &mut lines,
-                &config,
-                &index,
-                record,
-                overridden,
-                &mut self.writer,
-            ) {
-                Ok(true) => {}
-                Ok(false) => continue,
-                Err(Refused(reason)) => {
-                    self.reject(record, config.invalid, reason).await?;
-                    continue;
-                }
+            let lines = self.lines(record, None).await?;
+            if lines.is_empty() {
+                continue;
             }
-            self.prepare(&index, record).await?;
-            let is_full = bulk.records.len() >= config.batch_records
-                || bulk.bytes.saturating_add(lines.len()) > config.batch_bytes;
+            let is_full = bulk.records.len() >= self.config.batch_records
+                || bulk.bytes.saturating_add(lines.len()) > self.config.batch_bytes;
             if is_full && !bulk.records.is_empty() {
                 self.send(std::mem::take(&mut bulk)).await?;
             }
@@ -250,24 +288,56 @@ impl Task {
                 }
                 outcomes => outcomes?,
             };
-            self.settle(&bulk.records[from..to], outcomes).await?;
+            let overrides = self.settle(&bulk.records[from..to], outcomes).await?;
+            if !overrides.is_empty() {
+                Box::pin(self.send_overrides(overrides)).await?;
+            }
         }
         Ok(())
     }
 
-    /// Acts on the outcome of each document of a request.
-    async fn settle(
+    /// Repeats writes with the versions that have rejected them, before any later request.
+    async fn send_overrides(&mut self, overrides: Vec<Override<'_>>) -> Result<(), Failed> {
+        let mut body = Vec::new();
+        for Override { record, version } in &overrides {
+            body.extend(self.lines(record, Some(*version)).await?);
+        }
+        let outcomes = self.server.bulk(body.into()).await?;
+        let records: Vec<&SinkRecord> = overrides.iter().map(|it| it.record).collect();
+        if self.settle(&records, outcomes).await?.is_empty() {
+            return Ok(());
+        }
+        let reason = "another client has changed a document between two requests".to_owned();
+        Err(RemoteError::Retriable(reason).into())
+    }
+
+    /// Acts on the outcome of each document of a request. Returns the writes that are to be repeated.
+    async fn settle<'a>(
         &mut self,
-        records: &[&SinkRecord],
+        records: &[&'a SinkRecord],
         outcomes: Vec<Outcome>,
-    ) -> Result<(), Failed> {
+    ) -> Result<Vec<Override<'a>>, Failed> {
         if outcomes.len() != records.len() {
             let (items, documents) = (outcomes.len(), records.len());
             let reason = format!("the bulk response has {items} items for {documents} documents");
             return Err(RemoteError::Fatal(reason).into());
         }
         let mut later = None;
-        for (record, outcome) in records.iter().zip(outcomes) {
+        // Only the last record of a document may override its version.
+        let mut overrides: BTreeMap<_, Override<'a>> = BTreeMap::new();
+        for (record, outcome) in records.iter().copied().zip(outcomes) {
+            let version = match &outcome {
+                Outcome::Conflict(reason) => self.overridable(record, reason),
+                _ => None,
+            };
+            if version.is_some() || (outcome == Outcome::Done && !overrides.is_empty()) {
+                let id = self.document_id(record);
+                let superseded = match version {
+                    Some(version) => overrides.insert(id, Override { record, version }),
+                    None => overrides.remove(&id),
+                };
+                superseded.into_iter().for_each(|it| self.finish(it.record));
+            }
             match outcome {
                 // A record that is retried could undo later ones, unless they are repeated after it: an update
                 // has no version, and a conflict may be overridden.
@@ -276,7 +346,10 @@ impl Task {
                         && (self.config.upsert || self.config.overrides_versions()) => {}
                 Outcome::Done => self.finish(record),
                 Outcome::Later(reason) => later = Some(reason),
-                Outcome::Conflict(reason) => self.conflict(record, reason).await?,
+                Outcome::Conflict(_) if version.is_some() => {}
+                Outcome::Conflict(reason) => {
+                    self.refuse(record, self.config.conflicts, reason).await?
+                }
                 Outcome::Malformed(reason) => {
                     self.reject(record, self.config.malformed, reason).await?
                 }
@@ -286,7 +359,10 @@ impl Task {
                 Outcome::Fatal(reason) => return Err(RemoteError::Fatal(reason).into()),
             }
         }
-        later.map_or(Ok(()), |reason| Err(RemoteError::Retriable(reason).into()))
+        match later {
+            Some(reason) => Err(RemoteError::Retriable(reason).into()),
+            None => Ok(overrides.into_values().collect()),
+        }
     }
 }
 
@@ -312,7 +388,7 @@ impl SinkTask for Task {
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
-        if records.is_empty() && self.conflicts.is_empty() {
+        if records.is_empty() {
             return Ok(());
         }
         self.retries.wait().await;
@@ -336,20 +412,10 @@ impl SinkTask for Task {
         &mut self,
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
-        let safe = |at, read: i64| self.conflicts.first_offset(at).map_or(read, |it| it.min(read));
-        Ok(read.iter().map(|(at, read)| (at.clone(), safe(at, *read))).collect_map())
-    }
-
-    fn watched_partitions(&self) -> Vec<TopicPartition> {
-        self.conflicts.partitions()
-    }
-
-    fn unread(&mut self, partition: &TopicPartition, offsets: Range<i64>) {
-        self.conflicts.set_unread(partition, &offsets);
+        Ok(read.clone())
     }
 
     async fn close(&mut self, partitions: &[TopicPartition]) {
-        partitions.iter().for_each(|partition| self.conflicts.close(partition));
         self.done.retain(|(partition, _)| !partitions.contains(partition));
     }
 }

@@ -1,6 +1,8 @@
 //! Tasks against a simulated server.
 
-use connector::{Data, Kind, Schema, Value, logical};
+use std::sync::Mutex;
+
+use connector::{Data, Kind, Schema, logical};
 use connector_testkit::{Reported, Server as Mock, record, settings};
 use serde_json::json;
 
@@ -8,6 +10,8 @@ use super::*;
 use crate::settings::{elasticsearch, opensearch};
 
 const URL: (&str, &str) = ("connection.url", "server:80");
+/// The timestamp of each record.
+const NOW: i64 = 1_577_836_800_000;
 
 fn number(offset: i64) -> SinkRecord {
     record("Orders", offset, &format!(r#"{{"n": {offset}}}"#))
@@ -71,7 +75,7 @@ fn a_document_in_the_failure_store_counts_as_skipped() {
 }
 
 #[test]
-fn the_rollover_of_an_alias_is_a_warning() {
+fn the_rollover_of_an_alias_stops_the_next_batch() {
     let mut indices = json!({"orders-1": {"mappings": {}}});
     let server = Mock::new(move |seen| {
         if seen.line != "POST /_bulk" {
@@ -84,11 +88,9 @@ fn the_rollover_of_an_alias_is_a_warning() {
         let errors = Arc::<Reported>::default();
         let config = elasticsearch(&settings(&[URL])).expect("valid");
         let mut task = Task::new(&env, config, Arc::<Reported>::clone(&errors)).expect("a task");
-        for (offset, warnings) in [(1, 0), (2, 1)] {
-            task.put(&[number(offset)]).await.expect("written");
-            assert_eq!(errors.take_warnings().len(), warnings);
-            env.sleep(ALIAS_CHECK_INTERVAL).await;
-        }
+        task.put(&[number(1)]).await.expect("written");
+        let error = task.put(&[number(2)]).await.expect_err("it has rolled over");
+        assert!(error.to_string().starts_with("alias orders has several indices"), "{error}");
     });
 }
 
@@ -97,8 +99,7 @@ fn documents_have_ids_versions_and_the_types_of_their_schema() {
     let server = with_template(json!({}));
     server.run(async |env| {
         let errors = Arc::<Reported>::default();
-        let given = [URL, ("behavior.on.null.values", "delete")];
-        let config = elasticsearch(&settings(&given)).expect("a plan");
+        let config = opensearch(&settings(&[URL])).expect("a plan");
         let mut task = Task::new(&env, config, errors).expect("a task");
         let schema = Schema::of_fields([
             ("name", Schema::new(Kind::String)),
@@ -115,9 +116,10 @@ fn documents_have_ids_versions_and_the_types_of_their_schema() {
         let types = r#""at":{"type":"date"}"#;
         assert_eq!(seen[3].line, "PUT /orders/_mapping");
         assert!(seen[3].body.contains(types), "{}", seen[3].body);
-        let target = |version| {
+        let target = |offset: i64| {
+            let version = (NOW << 20) + offset;
             format!(
-                r#"{{"_id":"k","_index":"orders","version":{version},"version_type":"external"}}"#
+                r#"{{"_id":"k","_index":"orders","version":{version},"version_type":"external_gte"}}"#
             )
         };
         let lines = [
@@ -228,8 +230,9 @@ fn maps_become_objects_or_lists() {
     for (compact, texts) in [("true", r#"{"a":1}"#), ("false", r#"[{"key":"a","value":1}]"#)] {
         let config = elasticsearch(&settings(&[URL, ("compact.map.entries", compact)]));
         let mut out = Vec::new();
+        let to = Destination { index: "i", rewrite: None, overridden: None };
         let written =
-            document::append(&mut out, &config.expect("a plan"), "i", &record, None, &mut writer);
+            document::append(&mut out, &config.expect("a plan"), &to, &record, &mut writer);
         assert!(written.expect("written"));
         let text = String::from_utf8(out).expect("text");
         let expected = format!(r#"{{"texts":{texts},"numbers":[{{"key":5,"value":1}}]}}"#);
@@ -310,44 +313,75 @@ fn settings_route_topics_and_demand_tls() {
     assert_eq!(names, ["b", "x", "dotdot", "t"]);
 }
 
-#[test]
-fn a_version_is_overridden_only_if_no_record_of_the_partition_has_written_it() {
-    let server = Mock::new(|seen| match &seen.body {
-        _ if seen.line != "POST /_bulk" => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
-        body if body.contains("external_gte") => items(&[(200, "")]),
-        _ => items(&[(409, "[k]: version conflict, current version [5] is higher or equal")]),
-    });
-    server.run(async |env| {
-        let config = elasticsearch(&settings(&[URL])).expect("valid");
-        let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
-        let partition = number(1).origin;
-        let read = BTreeMap::from([(partition.clone(), 2)]);
-        task.put(&[number(1)]).await.expect("it waits");
-        server.seen();
-        for (unread, requests, committed) in [(2..9, 0, 1), (6..9, 1, 2)] {
-            task.unread(&partition, unread);
-            task.put(&[]).await.expect("no error");
-            assert_eq!(server.seen().len(), requests);
-            assert_eq!(task.flush(&read).await.expect("offsets")[&partition], committed);
+/// A server with one document, which checks versions as `external_gte` does.
+fn versioned(document: Arc<Mutex<(i64, String)>>) -> Mock {
+    Mock::new(move |seen| {
+        if seen.line != "POST /_bulk" {
+            return (200, r#"{"orders": {"mappings": {}}}"#.to_owned());
         }
-    });
+        let (stored, source) = &mut *document.lock().expect("not poisoned");
+        let lines: Vec<&str> = seen.body.lines().collect();
+        let mut outcomes = Vec::new();
+        for [action, body] in lines.as_chunks::<2>().0 {
+            let action: Json = serde_json::from_str(action).expect("JSON");
+            let version = action["index"]["version"].as_i64().expect("a version");
+            let status = if version < *stored { 409 } else { 200 };
+            outcomes
+                .push((status, format!("version conflict, current version [{stored}] is higher")));
+            if status == 200 {
+                *stored = version;
+                *source = (*body).to_owned();
+            }
+        }
+        items(&outcomes.iter().map(|(status, it)| (*status, it.as_str())).collect::<Vec<_>>())
+    })
 }
 
 #[test]
-fn a_replayed_record_does_not_undo_a_later_one_in_a_retry() {
-    let conflict = (409, "[k]: version conflict, current version [1] is higher or equal");
-    let mut first = Some(items(&[conflict, (200, ""), (429, "full")]));
-    let server = Mock::new(move |seen| match &*seen.line {
-        "POST /_bulk" => first.take().unwrap_or_else(|| items(&[(201, "")])),
-        _ => (200, r#"{"orders": {"mappings": {}}}"#.to_owned()),
-    });
+fn offsets_order_a_partition_and_timestamps_order_two() {
+    // Each record has its partition, offset and age. The document has the offset of the one that wins.
+    let cases = [
+        (vec![(1_i32, 0_i64, 0_i64), (0, 7, 5)], 0),
+        (vec![(0, 7, 5), (1, 0, 0)], 0),
+        (vec![(0, 1, 0), (0, 2, 9), (0, 3, 5)], 3),
+        (vec![(0, 1, 5), (0, 2, 9), (0, 3, 0)], 3),
+        (vec![(0, 1023, 0), (0, 1024, 0)], 1024),
+    ];
+    for (given, expected) in cases {
+        for batch in [1, given.len()] {
+            let document = Arc::<Mutex<(i64, String)>>::default();
+            versioned(Arc::clone(&document)).run(async |env| {
+                let config = elasticsearch(&settings(&[URL])).expect("valid");
+                let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
+                let records = given.iter().map(|(partition, offset, age)| {
+                    let mut record = number(*offset);
+                    record.origin.partition = *partition;
+                    record.record.timestamp = Some(env.clock().wall_ms() - age * 1_000);
+                    record
+                });
+                for records in records.collect::<Vec<_>>().chunks(batch) {
+                    task.put(records).await.expect("written");
+                }
+            });
+            let (_, source) = &*document.lock().expect("not poisoned");
+            assert_eq!(*source, format!(r#"{{"n":{expected}}}"#), "{given:?} in {batch}s");
+        }
+    }
+}
+
+#[test]
+fn a_date_stays_an_integer_only_where_the_index_has_one() {
+    let server = with_template(json!({"properties": {"old": {"type": "integer"}}}));
     server.run(async |env| {
         let config = elasticsearch(&settings(&[URL])).expect("valid");
         let mut task = Task::new(&env, config, Arc::<Reported>::default()).expect("a task");
-        let mut records = [1, 2, 3].map(number);
-        records[2].record.key = Data::plain(Value::text("other"));
-        task.put(&records).await.expect_err("one is left");
-        task.put(&records).await.expect("only that one is sent again");
-        assert_eq!(task.watched_partitions(), []);
+        let date = || Schema::new(Kind::Int32).named("io.debezium.time.Date");
+        let schema = Schema::of_fields([("old", date()), ("new", date())]);
+        let mut record = number(1);
+        record.record.value =
+            Data::new(schema.into(), Value::Struct(vec![Value::Int32(20_454); 2]));
+        task.put(&[record]).await.expect("written");
+        let body = server.seen().pop().expect("a request").body;
+        assert_eq!(body.lines().last(), Some(r#"{"old":20454,"new":"2026-01-01"}"#));
     });
 }

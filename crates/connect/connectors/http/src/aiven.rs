@@ -179,7 +179,7 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
         retries: RetryPolicy::read(settings, &RETRIES, &BACKOFF)?,
         format: Format::TextOrJson,
         batch,
-        nulls: Nulls::Refuse,
+        nulls: Nulls::Refuse("drop it with Filter and the predicate RecordIsTombstone"),
         refusals: OnRejection::Report,
         reports_error_body: false,
     })

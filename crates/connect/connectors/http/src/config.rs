@@ -54,8 +54,11 @@ pub(crate) enum Nulls {
     Ignore,
     Log,
     /// A DELETE request is sent.
-    Delete,
-    Refuse,
+    Delete {
+        is_default: bool,
+    },
+    /// With the way out.
+    Refuse(&'static str),
 }
 
 /// What is done with records that the server does not take.

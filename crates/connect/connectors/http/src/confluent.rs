@@ -30,9 +30,11 @@ const METHOD: Setting = Setting::string("request.method", "HTTP method of the re
     .group("Connection");
 const NULLS: Setting = Setting::string(
     "behavior.on.null.values",
-    "How to handle tombstones (records with a null value). `delete` sends a DELETE request.",
+    "How to handle tombstones (records with a null value). `delete` sends a DELETE request. The \
+     default is `delete` for PUT or PATCH to a URL with ${key} and without fields, and otherwise \
+     `fail`.",
 )
-.default("ignore")
+.or_nothing()
 .one_of(&["fail", "log", "ignore", "delete"])
 .importance(Importance::Low)
 .group("Connection");
@@ -247,6 +249,7 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
         "oauth2" => Auth::OAuth(oauth(settings)?),
         _ => user.map_or(Auth::None, |(user, password)| Auth::basic(&user, &password)),
     };
+    let nulls = nulls(settings, address.is_keyed() && word(&METHOD)? != "post")?;
     let is_json = word(&FORMAT)? == "json";
     let separator = settings.required(&HEADER_SEPARATOR)?;
     let mut headers = headers(&HEADERS, settings.required(&HEADERS)?.split(separator))?;
@@ -273,18 +276,23 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
         retries: RetryPolicy::read(settings, &RETRIES, &BACKOFF)?,
         format: if is_json { Format::Json } else { Format::JavaText },
         batch: batch(settings, is_json)?,
-        nulls: match word(&NULLS)?.as_str() {
-            "fail" => Nulls::Refuse,
-            "log" => Nulls::Log,
-            "delete" => Nulls::Delete,
-            _ => Nulls::Ignore,
-        },
+        nulls,
         refusals: match word(&ERRORS)?.as_str() {
             "log" => OnRejection::Log,
             "ignore" => OnRejection::Ignore,
             _ => OnRejection::Report,
         },
         reports_error_body: reports_error_body(settings)?,
+    })
+}
+
+fn nulls(settings: &Settings, writes_by_key: bool) -> Result<Nulls, SettingError> {
+    Ok(match settings.text(&NULLS)?.map(str::to_ascii_lowercase).as_deref() {
+        None if writes_by_key => Nulls::Delete { is_default: true },
+        Some("delete") => Nulls::Delete { is_default: false },
+        Some("log") => Nulls::Log,
+        Some("ignore") => Nulls::Ignore,
+        _ => Nulls::Refuse("set behavior.on.null.values to delete or ignore"),
     })
 }
 

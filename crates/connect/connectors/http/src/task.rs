@@ -82,10 +82,10 @@ impl Task {
                     tracing::info!(%topic, partition, offset, "skipping a tombstone");
                     Ok(Action::Nothing)
                 }
-                Nulls::Delete => {
+                Nulls::Delete { .. } => {
                     Ok(Action::Deletion { target: self.config.address.target(record)? })
                 }
-                Nulls::Refuse => Err(Refused("the record has no value".to_owned())),
+                Nulls::Refuse(remedy) => Err(Refused(format!("the record has no value; {remedy}"))),
             };
         }
         let target = self.config.address.target(record)?;
@@ -236,6 +236,15 @@ impl Task {
         match self.wanted(first) {
             Action::Nothing => {}
             Action::Refusal(refused) => self.errors.report(first, refused).await?,
+            Action::Deletion { .. }
+                if self.config.nulls == (Nulls::Delete { is_default: true })
+                    && self.errors.is_upgraded() =>
+            {
+                return Err(Error::undecided_delete(
+                    "behavior.on.null.values=delete",
+                    "behavior.on.null.values=ignore",
+                ));
+            }
             Action::Deletion { target } => {
                 self.deliver(Method::DELETE, target, Bytes::new(), &records[..1]).await?;
             }

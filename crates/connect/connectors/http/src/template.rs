@@ -48,6 +48,12 @@ impl UrlTemplate {
         self.target.iter().any(|segment| matches!(segment, Segment::Key | Segment::Field(_)))
     }
 
+    /// Returns whether the key names a resource, so that a tombstone has the path of its records.
+    pub(crate) fn is_keyed(&self) -> bool {
+        self.target.contains(&Segment::Key)
+            && !self.target.iter().any(|segment| matches!(segment, Segment::Field(_)))
+    }
+
     /// Returns the path for a record.
     ///
     /// # Errors

@@ -129,7 +129,6 @@ fn addresses_methods_and_deletions_follow_the_record() {
             ("http.api.url", "http://server/${topic}/${key}"),
             ("request.method", "PUT"),
             ("request.body.format", "json"),
-            ("behavior.on.null.values", "delete"),
             ("auth.type", "BASIC"),
             ("connection.user", "me"),
             ("connection.password", "secret"),

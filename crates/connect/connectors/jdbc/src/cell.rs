@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use connector::debezium::{UNAVAILABLE, is_unavailable};
 use connector::fidelity::TYPE;
-use connector::{Kind, Schema, Value};
+use connector::{Decimal, Kind, Schema, Value};
 use connector_io::logical::time::{MICROSECOND, format_time};
 use connector_io::logical::{Bits, Geometry, Logical};
 
@@ -76,6 +76,11 @@ impl Cell {
             }
             (Value::Float64(number), _) if is_storable(*number, config) => Cell::Float64(*number),
             (Value::Float32(_) | Value::Float64(_), _) => return not_finite(),
+            (Value::Number(text), _) => {
+                let number =
+                    text.parse::<Decimal>().map_err(|_| "a number with too many digits")?;
+                Cell::Decimal(number.plain())
+            }
             // PostgreSQL would read backslashes as escapes.
             (Value::String(text), ColumnClass::Bytes) if is_postgres => {
                 Cell::Bytes(text.to_string().into())
@@ -122,6 +127,13 @@ impl Cell {
             _ => 8,
         }
     }
+}
+
+/// Whether a cell has one of MySQL's limits in place of an infinite value.
+pub(crate) fn replaces_infinity(cell: &Cell, value: &Value, schema: &Schema) -> bool {
+    let limits = [MYSQL_INSTANTS, MYSQL_TIMESTAMPS].into_iter().flat_map(<[i64; 2]>::from);
+    limits.map(|seconds| Cell::Timestamp(seconds * 1_000_000)).any(|limit| limit == *cell)
+        && matches!(Logical::decode(value, schema), Ok(Some(Logical::Infinity { .. })))
 }
 
 pub(crate) fn is_vector(schema: &Schema) -> bool {

@@ -1,6 +1,6 @@
 //! What a record asks of a table.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use connector::debezium::{Envelope, Operation, is_unavailable};
@@ -9,6 +9,7 @@ use connector::fidelity::{EXACT_VALUES, TYPE};
 use connector::{Data, Field, Kind, Refused, Schema, SchemaMap, SinkRecord, Value};
 
 use crate::cell::is_vector;
+use crate::deletes;
 use crate::schemaless::Schemaless;
 use crate::settings::{Config, Flavor, InsertMode, KeyMode};
 use crate::table::{Column, TableName};
@@ -80,12 +81,6 @@ pub(crate) struct Reader {
     reads_source: bool,
     /// Makes a row of a string value.
     string_row: Option<Arc<Schema>>,
-    /// The tables for which an ignored delete was logged.
-    pub(crate) ignored_deletes: HashSet<TableName>,
-    /// Those of them that have had one since the task last took this.
-    pub(crate) newly_ignored: HashSet<TableName>,
-    /// The tables that have had an ignored truncate event since then.
-    pub(crate) ignored_truncates: HashSet<TableName>,
     schemaless: Schemaless,
     /// By topic, a `source` block that names the table for the topic's tombstones.
     sources: HashMap<Arc<str>, Data>,
@@ -128,9 +123,6 @@ impl Reader {
             shapes: HashMap::new(),
             schema_numbers: SchemaNumbers::default(),
             string_row,
-            ignored_deletes: HashSet::new(),
-            newly_ignored: HashSet::new(),
-            ignored_truncates: HashSet::new(),
             schemaless: Schemaless::default(),
             sources: HashMap::new(),
         }
@@ -163,13 +155,8 @@ impl Reader {
                 }));
             }
         }
-        if action == Action::Delete && !self.config.delete {
-            self.ignore_delete(record, source.as_ref());
-            return Ok(None);
-        }
-        if action == Action::Truncate && !self.config.truncate {
-            let table = TableName::of(&self.config, &record.record.topic, source.as_ref());
-            self.ignored_truncates.extend(table.ok());
+        let operation = Envelope::by_schema(&record.record.value).and_then(Envelope::operation);
+        if !deletes::applies(&self.config, &record.record, action, operation)? {
             return Ok(None);
         }
         if let Some(source) = source.as_ref().filter(|_| self.config.migrates) {
@@ -204,7 +191,6 @@ impl Reader {
             value => is_unavailable(value),
         };
         let unchanged = (shape.keys..count).filter(is_unchanged).collect();
-        let operation = Envelope::by_schema(&record.record.value).and_then(Envelope::operation);
         let is_new = matches!(operation, Some(Operation::Read | Operation::Create));
         Ok(Some(Change { shape, action, values, unchanged, is_new, record: at }))
     }
@@ -227,18 +213,6 @@ impl Reader {
             }
         });
         values.collect()
-    }
-
-    fn ignore_delete(&mut self, record: &SinkRecord, source: Option<&Data>) {
-        if let Ok(table) = TableName::of(&self.config, &record.record.topic, source)
-            && self.newly_ignored.insert(table.clone())
-            && self.ignored_deletes.insert(table.clone())
-        {
-            tracing::warn!(
-                "ignoring deletes and tombstones for table {table}; to apply them, set \
-                     delete.enabled=true"
-            );
-        }
     }
 
     /// `None` if the record's key has a schema, or is not used.
@@ -590,7 +564,7 @@ impl Origin {
 mod tests {
     use super::*;
 
-    fn read(config: Config, value: Data) -> (Reader, Result<Option<Change>, Refused>) {
+    fn read(config: Config, value: Data) -> Result<Option<Change>, Refused> {
         let origin =
             connector::TopicPartition { topic: "orders".into(), partition: 0, topic_id: None };
         let record = connector::Record {
@@ -603,17 +577,7 @@ mod tests {
         };
         let record =
             SinkRecord { record, origin, offset: 0, original: connector::Original::default() };
-        let mut reader = Reader::new(Arc::new(config));
-        let change = reader.read(&record, 0);
-        (reader, change)
-    }
-
-    #[test]
-    fn an_ignored_delete_is_noted_for_its_table() {
-        let (reader, change) = read(Config::for_tests("jdbc:postgresql://localhost/d"), Data::NULL);
-        assert!(matches!(change, Ok(None)));
-        let tables: Vec<String> = reader.ignored_deletes.iter().map(TableName::to_string).collect();
-        assert_eq!(tables, ["orders"]);
+        Reader::new(Arc::new(config)).read(&record, 0)
     }
 
     #[test]
@@ -621,7 +585,7 @@ mod tests {
         let mut config = Config::for_tests("jdbc:postgresql://localhost/d");
         (config.key, config.key_fields) = (KeyMode::RecordValue, vec!["idd".to_owned()]);
         let schema = Arc::new(Schema::of_fields([("id", Schema::new(Kind::Int64))]));
-        let (_, change) = read(config, Data::new(schema, Value::Struct(vec![Value::Int64(1)])));
+        let change = read(config, Data::new(schema, Value::Struct(vec![Value::Int64(1)])));
         assert!(
             change.unwrap_err().0.contains("idd for the primary key; check primary.key.fields")
         );

@@ -2,8 +2,7 @@
 //!
 //! The source has checked the keys and has sent the rows that its cascades changed, and a copy writes
 //! tables in any order. So such a table is written with `session_replication_role = replica`, which also
-//! turns off its ordinary triggers. Other tables keep theirs, and so do all tables of a copy that an
-//! earlier release has created, since its users may rely on them.
+//! turns off its ordinary [triggers](crate::triggers).
 
 use connector::fidelity::FORMAT;
 use connector_io::Error as RemoteError;

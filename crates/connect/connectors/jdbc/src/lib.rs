@@ -17,6 +17,7 @@ mod compared;
 mod compat;
 mod database;
 mod deferred;
+mod deletes;
 mod dialect;
 mod foreign_keys;
 mod json;
@@ -39,6 +40,7 @@ mod steps;
 mod surplus;
 mod table;
 mod task;
+mod triggers;
 mod written;
 mod zone;
 
@@ -67,7 +69,6 @@ const OF_DEBEZIUM: Description = Description {
         ("connection.username", "writer"),
         ("connection.password", "secret"),
         ("insert.mode", "upsert"),
-        ("delete.enabled", "true"),
         ("primary.key.mode", "record_key"),
         ("schema.evolution", "basic"),
     ],

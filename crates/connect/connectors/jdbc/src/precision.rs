@@ -1,5 +1,7 @@
 //! Which values a column rounds. Databases do that without an error.
 
+use connector::{Schema, Value};
+
 use crate::cell::Cell;
 use crate::dialect::Dialect;
 
@@ -62,7 +64,29 @@ impl Precision {
         }
     }
 
-    pub(crate) fn rounds(self, cell: &Cell) -> bool {
+    /// Whether the column would not have all digits of the value from which `cell` was made.
+    pub(crate) fn loses_digits(self, value: &Value, schema: &Schema, cell: &Cell) -> bool {
+        match (value, cell) {
+            // A cell has microseconds.
+            (Value::Int64(nanos), Cell::Time(_) | Cell::Timestamp(_) | Cell::Instant(_))
+                if nanos % 1_000 != 0 && is_in_nanoseconds(schema) =>
+            {
+                true
+            }
+            (Value::String(text), Cell::Time(_) | Cell::Timestamp(_) | Cell::Instant(_))
+                if places(text) > 6 =>
+            {
+                true
+            }
+            (Value::Number(_), _) => {
+                let rounds_double = |double| self.rounds(&Cell::Float64(double));
+                self.rounds(cell) && value.as_double().is_none_or(rounds_double)
+            }
+            _ => self.rounds(cell),
+        }
+    }
+
+    fn rounds(self, cell: &Cell) -> bool {
         match (self, cell) {
             (Self::Unlimited, _) => false,
             (_, Cell::Array(cells)) => cells.iter().any(|cell| self.rounds(cell)),
@@ -85,6 +109,10 @@ impl Precision {
             _ => false,
         }
     }
+}
+
+fn is_in_nanoseconds(schema: &Schema) -> bool {
+    schema.name.as_deref().is_some_and(|name| name.starts_with("io.debezium.time.Nano"))
 }
 
 /// The decimal places of a number or a time, without trailing zeros; 0 if it has an exponent.
@@ -125,6 +153,20 @@ mod tests {
             ("numeric", decimal("2.00"), decimal("2.00")),
         ] {
             assert_eq!(Precision::of(Dialect::Postgres, name).fit(given), sent, "{name}");
+        }
+    }
+
+    #[test]
+    fn nanoseconds_are_digits_and_the_noise_of_a_double_is_not() {
+        let nanos = Schema::new(connector::Kind::Int64).named("io.debezium.time.NanoTimestamp");
+        let loses = |name, value: Value, cell| {
+            Precision::of(Dialect::Postgres, name).loses_digits(&value, &nanos, &cell)
+        };
+        assert!(loses("timestamp", Value::Int64(1_001), Cell::Timestamp(1)));
+        assert!(!loses("timestamp", Value::Int64(1_000), Cell::Timestamp(1)));
+        for (text, is_lost) in [("19.989999999999998", false), ("1.000000000000000001", true)] {
+            let cell = Cell::Decimal(text.to_owned());
+            assert_eq!(loses("numeric(9,2)", Value::number(text), cell), is_lost, "{text}");
         }
     }
 

@@ -38,12 +38,11 @@ pub(crate) struct Config {
     pub(crate) flavor: Flavor,
     pub(crate) address: Address,
     pub(crate) insert: InsertMode,
-    pub(crate) delete: bool,
-    /// Nobody has chosen whether deletes apply.
-    pub(crate) warns_of_deletes: bool,
-    pub(crate) truncate: bool,
-    /// Whether the config leaves open what a truncate event does.
-    pub(crate) warns_of_truncates: bool,
+    /// Whether the config gives `insert`, and does not leave it to the default.
+    pub(crate) has_insert_mode: bool,
+    /// `None` if the config leaves it open, as also in `truncate`. See [`crate::deletes`].
+    pub(crate) delete: Option<bool>,
+    pub(crate) truncate: Option<bool>,
     pub(crate) key: KeyMode,
     pub(crate) key_fields: Vec<String>,
     pub(crate) create: bool,
@@ -101,7 +100,7 @@ const USER: Setting = Setting::string("connection.user", "User name for authenti
 const INSERT_MODE: Setting = Setting::string(
     "insert.mode",
     "How rows are written: insert adds rows, upsert inserts or replaces by primary key, update \
-     changes existing rows.",
+     changes existing rows. Unless it is set, a change event that updates a row is rejected.",
 )
 .default("insert")
 .one_of(&["insert", "upsert", "update"])
@@ -110,15 +109,19 @@ const INSERT_MODE: Setting = Setting::string(
 const AIVEN_INSERT_MODE: Setting = INSERT_MODE.one_of(&["insert", "multi", "upsert", "update"]);
 const DELETE: Setting = Setting::boolean(
     "delete.enabled",
-    "Whether a tombstone or delete event deletes the row with its key. Requires the primary key \
-     mode record_key.",
+    "Whether a tombstone or delete event deletes the row with its key. If it is not set, a sink \
+     that upserts or updates by the record key deletes, and others reject such a record unless \
+     insert.mode=insert is set.",
 )
-.default("false")
+.or_nothing()
 .group("Writes");
-const TRUNCATE: Setting =
-    Setting::boolean("truncate.enabled", "Whether Debezium truncate events truncate the table.")
-        .default("false")
-        .group("Writes");
+const TRUNCATE: Setting = Setting::boolean(
+    "truncate.enabled",
+    "Whether a truncate event empties the table. If it is not set, such an event is rejected, \
+     unless deletes follow it or the sink ignores deletes.",
+)
+.or_nothing()
+.group("Writes");
 const DBZ_BATCH: Setting = Setting::int("batch.size", "Maximum number of rows in a statement.")
     .default("500")
     .between(1, 10_000)
@@ -335,6 +338,7 @@ pub(crate) const CONFLUENT: &[Setting] = &[
     PASSWORD,
     AIVEN_INSERT_MODE,
     DELETE,
+    TRUNCATE,
     BATCH,
     MAX_RETRIES,
     BACKOFF,
@@ -380,10 +384,9 @@ impl Config {
             flavor: Flavor::Debezium,
             address: Address::read(settings, &URL, &DBZ_USER, &PASSWORD)?.for_sink(),
             insert: insert(settings, &INSERT_MODE)?,
-            delete: settings.boolean(&DELETE)?,
-            warns_of_deletes: settings.given(DELETE.name).is_none(),
-            truncate: settings.boolean(&TRUNCATE)?,
-            warns_of_truncates: settings.given(TRUNCATE.name).is_none(),
+            has_insert_mode: settings.given(INSERT_MODE.name).is_some(),
+            delete: choice(settings, &DELETE)?,
+            truncate: choice(settings, &TRUNCATE)?,
             key: key_mode(settings, &DBZ_KEY_MODE)?,
             key_fields: owned(settings.list(&DBZ_KEY_FIELDS)?),
             create: evolve,
@@ -414,10 +417,9 @@ impl Config {
             flavor: Flavor::Confluent,
             address: Address::read(settings, &URL, &USER, &PASSWORD)?.for_sink(),
             insert: insert(settings, &AIVEN_INSERT_MODE)?,
-            delete: settings.boolean(&DELETE)?,
-            warns_of_deletes: settings.given(DELETE.name).is_none(),
-            truncate: false,
-            warns_of_truncates: true,
+            has_insert_mode: settings.given(INSERT_MODE.name).is_some(),
+            delete: choice(settings, &DELETE)?,
+            truncate: choice(settings, &TRUNCATE)?,
             key: key_mode(settings, &KEY_MODE)?,
             key_fields: owned(settings.list(&KEY_FIELDS)?),
             create: settings.boolean(&AUTO_CREATE)?,
@@ -448,12 +450,17 @@ impl Config {
         Self::debezium(&values.into()).expect("a valid URL")
     }
 
-    fn check(&self) -> Result<(), SettingError> {
-        let key_mode = match self.flavor {
+    /// The name of the setting for [`KeyMode`].
+    pub(crate) fn key_mode_setting(&self) -> &'static str {
+        match self.flavor {
             Flavor::Debezium => DBZ_KEY_MODE.name,
             Flavor::Confluent => KEY_MODE.name,
-        };
-        if self.delete && self.key != KeyMode::RecordKey {
+        }
+    }
+
+    fn check(&self) -> Result<(), SettingError> {
+        let key_mode = self.key_mode_setting();
+        if self.delete == Some(true) && self.key != KeyMode::RecordKey {
             let reason =
                 format!("requires {key_mode}=record_key, because a tombstone has only a key");
             return Err(SettingError::new(DELETE.name, reason));
@@ -482,6 +489,10 @@ fn insert(settings: &Settings, setting: &Setting) -> Result<InsertMode, SettingE
         "update" => InsertMode::Update,
         _ => InsertMode::Insert,
     })
+}
+
+fn choice(settings: &Settings, setting: &Setting) -> Result<Option<bool>, SettingError> {
+    settings.given(setting.name).map(|_| settings.boolean(setting)).transpose()
 }
 
 fn key_mode(settings: &Settings, setting: &Setting) -> Result<KeyMode, SettingError> {

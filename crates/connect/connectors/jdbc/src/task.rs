@@ -15,8 +15,8 @@ use env::Env;
 
 use crate::bulk;
 use crate::catalog::{Catalog, find};
-use crate::cell::Cell;
-use crate::change::{Change, Reader, Shape};
+use crate::cell::{Cell, replaces_infinity};
+use crate::change::{Action, Change, Reader, Shape};
 use crate::database::{Operation, Rows, Session, connect};
 use crate::dialect::Dialect;
 use crate::foreign_keys::{self, Role};
@@ -27,7 +27,7 @@ use crate::schemaless::is_untyped;
 use crate::settings::{Config, InsertMode, KeyMode};
 use crate::steps::{Step, steps};
 use crate::table::{ExistingColumn, TableName};
-use crate::{deferred, locks};
+use crate::{deferred, locks, triggers};
 
 /// The values of one statement take about as many bytes at most, unless one row has more.
 const STATEMENT_BYTES_MAX: usize = 3 << 20;
@@ -86,38 +86,6 @@ impl Task {
             self.reported.insert(place);
         }
         Ok(())
-    }
-
-    fn report_ignored_deletes(&mut self) {
-        let tables = std::mem::take(&mut self.reader.newly_ignored);
-        if !self.config.warns_of_deletes || self.config.insert == InsertMode::Insert {
-            return;
-        }
-        for table in tables {
-            let text = format!(
-                "table {table} keeps deleted rows, because the sink ignores deletes and tombstones; \
-                 set delete.enabled=true, or to accept this, delete.enabled=false"
-            );
-            self.errors.count(Distortion::IgnoredDelete, &table.to_string(), &text);
-        }
-    }
-
-    fn report_ignored_truncates(&mut self) {
-        let tables = std::mem::take(&mut self.reader.ignored_truncates);
-        let config = &self.config;
-        let is_meant_to_keep_rows =
-            config.insert == InsertMode::Insert || !(config.delete || config.warns_of_deletes);
-        if is_meant_to_keep_rows || !config.warns_of_truncates {
-            return;
-        }
-        for table in tables {
-            let text = format!(
-                "table {table} may keep the rows of a truncated table, because the sink ignores \
-                 truncate events; remove those rows, and with Debezium's sink class set \
-                 truncate.enabled=true, or to accept this, truncate.enabled=false"
-            );
-            self.errors.count(Distortion::IgnoredDelete, &format!("{table}:truncate"), &text);
-        }
     }
 
     /// Returns how many changes the next transaction takes.
@@ -308,21 +276,21 @@ impl Task {
     ) -> Result<(), RemoteError> {
         let changes: Vec<&Change> = changes.iter().map(|it| &**it).collect();
         let (config, catalog) = (&*self.config, &self.catalog);
-        let dialect = config.address.dialect();
+        let errors = &*self.errors;
         let needs_all = |table: &TableName| catalog.columns(table).iter().any(|it| it.may_conflict);
         let mut role = Role::default();
+        let triggers = read_triggers(session, config, &changes).await?;
         for step in steps(&changes, config.insert, needs_all) {
             let Step { shape, verb, rows, unchanged, are_new } = step;
-            let is_linked = catalog.columns(&shape.table).iter().any(|it| it.is_linked);
-            role.set(session, config.is_replica && is_linked).await?;
             self.culprit = Some(shape.table.clone());
+            let names = triggers.get(&shape.table);
+            let is_replica = self.is_replica(&shape.table, names.is_some());
+            role.set(session, is_replica).await?;
+            if let Some(names) = names {
+                triggers::check_off(session, &shape.table, names, is_replica).await?;
+            }
             let Some(verb) = verb else {
-                let empty = match dialect {
-                    Dialect::Postgres => "TRUNCATE TABLE",
-                    // What MySQL truncates is gone even if the transaction is not.
-                    Dialect::Mysql | Dialect::Sqlite => "DELETE FROM",
-                };
-                session.execute(&format!("{empty} {}", dialect.table(&shape.table))).await?;
+                session.execute(&truncation(config.address.dialect(), &shape.table)).await?;
                 continue;
             };
             // An upsert parses the placeholder, which is no value of such a type.
@@ -349,7 +317,7 @@ impl Task {
                 continue;
             }
             let columns: Vec<&ExistingColumn> = order.iter().map(|at| columns[*at]).collect();
-            let rows = rows.iter().map(|row| cells(config, shape, &order, &columns, row));
+            let rows = rows.iter().map(|row| cells(config, errors, shape, &order, &columns, row));
             let rows = rows.collect::<Result<Vec<_>, _>>()?;
             let mut rest = rows.as_slice();
             while !rest.is_empty() {
@@ -363,10 +331,15 @@ impl Task {
                     session.write(&rows).await?;
                 }
             }
-            report_rounding(&*self.errors, &shape.table, &columns, &rows);
         }
         self.culprit = None;
         role.set(session, false).await
+    }
+
+    /// Whether a table is written without its foreign keys and triggers.
+    fn is_replica(&self, table: &TableName, has_triggers: bool) -> bool {
+        let is_linked = self.catalog.columns(table).iter().any(|it| it.is_linked);
+        (self.config.is_replica && is_linked) || (has_triggers && !self.errors.is_upgraded())
     }
 
     async fn failed(&mut self, mut failed: Failed) -> Error {
@@ -416,8 +389,37 @@ fn written_columns(
     (order, kept.len())
 }
 
+fn truncation(dialect: Dialect, table: &TableName) -> String {
+    let verb = match dialect {
+        Dialect::Postgres => "TRUNCATE TABLE",
+        // What MySQL truncates is gone even if the transaction is not.
+        Dialect::Mysql | Dialect::Sqlite => "DELETE FROM",
+    };
+    format!("{verb} {}", dialect.table(table))
+}
+
+/// Returns the ordinary triggers of a copy's tables that have changes.
+async fn read_triggers<'a>(
+    session: &mut Session,
+    config: &Config,
+    changes: &[&'a Change],
+) -> Result<triggers::Names<'a>, RemoteError> {
+    if !config.is_copy || changes.is_empty() {
+        return Ok(HashMap::new());
+    }
+    let mut tables: Vec<&TableName> = Vec::new();
+    for change in changes {
+        if !tables.iter().rev().any(|it| **it == change.shape.table) {
+            tables.push(&change.shape.table);
+        }
+    }
+    triggers::ordinary(session, &tables).await
+}
+
+/// Converts a row. A value that its column would change rejects it, unless the config accepts that.
 fn cells(
     config: &Config,
+    errors: &dyn Errors,
     shape: &Shape,
     order: &[usize],
     columns: &[&ExistingColumn],
@@ -425,29 +427,29 @@ fn cells(
 ) -> Result<Vec<Cell>, RemoteError> {
     let cells = order.iter().zip(columns).map(|(at, column)| {
         let (value, field) = (&row[*at], &shape.columns[*at]);
-        Cell::of(value, &field.schema, &column.class, config)
+        let cell = Cell::of(value, &field.schema, &column.class, config)
             .map(|cell| column.precision.fit(cell))
-            .map_err(|reason| RemoteError::Rejected(format!("field {} has {reason}", field.name)))
+            .map_err(|reason| {
+                RemoteError::Rejected(format!("field {} has {reason}", field.name))
+            })?;
+        let (distortion, change) = if column.precision.loses_digits(value, &field.schema, &cell) {
+            (
+                Distortion::Rounding,
+                "round the value; use a wider type, or round it with a transform",
+            )
+        } else if replaces_infinity(&cell, value, &field.schema) {
+            (Distortion::DateRange, "store the nearest date in place of infinity")
+        } else {
+            return Ok(cell);
+        };
+        let ExistingColumn { name, type_name, .. } = column;
+        let cause = format!("column {name} {type_name} of table {} would {change}", shape.table);
+        match errors.distort(distortion, &format!("{}:{name}", shape.table), &cause) {
+            Ok(()) => Ok(cell),
+            Err(stop) => Err(RemoteError::Rejected(stop.to_string())),
+        }
     });
     cells.collect()
-}
-
-/// Warns of the columns that have not kept every digit of these rows.
-fn report_rounding(
-    errors: &dyn Errors,
-    table: &TableName,
-    columns: &[&ExistingColumn],
-    rows: &[Vec<Cell>],
-) {
-    for (at, ExistingColumn { name, precision, .. }) in columns.iter().copied().enumerate() {
-        if rows.iter().filter_map(|row| row.get(at)).any(|cell| precision.rounds(cell)) {
-            let text = format!(
-                "column {name} of table {table} rounds values that have more digits than it keeps; \
-                 widen the column, or round them with a transform"
-            );
-            errors.count(Distortion::Rounding, &format!("{table}:{name}"), &text);
-        }
-    }
 }
 
 /// How many rows fit into the next statement.
@@ -518,8 +520,10 @@ impl SinkTask for Task {
                 Err(reason) => self.report(record, reason).await?,
             }
         }
-        self.report_ignored_deletes();
-        self.report_ignored_truncates();
+        let is_undecided = self.config.delete.is_none() && self.errors.is_upgraded();
+        if is_undecided && changes.iter().any(|it| it.action == Action::Delete) {
+            return Err(Error::undecided_delete("delete.enabled=true", "delete.enabled=false"));
+        }
         for change in changes.iter().filter(|it| !it.is_announcement()) {
             if change.unchanged.is_empty() {
                 self.incomplete.forget(change);

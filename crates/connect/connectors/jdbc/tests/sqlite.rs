@@ -313,49 +313,71 @@ fn a_toast_placeholder_in_a_new_row_is_a_warning() {
     assert_eq!(reported.1.lock().expect("no panic").len(), 1);
 }
 
-#[test]
-fn an_ignored_delete_is_a_warning_unless_that_was_chosen() {
-    let (file, env) = (File::new("kept"), Env::os(&OsOptions::default()).expect("threads"));
-    let sink = sink(&env, "io.confluent.connect.jdbc.JdbcSinkConnector");
-    for (more, expected) in [
-        (("insert.mode", "upsert"), &["deletes:orders"][..]),
-        (("insert.mode", "insert"), &[]),
-        (("delete.enabled", "false"), &[]),
-    ] {
-        let settings =
-            settings(&file.0, &[("pk.mode", "record_key"), ("insert.mode", "upsert"), more]);
-        let reported = Arc::new(Reported::default());
-        env.block_on(async {
-            let mut task = sink.start(settings, Arc::clone(&reported) as _).await.expect("a task");
-            task.put(&[record(0, key(1), Data::NULL)]).await.expect("ignored");
-            task.put(&[]).await.expect("nothing to write");
-        });
-        assert_eq!(*reported.1.lock().expect("no panic"), expected, "{more:?}");
+/// Tolerates no record, and says whether the sink ran before the upgrade.
+struct Strict {
+    is_upgraded: bool,
+}
+
+#[async_trait]
+impl Errors for Strict {
+    fn is_upgraded(&self) -> bool {
+        self.is_upgraded
+    }
+
+    async fn report(&self, _: &SinkRecord, reason: Refused) -> Result<(), Error> {
+        Err(Error::Failed(reason.0))
     }
 }
 
-#[test]
-fn an_ignored_truncate_is_a_warning_unless_that_was_chosen() {
-    let (file, env) = (File::new("truncated"), Env::os(&OsOptions::default()).expect("threads"));
-    let sink = sink(&env, "io.debezium.connector.jdbc.JdbcSinkConnector");
+/// Puts a change event for the table's one row. Returns the number of rows, or the error.
+fn after_event(name: &str, op: &str, given: &[(&str, &str)], is_upgraded: bool) -> String {
+    let (file, env) = (File::new(name), Env::os(&OsOptions::default()).expect("threads"));
+    let key_type = if given.contains(&("insert.mode", "upsert")) { "PRIMARY KEY" } else { "" };
+    let table = format!("CREATE TABLE orders (id {key_type}); INSERT INTO orders VALUES (1)");
+    Connection::open(&file.0).expect("a database").execute_batch(&table).expect("a table");
     let row = || Schema::of_fields([("id", Schema::new(Kind::Int64))]).optional();
     let fields =
         [("before", row()), ("after", row()), ("source", row()), ("op", Schema::new(Kind::String))];
     let schema = Arc::new(Schema::of_fields(fields).named("orders.Envelope"));
-    let event = Value::Struct(vec![Value::Null, Value::Null, Value::Null, Value::text("t")]);
-    let records = [record(0, Data::NULL, Data::new(schema, event))];
-    for (more, expected) in [
-        (("delete.enabled", "true"), &["deletes:orders:truncate"][..]),
-        (("insert.mode", "insert"), &[]),
-        (("delete.enabled", "false"), &[]),
-        (("truncate.enabled", "false"), &[]),
-    ] {
-        let given = [("primary.key.mode", "record_key"), ("insert.mode", "upsert"), more];
-        let reported = Arc::new(Reported::default());
-        env.block_on(async {
-            let starting = sink.start(settings(&file.0, &given), Arc::clone(&reported) as _);
-            starting.await.expect("a task").put(&records).await.expect("ignored");
-        });
-        assert_eq!(*reported.1.lock().expect("no panic"), expected, "{more:?}");
+    let after = if op == "u" { key(1).value } else { Value::Null };
+    let event = Value::Struct(vec![Value::Null, after, Value::Null, Value::text(op)]);
+    let records = [record(0, key(1), Data::new(schema, event))];
+    let sink = sink(&env, "io.debezium.connector.jdbc.JdbcSinkConnector");
+    let written = env.block_on(async {
+        let starting = sink.start(settings(&file.0, given), Arc::new(Strict { is_upgraded }));
+        starting.await.expect("a task").put(&records).await
+    });
+    match written {
+        Ok(()) => file.rows("SELECT count(*) || ' rows' FROM orders").concat(),
+        Err(error) => error.to_string(),
     }
+}
+
+const KEYED: [(&str, &str); 2] = [("insert.mode", "upsert"), ("primary.key.mode", "record_key")];
+
+#[test]
+fn a_change_applies_or_is_rejected_unless_the_config_ignores_it() {
+    let keyed_with = |setting| [&KEYED[..], &[setting]].concat();
+    for (op, given, expected) in [
+        ("d", KEYED.to_vec(), "0 rows"),
+        ("d", keyed_with(("delete.enabled", "false")), "1 rows"),
+        ("d", vec![], "does not write by the record key"),
+        ("d", vec![("insert.mode", "insert")], "1 rows"),
+        ("u", vec![], "insert it beside the old one"),
+        ("u", vec![("insert.mode", "insert")], "2 rows"),
+        ("t", KEYED.to_vec(), "set truncate.enabled=true"),
+        ("t", keyed_with(("truncate.enabled", "true")), "0 rows"),
+        ("t", keyed_with(("truncate.enabled", "false")), "1 rows"),
+        ("t", keyed_with(("delete.enabled", "false")), "1 rows"),
+    ] {
+        let found = after_event("changes", op, &given, false);
+        assert!(found.contains(expected), "{op} with {given:?}: {found}");
+    }
+}
+
+#[test]
+fn a_sink_from_before_the_upgrade_asks_before_its_first_delete() {
+    assert!(after_event("asks", "d", &KEYED, true).contains("set delete.enabled=true to apply"));
+    let answered = [&KEYED[..], &[("delete.enabled", "true")]].concat();
+    assert_eq!(after_event("asks", "d", &answered, true), "0 rows");
 }

@@ -52,7 +52,9 @@ pub(crate) fn typed(value: Value) -> Data {
         Value::Float64(_) => &SCHEMAS.float64,
         Value::Null | Value::String(_) => &SCHEMAS.text,
         Value::Bytes(_) => &SCHEMAS.bytes,
-        Value::Array(_) | Value::Map(_) | Value::Struct(_) => return Data::plain(value),
+        Value::Number(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
+            return Data::plain(value);
+        }
     };
     Data::new(Arc::clone(schema), value)
 }
@@ -142,7 +144,7 @@ fn to_field(value: &Value, schema: Option<&Schema>) -> Result<Field, Refused> {
         Value::Int64(number) => Field::I64(*number),
         Value::Float32(number) => Field::F32(*number),
         Value::Float64(number) => Field::F64(*number),
-        Value::String(text) => Field::text(text),
+        Value::String(text) | Value::Number(text) => Field::text(text),
         Value::Bytes(bytes) => Field::Bytes(bytes.to_vec()),
         Value::Array(values) => {
             let fields = values.iter().map(|value| to_field(value, inner));

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use connector::{Data, Record, Schema, SettingError};
+use connector::{Data, Record, Schema, SettingError, Value};
 use convert::TransformError;
 use sql_expr::{Compiled, Compiler, FixedContext, Functions, Options, Slot};
-use sql_syntax::{Expr, ExprKind, parse_expression};
+use sql_syntax::{Expr, ExprKind, Logical, parse_expression};
 use sql_types::SqlType;
 
 use crate::path::Path;
@@ -16,6 +16,9 @@ use crate::values;
 const COMPILED_MAX: usize = 256;
 /// Without arguments, they would give another result when a record is read again.
 const NONDETERMINISTIC: [&str; 4] = ["RANDOM", "UUID", "UNIX_TIMESTAMP", "UNIX_DATE"];
+const NULL_FUNCTIONS: [&str; 2] = ["COALESCE", "IFNULL"];
+/// An error lists at most so many members of an object.
+const MEMBERS_MAX: usize = 30;
 
 /// The type of each path. A null without a schema has none.
 type Types = Vec<Option<SqlType>>;
@@ -24,6 +27,10 @@ pub(crate) struct Expression {
     setting: String,
     syntax: Expr,
     paths: Vec<Path>,
+    /// The paths that it tests for NULL, which plain JSON may therefore lack.
+    optional: Arc<[Path]>,
+    /// The two sides of an `AND` or an `OR`.
+    operands: Vec<Expression>,
     compiler: Compiler,
     /// Each with the schema of its result.
     compiled: HashMap<Types, (Compiled, Option<Arc<Schema>>)>,
@@ -40,6 +47,19 @@ fn paths_in(expr: &Expr) -> Vec<Path> {
             paths.push(path);
         }
     }
+    paths
+}
+
+/// Returns the paths for whose NULL an expression has a case.
+fn optional_paths(syntax: &Expr) -> Vec<Path> {
+    let mut paths = Vec::new();
+    syntax.walk(&mut |expr| match &expr.kind {
+        ExprKind::IsNull { operand, .. } => paths.extend(paths_in(operand)),
+        ExprKind::Call { name, .. } if NULL_FUNCTIONS.contains(&&*name.to_uppercase()) => {
+            paths.extend(paths_in(expr));
+        }
+        _ => {}
+    });
     paths
 }
 
@@ -65,13 +85,31 @@ impl Expression {
         if let Some(reason) = rejection {
             return Err(SettingError::new(setting, reason));
         }
-        let compiler = Compiler::new(
-            Arc::new(functions),
-            Arc::new(FixedContext::new(0, 0)),
-            Options::default(),
-        );
-        let (setting, paths) = (setting.to_owned(), paths_in(&syntax));
-        Ok(Expression { setting, syntax, paths, compiler, compiled: HashMap::new() })
+        let optional = optional_paths(&syntax).into();
+        Ok(Expression::new(setting, syntax, &Arc::new(functions), &optional))
+    }
+
+    fn new(
+        setting: &str,
+        syntax: Expr,
+        functions: &Arc<Functions>,
+        optional: &Arc<[Path]>,
+    ) -> Self {
+        let operand = |it: &Expr| Expression::new(setting, it.clone(), functions, optional);
+        let operands = match &syntax.kind {
+            ExprKind::Logical { left, right, .. } => vec![operand(left), operand(right)],
+            _ => Vec::new(),
+        };
+        let context = Arc::new(FixedContext::new(0, 0));
+        Expression {
+            setting: setting.to_owned(),
+            paths: paths_in(&syntax),
+            optional: Arc::clone(optional),
+            operands,
+            syntax,
+            compiler: Compiler::new(Arc::clone(functions), context, Options::default()),
+            compiled: HashMap::new(),
+        }
     }
 
     pub(crate) fn reads_fields(&self) -> bool {
@@ -87,19 +125,13 @@ impl Expression {
             self.paths.iter().map(|path| path.read(record)).collect();
         let (types, row) =
             read.map_err(|reason| self.error(format!("{reason} (topic {})", record.topic)))?;
+        if types.contains(&None)
+            && let Err(missing) = self.check_members(record)
+            && !self.is_decided_by_one_side(record)
+        {
+            return Err(missing);
+        }
         if !self.compiled.contains_key(&types) {
-            // Without a schema, a misspelled name is no error.
-            for (path, _) in self
-                .paths
-                .iter()
-                .zip(&types)
-                .filter(|it| it.1.is_none() && self.compiled.is_empty())
-            {
-                tracing::warn!(
-                    "the SQL expression of {}: the first record has no {path}",
-                    self.setting
-                );
-            }
             let mut assumed: Vec<_> =
                 types.iter().map(|it| it.clone().unwrap_or(SqlType::String)).collect();
             self.infer(&self.syntax, &types, &mut assumed);
@@ -116,10 +148,36 @@ impl Expression {
         }
         let ((compiled, schema), mut errors) = (&self.compiled[&types], Vec::new());
         let value = values::from_sql(&compiled.eval_allowing_null(&row, &mut errors));
-        match errors.first() {
-            Some(error) => Err(self.error(error)),
-            None => Ok(Data { schema: schema.clone(), value }),
+        if let Some(error) = errors.first() {
+            return Err(self.error(error));
         }
+        Ok(Data { schema: schema.clone(), value })
+    }
+
+    /// Whether the result is the same whatever the other side is, as in `kind = 'order' AND total > 1`
+    /// for a record of another kind.
+    fn is_decided_by_one_side(&mut self, record: &Record) -> bool {
+        let is_or = matches!(self.syntax.kind, ExprKind::Logical { operator: Logical::Or, .. });
+        let mut results = self.operands.iter_mut().map(|it| it.evaluate(record));
+        results.any(|result| result.is_ok_and(|it| it.value == Value::Boolean(is_or)))
+    }
+
+    /// Without a schema, a misspelled name looks like an optional member. So a member may be missing only
+    /// if the expression has a case for that.
+    fn check_members(&self, record: &Record) -> Result<(), TransformError> {
+        for path in &self.paths {
+            let is_optional = self.optional.iter().any(|it| path.starts_with(it));
+            if let Some(mut members) = path.missing_among(record).filter(|_| !is_optional) {
+                members.truncate(MEMBERS_MAX);
+                return Err(self.error(format!(
+                    "a record of topic {} has no field {path}, only [{}]; correct the name, or if \
+                     the field is optional, test it with IS NOT NULL or use COALESCE",
+                    record.topic,
+                    members.join(", ")
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn compile(&self, expr: &Expr, types: &[SqlType]) -> Result<Compiled, sql_expr::Error> {

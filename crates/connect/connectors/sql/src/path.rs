@@ -45,6 +45,29 @@ impl Path {
         !PSEUDO_COLUMNS.contains(&self.0[0].as_str()) || self.0[0] == "ROWVALUE" && self.0.len() > 1
     }
 
+    /// Returns the members of the object in which the record's plain JSON lacks this path.
+    pub(crate) fn missing_among<'a>(&self, record: &'a Record) -> Option<Vec<&'a str>> {
+        let (data, names) = match self.0[0].as_str() {
+            "ROWKEY" => (&record.key, &self.0[1..]),
+            "ROWVALUE" => (&record.value, &self.0[1..]),
+            name if PSEUDO_COLUMNS.contains(&name) => return None,
+            _ => (&record.value, &self.0[..]),
+        };
+        let mut value = data.schema.is_none().then_some(&data.value)?;
+        for name in names {
+            let Value::Map(pairs) = value else { return None };
+            let members = pairs.iter().map(|(key, _)| key.as_text().unwrap_or_default());
+            let Some(at) = position(members.clone(), name) else { return Some(members.collect()) };
+            value = pairs.get(at).map(|(_, member)| member)?;
+        }
+        None
+    }
+
+    /// Whether this is `other`, or a field inside it.
+    pub(crate) fn starts_with(&self, other: &Path) -> bool {
+        self.0.starts_with(&other.0)
+    }
+
     pub(crate) fn read(&self, record: &Record) -> Result<Typed, String> {
         let (data, names) = match (self.0[0].as_str(), &self.0[1..]) {
             ("ROWTOPIC", []) => {

@@ -29,7 +29,8 @@ const ORDER: &str = r#"{"schema": {"type": "struct", "fields": [{"field": "n", "
 fn a_condition_takes_json_of_any_shape_and_keeps_tombstones() {
     let filter = [(
         "where",
-        "op = 'd' OR after->total * 2 > 10 AND ARRAY_CONTAINS(after.tags, 'x') OR urgent",
+        "IFNULL(op, '') = 'd' OR after IS NOT NULL AND after->total * 2 > 10 \
+         AND ARRAY_CONTAINS(after.tags, 'x') OR COALESCE(urgent, false)",
     )];
     for (json, is_kept) in [
         (r#"{"op":"d","after":null}"#, true),
@@ -55,7 +56,9 @@ fn fields_and_the_topic_are_computed_from_the_record_as_it_came() {
         [("set.n", "NULL"), ("set.total", "n * price"), ("topic", "ROWTOPIC + '.' + ROWKEY")];
     assert_eq!(apply(&given, ORDER), r#"t.k {"n":null,"price":1.25,"total":3.75}"#);
     assert_eq!(apply(&[("set.Half", "n * 0.5")], r#"{"n":3}"#), r#"t {"n":3,"Half":1.5}"#);
-    assert_eq!(apply(&[("set.m", "n + 1")], "{}"), r#"t {"m":null}"#);
+    assert_eq!(apply(&[("set.m", "n + 1")], r#"{"n":null}"#), r#"t {"n":null,"m":null}"#);
+    let exact = apply(&[("set.n", "n + 1")], r#"{"n":1.000000000000000001}"#);
+    assert_eq!(exact, r#"t {"n":2.000000000000000001}"#);
 }
 
 #[test]
@@ -70,6 +73,18 @@ fn a_mistake_is_an_error_and_drops_nothing() {
     ] {
         let found = apply(&[("where", condition)], ORDER);
         assert!(found.contains(error), "{found}");
+    }
+}
+
+#[test]
+fn a_misspelled_field_of_plain_json_is_an_error() {
+    let json = r#"{"kind":"a","status":"paid"}"#;
+    for setting in ["where", "set.paid"] {
+        let error = apply(&[(setting, "staus = 'paid'")], json);
+        assert!(error.contains("no field STAUS, only [kind, status]"), "{error}");
+    }
+    for condition in ["kind = 'b' AND total > 1", "total IS NOT NULL AND total > 1"] {
+        assert_eq!(apply(&[("where", condition)], json), "dropped");
     }
 }
 

@@ -7,6 +7,7 @@ use connector::{Data, Decimal, Kind, Schema, Value, logical};
 use sql_types::{Field, SqlType, Value as SqlValue};
 
 const PRECISION: &str = "connect.decimal.precision";
+const SCALE_MAX: i32 = 900;
 /// Each object of an array gets the fields of all, which would make a record of distinct ones quadratic.
 const CELLS_MAX: usize = 1_000_000;
 
@@ -20,7 +21,7 @@ fn parameter(schema: &Schema, name: &str) -> Option<i32> {
 fn type_of(schema: &Schema) -> SqlType {
     match (&schema.kind, schema.name.as_deref().unwrap_or_default()) {
         (Kind::Bytes, logical::DECIMAL) => {
-            let scale = parameter(schema, "scale").unwrap_or(0).clamp(0, 900).unsigned_abs();
+            let scale = parameter(schema, "scale").unwrap_or(0).clamp(0, SCALE_MAX).unsigned_abs();
             SqlType::Decimal {
                 precision: parameter(schema, PRECISION).map_or(64, i32::unsigned_abs).max(scale),
                 scale,
@@ -89,6 +90,10 @@ fn inferred(value: &Value) -> Result<Typed, String> {
         Value::Boolean(value) => (SqlType::Boolean, SqlValue::Boolean(*value)),
         Value::Float32(value) => (SqlType::Double, SqlValue::Double((*value).into())),
         Value::Float64(value) => (SqlType::Double, SqlValue::Double(*value)),
+        Value::Number(text) => match value.as_double() {
+            Some(double) => (SqlType::Double, SqlValue::Double(double)),
+            None => exact_number(text).ok_or("a number with too many digits")?,
+        },
         Value::String(text) => (SqlType::String, SqlValue::string(&**text)),
         Value::Bytes(bytes) => (SqlType::Bytes, SqlValue::Bytes(bytes[..].into())),
         Value::Array(_) | Value::Map(_) => {
@@ -101,6 +106,14 @@ fn inferred(value: &Value) -> Result<Typed, String> {
         ),
     };
     Ok((Some(ty), converted))
+}
+
+fn exact_number(text: &str) -> Option<(SqlType, SqlValue)> {
+    let number = text.parse::<Decimal>().ok().filter(|it| it.scale().abs() <= SCALE_MAX)?;
+    let number = number.with_scale(number.scale().max(0))?;
+    let scale = number.scale().unsigned_abs();
+    let precision = number.precision().max(scale);
+    Some((SqlType::Decimal { precision, scale }, SqlValue::decimal(number)))
 }
 
 fn field_name(key: &Value) -> String {
@@ -170,6 +183,9 @@ fn fitted(value: &Value, ty: Option<&SqlType>) -> Result<SqlValue, String> {
         (_, Some(SqlType::Double)) if let Some(number) = value.as_integer() => {
             SqlValue::Double(number as f64)
         }
+        (Value::Number(text), Some(SqlType::Double)) => {
+            SqlValue::Double(text.parse().map_err(|_| "an invalid number")?)
+        }
         _ => inferred(value)?.1,
     })
 }
@@ -222,14 +238,16 @@ pub(crate) fn from_sql(value: &SqlValue) -> Value {
     }
 }
 
-/// Returns a result for a record without a schema, where a decimal has to be a double.
+/// Returns a result for a record without a schema, where a decimal is a JSON number.
 pub(crate) fn without_schema(Data { schema, value }: Data) -> Value {
     let Some(schema) = schema else { return value };
     let inner = |schema: &Arc<Schema>, value| without_schema(Data::new(Arc::clone(schema), value));
     match (&schema.kind, value) {
         (_, Value::Bytes(bytes)) if schema.is(logical::DECIMAL) => {
             let number = Decimal::from_bytes(&bytes, parameter(&schema, "scale").unwrap_or(0));
-            number.map_or(Value::Null, |it| Value::Float64(it.to_f64()))
+            // With a point, a whole one is a double too, as long as that keeps its digits.
+            let number = number.and_then(|it| it.with_scale(it.scale().max(1)));
+            number.map_or(Value::Null, |it| Value::number(&it.to_string()))
         }
         (Kind::Array(item), Value::Array(values)) => {
             Value::Array(values.into_iter().map(|it| inner(item, it)).collect())

@@ -39,6 +39,12 @@ const DELIMITER: Setting =
     Setting::string("sink.properties.row_delimiter", "Row delimiter for CSV, such as \\x02.")
         .default("\\n")
         .importance(Importance::Low);
+const NULLS: Setting = Setting::string(
+    "behavior.on.null.values",
+    "How to handle a tombstone or a delete that is not marked with __op. `fail` rejects it.",
+)
+.default("fail")
+.one_of(&["fail", "ignore"]);
 const BYTES: Setting = Setting::long("bufferflush.maxbytes", "Maximum size of a load, in bytes.")
     .default("67108864")
     .between(1, 10_737_418_240);
@@ -67,6 +73,7 @@ pub(crate) const ALL: &[Setting] = &[
     TABLES,
     FORMAT,
     DELIMITER,
+    NULLS,
     BYTES,
     INTERVAL,
     MAX_RETRIES,
@@ -95,6 +102,7 @@ pub(crate) struct Config {
     pub(crate) delimiter: Option<Vec<u8>>,
     /// Headers of each load.
     pub(crate) properties: Vec<(String, String)>,
+    pub(crate) ignores_deletes: bool,
     pub(crate) bytes: usize,
     pub(crate) interval: Duration,
     pub(crate) retries: RetryPolicy,
@@ -161,6 +169,7 @@ impl Config {
             tables: tables.collect::<Result<_, SettingError>>()?,
             delimiter: if is_csv { Some(delimiter(settings.required(&DELIMITER)?)?) } else { None },
             properties,
+            ignores_deletes: settings.required(&NULLS)?.eq_ignore_ascii_case("ignore"),
             bytes: usize::try_from(settings.integer(&BYTES)?).unwrap_or(usize::MAX),
             interval: Duration::from_millis(settings.integer(&INTERVAL)?.unsigned_abs()),
             retries: RetryPolicy {

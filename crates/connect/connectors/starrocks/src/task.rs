@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use connector::{
-    Data, Distortion, Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition, Value,
-};
+use connector::debezium::{Envelope, Operation};
+use connector::{Data, Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition, Value};
 use connector_io::{Error as RemoteError, Retries};
 use convert::JsonCodec;
 use env::{Env, Instant};
@@ -17,9 +16,9 @@ use super::logical;
 use super::server::Server;
 use super::settings::Config;
 
-const DELETES_IGNORED: &str = "deleted rows stay in StarRocks, which deletes only a row whose __op \
+const UNMARKED_DELETE: &str = "the record deletes a row, but StarRocks deletes only one whose __op \
     is 1. Put the transform AddOpFieldForDebeziumRecord before ExtractNewRecordState, and set \
-    delete.tombstone.handling.mode=rewrite; to keep such rows on purpose, filter the deletes out";
+    delete.tombstone.handling.mode=rewrite; to keep deleted rows, set behavior.on.null.values=ignore";
 
 pub(crate) struct Task {
     env: Env,
@@ -34,8 +33,8 @@ pub(crate) struct Task {
     date_columns: BTreeMap<String, Vec<String>>,
     /// When the first row of it came.
     since: Option<Instant>,
-    /// The first delete shows whether the config applies deletes.
-    has_checked_deletes: bool,
+    /// Whether the config says what a delete means, or a row has shown that its transforms do.
+    handles_deletes: bool,
 }
 
 impl Task {
@@ -49,7 +48,7 @@ impl Task {
             waiting: BTreeMap::new(),
             date_columns: BTreeMap::new(),
             since: None,
-            has_checked_deletes: config.maps_deletes(),
+            handles_deletes: config.ignores_deletes || config.maps_deletes(),
             config,
         })
     }
@@ -74,15 +73,15 @@ impl Task {
     }
 
     /// A tombstone cannot be sent as a delete: a table without a primary key would store it as a row.
-    fn check_delete(&mut self, row: &Data) {
+    fn is_unmarked_delete(&mut self, row: &Data) -> bool {
         let field = |name: &str| row.field(name).map(|(value, _)| value);
-        if field("__op").is_some_and(|op| op.as_integer() == Some(1) || op.as_text() == Some("1")) {
-            self.has_checked_deletes = true;
-        } else if row.value.is_null() || field("__deleted").and_then(Value::as_text) == Some("true")
-        {
-            self.has_checked_deletes = true;
-            self.errors.count(Distortion::IgnoredDelete, "", DELETES_IGNORED);
+        if let Some(op) = field("__op") {
+            self.handles_deletes |= op.as_integer() == Some(1) || op.as_text() == Some("1");
         }
+        let is_delete = row.value.is_null()
+            || field("__deleted").and_then(Value::as_text) == Some("true")
+            || Envelope::by_fields(row).and_then(Envelope::operation) == Some(Operation::Delete);
+        is_delete && !self.handles_deletes
     }
 
     /// Reads the date columns of the tables that these records have logical types for.
@@ -156,8 +155,9 @@ impl SinkTask for Task {
         }
         self.read_date_columns(records).await?;
         for record in records {
-            if !self.has_checked_deletes {
-                self.check_delete(&record.record.value);
+            if self.is_unmarked_delete(&record.record.value) {
+                self.errors.report(record, Refused(UNMARKED_DELETE.to_owned())).await?;
+                continue;
             }
             match self.row(record) {
                 Ok(None) => {}

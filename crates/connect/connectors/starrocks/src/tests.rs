@@ -193,13 +193,13 @@ fn a_proxy_that_follows_the_redirect_gets_the_rows() {
 }
 
 #[test]
-fn a_delete_that_starrocks_would_not_apply_is_a_warning() {
+fn a_delete_that_starrocks_would_not_apply_is_rejected() {
     cluster(|_| "").run(async |env| {
         let mut tombstone = order(2);
         tombstone.record.value = Data::NULL;
         let rewritten = record("Orders", 1, r#"{"__deleted": "true"}"#);
         let marked = record("Orders", 1, r#"{"__deleted": "true", "__op": 1}"#);
-        for (records, columns, warnings) in [
+        for (records, columns, rejected) in [
             ([order(1), tombstone.clone()], "n", 1),
             ([rewritten.clone(), order(2)], "n", 1),
             ([rewritten, order(2)], "n,__deleted", 0),
@@ -208,7 +208,7 @@ fn a_delete_that_starrocks_would_not_apply_is_a_warning() {
             let errors = Arc::<Reported>::default();
             let mut task = task(&env, &errors, &[("sink.properties.columns", columns)]);
             task.put(&records).await.expect("taken");
-            assert_eq!(errors.take_warnings().len(), warnings);
+            assert_eq!(errors.take().len(), rejected);
         }
     });
 }

@@ -25,7 +25,7 @@ fn within(
     memory: &mut Allowance,
 ) -> Result<Value, Error> {
     memory.take(1)?;
-    let Some(schema) = schema else { return json.map_or(Ok(Value::Null), schemaless) };
+    let Some(schema) = schema else { return Ok(json.map_or(Value::Null, schemaless)) };
     let json = match json {
         Some(json) if json.value != JsonValue::Null => json,
         _ => {
@@ -116,26 +116,22 @@ fn map(
     Ok(Value::Map(pairs))
 }
 
-fn schemaless(json: &Json) -> Result<Value, Error> {
-    Ok(match &json.value {
+fn schemaless(json: &Json) -> Value {
+    match &json.value {
         JsonValue::Null => Value::Null,
         JsonValue::Bool(value) => Value::Boolean(*value),
         JsonValue::Text(text) => Value::text(text.as_str()),
         JsonValue::Number(Number::Int(number)) => Value::Int64(*number),
-        JsonValue::Number(Number::Big(digits)) => {
-            return Err(Error::data(format!("{digits} is out of range for a 64-bit integer")));
-        }
-        JsonValue::Number(number) => Value::Float64(number.as_f64()),
-        JsonValue::Array(values) => {
-            Value::Array(values.iter().map(schemaless).collect::<Result<_, _>>()?)
-        }
+        JsonValue::Number(Number::Big(text) | Number::Decimal(text)) => Value::number(text),
+        JsonValue::Number(Number::Float(number)) => Value::Float64(*number),
+        JsonValue::Array(values) => Value::Array(values.iter().map(schemaless).collect()),
         JsonValue::Object(object) => {
-            let pairs = object
-                .iter()
-                .map(|(name, json)| Ok((Value::text(name.as_str()), schemaless(json)?)));
-            Value::Map(pairs.collect::<Result<_, Error>>()?)
+            let pairs = object.iter();
+            Value::Map(
+                pairs.map(|(name, it)| (Value::text(name.as_str()), schemaless(it))).collect(),
+            )
         }
-    })
+    }
 }
 
 fn whole<T: TryFrom<i64>>(number: &Number) -> Option<T> {

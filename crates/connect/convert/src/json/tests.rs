@@ -54,6 +54,14 @@ fn the_schema_stands_beside_the_payload() {
 }
 
 #[test]
+fn a_number_without_a_schema_keeps_its_digits() {
+    let text = "[1.000000000000000001,18446744073709551615,1E+400,0.5]";
+    let mut codec = JsonCodec::new(false);
+    let data = codec.read(&text.into()).expect("valid JSON");
+    assert_eq!(codec.write(&data).expect("JSON"), text);
+}
+
+#[test]
 fn data_without_schemas_keeps_its_order() {
     let map = [("b", Value::Int64(1)), ("a", Value::Float64(0.5)), ("c", Value::Null)];
     let map = map.map(|(name, value)| (Value::text(name), value));

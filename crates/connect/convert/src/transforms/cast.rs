@@ -2,7 +2,10 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use connector::{Field, Importance, Kind, Record, Schema, Setting, SettingError, Settings, Value};
+use connector::{
+    Decimal, Field, Importance, Kind, Record, Rounding, Schema, Setting, SettingError, Settings,
+    Value,
+};
 
 use super::REPLACE_NULL;
 use super::data::{SchemaCache, data_of, data_of_mut, or_default, pairs, put, schema_like, values};
@@ -135,7 +138,8 @@ fn changed(schema: &Schema, casts: &[(String, Kind)]) -> Result<Schema, Transfor
     Ok(Schema { optional: schema.optional, default: schema.default.clone(), ..new })
 }
 
-/// Converts a value as Java does: whole numbers lose their high bits, texts have to be numbers.
+/// A cast to an integer drops the fraction. Unlike in Java, a number out of range is an error, and does
+/// not lose its high bits.
 fn cast(schema: Option<&Schema>, value: Value, kind: &Kind) -> Result<Value, TransformError> {
     if value.is_null() {
         return Ok(value);
@@ -144,42 +148,62 @@ fn cast(schema: Option<&Schema>, value: Value, kind: &Kind) -> Result<Value, Tra
         return text(schema, &value).map(Value::text);
     }
     let wrong = || TransformError::new("Cast supports only numbers, booleans and strings");
-    let range = || TransformError::new("Value was out of range for requested data type");
-    // The three forms from which all others follow.
-    let (whole, float) = match &value {
-        Value::Boolean(value) => (i64::from(*value), f64::from(u8::from(*value))),
-        Value::Float32(number) => (*number as i64, f64::from(*number)),
-        Value::Float64(number) => (*number as i64, *number),
-        Value::String(text) => return of_text(text, kind).ok_or_else(range),
-        Value::Bytes(_) => {
-            let number = decimal(schema, &value).ok_or_else(wrong)?;
-            let float: f64 = number.to_string().parse().map_err(|_| range())?;
-            (float as i64, float)
-        }
+    let converted = match &value {
+        Value::Boolean(value) => of_number(Some((*value).into()), u8::from(*value).into(), kind),
+        Value::Float32(number) => of_float((*number).into(), kind),
+        Value::Float64(number) => of_float(*number, kind),
+        Value::Number(text) => text.parse().ok().and_then(|it| of_decimal(&it, kind)),
+        Value::String(text) => of_text(text, kind),
+        Value::Bytes(_) => of_decimal(&decimal(schema, &value).ok_or_else(wrong)?, kind),
         other => {
             let number = other.as_integer().ok_or_else(wrong)?;
-            (number, number as f64)
+            of_number(Some(number), number as f64, kind)
         }
     };
-    Ok(match kind {
-        Kind::Int8 => Value::Int8(whole as i8),
-        Kind::Int16 => Value::Int16(whole as i16),
-        Kind::Int32 => Value::Int32(whole as i32),
-        Kind::Int64 => Value::Int64(whole),
+    converted.ok_or_else(|| TransformError::new("Value was out of range for requested data type"))
+}
+
+fn of_float(number: f64, kind: &Kind) -> Option<Value> {
+    let is_in_range = (i64::MIN as f64..-(i64::MIN as f64)).contains(&number);
+    of_number(is_in_range.then_some(number as i64), number, kind)
+}
+
+fn of_decimal(number: &Decimal, kind: &Kind) -> Option<Value> {
+    let float = Some(number.to_f64()).filter(|it| it.is_finite())?;
+    // A tiny number may have an exponent that is slow to scale.
+    let whole =
+        if float.abs() < 0.5 { Some(0) } else { number.rounded(0, Rounding::Down).to_i64() };
+    of_number(whole, float, kind)
+}
+
+/// `whole` is the number without its fraction, if that has at most 64 bits.
+fn of_number(whole: Option<i64>, float: f64, kind: &Kind) -> Option<Value> {
+    Some(match kind {
+        Kind::Int8 => Value::Int8(whole?.try_into().ok()?),
+        Kind::Int16 => Value::Int16(whole?.try_into().ok()?),
+        Kind::Int32 => Value::Int32(whole?.try_into().ok()?),
+        Kind::Int64 => Value::Int64(whole?),
+        Kind::Float32 if (float as f32).is_finite() != float.is_finite() => return None,
         Kind::Float32 => Value::Float32(float as f32),
         Kind::Float64 => Value::Float64(float),
-        _ => Value::Boolean(whole != 0),
+        _ => Value::Boolean(whole != Some(0) && !float.is_nan()),
     })
 }
 
 fn of_text(text: &str, kind: &Kind) -> Option<Value> {
+    // Only the words for it stand for infinity; 1e999 is out of range.
+    let fits = |is_finite: bool| is_finite || !text.contains(|it: char| it.is_ascii_digit());
     Some(match kind {
         Kind::Int8 => Value::Int8(text.parse().ok()?),
         Kind::Int16 => Value::Int16(text.parse().ok()?),
         Kind::Int32 => Value::Int32(text.parse().ok()?),
         Kind::Int64 => Value::Int64(text.parse().ok()?),
-        Kind::Float32 => Value::Float32(text.trim().parse().ok()?),
-        Kind::Float64 => Value::Float64(text.trim().parse().ok()?),
+        Kind::Float32 => {
+            Value::Float32(text.trim().parse().ok().filter(|it: &f32| fits(it.is_finite()))?)
+        }
+        Kind::Float64 => {
+            Value::Float64(text.trim().parse().ok().filter(|it: &f64| fits(it.is_finite()))?)
+        }
         _ => Value::Boolean(text.eq_ignore_ascii_case("true")),
     })
 }
@@ -200,6 +224,28 @@ fn text(schema: Option<&Schema>, value: &Value) -> Result<String, TransformError
             let mut out = String::new();
             plain(&mut out, other);
             Ok(out)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_out_of_range_is_an_error() {
+        for (value, kind, expected) in [
+            (Value::Int64(3_000_000_000), Kind::Int32, None),
+            (Value::Int32(-128), Kind::Int8, Some(Value::Int8(-128))),
+            (Value::Float64(-2.9), Kind::Int16, Some(Value::Int16(-2))),
+            (Value::Float64(1e19), Kind::Int64, None),
+            (Value::Float64(f64::NAN), Kind::Int64, None),
+            (Value::Float64(1e300), Kind::Float32, None),
+            (Value::text("1e999"), Kind::Float64, None),
+            (Value::number("9223372036854775808"), Kind::Int64, None),
+            (Value::number("9007199254740993.5"), Kind::Int64, Some(Value::Int64((1 << 53) + 1))),
+        ] {
+            assert_eq!(cast(None, value.clone(), &kind).ok(), expected, "{value:?}");
         }
     }
 }

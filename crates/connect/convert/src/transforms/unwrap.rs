@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use connector::debezium::Envelope;
+use connector::debezium::{Envelope, Operation, deletes_follow};
 use connector::{
     Compat, Data, Field, Header, Kind, Record, Schema, SchemaMap, Setting, SettingError, Settings,
     Value,
@@ -88,7 +88,13 @@ struct Unwrap {
     replace_null: bool,
     /// By the envelope, which has the types of the added fields, and then by the row.
     schemas: SchemaMap<SchemaCache>,
+    /// The key of the last delete event, whose own tombstone is still to come.
+    deleted_key: Option<Value>,
 }
+
+const TRUNCATED: &str = "a truncate event has no row, and no deletes follow it, so the target would \
+    keep the table's rows. Remove them there; to drop such events, put a SqlTransform with \
+    where=op <> 't' before ExtractNewRecordState";
 
 /// A part of a change under a new name.
 pub(super) struct Reference {
@@ -105,6 +111,7 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
         headers: references(settings, &HEADERS, &HEADERS_PREFIX)?,
         replace_null: settings.boolean(&REPLACE_NULL)?,
         schemas: SchemaMap::default(),
+        deleted_key: None,
     }))
 }
 
@@ -250,6 +257,19 @@ impl Unwrap {
         Ok(Data::new(rows.get(schema, make)?, Value::Struct(values)))
     }
 
+    /// A tombstone repeats the delete event before it, unless compaction has removed that event before
+    /// a sink has read it.
+    fn keeps_tombstone(&mut self, record: &Record, is_of_sink: bool) -> bool {
+        let is_repeated = self.deleted_key.take_if(|key| *key == record.key.value).is_some();
+        match self.deletes {
+            Deletes::Drop => false,
+            Deletes::Rewrite { with_tombstone } => with_tombstone,
+            Deletes::Tombstone | Deletes::ToTombstone => {
+                is_of_sink && !is_repeated && self.route.is_empty()
+            }
+        }
+    }
+
     /// Routes by a column of the row, so that a tombstone follows the row that it deletes.
     fn route(&self, record: &mut Record, row: Option<Data>) -> Result<(), TransformError> {
         let found = row.as_ref().and_then(|row| row.field(&self.route));
@@ -266,17 +286,29 @@ impl Transform for Unwrap {
     fn apply(
         &mut self,
         mut record: Record,
-        _: Option<i64>,
+        offset: Option<i64>,
     ) -> Result<Option<Record>, TransformError> {
         if record.value.value.is_null() {
             add_headers(&self.headers, &mut record);
-            let kept = self.deletes == Deletes::Rewrite { with_tombstone: true };
+            let kept = self.keeps_tombstone(&record, offset.is_some());
             return Ok(kept.then_some(record));
         }
         let Some(event) = Envelope::by_schema_name(&record.value) else {
             return Ok(Some(record));
         };
-        let (has_after, has_before) = (event.has_after(), event.has_before());
+        let has_after = event.has_after();
+        let has_before = event.has_before();
+        let operation = event.operation();
+        let is_delete = !has_after && (has_before || operation == Some(Operation::Delete));
+        if operation == Some(Operation::Truncate)
+            && self.deletes != Deletes::Drop
+            && !deletes_follow(&record)
+        {
+            return Err(TransformError::new(TRUNCATED));
+        }
+        if is_delete {
+            self.deleted_key = Some(record.key.value.clone());
+        }
         if !self.route.is_empty() && (has_after || has_before) {
             let row = event.after().or_else(|| event.before());
             self.route(&mut record, row)?;
@@ -284,9 +316,8 @@ impl Transform for Unwrap {
         add_headers(&self.headers, &mut record);
         let change = std::mem::replace(&mut record.value, Data::NULL);
         let rewrites = matches!(self.deletes, Deletes::Rewrite { .. });
-        match (has_after, has_before, self.deletes) {
+        match (has_after, is_delete, self.deletes) {
             (true, ..) => record.value = self.row(&change, "after", rewrites.then_some(false))?,
-            // A truncated table has neither.
             (false, false, _) | (false, true, Deletes::Drop) => return Ok(None),
             (false, true, Deletes::Rewrite { .. }) => {
                 record.value = self.row(&change, "before", Some(true))?;
@@ -402,6 +433,27 @@ mod tests {
         let tombstone = Record { value: Data::NULL, ..delete() };
         assert!(unwrap(&[], tombstone.clone()).is_none());
         assert!(unwrap(&mode("rewrite-with-tombstone"), tombstone).is_some());
+    }
+
+    #[test]
+    fn a_truncate_is_dropped_only_if_no_row_is_left_behind() {
+        let mut transform = make(&Settings::default(), Part::Whole).unwrap();
+        let mut truncate = change("t", None, None);
+        assert_eq!(transform.apply(truncate.clone(), None).unwrap_err().0, TRUNCATED);
+        assert!(unwrap(&[(DELETES.name, "drop")], truncate.clone()).is_none());
+        let name = connector::debezium::DELETES_FOLLOW.into();
+        truncate.headers.push(Header { name, data: Data::NULL });
+        assert_eq!(transform.apply(truncate, None), Ok(None));
+    }
+
+    #[test]
+    fn a_sink_gets_each_delete_once() {
+        let mut transform = make(&Settings::default(), Part::Whole).unwrap();
+        let mut is_kept = |record| transform.apply(record, Some(0)).unwrap().is_some();
+        let tombstone = Record { value: Data::NULL, ..change("d", None, None) };
+        assert!(is_kept(change("d", None, None)));
+        assert!(!is_kept(tombstone.clone()));
+        assert!(is_kept(tombstone), "compaction has removed its delete event");
     }
 
     #[test]

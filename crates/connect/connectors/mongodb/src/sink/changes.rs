@@ -2,7 +2,7 @@
 
 use bson::oid::ObjectId;
 use bson::{Bson, Document, doc};
-use connector::debezium::{Operation, UNAVAILABLE, is_placeholder};
+use connector::debezium::{Operation, UNAVAILABLE, deletes_follow, is_placeholder};
 use connector::{Refused, SettingError, Settings};
 
 use super::config::unknown_class;
@@ -37,6 +37,9 @@ impl Handler {
 
     pub(super) fn models(self, mut input: Input<'_>) -> Result<Vec<Model>, Refused> {
         let Some(event) = input.value.take() else { return Ok(Vec::new()) };
+        if deletes_follow(&input.record.record) {
+            return Ok(Vec::new());
+        }
         let mut key =
             || Ok::<_, Refused>(input.document(Side::Key)?.map(std::mem::take).unwrap_or_default());
         let models = match self {

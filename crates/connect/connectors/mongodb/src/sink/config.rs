@@ -31,14 +31,46 @@ pub(super) enum OnError {
     Fail,
 }
 
+/// What happens to a record without a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tombstones {
+    Delete { strategy: Strategy, is_default: bool },
+    Ignore,
+    Reject,
+}
+
+impl Tombstones {
+    fn read(settings: &Settings, id: &IdStrategy, write: Strategy) -> Result<Self, SettingError> {
+        let given = settings.given(DELETE.name).map(|_| settings.boolean(&DELETE)).transpose()?;
+        let configured = || Strategy::read_delete(settings, &DELETE_WRITE);
+        let strategy = match (given, write) {
+            (Some(false), _) => return Ok(Tombstones::Ignore),
+            (Some(true), _) if id.uses_only_key() => configured()?,
+            (Some(true), _) => {
+                let reason = "requires a document.id.strategy that builds the _id from the key";
+                return Err(SettingError::new(DELETE.name, reason));
+            }
+            // The config asks for a log of records.
+            (None, Strategy::Insert) if settings.given(WRITE.name).is_some() => {
+                return Ok(Tombstones::Ignore);
+            }
+            (
+                None,
+                Strategy::Replace { by_business_key } | Strategy::Update { by_business_key, .. },
+            ) if id.uses_only_key() => Strategy::Delete { by_business_key },
+            (None, _) => return Ok(Tombstones::Reject),
+        };
+        Ok(Tombstones::Delete { strategy, is_default: given.is_none() })
+    }
+}
+
 pub(super) struct Config {
     pub(super) mapper: Mapper,
     pub(super) id: IdStrategy,
     pub(super) replaces_id: bool,
     pub(super) processors: Vec<Processor>,
     pub(super) write: Strategy,
-    /// For tombstones.
-    pub(super) delete: Option<Strategy>,
+    pub(super) tombstones: Tombstones,
     pub(super) handler: Option<Handler>,
     pub(super) time_series: Option<TimeSeries>,
     pub(super) batch_size: usize,
@@ -131,13 +163,11 @@ impl Config {
                 format!("and projections have no effect with {}; use a transform", CHANGES.name);
             return Err(SettingError::new(PROCESSORS.name, reason));
         }
-        let delete = match settings.boolean(&DELETE)? && handler.is_none() {
-            true if !id.uses_only_key() => {
-                let reason = "requires a document.id.strategy that builds the _id from the key";
-                return Err(SettingError::new(DELETE.name, reason));
-            }
-            true => Some(Strategy::read_delete(settings, &DELETE_WRITE)?),
-            false => None,
+        let write = Strategy::read(settings, &WRITE, time_series.is_some())?;
+        let tombstones = match handler {
+            // The event before a tombstone has deleted its document.
+            Some(_) => Tombstones::Ignore,
+            None => Tombstones::read(settings, &id, write)?,
         };
         let tolerates = |mode: &str| !mode.trim().eq_ignore_ascii_case("none");
         let general = settings.given("errors.tolerance").is_some_and(tolerates);
@@ -154,8 +184,8 @@ impl Config {
             id,
             replaces_id: settings.boolean(&REPLACES_ID)?,
             processors,
-            write: Strategy::read(settings, &WRITE, time_series.is_some())?,
-            delete,
+            write,
+            tombstones,
             handler,
             time_series,
             batch_size: if batch_size == 0 { BATCH_MAX } else { batch_size.min(BATCH_MAX) },
@@ -179,6 +209,16 @@ mod tests {
         assert_eq!((configs.of("a.b").batch_size, configs.of("a").batch_size), (7, BATCH_MAX));
         let name = "a.document.id.strategy.partial.key.projection.list";
         assert_eq!(split_override(name).map(|(topic, _)| topic), Some("a"));
+    }
+
+    #[test]
+    fn a_sink_that_writes_by_key_deletes_by_key() {
+        let tombstones = |given: &[(&str, &str)]| read(given).expect("valid").of("a").tombstones;
+        let by_key = ("document.id.strategy", "FullKeyStrategy");
+        let strategy = Strategy::Delete { by_business_key: false };
+        assert_eq!(tombstones(&[by_key]), Tombstones::Delete { strategy, is_default: true });
+        assert_eq!(tombstones(&[by_key, (DELETE.name, "false")]), Tombstones::Ignore);
+        assert_eq!(tombstones(&[]), Tombstones::Reject);
     }
 
     #[test]

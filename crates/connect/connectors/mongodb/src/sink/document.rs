@@ -40,14 +40,16 @@ fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
         Value::Boolean(value) => Bson::Boolean(*value),
         Value::Float32(value) => Bson::Double((*value).into()),
         Value::Float64(value) => Bson::Double(*value),
+        Value::Number(text) => match value.as_double() {
+            Some(double) => Bson::Double(double),
+            None => Bson::Decimal128(text.parse().map_err(|_| inexact(text))?),
+        },
         Value::String(text) => Bson::String(text.to_string()),
         Value::Bytes(bytes) if name == logical::DECIMAL => {
             let scale = schema.and_then(|schema| schema.parameters.get("scale")?.parse().ok());
             let number = Decimal::from_bytes(bytes, scale.unwrap_or(0));
             let text = number.ok_or("contains a decimal with too many digits")?.to_string();
-            Bson::Decimal128(text.parse().map_err(|_| {
-                format!("contains the number {text}, which Decimal128 cannot represent exactly")
-            })?)
+            Bson::Decimal128(text.parse().map_err(|_| inexact(&text))?)
         }
         Value::Bytes(bytes) => {
             Bson::Binary(Binary { subtype: BinarySubtype::Generic, bytes: bytes.to_vec() })
@@ -96,6 +98,10 @@ fn from_value(value: &Value, schema: Option<&Schema>) -> Result<Bson, String> {
         Value::Int16(number) => Bson::Int32((*number).into()),
         Value::Int8(number) => Bson::Int32((*number).into()),
     })
+}
+
+fn inexact(number: &str) -> String {
+    format!("contains the number {number:.100}, which Decimal128 cannot represent exactly")
 }
 
 /// Makes a filter that only equality fulfils: values never act as operators.

@@ -4,7 +4,7 @@ use bson::{Bson, DateTime, Document, doc};
 use connector::{Refused, Setting, SettingError, Settings, SinkRecord};
 use env::Env;
 
-use super::config::{Config, unknown_class};
+use super::config::{Config, Tombstones, unknown_class};
 use super::document::{document, equals, flat};
 use super::id::IdStrategy;
 use super::processors;
@@ -131,10 +131,10 @@ pub(super) fn models(config: &Config, mut input: Input<'_>) -> Result<Vec<Model>
     if let Some(handler) = config.handler {
         return handler.models(input);
     }
-    let strategy = match (&input.value, config.delete) {
+    let strategy = match (&input.value, config.tombstones) {
         (Some(_), _) => config.write,
-        (None, Some(delete)) => delete,
-        (None, None) => return Ok(Vec::new()),
+        (None, Tombstones::Delete { strategy, .. }) => strategy,
+        (None, Tombstones::Ignore | Tombstones::Reject) => return Ok(Vec::new()),
     };
     processors::run(config, &mut input)?;
     let mut value = match input.value.take() {

@@ -70,9 +70,10 @@ pub(super) const WRITE: Setting = Setting::class(
 .group("Documents");
 pub(super) const DELETE: Setting = Setting::boolean(
     "delete.on.null.values",
-    "Whether a tombstone deletes the document whose _id matches the record key.",
+    "Whether a tombstone deletes the document whose _id matches the record key. If it is not set, a \
+     sink that replaces or updates documents by the record key deletes, and others reject it.",
 )
-.default("false")
+.or_nothing()
 .group("Documents");
 pub(super) const CHANGES: Setting = Setting::class(
     "change.data.capture.handler",

@@ -8,7 +8,7 @@ use bson::RawArrayBuf;
 use connector::{Error, Errors, Placeholders, Refused, SinkRecord, SinkTask, TopicPartition};
 use env::Env;
 
-use super::config::{Config, Configs, OnError};
+use super::config::{Config, Configs, OnError, Tombstones};
 use super::id::IdStrategy;
 use super::model::{Input, models};
 use super::writer::{BYTES_MAX, Statement, Writer};
@@ -17,6 +17,10 @@ use crate::connection::Connection;
 
 /// The type and the index of an array element take at most this many bytes.
 const ELEMENT_OVERHEAD: usize = 8;
+
+const UNKEYED_TOMBSTONE: &str = "the record is a tombstone, but the sink does not write by the \
+    record key; choose a document.id.strategy that does, or to keep deleted documents, set \
+    delete.on.null.values=false";
 
 pub(super) struct Task {
     env: Env,
@@ -61,13 +65,23 @@ impl Task {
     fn writes(&self, record: &SinkRecord) -> Result<Vec<Write>, Refused> {
         let config = self.configs.of(&record.record.topic);
         let mut input = Input::new(&self.env, record)?;
-        if input.value.is_none() && config.delete.is_none() {
-            return Ok(Vec::new());
+        match config.tombstones {
+            Tombstones::Ignore if input.value.is_none() => return Ok(Vec::new()),
+            Tombstones::Reject if input.value.is_none() => {
+                return Err(Refused(UNKEYED_TOMBSTONE.to_owned()));
+            }
+            _ => {}
         }
         let namespace = config.mapper.namespace(&mut input)?;
         let write =
             |model| Ok(Write { namespace: namespace.clone(), statement: Statement::new(model)? });
         models(config, input)?.into_iter().map(write).collect()
+    }
+
+    fn deletes_by_default(&self, record: &SinkRecord) -> bool {
+        let tombstones = self.configs.of(&record.record.topic).tombstones;
+        record.record.value.value.is_null()
+            && matches!(tombstones, Tombstones::Delete { is_default: true, .. })
     }
 
     fn plan(&mut self, records: &[SinkRecord]) {
@@ -174,6 +188,12 @@ impl SinkTask for Task {
         let Some(first) = records.first() else { return Ok(()) };
         let batch = Some((first.origin.clone(), first.offset, records.len()));
         if self.batch != batch {
+            if self.errors.is_upgraded() && records.iter().any(|it| self.deletes_by_default(it)) {
+                return Err(Error::undecided_delete(
+                    "delete.on.null.values=true",
+                    "delete.on.null.values=false",
+                ));
+            }
             self.plan(records);
             self.batch = batch;
         }

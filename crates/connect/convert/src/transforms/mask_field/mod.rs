@@ -129,7 +129,9 @@ impl MaskField {
             Value::Int32(_) => Value::Int32(text.parse().map_err(|_| wrong())?),
             Value::Int64(_) => Value::Int64(text.parse().map_err(|_| wrong())?),
             Value::Float32(_) => Value::Float32(text.parse().map_err(|_| wrong())?),
-            Value::Float64(_) => Value::Float64(text.parse().map_err(|_| wrong())?),
+            Value::Float64(_) | Value::Number(_) => {
+                Value::Float64(text.parse().map_err(|_| wrong())?)
+            }
             Value::String(_) => Value::text(text.as_str()),
             Value::Bytes(_) => {
                 let scale = decimal(schema, &value).ok_or_else(wrong)?.scale();
@@ -152,7 +154,7 @@ fn nothing(schema: Option<&Schema>, value: &Value) -> Result<Value, TransformErr
         Value::Int32(_) => Value::Int32(0),
         Value::Int64(_) => Value::Int64(0),
         Value::Float32(_) => Value::Float32(0.0),
-        Value::Float64(_) => Value::Float64(0.0),
+        Value::Float64(_) | Value::Number(_) => Value::Float64(0.0),
         Value::String(_) => Value::text(""),
         Value::Bytes(_) if decimal(schema, value).is_some() => Value::Bytes(vec![0].into()),
         Value::Array(_) => Value::Array(Vec::new()),
