@@ -28,7 +28,7 @@ pytestmark = pytest.mark.requires("PostgreSQL")
 
 #: The name of each kind of job in `ottla job list`.
 JOBS = {"sink": "archive", "SQL sink": "S", "view": "v", "query": "CSAS_COPIED", "table": "ev"}
-CAUSE = re.compile("were deleted|was deleted and created|was deleted, and|lost|was restored|truncated|another ID|lacks|another cluster")
+CAUSE = re.compile("were deleted|was deleted,? and|lost|was restored|truncated|another (ID|cluster)|lacks")
 #: Each write closes a segment, and retention keeps three or four records.
 SMALL_RETENTION = ("segment.ms=1", "retention.bytes=4500")
 LAST = 999
@@ -60,7 +60,7 @@ class Shop(Site):
 
     def create_sink(self, topic: str) -> None:
         config = {"connector.class": "FileStreamSink", "topics": topic, "file": str(self.directory / "out"),
-                  "value.converter": "org.apache.kafka.connect.storage.StringConverter"}
+                  "key.converter": "StringConverter", "value.converter": "StringConverter"}
         url = f"{self.node.urls['connect']}/connectors/archive/config"
         until("the sink is created", lambda: httpx.put(url, json=config, timeout=60, trust_env=False).is_success)
 
@@ -141,7 +141,8 @@ class Shop(Site):
         """In a test with a restart, only the Iceberg table's job runs meanwhile, which is part of the broker."""
         if self.is_restarted:
             settings = self.node.settings
-            self.restart(settings | dict.fromkeys(("connect.listeners", "ksql.listeners", "sql.postgres.listener"), " "))
+            listeners = ("connect.listeners", "ksql.listeners", "sql.postgres.listener")
+            self.restart(settings | dict.fromkeys(listeners, " "))
             yield
             self.restart(settings)
         elif pauses:
@@ -166,7 +167,8 @@ class Shop(Site):
         broker = start(self.stack, nodes.Ottla(self.directory / "broker", nodes.NO_HTTP | self.settings | own))
         plan = self.directory / "plan.json"
         plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "ev", "partition": 0, "replicas": [2]}]}))
-        move = ("kafka-reassign-partitions", "--bootstrap-server", self.node.bootstrap, "--reassignment-json-file", plan)
+        move = ("kafka-reassign-partitions", "--bootstrap-server", self.node.bootstrap,
+                "--reassignment-json-file", plan)
         succeed(lambda: ottla(*move, "--execute"))
         until("the move ends", lambda: "is completed" in ottla(*move, "--verify"), tolerate=(Failure,))
         return broker
@@ -332,7 +334,8 @@ def test_an_overtaken_sink_continues_with_the_command_that_it_names(shop: Shop, 
     lone_sink(shop)
     shop.write(range(read))
     shop.expect("right")
-    group = ("kafka-consumer-groups", "--bootstrap-server", shop.node.bootstrap, "--describe", "--group", "connect-archive")
+    group = ("kafka-consumer-groups", "--bootstrap-server", shop.node.bootstrap,
+             "--describe", "--group", "connect-archive")
     until("the sink has an offset", lambda: re.search(r"ev +0 +\d", ottla(*group)), tolerate=(Failure,))
     with stopped(shop, "archive"):
         shop.write(range(10, 12), is_kept=False)
@@ -356,12 +359,13 @@ def test_a_deleted_sink_holds_nothing(shop: Shop) -> None:
 
 def test_a_sink_continues_on_a_replica_that_was_rebuilt_after_a_compaction(shop: Shop) -> None:
     lone_sink(shop, "cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0")
-    shop.write([1], key='"a"')
+    shop.write([1], key="a")
     shop.expect("right")
     with stopped(shop, "archive"):
-        shop.write([2], key='"a"')
-        shop.write([3], key='"b"')
-        until("the last record is compacted", lambda: '"n": 1' not in shop.ottla("record", "read", "ev", "--from", "beginning"))
+        shop.write([2], key="a")
+        shop.write([3], key="b")
+        read = ("record", "read", "ev", "--from", "beginning")
+        until("the last record is compacted", lambda: '"n": 1' not in shop.ottla(*read))
         shop.move_to_new_broker()
-    shop.write([4], key='"c"')
+    shop.write([4], key="c")
     shop.expect("right")
