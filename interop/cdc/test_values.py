@@ -138,9 +138,12 @@ def test_a_row_that_is_gone_gets_no_placeholder(it: Case) -> None:
     it.sql("INSERT INTO t VALUES (2, 'a', repeat('y', 9000))")
     connector = it.connector().start()
     connector.has("r1 r2")
+    messages = it.connector({"snapshot.mode": "no_data"}, "_messages").start()
     it.sql("BEGIN; UPDATE t SET a = 'new' WHERE id = 1; UPDATE t SET id = 3 WHERE id = 2;"
            "DELETE FROM t WHERE id = 1; DELETE FROM t; COMMIT")
     connector.has("r1 r2 d2 d1 d3")
+    messages.fails_with("unchanged-toast")
+    assert not messages.changes()
 
 
 def test_a_copy_parks_the_table(it: Case, api: ConnectApi) -> None:

@@ -220,7 +220,8 @@ impl Herder {
         if let Some(conflict) = self.conflict(&named["name"], settings) {
             report.warning("settings", conflict.to_string());
         }
-        let test = plugin.connector().test(&resolved);
+        let noted = self.with_notes(&resolved);
+        let test = plugin.connector().test(noted.as_ref().unwrap_or(&resolved));
         let is_copy = settings.contains_key(crate::copy::COPY);
         let limit = if is_copy { COPY_TEST_TIME_MAX } else { TEST_TIME_MAX };
         match tokio::time::timeout(limit, test).await {

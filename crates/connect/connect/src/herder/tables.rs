@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use connector::{TablePhase, TableState};
+use connector::{Settings, TablePhase, TableState, rule};
 use job_status::{JobState, JobStatus, StaleTable};
 
 use super::Herder;
+use crate::copy::COPY;
 
 /// A job's reason names so many failed tables.
 const NAMED_MAX: usize = 3;
@@ -34,6 +35,17 @@ impl Herder {
             (if table.is_empty() { topic } else { table }, cause)
         });
         named.collect()
+    }
+
+    /// Gives the settings for a test what the task of that name would remember of its hidden columns.
+    /// `None` if that is nothing.
+    pub(super) fn with_notes(&self, settings: &Settings) -> Option<Settings> {
+        let name = settings.given("name").filter(|_| settings.given(COPY).is_none())?;
+        let parts = self.worker().offsets().record_parts(name);
+        let notes = Some(rule::notes(parts.get(&0)?).assumptions).filter(|it| !it.is_empty())?;
+        let mut values = settings.values().clone();
+        values.insert(rule::NOTES.to_owned(), serde_json::json!(notes).to_string());
+        Some(Settings::from_iter(values))
     }
 
     /// Adds the tables that are not current. A failed one is the reason of a job that has no other.

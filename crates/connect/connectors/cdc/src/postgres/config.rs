@@ -48,6 +48,8 @@ pub(crate) struct Config {
     pub(crate) publication_mode: PublicationMode,
     /// Whether the config gives the mode. The default leaves somebody else's publication as it is.
     pub(crate) is_mode_given: bool,
+    /// Whether a transform turns inserts into messages, and drops all other changes.
+    pub(crate) has_outbox: bool,
     pub(crate) via_root: bool,
     pub(crate) identities: Vec<(Names, ReplicaIdentity)>,
     /// A hash of the settings that select tables.
@@ -97,6 +99,7 @@ impl Config {
                 _ => PublicationMode::AllTables,
             },
             is_mode_given: settings.given(s::PUBLICATION_MODE.name).is_some(),
+            has_outbox: crate::converge::has_outbox(settings),
             via_root: settings.boolean(&s::VIA_ROOT)?,
             identities: identities(settings)?,
             status_interval: duration(&s::STATUS_INTERVAL)?,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use connector::{Data, Record, Value};
+use connector::{Data, Distortion, Record, Value};
 use env::{Env, Instant};
 
 use super::capture::Capture;
@@ -25,7 +25,6 @@ use super::relation::{Describer, Mapped};
 use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
 use super::visibility::Visibility;
-use crate::converge::reads_again;
 use crate::feed::Outbox;
 use crate::incremental::Incremental;
 use crate::records::{Operation, Recorder};
@@ -361,7 +360,7 @@ impl Stream<'_> {
     }
 
     /// An update whose large values could not be selected has no event, since a later one replaces or
-    /// deletes its row. Where rows are messages, nothing would make up for it.
+    /// deletes its row. Where updates are messages, nothing would make up for it, so the task stops.
     async fn superseded(
         &mut self,
         lsn: u64,
@@ -370,11 +369,17 @@ impl Stream<'_> {
         new: Vec<Cell>,
         size: usize,
     ) -> Result<(), PgError> {
-        let mapped = self.mapped(relation)?;
+        let Some(mapped) = self.mapped(relation)? else { return Ok(()) };
         let options = &self.config.options;
-        let Some(mapped) = mapped.filter(|it| reads_again(options, &it.table.name())) else {
+        if !options.converge.is_enabled && !self.config.has_outbox {
+            let table = mapped.table.name();
+            let cause = format!(
+                "a row of {table} was deleted before the unchanged TOAST value of its update could be \
+                 selected, so that event has a placeholder; REPLICA IDENTITY FULL prevents this"
+            );
+            options.log.distort_or_halt(Distortion::UnchangedToast, &table, cause);
             return self.row(lsn, relation, Operation::Update, (old, Some(new)), size).await;
-        };
+        }
         self.drift.is_superseded = false;
         // The later event is for the new key.
         if let Some(old) = old.filter(|old| mapped.changes_key(&old.cells, &new)) {

@@ -96,11 +96,7 @@ impl Selection<'_> {
     /// messages could be deleted before it is published.
     fn check_outboxes(&self) -> Result<(), PgError> {
         let options = &self.config.options;
-        let list = options
-            .tables
-            .include
-            .as_ref()
-            .filter(|_| !options.converge.is_enabled && options.converge.may_route);
+        let list = options.tables.include.as_ref().filter(|_| self.config.has_outbox);
         let names = Vec::from_iter(self.tables().map(CatalogTable::name));
         let mut missing =
             list.iter().flat_map(|it| it.usage(&names)).filter(|(_, is_found)| !is_found);
