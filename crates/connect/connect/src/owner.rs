@@ -4,12 +4,24 @@ use client_core::Cluster;
 use connector::SettingError;
 use security::Owner;
 
+use crate::Properties;
 use crate::settings::WorkerSettings;
 
 /// The owner's name, without its tenant.
 pub(crate) const OWNER: &str = Owner::SETTING;
 /// [`Owner::identity`]. The worker sets it, whatever a request says.
 pub(crate) const OWNER_ID: &str = "ottla.owner.id";
+/// Set if the user's config did not name the owner.
+pub(crate) const OWNER_IMPLIED: &str = "ottla.owner.implied";
+
+/// Removes from `config` what the worker has added to the `stored` config of the same connector.
+pub(crate) fn remove_marks(config: &mut Properties, stored: &Properties) {
+    if stored.contains_key(OWNER_IMPLIED) {
+        config.shift_remove(OWNER);
+    }
+    config.shift_remove(OWNER_ID);
+    config.shift_remove(OWNER_IMPLIED);
+}
 
 impl WorkerSettings {
     /// The owner of the connector whose settings `get` returns.

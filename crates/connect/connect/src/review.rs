@@ -11,7 +11,7 @@ use crate::catalogue::Catalogue;
 use crate::connector_settings::{
     CREATION_GROUPS, OF_ALL, OF_SINKS, OF_SOURCES, PREDICATES, TRANSFORMS,
 };
-use crate::owner::{OWNER, OWNER_ID};
+use crate::owner::{OWNER, OWNER_ID, OWNER_IMPLIED};
 
 /// What every connector may have beside the runtime's definitions.
 const RUNTIME: &[Compat] = &[
@@ -20,6 +20,7 @@ const RUNTIME: &[Compat] = &[
     Compat::family(connector::distortion::ACCEPTED.name),
     Compat::family(OWNER),
     Compat::family(OWNER_ID),
+    Compat::family(OWNER_IMPLIED),
     Compat::family("ottla.copy*"),
     Compat::rejected(
         crate::java::RUNTIME,

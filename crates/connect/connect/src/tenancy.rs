@@ -9,7 +9,7 @@ use crate::Properties;
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{OF_ALL, OF_SINKS, OF_SOURCES, PREDICATES, TASKS_MAX, TRANSFORMS};
 use crate::error::ApiError;
-use crate::owner::{OWNER, OWNER_ID};
+use crate::owner::{OWNER, OWNER_ID, OWNER_IMPLIED};
 use crate::settings::{HEADER_CONVERTER, KEY_CONVERTER, VALUE_CONVERTER};
 use crate::store::ConfigState;
 
@@ -20,6 +20,7 @@ pub const TENANT_HEADER: &str = "x-ottla-tenant";
 const OF_RUNTIME: &[&str] = &[
     OWNER,
     OWNER_ID,
+    OWNER_IMPLIED,
     "ottla.copy*",
     "task.class",
     connector::distortion::ACCEPTED.name,

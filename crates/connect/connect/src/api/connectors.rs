@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use connect_client::{ConnectorSlots, ConnectorStatus, Expanded};
+use connect_client::{ConnectorInfo, ConnectorSlots, ConnectorStatus, Expanded};
 use connector::{JsonObject, Settings};
 use security::Operation;
 use serde::{Deserialize, Serialize};
@@ -12,12 +12,14 @@ use web::{Method, Response};
 
 use super::answers::{Message, created, empty, json};
 use super::call::Call;
-use super::caller::{ALL, denied};
+use super::caller::{ALL, denied, owner_of};
 use crate::Properties;
 use crate::error::ApiError;
 use crate::herder::{Herder, Restart, target_of};
 use crate::json_config::{ConfigPatch, JsonConfig};
+use crate::owner::{OWNER, OWNER_IMPLIED, remove_marks};
 use crate::review::review;
+use crate::secrets::{HIDDEN, is_secret};
 use crate::store::{SEALED_CONFIG, Target, TaskId};
 use crate::validate::Depth;
 
@@ -43,6 +45,36 @@ fn redacted(call: &Call, mut status: ConnectorStatus, operations: i32) -> Connec
     status
 }
 
+/// Makes the config of a connector, or of one of its tasks, what its user has sent. Only who may
+/// change it gets its secrets.
+fn as_sent(call: &Call, config: &mut Properties, stored: &Properties, operations: i32) {
+    remove_marks(config, stored);
+    if Operation::AlterConfigs.is_in(operations) {
+        return;
+    }
+    let defined = call.herder.plugin(stored).map(|it| it.connector().settings());
+    for (name, value) in config.iter_mut() {
+        if is_secret(name, value, defined.unwrap_or_default()) {
+            HIDDEN.clone_into(value);
+        }
+    }
+}
+
+fn shown(call: &Call, mut info: ConnectorInfo, operations: i32) -> ConnectorInfo {
+    let stored = info.config.clone();
+    as_sent(call, &mut info.config, &stored, operations);
+    info
+}
+
+/// The operations that decide what the response to a change shows. Its sender knows the secrets,
+/// unless they come from the change history.
+async fn sender_operations(call: &Call, name: &str, depth: Depth) -> Result<i32, ApiError> {
+    if depth != Depth::Undo {
+        return Ok(ALL);
+    }
+    Ok(operations(call, &[name.to_owned()]).await?.pop().unwrap_or(0))
+}
+
 /// Clients that bind Kafka's status classes fail on an unknown field, so it has to be asked for.
 fn wants_skipped(call: &Call) -> bool {
     call.query.all("expand").any(|it| it == "skipped")
@@ -65,7 +97,8 @@ pub(super) async fn list(call: Call) -> Answer {
         // One that has just gone, or has not begun, is left out.
         let status = expand.contains(&"status").then(|| call.herder.status(&name)).transpose();
         let info = expand.contains(&"info").then(|| call.herder.info(&name)).transpose();
-        if let (Ok(status), Ok(mut info)) = (status, info) {
+        if let (Ok(status), Ok(info)) = (status, info) {
+            let mut info = info.map(|it| shown(&call, it, operations));
             let status = status.map(|it| redacted(&call, it, operations));
             if let Some(info) =
                 info.as_mut().filter(|_| !Operation::DescribeConfigs.is_in(operations))
@@ -92,7 +125,7 @@ struct New {
 /// Checks the config of a user's connector, and gives it its owner.
 async fn owned(call: &Call, name: &str, mut config: Properties) -> Result<Properties, ApiError> {
     if let Some(sealed) = config.shift_remove(SEALED_CONFIG) {
-        // The response has the passwords.
+        // The response has the config.
         if let Some(caller) = &call.caller {
             caller.require(&call.herder, Operation::DescribeConfigs, name).await?;
         }
@@ -102,9 +135,16 @@ async fn owned(call: &Call, name: &str, mut config: Properties) -> Result<Proper
     }
     if let Some(caller) = &call.caller {
         caller.check_settings(&call.herder, &config)?;
+        let is_implied =
+            config.shift_remove(OWNER_IMPLIED).is_some() || !config.contains_key(OWNER);
         caller
             .set_owner(&call.herder, &mut config, call.herder.existing(name).ok().as_deref())
             .await?;
+        // A tenant's worker rejects a setting that it does not know.
+        let is_known = call.herder.worker().settings().are_nodes_upgraded();
+        if is_implied && is_known && config.contains_key(OWNER) {
+            config.insert(OWNER_IMPLIED.to_owned(), "true".to_owned());
+        }
     }
     Ok(config)
 }
@@ -127,15 +167,18 @@ pub(super) async fn create(call: Call) -> Answer {
     if depth == Depth::Undo {
         call.herder.adopt_offsets(&name).await?;
     }
+    let info = shown(&call, info, sender_operations(&call, &name, depth).await?);
     created(format!("/connectors/{}", encode(&name)), &info)
 }
 
 pub(super) async fn show(call: Call) -> Answer {
-    json(200, &call.herder.info(call.argument(0))?)
+    let info = call.herder.info(call.argument(0))?;
+    json(200, &shown(&call, info, own_operations(&call).await?))
 }
 
 pub(super) async fn config(call: Call) -> Answer {
-    json(200, &*call.herder.existing(call.argument(0))?)
+    let info = call.herder.info(call.argument(0))?;
+    json(200, &shown(&call, info, own_operations(&call).await?).config)
 }
 
 pub(super) async fn put_config(call: Call) -> Answer {
@@ -147,6 +190,7 @@ pub(super) async fn put_config(call: Call) -> Answer {
     if is_new && depth == Depth::Undo {
         call.herder.adopt_offsets(name).await?;
     }
+    let info = shown(&call, info, sender_operations(&call, name, depth).await?);
     if is_new { created(format!("/connectors/{}", encode(name)), &info) } else { json(200, &info) }
 }
 
@@ -155,13 +199,17 @@ pub(super) async fn patch_config(call: Call) -> Answer {
     let mut config = Properties::clone(&*call.herder.existing(name)?);
     let ConfigPatch(changes) = call.json()?;
     for (setting, value) in changes {
+        if setting == OWNER {
+            config.shift_remove(OWNER_IMPLIED);
+        }
         match value {
             Some(value) => _ = config.insert(setting, value),
             None => _ = config.shift_remove(&setting),
         }
     }
     let config = owned(&call, name, config).await?;
-    json(200, &call.herder.put(name, config, (None, true), Depth::Connect).await?.1)
+    let (_, info) = call.herder.put(name, config, (None, true), Depth::Connect).await?;
+    json(200, &shown(&call, info, ALL))
 }
 
 pub(super) async fn delete(call: Call) -> Answer {
@@ -206,6 +254,8 @@ pub(super) async fn drop_slots(call: Call) -> Answer {
 struct Reviewed {
     #[serde(flatten)]
     status: ConnectorStatus,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
     /// The cause for each table without which the tasks go on.
@@ -221,7 +271,10 @@ pub(super) async fn status(call: Call) -> Answer {
         && Operation::DescribeConfigs.is_in(operations);
     let warnings = if is_wanted { ignored_settings(&call.herder, name)? } else { Vec::new() };
     let failed_tables = if is_wanted { call.herder.failed_tables(name) } else { BTreeMap::new() };
-    json(200, &Reviewed { status, warnings, failed_tables })
+    let config = call.herder.existing(name)?;
+    let has_owner = is_wanted && owner_of(&call.herder, &config).is_some();
+    let owner = config.get(OWNER).filter(|_| has_owner).cloned();
+    json(200, &Reviewed { status, owner, warnings, failed_tables })
 }
 
 /// A warning for each setting of a connector that has no effect.
@@ -262,7 +315,12 @@ pub(super) async fn restart(call: Call) -> Answer {
 }
 
 pub(super) async fn tasks(call: Call) -> Answer {
-    json(200, &call.herder.tasks(call.argument(0))?)
+    let name = call.argument(0);
+    let mut tasks = call.herder.tasks(name)?;
+    let stored = call.herder.existing(name)?;
+    let operations = own_operations(&call).await?;
+    tasks.iter_mut().for_each(|task| as_sent(&call, &mut task.config, &stored, operations));
+    json(200, &tasks)
 }
 
 pub(super) fn task_of(call: &Call) -> Result<TaskId, ApiError> {

@@ -36,7 +36,7 @@ const OF_STATUS: &[Parameter] = &[Parameter {
     name: "expand",
     kind: "string",
     about: "skipped: add the number of records that each task has skipped; runtime: add where the \
-            connector runs, why, and warnings of settings without effect",
+            connector runs, why, its owner, and warnings of settings without effect",
 }];
 const RESTART: &[Parameter] = &[
     Parameter { name: "includeTasks", kind: "boolean", about: "also restart the tasks" },

@@ -26,6 +26,7 @@ use crate::error::ApiError;
 use crate::herder::Herder;
 use crate::java::{JavaWorker, State};
 use crate::owner::OWNER;
+use crate::secrets::{HIDDEN, is_secret};
 use gaps::{Gap, reported};
 use placement::{Cause, Placement};
 pub use remote::Remote;
@@ -123,6 +124,11 @@ impl Attached {
         self.caller.as_ref().is_none_or(Caller::is_administrator)
     }
 
+    /// Whether the caller may change a connector that is not native.
+    fn sees_secrets(&self, operations: i32) -> bool {
+        self.is_administrator() && Operation::AlterConfigs.is_in(operations)
+    }
+
     /// Attached clusters have permissions of their own, so only administrators reach them.
     fn reaches(&self, remote: &Remote) -> bool {
         !remote.is_attached() || self.is_administrator()
@@ -188,6 +194,8 @@ impl Attached {
             for ((name, mut entry), operations) in entries.into_iter().zip(operations) {
                 if !Operation::DescribeConfigs.is_in(operations) {
                     redact(&mut entry);
+                } else if !self.sees_secrets(operations) {
+                    hide_secrets(&mut entry, false);
                 }
                 if has_runtime && entry.is_object() {
                     entry["runtime"] = remote.name().into();
@@ -290,10 +298,15 @@ impl Attached {
         }
         check_config(remote, &config)?;
         let mut response = Box::pin(self.send_recorded(call, remote, name)).await?;
-        if !Operation::DescribeConfigs.is_in(operations)
+        if !(Operation::DescribeConfigs.is_in(operations) && self.sees_secrets(operations))
             && let Some(mut body) = json_of(&response)
         {
-            redact(&mut body);
+            if !Operation::DescribeConfigs.is_in(operations) {
+                redact(&mut body);
+            }
+            let is_config =
+                call.method == Method::GET && matches!(rest, ["config" | "tasks-config"]);
+            hide_secrets(&mut body, is_config);
             response.body = body.to_string().into();
         }
         Box::pin(self.with_placement(call, name, Some(remote), response)).await
@@ -375,6 +388,22 @@ fn redact(value: &mut Value) {
                 config.retain(|name, _| name == "name" || name == "connector.class");
             }
             fields.values_mut().for_each(redact);
+        }
+        _ => {}
+    }
+}
+
+/// Hides the secrets of every config in a response. `is_config` if the value is a part of one.
+fn hide_secrets(value: &mut Value, is_config: bool) {
+    match value {
+        Value::Array(all) => all.iter_mut().for_each(|it| hide_secrets(it, is_config)),
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                if is_config && is_secret(name, text(field), &[]) {
+                    *field = HIDDEN.into();
+                }
+                hide_secrets(field, is_config || name == "config");
+            }
         }
         _ => {}
     }

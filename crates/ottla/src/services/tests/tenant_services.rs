@@ -116,7 +116,10 @@ fn only_a_node_acts_as_a_user_and_only_while_the_user_exists() {
 fn a_connector_belongs_to_its_tenant_and_its_owner() {
     with_tenants(async |world| {
         let (put, get) = ("PUT /connectors/c/config", "GET /connectors/c/config");
-        expect(&world, (ACME, put), sink(&[]), (201, r#""ottla.owner":"admin""#)).await;
+        expect(&world, (ACME, put), sink(&[]), (201, "")).await;
+        let status = "GET /connectors/c/status?expand=runtime";
+        world.env.sleep(Duration::from_secs(5)).await;
+        expect(&world, (ACME, status), json!({}), (200, r#""owner":"admin""#)).await;
         expect(&world, (GLOBEX, get), json!({}), (404, "")).await;
         expect(&world, ("node:of node", "GET /connectors"), json!({}), (200, "[]")).await;
         expect(&world, (BOB, "GET /connectors"), json!({}), (200, "[]")).await;
@@ -129,8 +132,11 @@ fn a_connector_belongs_to_its_tenant_and_its_owner() {
             expect(&world, (ACME, put), sink(&[("ottla.owner", owner)]), (400, "ottla.owner"))
                 .await;
         }
-        expect(&world, (BOB, put), sink(&[]), (201, "bob")).await;
-        expect(&world, (ACME, put), sink(&[]), (200, "bob")).await;
+        expect(&world, (BOB, put), sink(&[]), (201, "")).await;
+        expect(&world, (ACME, put), sink(&[]), (200, "")).await;
+        world.env.sleep(Duration::from_secs(5)).await;
+        let status = "GET /connectors/d/status?expand=runtime";
+        expect(&world, (ACME, status), json!({}), (200, r#""owner":"bob""#)).await;
     });
 }
 
