@@ -261,9 +261,8 @@ def pipelines(rig: Rig) -> None:
         assert "changed" in printed, printed
         rig.command(ann, "topic", "create", "team.orders", "--partitions", 4)
         time.sleep(1)
-        rig.expect(
-            201, "'ottla.owner': 'ann'", ann, "connect", "PUT /connectors/in/config", rig.jdbc(tenant, "Source"), node
-        )
+        source = {**rig.jdbc(tenant, "Source"), "exactly.once.support": "required"}
+        rig.expect(201, "", ann, "connect", "PUT /connectors/in/config", source, node)
         until(f"{tenant} has its schema", partial(rig.has_schema, ann))
         rig.sql(
             ann,

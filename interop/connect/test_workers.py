@@ -12,6 +12,7 @@ import comparison
 import group
 import letters
 import moving
+import node_kills
 import once
 import pytest
 
@@ -48,6 +49,11 @@ def test_kills_lose_no_line(bootstrap: str, directory: Path, stack: ExitStack) -
 @pytest.mark.requires("PostgreSQL", "kcat")
 def test_exactly_once_sources(bootstrap: str, directory: Path, stack: ExitStack) -> None:
     print(once.run(bootstrap, directory, start_source(stack, directory, "postgres")))
+
+
+@pytest.mark.requires("PostgreSQL", "mariadbd", "kcat")
+def test_a_node_is_exactly_once_by_default(directory: Path, stack: ExitStack) -> None:
+    node_kills.run(directory, stack)
 
 
 @pytest.mark.requires("Apache Kafka")

@@ -9,6 +9,7 @@ use connector::{Importance, Setting, SettingError, Settings};
 use schema_client::SchemaRegistry;
 
 use crate::RestAddress;
+use crate::exactly_once::{self, TransactionSupport};
 use crate::tenancy::Tenancy;
 
 pub(crate) const BOOTSTRAP: Setting =
@@ -85,12 +86,6 @@ const TOPIC_CREATION: Setting = Setting::boolean(
     "Whether source connectors may configure how their topics are created.",
 )
 .default("true");
-const CONNECTOR_DEFAULTS: Setting = Setting::string(
-    "connector.defaults",
-    "Whose defaults apply where Ottla's differ from the original connector's.",
-)
-.default("ottla")
-.one_of(&["ottla", "original"]);
 const TOPIC_TRACKING: Setting = Setting::boolean(
     "topic.tracking.enable",
     "Whether the active topics of each connector are tracked.",
@@ -102,8 +97,9 @@ const TRACKING_RESET: Setting = Setting::boolean(
 )
 .default("true");
 const EXACTLY_ONCE: Setting = Setting::string(
-    "exactly.once.source.support",
-    "Whether sources write records and their offsets in one transaction.",
+    exactly_once::SETTING,
+    "Whether sources write records and their offsets in one transaction. Unless this is set, \
+     those of a node's worker do.",
 )
 .default("disabled")
 .one_of(&["disabled", "preparing", "enabled"]);
@@ -173,10 +169,11 @@ pub struct WorkerSettings {
     pub(crate) shutdown_timeout: Duration,
     pub(crate) creates_topics: bool,
     pub(crate) tracks_topics: bool,
-    pub(crate) has_original_defaults: bool,
     pub(crate) may_reset_topics: bool,
-    /// Whether sources write each record exactly once; only workers of groups can.
+    /// Whether a setting makes all sources exactly-once; only workers of groups can.
     pub(crate) exactly_once: bool,
+    /// In a node, where exactly-once is the default.
+    pub transaction_support: Option<TransactionSupport>,
     /// Whether the leader of the group fences those before it when it stores settings.
     pub(crate) fences_leaders: bool,
     /// The registry for converters, unless settings name one.
@@ -246,6 +243,7 @@ impl WorkerSettings {
             mode,
             exactly_once: has_group && exactly_once == "enabled",
             fences_leaders: has_group && exactly_once != "disabled",
+            transaction_support: None,
             way_to_brokers: None,
             is_in_node: false,
             nodes: None,
@@ -257,9 +255,6 @@ impl WorkerSettings {
             shutdown_timeout: ms(&SHUTDOWN_TIMEOUT)?,
             creates_topics: all.boolean(&TOPIC_CREATION)?,
             tracks_topics: all.boolean(&TOPIC_TRACKING)?,
-            has_original_defaults: all
-                .required(&CONNECTOR_DEFAULTS)?
-                .eq_ignore_ascii_case("original"),
             may_reset_topics: all.boolean(&TRACKING_RESET)?,
             schema_registry: None,
             local_registry: None,

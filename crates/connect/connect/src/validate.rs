@@ -8,13 +8,13 @@ use serde::Serialize;
 use crate::Properties;
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{
-    CLASS, EXACTLY_ONCE_SUPPORT, OF_ALL, OF_SINKS, OF_SOURCES, OFFSETS_TOPIC, PREDICATES, TOPICS,
-    TOPICS_REGEX, TRANSFORMS,
+    CLASS, OF_ALL, OF_SINKS, OF_SOURCES, OFFSETS_TOPIC, PREDICATES, TOPICS, TOPICS_REGEX,
+    TRANSFORMS,
 };
 use crate::error::ApiError;
 use crate::original_defaults;
 use crate::review::review;
-use crate::task::{NewTopics, Pipeline, Transactions, topics_regex};
+use crate::task::{NewTopics, Pipeline, check_guarantee, topics_regex};
 use crate::worker::Worker;
 
 /// A little more than a connector may take, so that its own message comes first.
@@ -260,15 +260,9 @@ fn problems(worker: &Worker, plugin: &Plugin, settings: &Settings) -> Vec<Settin
     let is_sink = matches!(plugin, Plugin::Sink(_));
     errors.extend(pipeline.and_then(|it| if is_sink { it.check_reads() } else { Ok(()) }).err());
     match plugin {
-        Plugin::Source(_) => {
+        Plugin::Source(source) => {
             errors.extend(NewTopics::new(settings).err());
-            errors.extend(Transactions::new(worker.settings(), settings).err());
-            let required = settings.text(&EXACTLY_ONCE_SUPPORT).ok().flatten();
-            let is_required = required.is_some_and(|text| text.eq_ignore_ascii_case("required"));
-            if is_required && !worker.settings().exactly_once {
-                let reason = "This worker does not have exactly-once source support enabled.";
-                errors.push(SettingError::new(EXACTLY_ONCE_SUPPORT.name, reason));
-            }
+            errors.extend(check_guarantee(worker.settings(), source.as_ref(), settings).err());
             if settings.text(&OFFSETS_TOPIC).ok().flatten().is_some() {
                 let reason =
                     "Per-connector offsets topics are not supported here; remove this setting.";

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use client_core::{ClientConfig, Cluster};
 use connect::{
-    Adoption, Api, ApiError, Attached, Caller, Catalogue, Herder, Mode, Remote, Tenancy, Worker,
-    WorkerSettings,
+    Adoption, Api, ApiError, Attached, Caller, Catalogue, Herder, Mode, Remote, Tenancy,
+    TransactionSupport, Worker, WorkerSettings,
 };
 use connector_exec::Programs;
 use env::{Backoff, Env};
@@ -29,6 +29,7 @@ use wire::Str;
 use crate::services::connect_java::NodeJava;
 use crate::services::connect_loggers::ConnectLoggers;
 use crate::services::connect_tenants::ConnectTenants;
+use crate::services::connect_transactions::transaction_support;
 use crate::services::connect_users::{Tenants, is_signed, with_login};
 use crate::services::connect_worker::catalogue;
 use crate::services::rest_proxy::schemas_here;
@@ -49,6 +50,7 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("group.id", "connect-cluster"),
     ("config.storage.replication.factor", "-1"),
     ("offset.storage.replication.factor", "-1"),
+    ("offset.storage.segment.bytes", TransactionSupport::OFFSET_SEGMENT_BYTES),
     ("status.storage.replication.factor", "-1"),
     ("offset.flush.interval.ms", "10000"),
     // A heartbeat is how a worker learns that its leader was evicted.
@@ -320,6 +322,7 @@ impl Beside {
                 backup::FenceState::parse(fence).reinstated
             });
             read.is_in_node = true;
+            read.transaction_support = Some(transaction_support(&node.view));
             read.nodes.clone_from(&node.nodes);
             read.advertised = Some(node.advertised.clone());
             read.tenancy.clone_from(&tenancy);

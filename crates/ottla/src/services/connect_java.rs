@@ -12,6 +12,8 @@ use service::{Access, ClusterInstance, ClusterService, Host, NodeHost, Running, 
 use system_topics::{JAVA_CONFIGS, JAVA_GROUP, JAVA_OFFSETS, JAVA_STATUS};
 use tokio::sync::oneshot;
 
+use crate::services::connect_transactions::transaction_support;
+
 /// Backups, mirror links and the worker's ACLs rely on these names.
 const NAMES: [(&str, &str); 4] = [
     ("java.group.id", JAVA_GROUP),
@@ -56,6 +58,7 @@ impl NodeJava {
         let login = (!values.contains_key("bootstrap.servers")).then_some(login);
         let mut settings = WorkerSettings::new(values).map_err(start_error)?;
         settings.way_to_brokers = Some(own.clone());
+        settings.transaction_support = Some(transaction_support(host.view));
         Ok(Self {
             env: host.env.clone(),
             view: host.view.clone(),

@@ -19,6 +19,7 @@ const INHERITED: &[&str] = &[
     "offset.flush.interval.ms",
     "offset.flush.timeout.ms",
     "offset.storage.replication.factor",
+    "offset.storage.segment.bytes",
     "rebalance.timeout.ms",
     "scheduled.rebalance.max.delay.ms",
     "session.timeout.ms",
@@ -70,7 +71,11 @@ impl TenantService for ConnectTenants {
             AllowedHosts::default()
         });
         let mut values = self.0.values.clone();
-        values.retain(|name, _| INHERITED.contains(&name.as_str()));
+        // `enabled` asks for Apache Kafka's transactional IDs, which a tenant's owners cannot use.
+        values.retain(|name, value| {
+            INHERITED.contains(&name.as_str())
+                || (name == "exactly.once.source.support" && !value.eq_ignore_ascii_case("enabled"))
+        });
         let own = [
             ("group.id", for_tenant("_connect", tenant)),
             ("config.storage.topic", for_tenant(Self::TOPIC, tenant)),

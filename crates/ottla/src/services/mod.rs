@@ -20,6 +20,7 @@ mod connect_java;
 pub(crate) mod connect_loggers;
 #[cfg(feature = "connect")]
 pub(crate) mod connect_tenants;
+mod connect_transactions;
 #[cfg(feature = "connect")]
 pub(crate) mod connect_users;
 #[cfg(feature = "connect")]

@@ -9,7 +9,7 @@ use wire::messages::elect_leaders_request::TopicPartitions;
 use wire::messages::{AlterReplicaLogDirsRequest, ElectLeadersRequest};
 
 use crate::bad_input::failure;
-use crate::world::{Host, NO_CACHE, REPARTITION, World, show, sleep_ms, word_count};
+use crate::world::{AT_LEAST_ONCE, Host, NO_CACHE, REPARTITION, World, show, sleep_ms, word_count};
 
 const CHANGELOG: Str = Str::from_static("app-counts-changelog");
 const GROUP: Str = Str::from_static("app");
@@ -22,7 +22,16 @@ async fn feed(world: &World, words: &str) {
 
 /// Runs the application for these words, and returns how many changelog records it has restored.
 async fn count(world: &World, host: &Host, words: &str) -> u64 {
-    let streams = host.start(word_count(), &[NO_CACHE]);
+    count_with(world, host, words, &[NO_CACHE]).await
+}
+
+/// Does the same without commit markers, for a test that cuts a log at a given offset.
+async fn count_plainly(world: &World, host: &Host, words: &str) -> u64 {
+    count_with(world, host, words, &[NO_CACHE, AT_LEAST_ONCE]).await
+}
+
+async fn count_with(world: &World, host: &Host, words: &str, properties: &[(&str, &str)]) -> u64 {
+    let streams = host.start(word_count(), properties);
     streams.running().await.unwrap();
     feed(world, words).await;
     streams.close().await.unwrap();
@@ -106,11 +115,11 @@ fn local_state_of_a_truncated_and_rewritten_changelog_is_discarded() {
         world.create(&[("input", 1), ("counts", 1)]).await;
         let host = world.host("app");
         // A log is truncated between batches.
-        count(world, &host, "a").await;
-        count(world, &host, "a a").await;
+        count_plainly(world, &host, "a").await;
+        count_plainly(world, &host, "a a").await;
         truncate(world, 1).await;
-        count(world, &world.host("other"), "b b c").await;
-        assert_eq!(count(world, &host, "a b").await, 4);
+        count_plainly(world, &world.host("other"), "b b c").await;
+        assert_eq!(count_plainly(world, &host, "a b").await, 4);
         assert_eq!(show(&world.read("counts").await), "a=1,2,3,2 b=1,2,3 c=1");
     });
 }
@@ -136,13 +145,13 @@ fn local_state_outlasts_leader_changes() {
 fn offsets_behind_the_changelog_and_a_purged_repartition_topic_repeat_records() {
     World::run(1, 1, async |world| {
         world.create(&[("input", 1), ("counts", 1)]).await;
-        count(world, &world.host("app"), "a").await;
+        count_plainly(world, &world.host("app"), "a").await;
         let mut offsets = world.admin().group_offsets(&GROUP, None).await.unwrap();
         offsets.values_mut().for_each(|it| it.metadata = for_copy(&it.metadata).into());
-        count(world, &world.host("second"), "b").await;
+        count_plainly(world, &world.host("second"), "b").await;
         world.admin().delete_records([((REPARTITION.into(), 0), 2)].into()).await.unwrap();
         world.admin().alter_group_offsets(&GROUP, &offsets).await.unwrap();
-        count(world, &world.host("third"), "a").await;
+        count_plainly(world, &world.host("third"), "a").await;
         assert_eq!(show(&world.read("counts").await), "a=1,2 b=1,2");
     });
 }

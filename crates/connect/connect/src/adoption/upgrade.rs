@@ -23,7 +23,10 @@ pub(super) fn worker_kind(status: &Status, is_built_in: bool) -> Option<WorkerKi
 /// Whether the worker still has `connector.defaults=original`, which gave every connector the defaults
 /// of its original.
 pub(super) fn had_original_defaults(worker: &WorkerSettings) -> bool {
-    worker.has_original_defaults
+    worker
+        .all
+        .given("connector.defaults")
+        .is_some_and(|it| it.trim().eq_ignore_ascii_case("original"))
 }
 
 /// # Errors

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client_core::{
     Cluster, Error, GroupChange, GroupConfig, GroupProtocol, JoinedMembers, Membership,
+    node_of_classic_member,
 };
 use env::Env;
 use parking_lot::{Mutex, MutexGuard};
@@ -207,6 +208,9 @@ impl Protocol {
         if assignment.is_behind {
             return After::JoinAgain;
         }
+        if let Some(support) = &worker.settings().transaction_support {
+            support.set_has_only_nodes(assignment.has_only_nodes);
+        }
         let has_revoked = !assignment.revoked.is_empty();
         let delay = u64::try_from(assignment.delay).ok().filter(|delay| *delay > 0);
         let standing = {
@@ -222,7 +226,7 @@ impl Protocol {
                 is_member: true,
                 is_leader,
                 leader_url: assignment.leader_url.clone(),
-                leader_node: client_core::node_of_classic_member(&assignment.leader),
+                leader_node: node_of_classic_member(&assignment.leader),
                 generation: membership.generation_id(),
                 units: state.units.clone(),
                 owners: if is_leader { state.owners.clone() } else { BTreeMap::new() },
@@ -277,7 +281,9 @@ impl GroupProtocol for Protocol {
         };
         let leader = members.leader.to_string();
         let leader_url = workers.get(&leader).map(|leader| leader.url.clone()).unwrap_or_default();
-        let base = Assignment { is_behind, leader, leader_url, offset, ..Assignment::default() };
+        let mut base =
+            Assignment { is_behind, leader, leader_url, offset, ..Assignment::default() };
+        base.has_only_nodes = workers.keys().all(|id| node_of_classic_member(id).is_some());
         let mut state = self.state();
         let round = if is_behind {
             Round::default()

@@ -48,6 +48,8 @@ pub(crate) struct Assignment {
     pub(crate) revoked: Units,
     /// Milliseconds after which it joins again; 0 for never.
     pub(crate) delay: i32,
+    /// Whether all members are nodes. It is a trailing byte, which is left out if they are not.
+    pub(crate) has_only_nodes: bool,
 }
 
 /// The error with which a leader sends workers back to the settings.
@@ -64,6 +66,7 @@ impl WorkerState {
             let running = Assignment {
                 assigned: self.units.clone(),
                 revoked: Units::new(),
+                has_only_nodes: false,
                 ..current.clone()
             };
             let running =
@@ -100,6 +103,9 @@ impl Assignment {
             write_units(&mut writer, &self.revoked)?;
             writer.i32(self.delay);
         }
+        if self.has_only_nodes {
+            writer.i8(1);
+        }
         Ok(writer.into_bytes())
     }
 
@@ -118,6 +124,7 @@ impl Assignment {
             assignment.revoked = read_units(&mut reader)?;
             assignment.delay = reader.i32()?;
         }
+        assignment.has_only_nodes = reader.remaining() > 0 && reader.i8()? == 1;
         Ok(assignment)
     }
 }
@@ -168,6 +175,7 @@ mod tests {
             assigned: units(&[("a", -1), ("a", 0), ("b", 3)]),
             revoked: units(&[("c", -1)]),
             delay: 300_000,
+            has_only_nodes: true,
         };
         for (_, version) in PROTOCOLS {
             let bytes = assignment.encode(version).expect("it is short");

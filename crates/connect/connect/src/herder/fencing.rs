@@ -16,9 +16,10 @@ use super::{Herder, Inner};
 use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
+use crate::exactly_once::limit_segments;
 use crate::settings::Mode;
 use crate::store::TaskId;
-use crate::task::transactional_id;
+use crate::task::TransactionalId;
 
 /// A task's claim to its part of the source.
 #[derive(Clone)]
@@ -108,12 +109,15 @@ impl Herder {
         let now = u32::try_from(connector.tasks.len()).unwrap_or(u32::MAX);
         // A task takes over the id of its own number by itself.
         let earlier = connector.fencing.filter(|earlier| (*earlier, now) != (1, 1));
-        if let (Some(earlier), Mode::Distributed(group)) = (earlier, &self.worker().settings().mode)
-        {
+        let worker = self.worker().settings();
+        if let Mode::Distributed(group) = &worker.mode {
             let admin = self.admin()?;
-            for task in 0..earlier {
+            if connector.fencing.is_none() && !worker.exactly_once {
+                Box::pin(limit_segments(admin.cluster(), &group.offsets.name)).await;
+            }
+            for task in 0..earlier.unwrap_or(0) {
                 let id = TaskId { connector: name.to_owned(), task };
-                admin.fence_producer(&transactional_id(&group.id, &id)).await?;
+                admin.fence_producer(&TransactionalId::new(worker, &group.id, &id).stored).await?;
             }
         }
         configs.put_fencing(name, now).await

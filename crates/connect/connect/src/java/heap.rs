@@ -18,12 +18,13 @@ fn size(memory: u64, has_run_out: bool) -> u64 {
     if has_run_out { heap.max((memory / 4 * 3).min(HEAP_OF_KAFKA)) } else { heap }
 }
 
-/// Unlike `-Xmx`, these only set a default. The JVM raises it to a larger `-Xms`, which may be in a file
-/// of options or in `JAVA_TOOL_OPTIONS`, and would otherwise refuse to start.
-pub(super) fn options(memory: u64, has_run_out: bool) -> [String; 2] {
+/// Unlike `-Xmx`, this only sets a default. The JVM raises it to a larger `-Xms`, which may be in a file
+/// of options or in `JAVA_TOOL_OPTIONS`, and would otherwise refuse to start. It finds the container's
+/// limit by itself.
+pub(super) fn option(memory: u64, has_run_out: bool) -> String {
     let memory = memory.max(HEAP_MIN);
     let percentage = size(memory, has_run_out) as f64 * 100.0 / memory as f64;
-    [format!("-XX:MaxRAM={memory}"), format!("-XX:MaxRAMPercentage={percentage:.3}")]
+    format!("-XX:MaxRAMPercentage={percentage:.3}")
 }
 
 #[cfg(test)]
@@ -42,9 +43,6 @@ mod tests {
         ] {
             assert_eq!([false, true].map(|it| size(memory * MIB, it) / MIB), [first, later]);
         }
-        assert_eq!(
-            options(1 << 30, false),
-            ["-XX:MaxRAM=1073741824", "-XX:MaxRAMPercentage=37.500"]
-        );
+        assert_eq!(option(1 << 30, false), "-XX:MaxRAMPercentage=37.500");
     }
 }

@@ -107,6 +107,11 @@ impl Store {
         Ok(self.content.lock().connectors.clone())
     }
 
+    /// Whether a connector's config matches, as far as the topic has been read.
+    pub(super) fn any_connector(&self, matches: impl Fn(&Properties) -> bool) -> bool {
+        self.content.lock().connectors.values().any(matches)
+    }
+
     pub(super) async fn change(&self, name: &str, change: OfflineChange) -> Result<(), ApiError> {
         let records = match change {
             OfflineChange::Pause => vec![target_record(name, Target::Paused)],

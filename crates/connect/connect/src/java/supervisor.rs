@@ -22,6 +22,7 @@ use super::store::Store;
 use super::{JavaWorker, State, heap, unavailable, variables, worker_file};
 use crate::RestAddress;
 use crate::error::ApiError;
+use crate::exactly_once;
 
 const PORT: Setting =
     Setting::int("java.rest.port", "The port at which the Java workers reach each other.")
@@ -50,6 +51,8 @@ struct Launch {
     secrets: Secrets,
     /// The brokers' CAs, if the node has supplied them.
     trusted: Option<String>,
+    /// Whether exactly-once was the default then.
+    is_exactly_once: bool,
     address: RestAddress,
     worker_id: String,
     exporter: Option<RestAddress>,
@@ -133,8 +136,8 @@ impl JavaWorker {
             agent = Some(format!("-javaagent:{}={address}:{}", jar.display(), rules.display()));
             launch.exporter = RestAddress::parse(&format!("http://{address}"));
         }
-        let heap = heap::options(env.memory(), self.0.has_run_out.load(Ordering::Relaxed));
-        let mut arguments = Vec::from_iter(heap.iter().map(String::as_str));
+        let heap = heap::option(env.memory(), self.0.has_run_out.load(Ordering::Relaxed));
+        let mut arguments = vec![heap.as_str()];
         arguments.extend(options.split_whitespace().chain(agent.as_deref()));
         arguments
             .extend_from_slice(&["org.apache.kafka.connect.cli.ConnectDistributed", file.as_str()]);
@@ -171,6 +174,10 @@ impl JavaWorker {
         let (port, identity) = (self.port(is_local)?, secrets.identity(env, host)?);
         let trusted = login.as_ref().and_then(|it| it.get(super::login::TRUSTED).cloned());
         let mut values = worker_file::values(settings, login);
+        let is_exactly_once = self.defaults_to_exactly_once(store);
+        if is_exactly_once {
+            Box::pin(exactly_once::enable_in_java(cluster, &mut values)).await?;
+        }
         worker_file::add_plugins(&mut values, directory.path());
         worker_file::set_listener(&mut values, host, port, directory.path());
         let address = RestAddress::parse(&format!("https://{LOOPBACK}:{port}"));
@@ -184,11 +191,26 @@ impl JavaWorker {
         Ok(Launch {
             secrets,
             trusted,
+            is_exactly_once,
             address: address.with_client(identity.client, None),
             worker_id: format!("{}:{port}", values["rest.advertised.host.name"]),
             exporter: None,
             files: files.map(|(name, content)| (directory.path().join(name), content)).into(),
         })
+    }
+
+    /// Apache Kafka's worker has one guarantee for all its sources, so one whose login may not use
+    /// transactions decides for all.
+    fn defaults_to_exactly_once(&self, store: &Store) -> bool {
+        let settings = &self.0.settings;
+        let java = settings.all.below("java.");
+        settings.defaults_to_exactly_once()
+            && java.given(exactly_once::SETTING).is_none()
+            && !exactly_once::has_own_client(java.values().keys())
+            && !store.any_connector(|config| {
+                let is_sink = ["topics", "topics.regex"].iter().any(|it| config.contains_key(*it));
+                !is_sink && exactly_once::overrides_producer(config.keys())
+            })
     }
 
     /// If another process takes the port first, the JVM exits, and its next run gets another.
@@ -248,6 +270,7 @@ impl JavaWorker {
         while store.secrets().as_ref() == Some(&launch.secrets)
             && (!is_ready || self.is_needed(store))
             && !self.lacks_ca(launch)
+            && self.defaults_to_exactly_once(store) == launch.is_exactly_once
         {
             let request = connect_client::request(Method::GET, "/health", Bytes::new());
             match Box::pin(Client::new(env, &launch.address).send(request, PROBE_TIMEOUT)).await {

@@ -7,6 +7,7 @@ mod counts;
 pub(crate) mod cuts;
 mod distortions;
 mod errors;
+mod guarantee;
 mod handover;
 mod inputs;
 mod keys;
@@ -26,6 +27,7 @@ mod sent;
 mod sink;
 mod sink_offsets;
 mod source;
+mod source_commits;
 mod status;
 mod sweep;
 mod tables;
@@ -50,9 +52,10 @@ use wire::Str;
 pub(crate) use commands::Command;
 pub(crate) use counts::Counts;
 pub(crate) use errors::{Cause, Failure, Stage};
+pub(crate) use guarantee::check_guarantee;
 pub(crate) use pipeline::{Conversion, Pipeline};
 pub(crate) use topics::NewTopics;
-pub(crate) use transaction::{Transactions, transactional_id};
+pub(crate) use transaction::TransactionalId;
 
 use crate::Properties;
 use crate::client_settings::{ClientSettings, Purpose};
@@ -60,11 +63,11 @@ use crate::connector_settings::{TOPICS, TOPICS_REGEX};
 use crate::herder::Ownership;
 use crate::owner::check_owner;
 use crate::review::review;
-use crate::settings::Mode;
 use crate::store::{State, TaskId};
 use crate::worker::Worker;
 use commands::Commands;
 use errors::ErrorPolicy;
+use guarantee::Guarantee;
 use handover::Handover;
 use permissions::{report_suspension, run_while_permitted};
 use sent::Sent;
@@ -341,11 +344,7 @@ async fn run(
     match plugin {
         Plugin::Source(source) => {
             let cluster = cluster.counted(&context.counts.traffic);
-            let transactions = Transactions::new(worker.settings(), &settings)?;
-            if let (Some(_), Mode::Distributed(group)) = (&transactions, &worker.settings().mode) {
-                producer.transactional_id = Some(transactional_id(&group.id, &context.id));
-            }
-            producer.isolates_invalid_records = transactions.is_none() && errors.tolerates;
+            producer.isolates_invalid_records = errors.tolerates;
             let run = SourceRun {
                 context,
                 commands,
@@ -355,10 +354,12 @@ async fn run(
                 tables: tables::TableTopics::new(context, &cluster, &settings),
                 offsets: worker.offsets().clone(),
                 ownership,
-                transactions,
+                guarantee: Guarantee::new(context, source.as_ref(), &settings)?,
+                transactions: None,
                 producer: Producer::new(&cluster, producer.clone()),
                 producer_config: producer,
                 sent: Sent::default(),
+                committed: Sent::default(),
                 rejected: parking::source::RejectedRecords::default(),
                 handover: Handover::default(),
                 cuts: None,

@@ -65,6 +65,19 @@ impl Sent {
         self.waiting.len()
     }
 
+    /// Whether the offsets of all records are stored.
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.is_empty() && self.safe.is_empty()
+    }
+
+    /// Moves the records of `later` behind these.
+    pub(super) fn append(&mut self, later: &mut Self) {
+        for (partition, offset) in later.safe.drain(..) {
+            self.push((partition, offset), None);
+        }
+        self.waiting.append(&mut later.waiting);
+    }
+
     /// Takes the first record for safe.
     pub(super) fn pass(&mut self) {
         if let Some(Waiting { partition, offset, .. }) = self.waiting.pop_front() {

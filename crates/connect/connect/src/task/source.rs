@@ -7,18 +7,20 @@ use client_core::{Delivery, Producer, ProducerConfig, ProducerRecord};
 use connector::{
     Error, Record, Settings, Source, SourceOffsets, SourceRecord, SourceTable, SourceTask,
 };
+use env::Instant;
 use wire::ErrorCode;
 
 use super::commands::{Command, Commands, stopped};
 use super::cuts::CutWriter;
 use super::errors::{Cause, ErrorPolicy, Failure, Stage, Subject};
+use super::guarantee::Guarantee;
 use super::handover::Handover;
 use super::parking::source::{RejectedRecords, is_counted};
 use super::pipeline::{Pipeline, Written};
-use super::sent::{Offsets, Sent};
+use super::sent::Sent;
 use super::tables::TableTopics;
 use super::topics::KnownTopics;
-use super::transaction::{Transactions, failed};
+use super::transaction::{Boundary, Transactions};
 use super::{BACKOFF, Context, RETRY_PAUSE_MAX};
 use crate::herder::Ownership;
 use crate::meters::Capture;
@@ -29,6 +31,15 @@ use crate::store::OffsetStore;
 const RECOVERY_TIME: Duration = Duration::from_secs(35);
 /// A source that fails later than this had been working, and was not waiting for a timeout.
 const ATTEMPT_MAX: Duration = Duration::from_secs(90);
+
+/// What has ended the wait for a poll.
+enum Event {
+    Polled(Result<Vec<SourceRecord>, Error>),
+    Command,
+    FlushDue,
+    CutDue,
+    Recovered,
+}
 
 /// What became of a record.
 enum Sending {
@@ -48,10 +59,15 @@ pub(super) struct SourceRun<'a> {
     pub(super) tables: TableTopics,
     pub(super) offsets: OffsetStore,
     pub(super) ownership: Ownership,
+    pub(super) guarantee: Option<Guarantee>,
+    /// `None` while the task is at-least-once.
     pub(super) transactions: Option<Transactions>,
+    /// For a producer without transactions.
     pub(super) producer_config: ProducerConfig,
     pub(super) producer: Producer,
     pub(super) sent: Sent,
+    /// The records of committed transactions that the source has not heard of yet.
+    pub(super) committed: Sent,
     pub(super) rejected: RejectedRecords,
     pub(super) handover: Handover,
     pub(super) cuts: Option<Box<CutWriter>>,
@@ -80,12 +96,8 @@ impl SourceRun<'_> {
                         backoff.reset();
                     }
                     self.sent.clear();
-                    if let Some(transactions) = &mut self.transactions {
-                        (transactions.is_open, transactions.has_part) = (false, false);
-                    }
-                    // What is still on its way in the old one must not get into a new transaction.
-                    self.producer =
-                        Producer::new(&self.topics.cluster, self.producer_config.clone());
+                    self.committed.clear();
+                    self.open_plain_producer();
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
                 }
                 ended => return ended,
@@ -94,11 +106,12 @@ impl SourceRun<'_> {
     }
 
     async fn run_once(&mut self, source: &dyn Source, settings: &Settings) -> Result<(), Error> {
-        if self.transactions.is_some() && !self.take_over().await? {
+        if !Box::pin(self.open_producer()).await? {
             return Ok(());
         }
         let name = &self.context.id.connector;
-        let offsets = if self.transactions.is_some() {
+        // The last task may have used transactions, also if this one does not.
+        let offsets = if self.guarantee.is_some() {
             self.offsets.read_last(name).await
         } else {
             self.offsets.read(name).await
@@ -138,14 +151,6 @@ impl SourceRun<'_> {
         }
     }
 
-    /// Sees to it that no earlier task can write any more, so that the offsets that are read next
-    /// are the last ones. Returns false if this task is itself an earlier one.
-    async fn take_over(&mut self) -> Result<bool, Error> {
-        self.ownership.fence_earlier().await?;
-        self.producer.init_transactions().await.map_err(|error| failed(&error))?;
-        self.ownership.holds().await
-    }
-
     /// Starts the source, which may be away. `None` if the task has to stop before.
     async fn start(
         &mut self,
@@ -176,71 +181,100 @@ impl SourceRun<'_> {
 
     async fn work(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
         let env = self.context.env.clone();
-        let of_transactions = self.transactions.as_ref().and_then(|own| own.interval);
-        let interval =
-            of_transactions.unwrap_or_else(|| self.context.worker.settings().flush_interval);
-        let mut commit_due = env.now() + interval;
+        let mut flush_due = env.now() + self.flush_interval();
         let (mut backoff, mut tried, mut recovery_due) = (BACKOFF, env.now(), env.now());
         self.context.works().await;
         loop {
             match self.commands.next() {
                 Command::Stop => return Ok(()),
                 Command::Pause => {
-                    self.settle(task).await?;
-                    self.cut_now().await;
-                    self.context.paused().await;
-                    if self.commands.changed().await == Command::Run {
-                        self.context.works().await;
-                    }
+                    Box::pin(self.pause(task)).await?;
                     continue;
                 }
                 Command::Run => {}
             }
             let asked = env.now();
-            let cut_due = self.cut_due();
-            let polled = tokio::select! {
-                biased;
-                _ = self.commands.changed() => continue,
-                () = env.sleep_until(commit_due) => {
-                    commit_due = env.now() + interval;
+            match self.poll(task, flush_due, recovery_due).await? {
+                Event::Command => {}
+                Event::FlushDue => {
+                    flush_due = env.now() + self.flush_interval();
                     self.commit(task).await?;
                     Box::pin(self.tables.review()).await;
-                    continue;
+                    if !Box::pin(self.review_guarantee(task)).await? {
+                        return Ok(());
+                    }
                 }
-                () = env.sleep_until(recovery_due), if self.context.is_waiting() => {
-                    self.context.works().await;
-                    continue;
-                }
-                () = env.sleep_until(cut_due.unwrap_or(asked)), if cut_due.is_some() => {
+                Event::Recovered => self.context.works().await,
+                Event::CutDue => {
                     self.collect(task).await?;
                     self.cut_if_due().await;
-                    continue;
                 }
-                polled = task.poll() => polled,
-            };
-            match polled {
-                Ok(records) => {
+                Event::Polled(Ok(records)) => {
                     backoff.reset();
                     self.process(task, records, env.now() - asked).await?;
-                    if task.wants_commit() {
-                        self.settle(task).await?;
-                        continue;
-                    }
-                    // The producer has the same thread: it sends these records while the next ones
-                    // are read, not after all of them.
-                    tokio::task::yield_now().await;
                 }
-                Err(Error::Retry(reason)) => {
+                Event::Polled(Err(Error::Retry(reason))) => {
                     let took = Some(env.now() - tried).filter(|it| *it < ATTEMPT_MAX);
+                    // An open transaction would hold up consumers during the pause.
+                    self.commit_transaction().await?;
                     let mut commands = self.commands.clone();
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
                     self.check_handover().await?;
                     tried = env.now();
                     recovery_due = tried + RECOVERY_TIME + took.unwrap_or_default();
                 }
-                Err(error) => return Err(error),
+                Event::Polled(Err(error)) => return Err(error),
             }
         }
+    }
+
+    /// Polls the source, and meanwhile commits the open transaction when that is due. The poll goes on
+    /// afterwards, since dropping it can cost a source its query.
+    async fn poll(
+        &mut self,
+        task: &mut dyn SourceTask,
+        flush_due: Instant,
+        recovery_due: Instant,
+    ) -> Result<Event, Error> {
+        let context = self.context;
+        let env = &context.env;
+        let mut polling = task.poll();
+        loop {
+            let now = env.now();
+            let cut_due = self.cut_due();
+            let commit_due = self.transactions.as_ref().and_then(|it| it.due(now));
+            let event = tokio::select! {
+                biased;
+                _ = self.commands.changed() => Event::Command,
+                () = env.sleep_until(flush_due) => Event::FlushDue,
+                () = env.sleep_until(commit_due.unwrap_or(now)), if commit_due.is_some() => {
+                    self.commit_transaction().await?;
+                    continue;
+                }
+                () = env.sleep_until(recovery_due), if context.is_waiting() => Event::Recovered,
+                () = env.sleep_until(cut_due.unwrap_or(now)), if cut_due.is_some() => Event::CutDue,
+                polled = &mut polling => Event::Polled(polled),
+            };
+            return Ok(event);
+        }
+    }
+
+    fn flush_interval(&self) -> Duration {
+        match self.transactions.as_ref().map(|it| it.boundary) {
+            Some(Boundary::Interval(interval)) => interval,
+            _ => self.context.worker.settings().flush_interval,
+        }
+    }
+
+    /// Returns with the next command.
+    async fn pause(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
+        self.settle(task).await?;
+        self.cut_now().await;
+        self.context.paused().await;
+        if self.commands.changed().await == Command::Run {
+            self.context.works().await;
+        }
+        Ok(())
     }
 
     /// Sends the records of one poll.
@@ -252,7 +286,10 @@ impl SourceRun<'_> {
     ) -> Result<(), Error> {
         let context = self.context;
         self.note_poll(task);
+        self.report_commits(task).await?;
         for table in task.take_tables() {
+            // Creating a topic can take long.
+            self.commit_paced().await?;
             Box::pin(self.adopt_keys(&table.example.topic)).await?;
             if !Box::pin(self.declare(&table)).await? {
                 return Ok(());
@@ -268,12 +305,18 @@ impl SourceRun<'_> {
         context.counts.polled(records.iter().filter(|r| !r.is_checkpoint()).count(), now_ms);
         context.counts.call_times.record_ms(poll_time, now_ms);
         context.counts.verification.versions.observe(&records);
+        Box::pin(self.check_offsets(task, &records)).await?;
         self.send(records).await?;
         self.collect(task).await?;
         context.counts.active.record(self.sent.unacknowledged() as f64, now_ms);
-        if self.transactions.as_ref().is_some_and(Transactions::ends_with_poll) {
-            self.commit(task).await?;
+        let now = context.env.now();
+        let commit_due = self.transactions.as_ref().and_then(|it| it.due(now));
+        if task.wants_commit() || commit_due.is_some_and(|due| due <= now) {
+            return self.settle(task).await;
         }
+        // The producer has the same thread: it sends these records while the next ones are read,
+        // not after all of them.
+        tokio::task::yield_now().await;
         Ok(())
     }
 
@@ -404,138 +447,9 @@ impl SourceRun<'_> {
         };
         Ok(sent.map_or_else(|error| Sending::Failed(produce_failure(&error)), Sending::Sent))
     }
-
-    /// Notes which of the records that were sent are safe.
-    async fn collect(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
-        while let Some((error, offset)) = self.sent.collect(task) {
-            if self.transactions.is_some() {
-                // None of the transaction is written, so none can be left out alone.
-                return Err(failed(self.sent.failure().as_deref().unwrap_or(&error)));
-            }
-            let failure = produce_failure(&error);
-            if !self.sent.first_topic().is_some_and(|it| self.rejected.park(it, &failure, false)) {
-                self.errors.skip(&failure, Subject::Polled(&offset)).await?;
-            }
-            self.sent.pass();
-        }
-        Ok(())
-    }
-
-    /// Stores the offsets of what is safe, and tells the source.
-    async fn commit(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
-        if self.transactions.is_some() {
-            return self.commit_transaction(task).await;
-        }
-        let began = self.context.env.now();
-        let collected = self.collect(task).await;
-        let offsets = self.sent.safe();
-        if offsets.is_empty() {
-            return collected;
-        }
-        if let Err(error) = self.context.save_record().await {
-            self.context.counts.committed(began, self.context.env.now(), false);
-            tracing::warn!("task {}: offset commit failed: {error}", self.context.id);
-            return collected;
-        }
-        let stored = offsets.iter().cloned().map(|(partition, offset)| (partition, Some(offset)));
-        let stored = self.offsets.write(&self.context.id.connector, stored.collect());
-        let limit = self.context.worker.settings().flush_timeout;
-        let stored = tokio::time::timeout(limit, stored).await;
-        self.context.counts.committed(began, self.context.env.now(), matches!(stored, Ok(Ok(()))));
-        match stored {
-            Ok(Ok(())) => self.sent.stored(),
-            // They are stored with the next ones.
-            Ok(Err(error)) => {
-                tracing::warn!("task {}: offset commit failed: {error}", self.context.id);
-                return collected;
-            }
-            Err(_) => {
-                tracing::warn!("task {}: offset commit timed out", self.context.id);
-                return collected;
-            }
-        }
-        collected.and(self.tell_source(task, offsets).await)
-    }
-
-    /// Writes the offsets after all records into the open transaction, and commits it.
-    async fn commit_transaction(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
-        let offsets = self.sent.all();
-        let is_whole = |own: &&mut Transactions| !own.has_part && !offsets.is_empty();
-        let Some(transactions) = self.transactions.as_mut().filter(is_whole) else {
-            return Ok(());
-        };
-        let began = self.context.env.now();
-        self.context.save_new_facts().await?;
-        // Records that were all left out still have offsets.
-        transactions.begin(&self.producer)?;
-        let topic = transactions.offsets_topic.clone();
-        let stored = offsets.iter().cloned().map(|(partition, offset)| (partition, Some(offset)));
-        let records = self.offsets.records(&self.context.id.connector, stored.collect());
-        let ended = async {
-            for (key, value) in records {
-                let topic = topic.clone();
-                let record =
-                    ProducerRecord { topic, key: Some(key), value, ..ProducerRecord::default() };
-                self.producer.send(record).await?;
-            }
-            self.producer.commit_transaction().await
-        };
-        let ended = ended.await;
-        self.context.counts.committed(began, self.context.env.now(), ended.is_ok());
-        if let Err(error) = ended {
-            return Err(failed(self.sent.failure().as_deref().unwrap_or(&error)));
-        }
-        transactions.is_open = false;
-        self.sent.collect(task);
-        self.sent.clear();
-        self.tell_source(task, offsets).await
-    }
-
-    async fn tell_source(
-        &mut self,
-        task: &mut dyn SourceTask,
-        offsets: Offsets,
-    ) -> Result<(), Error> {
-        match task.committed(&SourceOffsets::new(offsets)).await {
-            Err(Error::Retry(reason)) => {
-                tracing::warn!("task {}: {reason}", self.context.id);
-                Ok(())
-            }
-            other => other,
-        }
-    }
-
-    /// Waits until everything that was sent is safe, then stores offsets.
-    pub(super) async fn settle(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
-        if self.transactions.is_none() {
-            let limit = self.context.worker.settings().flush_timeout;
-            // What is not safe by then is only read again.
-            let _ = tokio::time::timeout(limit, self.producer.flush()).await;
-        }
-        self.commit(task).await
-    }
-
-    /// Stores the last offsets. After a failure nothing is said of it: the first one counts.
-    async fn end(&mut self, task: &mut dyn SourceTask, is_good: bool) -> Result<(), Error> {
-        if let Some(transactions) = &mut self.transactions
-            && (transactions.has_part || !is_good)
-        {
-            // Only after all records of a poll there is an offset for them; these are read again.
-            if std::mem::take(&mut transactions.is_open) {
-                let limit = self.context.worker.settings().flush_timeout;
-                let _ = tokio::time::timeout(limit, self.producer.abort_transaction()).await;
-            }
-            return Ok(());
-        }
-        let ended = self.settle(task).await;
-        if is_good && ended.is_ok() {
-            self.cut_now().await;
-        }
-        if is_good { ended } else { Ok(()) }
-    }
 }
 
-fn produce_failure(error: &client_core::Error) -> Failure {
+pub(super) fn produce_failure(error: &client_core::Error) -> Failure {
     use client_core::Error as E;
     let (cause, advice) = match error {
         E::RecordTooLarge { .. }

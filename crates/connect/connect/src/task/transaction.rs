@@ -2,68 +2,133 @@
 
 use std::time::Duration;
 
-use client_core::Producer;
+use bytes::Bytes;
+use client_core::{Producer, ProducerRecord};
 use connector::{Error, SettingError, Settings};
+use env::Instant;
+use system_topics::jobs::TRANSACTIONAL_ID_PREFIX;
 use wire::{ErrorCode, Str};
 
 use crate::connector_settings::{BOUNDARY, BOUNDARY_INTERVAL};
-use crate::settings::{Mode, WorkerSettings};
+use crate::settings::WorkerSettings;
 use crate::store::TaskId;
 
-/// How a task ends its transactions.
-pub(crate) struct Transactions {
-    pub(crate) offsets_topic: Str,
-    /// `None` ends one with each poll.
-    pub(crate) interval: Option<Duration>,
-    pub(crate) is_open: bool,
-    /// Whether only some of the records of a poll are in it.
-    pub(crate) has_part: bool,
+/// The least time between two commits unless a setting says otherwise. A record waits this long at
+/// most, and a busy source does not pay a commit for each poll.
+pub(super) const COMMIT_PAUSE: Duration = Duration::from_millis(70);
+
+/// When a task ends its transactions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Boundary {
+    Poll,
+    Interval(Duration),
+    /// After a poll, but no sooner than [`COMMIT_PAUSE`] after the last commit.
+    Paced,
 }
 
-impl Transactions {
-    /// What the settings say; `None` if the worker writes without transactions.
-    pub(crate) fn new(
-        worker: &WorkerSettings,
-        connector: &Settings,
-    ) -> Result<Option<Self>, SettingError> {
-        let Mode::Distributed(group) = &worker.mode else { return Ok(None) };
-        if !worker.exactly_once {
-            return Ok(None);
-        }
-        let interval = match connector.required(&BOUNDARY)?.to_ascii_lowercase().as_str() {
-            "poll" => None,
-            "interval" => Some(match connector.text(&BOUNDARY_INTERVAL)? {
+impl Boundary {
+    pub(super) fn new(worker: &WorkerSettings, connector: &Settings) -> Result<Self, SettingError> {
+        let is_given = connector.given(BOUNDARY.name).is_some();
+        match connector.required(&BOUNDARY)?.to_ascii_lowercase().as_str() {
+            "poll" if is_given || worker.exactly_once => Ok(Self::Poll),
+            "interval" => Ok(Self::Interval(match connector.text(&BOUNDARY_INTERVAL)? {
                 None => worker.flush_interval,
                 Some(_) => {
                     Duration::from_millis(connector.integer(&BOUNDARY_INTERVAL)?.unsigned_abs())
                 }
-            }),
+            })),
+            // In Apache Kafka, `connector` is an error only where a setting demands transactions.
+            _ if !worker.exactly_once => Ok(Self::Paced),
             _ => {
                 let reason =
                     "is connector, but this connector does not define transaction boundaries";
-                return Err(SettingError::new(BOUNDARY.name, reason));
+                Err(SettingError::new(BOUNDARY.name, reason))
             }
+        }
+    }
+}
+
+/// The ID by which a later task of the same number fences this one.
+#[derive(Clone)]
+pub(crate) struct TransactionalId {
+    /// As the task's producer names it.
+    pub(super) local: Str,
+    /// As the worker names it, which is outside every tenant.
+    pub(crate) stored: Str,
+}
+
+impl TransactionalId {
+    /// It is Apache Kafka's if a setting enables exactly-once, since ACLs may name that.
+    pub(crate) fn new(worker: &WorkerSettings, group: &str, id: &TaskId) -> Self {
+        let prefix = if worker.exactly_once { "" } else { TRANSACTIONAL_ID_PREFIX };
+        let local = Str::from(format!("{prefix}{group}-{id}"));
+        let stored = match &worker.tenancy {
+            Some(tenant) => Str::from(format!("{}.{local}", tenant.name)),
+            None => local.clone(),
         };
-        let offsets_topic = Str::copy_from(&group.offsets.name);
-        Ok(Some(Transactions { offsets_topic, interval, is_open: false, has_part: false }))
+        Self { local, stored }
+    }
+}
+
+/// The transactions of a task's producer.
+pub(super) struct Transactions {
+    pub(super) boundary: Boundary,
+    pub(super) offsets_topic: Str,
+    /// Writes the offsets with the worker's login. `None` if the task's own producer may.
+    pub(super) offsets_producer: Option<Producer>,
+    /// When the last commit began.
+    pub(super) committed: Option<Instant>,
+    pub(super) is_open: bool,
+    /// Whether it cannot be committed as it is: it has only a part of a poll, or its commit has begun.
+    pub(super) has_part: bool,
+}
+
+impl Transactions {
+    /// When the open transaction has to be committed. `None` also if the task's timer decides.
+    pub(super) fn due(&self, now: Instant) -> Option<Instant> {
+        match self.boundary {
+            _ if !self.is_open || self.has_part => None,
+            Boundary::Poll => Some(now),
+            Boundary::Interval(_) => None,
+            Boundary::Paced => Some(self.committed.map_or(now, |last| last + COMMIT_PAUSE)),
+        }
     }
 
-    pub(crate) fn ends_with_poll(&self) -> bool {
-        self.interval.is_none()
-    }
-
-    pub(crate) fn begin(&mut self, producer: &Producer) -> Result<(), Error> {
+    pub(super) fn begin(&mut self, producer: &Producer) -> Result<(), Error> {
         if !self.is_open {
             producer.begin_transaction().map_err(|error| failed(&error))?;
             self.is_open = true;
         }
         Ok(())
     }
-}
 
-/// The id by which a later task of the same number fences this one, as Kafka Connect has it.
-pub(crate) fn transactional_id(group: &str, id: &TaskId) -> Str {
-    Str::copy_from(&format!("{group}-{id}"))
+    /// Adds the keys and values of offsets to the open transaction, and commits it.
+    pub(super) async fn commit(
+        &mut self,
+        producer: &Producer,
+        offsets: Vec<(Bytes, Option<Bytes>)>,
+    ) -> Result<(), client_core::Error> {
+        self.has_part = true;
+        let writer = self.offsets_producer.as_ref().unwrap_or(producer);
+        for (key, value) in offsets {
+            let topic = self.offsets_topic.clone();
+            let record =
+                ProducerRecord { topic, key: Some(key), value, ..ProducerRecord::default() };
+            writer.send(record).await?;
+        }
+        tokio::join!(biased; producer.flush(), writer.flush());
+        producer.commit_transaction().await?;
+        self.has_part = false;
+        self.is_open = false;
+        Ok(())
+    }
+
+    pub(super) async fn abort(&self, producer: &Producer) -> Result<(), client_core::Error> {
+        if let Some(writer) = &self.offsets_producer {
+            writer.flush().await;
+        }
+        producer.abort_transaction().await
+    }
 }
 
 /// Errors after which a new transaction may do: the old one took too long, or somebody else uses its

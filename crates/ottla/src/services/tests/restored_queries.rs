@@ -103,6 +103,7 @@ impl Site {
     async fn run_busy_queries(&self) {
         self.execute(&format!(
             "SET 'cache.max.bytes.buffering'='0'; SET 'commit.interval.ms'='4000';
+            SET 'processing.guarantee'='at_least_once';
             CREATE TABLE plain {COUNT} CREATE STREAM copied AS SELECT * FROM ev;
             CREATE TABLE below AS SELECT k, COUNT(*) AS c FROM copied GROUP BY k;"
         ))
@@ -148,7 +149,8 @@ fn simulate(test: impl AsyncFnOnce(&Site, &Site)) {
 fn queries_go_back_to_the_cut_and_other_producers_lose_nothing() {
     simulate(async |old, new| {
         old.execute(&format!(
-            "CREATE TABLE plain {COUNT} SET 'processing.guarantee'='exactly_once_v2';
+            "SET 'processing.guarantee'='at_least_once';
+            CREATE TABLE plain {COUNT} UNSET 'processing.guarantee';
             CREATE TABLE once {COUNT} CREATE STREAM copied AS SELECT * FROM ev;"
         ))
         .await;

@@ -143,12 +143,18 @@ fn a_failed_query_shows_its_error_and_restarts() {
             (&json!("ERROR"), 1)
         );
 
-        Admin::new(&world.cluster)
-            .delete_records([(("visits".into(), 0), 1)].into())
-            .await
-            .unwrap();
+        // Deleted input stops it too, until somebody accepts the loss.
+        let admin = Admin::new(&world.cluster);
+        admin.delete_records([(("visits".into(), 0), 1)].into()).await.unwrap();
         api.execute(INSERTS).await;
         world.env.sleep(Duration::from_secs(20)).await;
+        let stopped = described().await;
+        assert!(stopped["queryErrors"].to_string().contains("records are lost"), "{stopped}");
+        let group = admin.list_groups(&[], &[]).await.unwrap().remove(0).group_id;
+        let mut offsets = admin.group_offsets(&group, None).await.unwrap();
+        offsets.get_mut(&("visits".into(), 0)).unwrap().offset = 1;
+        admin.alter_group_offsets(&group, &offsets).await.unwrap();
+        world.env.sleep(Duration::from_mins(2)).await;
         assert_eq!(described().await["state"], "RUNNING");
         assert_eq!(api.rows("SELECT total FROM totals WHERE page = 'shop';").await, json!([[7]]));
     });

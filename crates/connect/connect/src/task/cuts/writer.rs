@@ -11,6 +11,7 @@ use wire::Str;
 use super::boundaries::{Boundaries, Marker};
 use super::{Cut, commits_topic, list_ends, own_topics};
 use crate::task::source::SourceRun;
+use crate::task::transaction::COMMIT_PAUSE;
 
 /// The least time between two cuts, and the most while records flow. A change waits for the next one.
 const INTERVAL_MIN: Duration = Duration::from_millis(5);
@@ -105,11 +106,7 @@ impl SourceRun<'_> {
             Cut::newest(&topic).await.map(|it| it.0)
         };
         let last = opened.await.map_err(|error| failed(&name, &error))?;
-        let config = ProducerConfig {
-            linger: Duration::ZERO,
-            transactional_id: None,
-            ..self.producer_config.clone()
-        };
+        let config = ProducerConfig { linger: Duration::ZERO, ..self.producer_config.clone() };
         self.cuts = Some(Box::new(CutWriter {
             copy: copy.to_owned(),
             topic: name,
@@ -141,7 +138,15 @@ impl SourceRun<'_> {
             return Ok(());
         };
         cuts.boundaries.before_begin(id, time_ms);
+        let is_overdue = cuts.is_outdated && cuts.due + COMMIT_PAUSE <= self.context.env.now();
+        if is_overdue && cuts.boundaries.is_between() && !self.sent.is_empty() {
+            self.commit_paced().await?;
+        }
         self.cut_if_due().await;
+        if let Some(transactions) = &mut self.transactions {
+            transactions.begin(&self.producer)?;
+            transactions.has_part = true;
+        }
         let Some(cuts) = &mut self.cuts else { return Ok(()) };
         cuts.is_outdated = true;
         if cuts.boundaries.begin(id, time_ms) {
