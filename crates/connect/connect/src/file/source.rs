@@ -10,6 +10,7 @@ use connector::{
     Schema, Setting, SettingError, Settings, Source, SourceOffsets, SourceRecord, SourceTask, Step,
     Value,
 };
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use env::{Env, File, OpenOptions};
 
 use super::FILE;
@@ -32,6 +33,20 @@ const BATCH_SIZE: Setting = Setting::int("batch.size", "Maximum number of lines 
     .between(1, 1_000_000)
     .importance(Importance::Low)
     .display_name("Batch size");
+const CHARSET: Setting = Setting::string(
+    "file.charset",
+    "Character set of the file, such as windows-1252. A byte order mark takes precedence.",
+)
+.default("UTF-8")
+.importance(Importance::Low)
+.display_name("Character set");
+
+fn charset(settings: &Settings) -> Result<&'static Encoding, SettingError> {
+    let name = settings.required(&CHARSET)?;
+    let unknown =
+        || SettingError::new(CHARSET.name, format!("has the unknown character set {name:?}"));
+    Encoding::for_label(name.as_bytes()).ok_or_else(unknown)
+}
 
 pub(super) struct FileSource {
     pub(super) env: Env,
@@ -49,10 +64,14 @@ impl Connector for FileSource {
                 ("file", "/var/log/app.log"),
                 ("topic", "app-log"),
             ],
-            settings: &[FILE, TOPIC, BATCH_SIZE],
+            settings: &[FILE, TOPIC, BATCH_SIZE, CHARSET],
             ..Description::DEFAULT
         };
         &DESCRIPTION
+    }
+
+    fn validate(&self, settings: &Settings) -> Vec<SettingError> {
+        charset(settings).err().into_iter().collect()
     }
 
     fn tasks(&self, settings: &Settings, _: usize) -> Result<Vec<Settings>, SettingError> {
@@ -112,6 +131,7 @@ impl FileSource {
             path,
             topic: settings.required(&TOPIC)?.into(),
             batch_size: usize::try_from(settings.integer(&BATCH_SIZE)?).unwrap_or(1),
+            charset: charset(settings)?,
             schema: Arc::new(Schema::new(Kind::String)),
             partition: Arc::new(partition),
             file: None,
@@ -135,6 +155,7 @@ struct FileSourceTask {
     path: String,
     topic: Arc<str>,
     batch_size: usize,
+    charset: &'static Encoding,
     schema: Arc<Schema>,
     partition: Arc<JsonObject>,
     file: Option<File>,
@@ -219,21 +240,34 @@ impl FileSourceTask {
     fn read(&mut self) -> io::Result<Vec<SourceRecord>> {
         let Some(file) = &self.file else { return Ok(Vec::new()) };
         self.head = head(file, HEAD_BYTES)?;
+        let mut first = [0; 3];
+        let count = file.read_at(&mut first, 0)?;
+        let (charset, mark_bytes) = Encoding::for_bom(&first[..count]).unwrap_or((self.charset, 0));
         let mut records = Vec::new();
         let mut chunk = vec![0; CHUNK];
         loop {
             let mut begin = 0;
+            let mut invalid_bytes = None;
             while records.len() < self.batch_size
-                && let Some((length, end)) = line_end(&self.rest[begin..])
+                && let Some((length, end)) = line_end(&self.rest[begin..], charset)
             {
-                let line = String::from_utf8_lossy(&self.rest[begin..begin + length]);
+                let is_first = self.position == 0 && begin == 0;
+                let bytes = &self.rest[if is_first { mark_bytes } else { begin }..begin + length];
+                let Some(line) = charset.decode_without_bom_handling_and_without_replacement(bytes)
+                else {
+                    invalid_bytes = Some(end);
+                    break;
+                };
                 begin += end;
                 let position = self.position + begin as u64;
                 records.push(record(self, &line, position));
             }
             self.rest.drain(..begin);
             self.position += begin as u64;
-            if records.len() == self.batch_size {
+            if let Some(length) = invalid_bytes.filter(|_| records.is_empty()) {
+                return Err(undecodable(charset, self.position, length));
+            }
+            if records.len() == self.batch_size || invalid_bytes.is_some() {
                 return Ok(records);
             }
             if self.rest.len() > LINE_BYTES_MAX {
@@ -255,6 +289,17 @@ impl FileSourceTask {
             self.rest.extend_from_slice(&chunk[..read]);
         }
     }
+}
+
+fn undecodable(charset: &'static Encoding, position: u64, length: usize) -> io::Error {
+    let text = format!(
+        "the line at byte {position} is not valid {}; set {} to the file's character set, or skip the \
+         line with the offset position={}",
+        charset.name(),
+        CHARSET.name,
+        position + length as u64
+    );
+    io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
 /// Reads up to `length` bytes at the start. Returns their count above their 32-bit checksum; 0 for none.
@@ -287,14 +332,17 @@ fn record(task: &FileSourceTask, line: &str, position: u64) -> SourceRecord {
 
 /// The length of the first line, without and with its end. A carriage return at the end of what was
 /// read may belong to a line feed that follows.
-fn line_end(bytes: &[u8]) -> Option<(usize, usize)> {
-    let at = bytes.iter().position(|byte| matches!(byte, b'\n' | b'\r'))?;
-    match (bytes[at], bytes.get(at + 1)) {
-        (b'\n', _) => Some((at, at + 1)),
-        (_, Some(b'\n')) => Some((at, at + 2)),
-        (_, Some(_)) => Some((at, at + 1)),
-        (_, None) => None,
-    }
+fn line_end(bytes: &[u8], charset: &'static Encoding) -> Option<(usize, usize)> {
+    let (feed, carriage_return): (&[u8], &[u8]) = match charset {
+        it if it == UTF_16LE => (b"\n\0", b"\r\0"),
+        it if it == UTF_16BE => (b"\0\n", b"\0\r"),
+        _ => (b"\n", b"\r"),
+    };
+    let width = feed.len();
+    let mut units = bytes.chunks_exact(width);
+    let at = width * units.position(|unit| unit == feed || unit == carriage_return)?;
+    let is_pair = bytes[at..].starts_with(carriage_return) && units.next()? == feed;
+    Some((at, at + width * (1 + usize::from(is_pair))))
 }
 
 #[cfg(test)]
@@ -307,11 +355,37 @@ mod tests {
 
     #[test]
     fn lines_end_like_those_of_java() {
+        let line_end = |bytes: &[u8]| line_end(bytes, encoding_rs::UTF_8);
         assert_eq!(line_end(b"ab\ncd"), Some((2, 3)));
         assert_eq!(line_end(b"ab\r\ncd"), Some((2, 4)));
         assert_eq!(line_end(b"ab\rcd"), Some((2, 3)));
         assert_eq!(line_end(b"ab\r"), None);
         assert_eq!(line_end(b"ab"), None);
+    }
+
+    #[test]
+    fn text_is_decoded_by_its_mark_or_the_setting_and_never_replaced() {
+        let read = |content: &[u8], charset: &str| {
+            let env = Env::sim(1);
+            env.files().write_atomically("/f", content).expect("it is written");
+            let settings =
+                Settings::from_iter([("file", "/f"), ("topic", "t"), ("file.charset", charset)]);
+            let mut task = FileSource { env }.task(&settings).expect("valid settings");
+            let lines = task.lines().expect("the first line is valid");
+            let lines: Vec<_> = lines.iter().map(|it| java_text(&it.record.value)).collect();
+            (lines.join("|"), task.lines().err().map(|error| error.to_string()))
+        };
+        let text = "\u{feff}a\r\nŁódź\n";
+        let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let central = b"a\n\xa3\xf3d\x9f\n";
+        for (content, charset) in
+            [(text.as_bytes(), "UTF-8"), (&wide, "UTF-8"), (central, "windows-1250")]
+        {
+            assert_eq!(read(content, charset), ("a|Łódź".to_owned(), None));
+        }
+        let (lines, error) = read(central, "UTF-8");
+        assert_eq!(lines, "a");
+        assert!(error.is_some_and(|it| it.contains("byte 2 is not valid UTF-8; set file.charset")));
     }
 
     #[test]
