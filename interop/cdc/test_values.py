@@ -139,11 +139,13 @@ def test_a_row_that_is_gone_gets_no_placeholder(it: Case) -> None:
     connector = it.connector().start()
     connector.has("r1 r2")
     messages = it.connector({"snapshot.mode": "no_data"}, "_messages").start()
+    archive = it.connector({"skipped.operations": "d"}, "_archive").start()
     it.sql("BEGIN; UPDATE t SET a = 'new' WHERE id = 1; UPDATE t SET id = 3 WHERE id = 2;"
            "DELETE FROM t WHERE id = 1; DELETE FROM t; COMMIT")
     connector.has("r1 r2 d2 d1 d3")
     messages.fails_with("unchanged-toast")
     assert not messages.changes()
+    archive.fails_with("unchanged-toast")
 
 
 def test_a_copy_parks_the_table(it: Case, api: ConnectApi) -> None:

@@ -94,7 +94,7 @@ pub(crate) fn lost_track(
 pub(crate) fn too_many(options: &Options, table: &str) -> Result<(), SettingError> {
     let cause = format!(
         "the settings hide too many columns to follow those of {table} through renames; narrow their \
-         expressions"
+         expressions, or capture fewer tables"
     );
     lost_track(options, "", cause)
 }

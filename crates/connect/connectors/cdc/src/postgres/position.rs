@@ -8,6 +8,7 @@ use serde_json::Value as Json;
 use super::shapes;
 use super::timeline::Timeline;
 use crate::feed::SourcePosition;
+use crate::records::Operation;
 use crate::{definitions, incremental, progress};
 
 /// How many changes of the last position were handed over, if it has several: a multi-row insert
@@ -72,6 +73,16 @@ pub(crate) enum SnapshotPosition {
 
 const MESSAGES: &[&str] =
     &["BEGIN", "COMMIT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE", "NOOP"];
+
+/// The message type of a change in an offset.
+pub(super) fn operation_name(operation: Operation) -> &'static str {
+    match operation {
+        Operation::Read | Operation::Create => "INSERT",
+        Operation::Update => "UPDATE",
+        Operation::Delete => "DELETE",
+        Operation::Truncate => "TRUNCATE",
+    }
+}
 
 impl PgPosition {
     /// Reads a stored offset; `None` if it has no place.

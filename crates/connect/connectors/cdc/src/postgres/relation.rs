@@ -460,7 +460,12 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
                 } else {
                     "as a flat array"
                 },
-                "exclude the column, or store it as jsonb",
+                if fidelity.has_exact_target {
+                    "exclude the column, store it as jsonb, or change the config of the copy's \
+                     connector NAME.source"
+                } else {
+                    "exclude the column, or store it as jsonb"
+                },
             ],
             ColumnFormat::Interval
                 if !fidelity.has_interval_mode

@@ -19,12 +19,13 @@ use super::first_rows::FirstRows;
 use super::lag::LagProbe;
 use super::messages::{MESSAGE_PATH, MessageSchemas};
 use super::pgoutput::{self, Cell, Change, OldRow, Relation};
-use super::position::{PgPosition, lsn_text};
+use super::position::{PgPosition, lsn_text, operation_name};
 use super::quote;
 use super::relation::{Describer, Mapped};
 use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
 use super::visibility::Visibility;
+use crate::converge::reads_again;
 use crate::feed::Outbox;
 use crate::incremental::Incremental;
 use crate::records::{Operation, Recorder};
@@ -360,7 +361,7 @@ impl Stream<'_> {
     }
 
     /// An update whose large values could not be selected has no event, since a later one replaces or
-    /// deletes its row. Where updates are messages, nothing would make up for it, so the task stops.
+    /// deletes its row. Without deletes and reads, nothing would make up for it, so the task stops.
     async fn superseded(
         &mut self,
         lsn: u64,
@@ -371,11 +372,13 @@ impl Stream<'_> {
     ) -> Result<(), PgError> {
         let Some(mapped) = self.mapped(relation)? else { return Ok(()) };
         let options = &self.config.options;
-        if !options.converge.is_enabled && !self.config.has_outbox {
-            let table = mapped.table.name();
+        let table = mapped.table.name();
+        let is_made_up_for = !options.skipped.deletes && reads_again(options, &table);
+        if !is_made_up_for && !self.config.has_outbox {
             let cause = format!(
-                "a row of {table} was deleted before the unchanged TOAST value of its update could be \
-                 selected, so that event has a placeholder; REPLICA IDENTITY FULL prevents this"
+                "a row of {table} was deleted or rewritten before the unchanged TOAST value of its update \
+                 could be selected, so that event has a placeholder; REPLICA IDENTITY FULL \
+                 prevents this"
             );
             options.log.distort_or_halt(Distortion::UnchangedToast, &table, cause);
             return self.row(lsn, relation, Operation::Update, (old, Some(new)), size).await;
@@ -591,14 +594,5 @@ impl Stream<'_> {
             self.out.flush().await;
         }
         Ok(())
-    }
-}
-
-fn operation_name(operation: Operation) -> &'static str {
-    match operation {
-        Operation::Read | Operation::Create => "INSERT",
-        Operation::Update => "UPDATE",
-        Operation::Delete => "DELETE",
-        Operation::Truncate => "TRUNCATE",
     }
 }
