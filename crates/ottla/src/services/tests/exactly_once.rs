@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use client_core::{
-    ClientConfig, Cluster, Consumer, ConsumerConfig, Isolation, NewTopic, OffsetReset, Producer,
-    ProducerConfig, StateTopic,
+    ClientConfig, Cluster, Consumer, ConsumerConfig, Error, Isolation, NewTopic, OffsetReset,
+    Producer, ProducerConfig, StateTopic,
 };
 use env::{Env, OpenOptions, Sim};
 use serde_json::json;
 use web::Method;
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use super::permissions::super_user;
 use super::{OF_USERS, PLAINTEXT, World, allow, start, start_node};
@@ -121,7 +121,9 @@ fn an_owner_needs_no_acl_and_gets_no_transactional_id_for_itself() {
         bob.security = bob.security.with(|it| (it == "sasl.jaas.config").then_some(line)).unwrap();
         let config = ProducerConfig { transactional_id: Some(id), ..ProducerConfig::default() };
         let producer = Producer::new(&Cluster::new(&world.env, bob), config);
-        assert!(producer.init_transactions().await.is_err_and(|error| error.is_denial()));
+        let taken = producer.init_transactions().await;
+        let denied = ErrorCode::TransactionalIdAuthorizationFailed;
+        assert!(matches!(taken, Err(Error::Refused { code, .. }) if code == denied), "{taken:?}");
     });
 }
 
