@@ -192,23 +192,28 @@ def sunk(it, expected):
     eventually("the rows", lambda: it.sql("SELECT n FROM sunk ORDER BY o").split(), expected.split())
 
 
+ROUNDS = "column n numeric(9,2) of table sunk would round"
+
+
 def test_sink_rounds(it, api):
     sink(it, api)
+    config = api.request("GET", f"/connectors/{it.name}/config")
+    api.create(it.name, config | {"errors.accepted.distortions": "rounding"})
     write(it, api, 1.25)
     sunk(it, "1.25")
     assert not warnings(api, it.name)
     write(it, api, 1.2345)
     sunk(it, "1.25 1.23")
-    warns(api, it.name, "column n of table sunk rounds")
+    warns(api, it.name, ROUNDS)
     command = ("connector", "--connect", api.url)
-    assert "warning: column n of table sunk rounds" in ottla(*command, "status", it.name)
+    assert f"warning: {ROUNDS}" in ottla(*command, "status", it.name)
     ottla(*command, "dismiss-warnings", it.name)
     assert "warning" not in ottla(*command, "status", it.name).replace(it.name, "")
     stop(api, it.name)
     resume(api, it.name)
     assert not warnings(api, it.name)
     write(it, api, 2.3456)
-    warns(api, it.name, "column n of table sunk rounds")
+    warns(api, it.name, ROUNDS)
 
 
 def test_sink_writes_whole_floats_to_integers(it, api):

@@ -127,9 +127,9 @@ def test_members_in_another_case_or_without_a_column(run: Run, connectors: Conne
     basket = {"ITEMS": [{"NAME": "a", "Count": 2, "COLOR": "red"}], "PLACE": {"CITY": "Bonn", "ZIP": "53111"},
               "order.notes": [{"text": "t"}]}
     connectors.send("baskets", [{"ID": 1, **basket}, {"ID": 2, **basket}])
-    connectors.start("baskets", sink(server, "baskets") | {"value.converter": "JsonConverter",
-                                                           "value.converter.schemas.enable": "false"})
+    config = sink(server, "baskets") | {"value.converter": "JsonConverter", "value.converter.schemas.enable": "false"}
+    connectors.start("baskets", config)
+    connectors.expect_status("baskets", "FAILED", "no column for the field ITEMS.COLOR")
+    connectors.start("skipping", config | {"clickhouseSettings": "input_format_skip_unknown_fields=1"})
     select = "SELECT items.name, items.count, place.city, `order.notes.text` FROM baskets"
-    connectors.expect("baskets", "the rows", lambda: query(server, select), [["['a']", "[2]", "Bonn", "['t']"]] * 2)
-    log = connectors.worker.log.read_text()
-    assert [log.count(it) for it in ("ITEMS.COLOR", "PLACE.ZIP", "ITEMS.NAME")] == [1, 1, 0]
+    connectors.expect("skipping", "the rows", lambda: query(server, select), [["['a']", "[2]", "Bonn", "['t']"]] * 2)

@@ -62,7 +62,7 @@ THROUGH_SINKS = {
     "truncate_event": Case("", "TRUNCATE t", NO_REPAIR | {"skipped.operations": "none"}),
     "toast": Case("toast-placeholder", "UPDATE t SET state = 'c' WHERE id = 1", NO_REPAIR),
     "toast_new_key": Case("toast-placeholder", "UPDATE t SET id = 3 WHERE id = 1", NO_REPAIR),
-    "toast_of_deleted_row": Case("toast-placeholder", "BEGIN; UPDATE t SET state = 'c'; DELETE FROM t WHERE id = 2; "
+    "toast_of_deleted_row": Case("", "BEGIN; UPDATE t SET state = 'c'; DELETE FROM t WHERE id = 2; "
                                  "COMMIT"),
     "kept_null": Case("", "INSERT INTO t VALUES (3, 'z', NULL)"),
     "shifted_keys": Case("deferrable-key", "UPDATE t SET id = id + 1", {}, DEFERRABLE),
@@ -171,7 +171,7 @@ class Site:
 
     def stops(self, name, distortion):
         failure = until(f"{name} stops", lambda: self.api.failure(name))
-        assert re.search(rf"set {ACCEPTED}=(.*,)?{distortion}$", failure), failure
+        assert re.search(rf"set {ACCEPTED}=(.*,)?{distortion}($| )", failure), failure
 
     def accept(self, name, accepted):
         self.api.create(name, self.api.request("GET", f"/connectors/{name}/config") | {ACCEPTED: accepted})
@@ -530,6 +530,33 @@ def test_opensearch_keeps_the_newest_record_of_a_key(site: Site, directory: Path
     eventually("the documents", lambda: target.read(name), {1: ("new", None), 2: ("new", None)})
 
 
+@pytest.mark.requires("Apache Kafka")
+def test_opensearch_stops_at_an_alias_that_has_rolled_over(site: Site, directory: Path, stack: ExitStack) -> None:
+    name, target = "rolling", Search(site, directory, stack)
+    target.server.ask(f"/{name}-000001", {"aliases": {name: {"is_write_index": True}}}, "PUT")
+    send(site.api.bootstrap, name, [('{"id": 1}', '{"id": 1, "big": "old"}')])
+    site.api.create(name, {"topics": name, **target.sink(name, name), **PLAIN})
+    stack.callback(site.delete, name)
+    eventually("the document", lambda: target.read(name), {1: ("old", None)})
+    target.server.ask(f"/{name}/_rollover", method="POST")
+    send(site.api.bootstrap, name, [('{"id": 1}', '{"id": 1, "big": "new"}')])
+    site.stops(name, "rollover")
+    assert not target.server.documents(f"{name}-000002")
+
+
+def test_mariadb_gets_no_date_in_place_of_infinity(site: Site, stack: ExitStack) -> None:
+    name = "endless"
+    site.mariadb.query(f"CREATE DATABASE {name}; CREATE TABLE {name}.{name} (at datetime)")
+    field = {"field": "at", "type": "string", "name": "io.debezium.time.ZonedTimestamp"}
+    value = {"schema": {"type": "struct", "fields": [field]}, "payload": {"at": "infinity"}}
+    send(site.api.bootstrap, name, [("k", json.dumps(value))])
+    site.api.create(name, {"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "topics": name,
+                           "connection.url": f"jdbc:mariadb://127.0.0.1:{site.mariadb.port}/{name}",
+                           "connection.username": "root", "key.converter": STRING})
+    stack.callback(site.delete, name)
+    site.stops(name, "date-range")
+
+
 @pytest.mark.parametrize("name", STOPPING)
 def test_the_source_stops_until_the_distortion_is_accepted(site, name, stack):
     case = STOPPING[name]
@@ -582,8 +609,10 @@ def test_the_source_counts_it_also_after_a_restart(site, name, stack):
 
 def test_every_distortion_with_a_repair_or_a_stop_has_a_case():
     table = (ROOT / "docs/reference/connectors.md").read_text().partition("\n## Distortions\n")[2]
-    listed = set(re.findall(r"\| `([a-z-]+)`[^|]*\|$", table, re.MULTILINE))
+    listed = set(re.findall(r"\| `([a-z-]+)`[^|]*\|[^|]*\|$", table, re.MULTILINE))
     cases = {case.distortion for case in (THROUGH_SINKS | STOPPING).values()}
     # These are in cdc/test_masks.py.
     cases |= {"renamed-masked-column", "unmatched-mask", "excluded-key"}
-    assert listed == (cases | {"masked-key", "sorting-key", "rounding"}) - {""}
+    # These are in cdc/test_values.py and cdc/test_converge.py.
+    cases |= {"unchanged-toast", "unlogged-change"}
+    assert listed == (cases | {"masked-key", "sorting-key", "rounding", "date-range", "rollover"}) - {""}
