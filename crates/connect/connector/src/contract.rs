@@ -1,7 +1,6 @@
 //! The contract between connectors and the runtime.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -455,16 +454,6 @@ pub trait SinkTask: Send {
     fn placeholders(&self, topic: &str) -> Placeholders {
         let _ = topic;
         Placeholders::Overwrite
-    }
-
-    /// Returns the partitions for which it wants [`SinkTask::unread`] after this [`SinkTask::put`].
-    fn watched_partitions(&self) -> Vec<TopicPartition> {
-        Vec::new()
-    }
-
-    /// Takes the offsets of a partition that exist by a new request to its leader, but were not put yet.
-    fn unread(&mut self, partition: &TopicPartition, offsets: Range<i64>) {
-        let _ = (partition, offsets);
     }
 
     /// Moves the rows of a topic's table whose key, which is one text, is lost to a place from which

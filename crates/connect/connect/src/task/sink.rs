@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client_core::{
-    AssignmentLease, Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance, StateTopic,
-};
+use client_core::{AssignmentLease, Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance};
 use connector::definition::marks_announced_delete;
 use connector::{
     Assigned, Error, Original, Settings, Sink, SinkRecord, SinkTask, TopicId, TopicPartition,
@@ -227,7 +225,6 @@ impl<'a> SinkRun<'a> {
                 return Ok(());
             }
             self.flush_at_cut(task, has_read).await?;
-            self.report_unread(task).await;
             if let Some(failure) = interruption {
                 let backoff = self.errors.retry(&failure, &mut self.outage, env.now())?;
                 self.context.wait(&failure.message, &mut self.commands, backoff).await;
@@ -383,22 +380,6 @@ impl<'a> SinkRun<'a> {
         self.lease = self.consumer.lease();
         self.note_new_partitions();
         Ok(moved)
-    }
-
-    async fn report_unread(&mut self, task: &mut dyn SinkTask) {
-        for partition in task.watched_partitions() {
-            let at = by_name(&partition);
-            let Some(position) = self.consumer.position(&at) else { continue };
-            let topic = StateTopic::new(&self.cluster, at.0);
-            match topic.end_offsets(vec![at.1], false).await {
-                Ok(ends) => {
-                    ends.into_values().for_each(|end| task.unread(&partition, position..end))
-                }
-                Err(error) => {
-                    tracing::warn!("task {}: cannot list offsets: {error}", self.context.id)
-                }
-            }
-        }
     }
 
     /// Has the consumer return these records again.

@@ -169,11 +169,6 @@ distortions! {
         asked_by: Some("a `handling.mode` of `warn`"),
         is_refused: false,
     }
-    IgnoredDelete {
-        name: "ignored-delete",
-        key: "deletes:",
-        cause: "JDBC, StarRocks: the sink ignores a delete, and its table keeps the row",
-    }
     Rounding {
         name: "rounding",
         key: "rounding:",
@@ -183,11 +178,6 @@ distortions! {
         name: "date-range",
         key: "dates:",
         cause: "JDBC: an infinite date would become the nearest one that MySQL has",
-    }
-    MissingColumn {
-        name: "missing-column",
-        key: "field:",
-        cause: "ClickHouse: a field without a column is left out",
     }
     Projection {
         name: "projection",
