@@ -48,6 +48,24 @@ fn may_default(worker: &WorkerSettings, source: &dyn Source, connector: &Setting
         && !overrides_producer(connector.values().keys())
 }
 
+/// Whether the last record of a source partition has no offset. Earlier ones need none: a new CDC
+/// source, for example, has its first offset at the end of its first poll.
+fn ends_without_offset(records: &[SourceRecord]) -> bool {
+    let Some(first) = records.iter().position(|it| it.source_offset.is_empty()) else {
+        return false;
+    };
+    let mut ended = Vec::new();
+    for record in records[first..].iter().rev() {
+        if !ended.contains(&&record.source_partition) {
+            if record.source_offset.is_empty() {
+                return true;
+            }
+            ended.push(&record.source_partition);
+        }
+    }
+    false
+}
+
 /// Validates a source's settings for exactly-once.
 pub(crate) fn check_guarantee(
     worker: &WorkerSettings,
@@ -177,14 +195,14 @@ impl SourceRun<'_> {
         if self.sent.is_empty() { self.open_producer().await } else { Ok(true) }
     }
 
-    /// Ends the use of transactions before a record without an offset, which an abort would lose.
+    /// Ends the use of transactions before records that no offset covers, which an abort would lose.
     pub(super) async fn check_offsets(
         &mut self,
         task: &mut dyn SourceTask,
         records: &[SourceRecord],
     ) -> Result<(), Error> {
         let is_optional = self.guarantee.as_ref().is_some_and(|it| !it.is_required);
-        if is_optional && records.iter().any(|it| it.source_offset.is_empty()) {
+        if is_optional && ends_without_offset(records) {
             if self.transactions.is_some() {
                 self.settle(task).await?;
                 self.open_plain_producer();
@@ -202,5 +220,27 @@ impl SourceRun<'_> {
         let Some(guarantee) = guarantee else { return false };
         guarantee.suspended_until = Some(self.context.env.now() + SUSPENSION);
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use connector::JsonObject;
+
+    use super::*;
+
+    fn record(partition: &str, offset: Option<u64>) -> SourceRecord {
+        let partition = JsonObject::from_iter([("name".to_owned(), partition.into())]);
+        let offset = JsonObject::from_iter(offset.map(|it| ("number".to_owned(), it.into())));
+        SourceRecord::checkpoint(Arc::new(partition), Arc::new(offset))
+    }
+
+    #[test]
+    fn only_the_last_record_of_each_partition_needs_an_offset() {
+        assert!(!ends_without_offset(&[record("a", None), record("a", Some(1))]));
+        assert!(ends_without_offset(&[record("a", Some(1)), record("a", None)]));
+        assert!(ends_without_offset(&[record("a", None), record("b", Some(1))]));
     }
 }
