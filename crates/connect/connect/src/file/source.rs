@@ -333,10 +333,10 @@ fn record(task: &FileSourceTask, line: &str, position: u64) -> SourceRecord {
 /// The length of the first line, without and with its end. A carriage return at the end of what was
 /// read may belong to a line feed that follows.
 fn line_end(bytes: &[u8], charset: &'static Encoding) -> Option<(usize, usize)> {
-    let (feed, carriage_return): (&[u8], &[u8]) = match charset {
-        it if it == UTF_16LE => (b"\n\0", b"\r\0"),
-        it if it == UTF_16BE => (b"\0\n", b"\0\r"),
-        _ => (b"\n", b"\r"),
+    let [feed, carriage_return]: [&[u8]; 2] = match charset {
+        it if it == UTF_16LE => [b"\n\0", b"\r\0"],
+        it if it == UTF_16BE => [b"\0\n", b"\0\r"],
+        _ => [b"\n", b"\r"],
     };
     let width = feed.len();
     let mut units = bytes.chunks_exact(width);

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Data, Error, Header, JsonObject, Kind, Record, Schema, SourceOffsets, SourceRecord, SourceTask,
-    Value, Warnings, logical,
+    Data, Error, Header, JsonObject, Kind, Record, Refused, Schema, SourceOffsets, SourceRecord,
+    SourceTask, Value, Warnings, logical,
 };
 use convert::DateFormat;
 use env::{Env, File, Metadata};
@@ -200,7 +200,7 @@ impl Task {
             let fault = match self.next_value(&mut *file) {
                 Ok(Some(_)) => continue,
                 Ok(None) => None,
-                Err(fault) => Some(fault),
+                Err(Refused(fault)) => Some(fault),
             };
             if let Some((input, _)) = &mut self.current {
                 input.fault = fault;
@@ -211,8 +211,9 @@ impl Task {
         false
     }
 
-    fn next_value(&self, file: &mut dyn Records) -> Result<Option<Data>, String> {
-        file.next()?.map(|value| self.checked(value)).transpose()
+    fn next_value(&self, file: &mut dyn Records) -> Result<Option<Data>, Refused> {
+        let value = file.next().map_err(Refused)?;
+        value.map(|value| self.checked(value).map_err(Refused)).transpose()
     }
 
     /// Reads records of the open file. At its end it is no longer the current one.
@@ -230,7 +231,7 @@ impl Task {
                     records.push(self.record(&input, value, now));
                 }
                 Ok(None) => is_open = false,
-                Err(fault) => (input.fault, is_open) = (Some(fault), false),
+                Err(Refused(fault)) => (input.fault, is_open) = (Some(fault), false),
             }
         }
         if self.is_written_to(&input) {
