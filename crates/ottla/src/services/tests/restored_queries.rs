@@ -16,6 +16,8 @@ use super::{PLAINTEXT, World, start};
 
 const SECOND: Duration = Duration::from_secs(1);
 const COUNT: &str = "AS SELECT k, COUNT(*) AS c FROM ev GROUP BY k;";
+/// Only such a query needs the barrier of a cut.
+const AT_LEAST_ONCE: &str = "SET 'processing.guarantee'='at_least_once';";
 const VIEW: &str = "CREATE MATERIALIZED VIEW v AS SELECT count(*) AS c FROM ev;";
 const RECORD: &str = r#"{"K":"a"}"#;
 
@@ -103,7 +105,7 @@ impl Site {
     async fn run_busy_queries(&self) {
         self.execute(&format!(
             "SET 'cache.max.bytes.buffering'='0'; SET 'commit.interval.ms'='4000';
-            SET 'processing.guarantee'='at_least_once';
+            {AT_LEAST_ONCE}
             CREATE TABLE plain {COUNT} CREATE STREAM copied AS SELECT * FROM ev;
             CREATE TABLE below AS SELECT k, COUNT(*) AS c FROM copied GROUP BY k;"
         ))
@@ -149,7 +151,7 @@ fn simulate(test: impl AsyncFnOnce(&Site, &Site)) {
 fn queries_go_back_to_the_cut_and_other_producers_lose_nothing() {
     simulate(async |old, new| {
         old.execute(&format!(
-            "SET 'processing.guarantee'='at_least_once';
+            "{AT_LEAST_ONCE}
             CREATE TABLE plain {COUNT} UNSET 'processing.guarantee';
             CREATE TABLE once {COUNT} CREATE STREAM copied AS SELECT * FROM ev;"
         ))
@@ -211,7 +213,7 @@ fn busy_queries_are_exact_after_a_failover() {
 #[test]
 fn an_aggregate_that_misses_the_barrier_fails() {
     simulate(async |old, new| {
-        old.execute(&format!("CREATE TABLE plain {COUNT}")).await;
+        old.execute(&format!("{AT_LEAST_ONCE} CREATE TABLE plain {COUNT}")).await;
         old.feed(5).await;
         old.moment().await;
         // The query stops without its sink.
@@ -255,7 +257,7 @@ fn without_the_input_since_the_cut_an_aggregate_fails_and_queries_downstream_war
 #[test]
 fn a_renewed_barrier_outlasts_a_slow_commit_and_a_slow_cut() {
     simulate(async |site, _| {
-        site.execute(&format!("CREATE TABLE plain {COUNT}")).await;
+        site.execute(&format!("{AT_LEAST_ONCE} CREATE TABLE plain {COUNT}")).await;
         let set = |is_raised| Barrier { id: 1, is_raised }.send(&site.cluster, 1);
         set(true).await.unwrap();
         for is_raised in [true, false] {
@@ -268,7 +270,7 @@ fn a_renewed_barrier_outlasts_a_slow_commit_and_a_slow_cut() {
 #[test]
 fn a_barrier_that_is_not_lifted_expires() {
     simulate(async |site, _| {
-        site.execute(&format!("CREATE TABLE plain {COUNT}")).await;
+        site.execute(&format!("{AT_LEAST_ONCE} CREATE TABLE plain {COUNT}")).await;
         let set = |is_raised| Barrier { id: 1, is_raised }.send(&site.cluster, 1);
         set(true).await.unwrap();
         site.feed(2).await;
