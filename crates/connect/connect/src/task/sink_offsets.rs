@@ -86,7 +86,8 @@ impl SinkRun<'_> {
         }
         self.pass_markers();
         self.commit(task).await?;
-        if !task.wants_commit() {
+        // Without an offset there is no flush, as after a truncation.
+        if !task.wants_commit() || self.put.is_empty() {
             return Ok(true);
         }
         // The member stays in its group until the next attempt.

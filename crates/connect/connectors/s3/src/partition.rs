@@ -71,6 +71,13 @@ impl Partition {
         schedule.is_some_and(|((_, taken), schedule)| now - taken >= schedule)
     }
 
+    /// Starts the wait of the open objects again.
+    pub(crate) fn postpone(&mut self, now: i64) {
+        if let Some((_, taken)) = &mut self.began {
+            *taken = now;
+        }
+    }
+
     /// Ends the objects at a record that a later task would not choose again.
     pub(crate) fn end_by_clock(&mut self) {
         self.awaits_commit |= !self.open.is_empty();

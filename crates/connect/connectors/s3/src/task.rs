@@ -124,6 +124,13 @@ impl SinkTask for Task {
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
         let now = self.env.clock().wall_ms();
+        for (location, partition) in &mut self.partitions {
+            // Its objects cannot end before more records come, which `wants_commit` would prevent.
+            let is_ahead = read.get(location).is_none_or(|offset| partition.next > *offset);
+            if is_ahead && partition.is_due(&self.config, now) {
+                partition.postpone(now);
+            }
+        }
         let mut safe = read.clone();
         for (location, &offset) in read {
             let Some(partition) = self.partitions.get_mut(location) else { continue };

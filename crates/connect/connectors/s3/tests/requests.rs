@@ -539,6 +539,21 @@ fn no_offset_inside_a_written_object_is_committed() {
 }
 
 #[test]
+fn a_partition_that_cannot_be_committed_holds_no_records_back() {
+    Server::new(accept).run(async |env| {
+        let (mut task, _) = start(&env, &[BYTES, ("flush.size", "10")]).await;
+        task.put(&[text(0, "a"), text(1, "b")]).await.unwrap();
+        // The runtime has lost the partition, or has gone back in it after a truncation.
+        for read in [BTreeMap::new(), BTreeMap::from([(text(0, "").origin, 1)])] {
+            env.sleep(Duration::from_secs(600)).await;
+            assert!(task.wants_commit());
+            assert_eq!(task.flush(&read).await.unwrap(), BTreeMap::new());
+            assert!(!task.wants_commit());
+        }
+    });
+}
+
+#[test]
 fn a_record_is_filed_under_its_own_day() {
     let server = Server::new(accept);
     server.run(async |env| {
