@@ -66,12 +66,21 @@ pub(crate) struct Arrivals {
 pub(crate) fn is_temporary(name: &str, pattern: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let pattern = pattern.to_ascii_lowercase();
-    let is_unwanted =
-        |suffix: &&str| name.ends_with(suffix) && !pattern.contains(suffix.trim_start_matches('.'));
+    let is_unwanted = |suffix: &&str| name.ends_with(suffix) && !names_suffix(&pattern, suffix);
     let wants_hidden = pattern.trim_start_matches('^').starts_with("\\.");
     name.starts_with('.') && !wants_hidden
         || name.starts_with("~$")
         || TEMPORARY_SUFFIXES.iter().any(is_unwanted)
+}
+
+/// Whether a pattern has the suffix as `.*\.part` or `.*\.(csv|part)` do, and `part-.*` does not.
+fn names_suffix(pattern: &str, suffix: &str) -> bool {
+    let word = suffix.trim_start_matches('.');
+    pattern.match_indices(word).any(|(at, _)| {
+        let begins = word == suffix || pattern[..at].ends_with(['.', '(', '|', ':', ']']);
+        let rest = &pattern[at + word.len()..];
+        begins && (rest.is_empty() || rest.starts_with([')', '|', '$', '?']))
+    })
 }
 
 pub(crate) fn is_same(left: &Metadata, right: &Metadata) -> bool {

@@ -387,6 +387,11 @@ fn temporary_names_are_skipped_unless_the_pattern_names_them() {
     assert_eq!(values(&folder.read(LINES, &[]).expect("a line")), ["4"]);
     let named = folder.read(LINES, &[("input.file.pattern", r".*\.TMP")]);
     assert_eq!(values(&named.expect("a line")), ["3"]);
+    let folder = SpoolDir::new(&[("parts.csv.part", b"1"), ("parts2.csv", b"2")]);
+    for (pattern, first) in [("parts.*", "2"), (r".*\.(csv|part)", "1")] {
+        let records = folder.read(LINES, &[("input.file.pattern", pattern)]);
+        assert_eq!(values(&records.expect("a line")), [first], "{pattern}");
+    }
 }
 
 #[cfg(target_os = "linux")]
