@@ -17,10 +17,12 @@ from harness.worker import JSON, ConnectApi, start_broker, start_built_in
 
 #: Why a difference changes no data that the original delivers.
 HARMLESS = {
-    "only tunes": "batch.max.rows rabbitmq.prefetch.count read.timeout.ms",
+    "only tunes": "batch.max.rows rabbitmq.prefetch.count read.timeout.ms rotate.schedule.interval.ms",
     "retries an outage for ever, and a rejection never": "max.retries retry.on.status.codes",
-    "is the same by another name": "topic.naming.strategy s3.credentials.provider.class http.proxy.port plugin.name",
-    "is detected for each file": "csv.separator.char csv.escape.char csv.skip.lines csv.file.charset",
+    "is the same by another name": "topic.naming.strategy s3.credentials.provider.class http.proxy.port plugin.name "
+                                   "csv.file.charset",
+    "is detected for each file": "csv.separator.char csv.escape.char csv.skip.lines",
+    "matters only on a replica, where the source asks for it": "timestamp.delay.interval.ms",
     "follows errors.tolerance in both": "mongo.errors.tolerance",
     "applies only to a new publication": "publication.autocreate.mode",
     "keeps NULL": "replace.null.with.default csv.null.field.indicator",

@@ -47,16 +47,17 @@ def test_records_that_were_deleted_unread_are_reported(stack, directory):
     producer, admin = Producer(client), AdminClient(client)
     producer.produce("lines", "deleted")
     producer.flush()
-    for deletion in admin.delete_records([TopicPartition("lines", 0, OFFSET_END)]).values():
-        deletion.result()
-    producer.produce("lines", "kept")
-    producer.flush()
     start = {"partition": {"kafka_topic": "lines", "kafka_partition": 0}, "offset": {"kafka_offset": 0}}
     for reset in ("earliest", "none"):
         (directory / reset).touch()
         config = SINK | {"file": str(directory / reset), "consumer.override.auto.offset.reset": reset}
         connect.request("POST", "/connectors", {"name": reset, "config": config, "initial_state": "STOPPED"})
         connect.request("PATCH", f"/connectors/{reset}/offsets", {"offsets": [start]})
+    for deletion in admin.delete_records([TopicPartition("lines", 0, OFFSET_END)]).values():
+        deletion.result()
+    producer.produce("lines", "kept")
+    producer.flush()
+    for reset in ("earliest", "none"):
         connect.request("PUT", f"/connectors/{reset}/resume")
     until("one sink has failed", lambda: "lines-0" in connect.failure("none"))
     until("the other has the kept record", lambda: (directory / "earliest").read_text() == "kept\n")
