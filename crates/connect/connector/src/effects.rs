@@ -33,9 +33,10 @@ impl Effects {
     }
 
     /// How long a sink may hold a record beyond a flush; `i64::MAX` without a limit.
-    pub fn holding_ms(&self, settings: &Settings) -> i64 {
+    pub fn holding_ms(&self, defined: &[Setting], settings: &Settings) -> i64 {
         let Some(name) = self.holding else { return 0 };
-        let limit = settings.given(name).and_then(|it| it.trim().parse::<i64>().ok());
+        let setting = defined.iter().find(|it| it.name == name);
+        let limit = setting.and_then(|it| settings.integer(it).ok());
         limit.filter(|it| *it > 0).unwrap_or(i64::MAX)
     }
 }

@@ -78,7 +78,9 @@ impl Herder {
             let dead_letters = shown("errors.deadletterqueue.topic.name").map(str::to_owned);
             job.kind = "sink".to_owned();
             let flush_ms = i64::try_from(worker.flush_interval.as_millis()).unwrap_or(i64::MAX);
-            job.commit_interval_ms = Some(flush_ms.saturating_add(effects.holding_ms(&settings)));
+            let holding_ms =
+                plugin.map_or(0, |it| effects.holding_ms(it.connector().settings(), &settings));
+            job.commit_interval_ms = Some(flush_ms.saturating_add(holding_ms));
             job.reads.extend(topics.into_iter().map(Endpoint::Topic));
             job.reads.push(Endpoint::Group(group));
             job.writes.extend(systems.map(Endpoint::External));

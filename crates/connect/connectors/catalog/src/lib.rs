@@ -61,7 +61,7 @@ mod tests {
                 assert!(effects.may_drop(connector.settings(), &settings));
             }
             if class.ends_with(".S3SinkConnector") {
-                assert!(effects.holding_ms(&settings) > 0);
+                assert!(effects.holding_ms(connector.settings(), &settings) > 0);
                 assert!(!effects.may_drop(connector.settings(), &settings));
             }
         }
