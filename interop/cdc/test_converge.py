@@ -429,6 +429,31 @@ def test_migration_that_no_read_follows_stops_the_task(it: Case, sql: str, setti
     eventually("the warning", lambda: cause in stored_warnings(connector), True)
 
 
+@pytest.mark.parametrize(("sql", "settings"), [(KEYLESS, {}), ("SELECT 1", OWN_STATEMENT)],
+                         ids=["no_key", "own_statement"])
+def test_replay_after_a_snapshot_is_no_migration(it: Case, sql: str, settings: dict[str, str]) -> None:
+    it.sql(f"{sql}; CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    connector = it.connector(settings | {"snapshot.mode": "always"}).start()
+    connector.store_offset()
+    connector.stop()
+    it.sql("INSERT INTO t (id) VALUES (3)")
+    connector.resume()
+    until("the replayed insert", lambda: any(change["op"] == "c" for change in connector.changes()))
+    # Its read follows a comparison of the catalog, and any read of the other table.
+    it.sql("ALTER TABLE u ADD n int DEFAULT 7")
+    converges(connector, "u")
+    connector.assert_running()
+
+
+def test_dropped_table_with_its_own_statement_only_warns(it: Case) -> None:
+    it.sql("CREATE TABLE u (id int PRIMARY KEY)")
+    connector = it.connector(OWN_STATEMENT).start()
+    connector.store_offset()
+    it.sql("DROP TABLE t")
+    eventually("the warning", lambda: "it was dropped or renamed" in stored_warnings(connector), True)
+    connector.assert_running()
+
+
 def test_table_without_a_key_is_added_and_requested_without_a_stop(it: Case) -> None:
     connector = it.connector().start()
     it.sql("BEGIN; CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL; INSERT INTO u VALUES (1); COMMIT")

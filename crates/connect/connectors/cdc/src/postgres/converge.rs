@@ -13,7 +13,7 @@ use connector::{Data, Distortion, Header, Kind, Record, Schema, Value};
 use env::Instant;
 
 use super::capture::Capture;
-use super::catalog::{self, CatalogTable};
+use super::catalog::{self, CatalogTable, ReplicaIdentity};
 use super::config::Config;
 use super::connection::Connection;
 use super::ddl::{self, Migrations, Observed};
@@ -259,8 +259,11 @@ impl Stream<'_> {
             }
             let name = path.join(".");
             let is_read = converge::reads_again(&self.config.options, &name);
+            let is_gone = self.drift.known.as_ref().is_some_and(|it| !it.has(path));
             if *change == ShapeChange::RowFilter && !is_read {
                 converge::report_difference(&self.config.options, &name, REFILTERED);
+            } else if is_enabled && !is_read && is_gone {
+                converge::report_difference(&self.config.options, &name, converge::GONE);
             } else if is_read && known.as_ref().is_some_and(|it| it.lacks(path)) {
                 Box::pin(self.load_new_table(path.clone())).await?;
             } else if is_read || known.as_ref().is_some_and(|it| it.has(path)) {
@@ -312,7 +315,13 @@ impl Stream<'_> {
                 && self.capture.table(relation.id).is_some_and(|table| table.columns.has(it))
         });
         let is_followed = self.follow_relation(relation, &now).await?;
-        let is_replayed = Some(self.drift.migrations.commit_lsn) < self.position.replay_end;
+        // A replay is no DDL, so it must not stop the task at a table that cannot be read again.
+        let is_read = converge::reads_again(&self.config.options, &path.join("."))
+            && self.capture.table(relation.id).is_some_and(|it| {
+                it.table.has_primary_key || matches!(it.table.identity, ReplicaIdentity::Index(_))
+            });
+        let is_replayed = (is_read || self.config.options.is_copy)
+            && Some(self.drift.migrations.commit_lsn) < self.position.replay_end;
         if is_replayed || named.is_empty() || !is_followed && (has_lost || has_gained) {
             self.invalidate(path);
         }

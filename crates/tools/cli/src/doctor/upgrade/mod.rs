@@ -55,8 +55,19 @@ async fn list(
         let connector =
             Connector { config: &all[&job.name]["info"]["config"], warnings: &job.warnings };
         let rules = rules::matching(&connector);
-        if rules.is_empty() || !awaits_upgrade(env, &service, &job.name).await? {
+        if rules.is_empty() {
             continue;
+        }
+        match awaits_upgrade(env, &service, &job.name).await {
+            Ok(true) => {}
+            Ok(false) => continue,
+            Err(error) => {
+                let name = &job.name;
+                let text =
+                    format!("cannot check whether an upgrade stops connector {name}: {error}");
+                findings.warning(text, "Run the check again when its first task runs.");
+                continue;
+            }
         }
         for rule in rules {
             let text = format!("after the upgrade, connector {} {}", job.name, rule.effect);

@@ -71,6 +71,12 @@ impl Connector<'_> {
                 || values.any(|it| it.as_str().is_some_and(|it| it.ends_with("EventRouter"))))
     }
 
+    fn hides_columns(&self) -> bool {
+        let starts = ["column.mask.", "column.truncate.", "column.exclude.", "column.include."];
+        let mut names = self.config.as_object().into_iter().flat_map(|it| it.keys());
+        names.any(|name| starts.iter().any(|it| name.starts_with(*it)) && self.get(name).is_some())
+    }
+
     fn lacks_repairs(&self) -> bool {
         self.has_messages() || self.is("converge.enabled", "false")
     }
@@ -125,6 +131,25 @@ const DISTORTIONS: &[Rule] = &[
         effect: "stops when a migration changes the rows of a table with a SELECT statement of its own",
         step: "Reset its offsets after such a migration, or set \
                errors.accepted.distortions=unlogged-change.",
+    },
+    Rule {
+        applies: |it| {
+            it.distorts("toast ", "unchanged-toast") && !it.is("converge.enabled", "false")
+        },
+        effect: "stops at an update whose unchanged TOAST value it cannot select",
+        step: "Let its user read the table, or set REPLICA IDENTITY FULL.",
+    },
+    Rule {
+        applies: |it| {
+            let is_unrepaired = |(key, text): (&String, &String)| {
+                key.starts_with("converge ")
+                    && (text.contains("no key") || text.contains("deleted rows stay"))
+            };
+            it.warnings.iter().any(is_unrepaired) && !it.accepts("unlogged-change")
+        },
+        effect: "stops at a migration, TRUNCATE or cascade that it cannot make up for by a read",
+        step: "Remove the cause in its warning, or set errors.accepted.distortions=unlogged-change \
+               when it has stopped.",
     },
     Rule {
         applies: |it| it.distorts("rounding:", "rounding"),
@@ -211,6 +236,11 @@ const DELETES: &[Rule] = &[
 
 const SOURCES: &[Rule] = &[
     Rule {
+        applies: |it| it.is("include.query", "true") && it.hides_columns(),
+        effect: "does not start, because source.query has the values of the columns that it hides",
+        step: "Remove include.query.",
+    },
+    Rule {
         applies: |it| it.lacks("SpoolDirCsv", &["csv.first.row.as.header"]),
         effect: "does not start without csv.first.row.as.header",
         step: "Set it. Its default was false.",
@@ -257,6 +287,14 @@ mod tests {
         check(&json!({}), "cascade d.t", None);
         check(&json!({"converge.enabled": "false"}), "cascade d.t", None);
         check(&json!({"snapshot.mode": "no_data"}), "cascade d.t", Some("=cascade"));
+    }
+
+    #[test]
+    fn statements_are_listed_only_beside_a_hidden_column() {
+        let mut config = json!({"include.query": "true"});
+        check(&config, "", None);
+        config["column.mask.with.3.chars"] = "d.t.email".into();
+        check(&config, "", Some("Remove include.query"));
     }
 
     #[test]
