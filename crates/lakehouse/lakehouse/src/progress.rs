@@ -134,6 +134,7 @@ pub(crate) fn lost() -> Error {
 
 #[cfg(test)]
 mod tests {
+    use checkpoint::Fingerprint;
     use iceberg::{Field, MAIN, PartitionSpec, RefKind, Schema, SnapshotRef, Type};
 
     use super::*;
