@@ -134,7 +134,6 @@ pub(crate) fn lost() -> Error {
 
 #[cfg(test)]
 mod tests {
-    use checkpoint::Fingerprint;
     use iceberg::{Field, MAIN, PartitionSpec, RefKind, Schema, SnapshotRef, Type};
 
     use super::*;
@@ -196,8 +195,8 @@ mod tests {
     fn the_progress_of_format_13_is_read_and_written_unchanged() {
         let json = r#"{"topic_id":"a","positions":[[7,2,99],[3,0,0]],"complete_ms":5,"truncated":{"1":4}}"#;
         let progress: Progress = serde_json::from_str(json).unwrap();
-        let last = Some(Fingerprint { offset: 5, hash: 99 });
-        assert_eq!(progress.positions, [Position { next: 7, last }, Position::at(3)]);
+        assert_eq!(progress.positions, [Position::from((7, 2, 99)), Position::at(3)]);
+        assert_eq!(progress.positions[0].last.map(|it| it.offset), Some(5));
         assert_eq!(progress.to_json(), json);
     }
 
