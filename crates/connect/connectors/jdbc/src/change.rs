@@ -403,7 +403,9 @@ impl Reader {
     fn add_record_key(&self, made: &mut Shape, key: &Data) -> Result<(), Refused> {
         let wanted = &self.config.key_fields;
         let Some(schema) = key.schema.as_ref().filter(|_| !key.value.is_null()) else {
-            let reason = "the primary key comes from the record key, which is null";
+            let reason = "the primary key comes from the record key, which is null; give the \
+                          source table a primary key, or name its key in the source's \
+                          message.key.columns";
             return Err(Refused(reason.to_owned()));
         };
         if !matches!(schema.kind, Kind::Struct(_)) {

@@ -10,6 +10,9 @@ use connector::{Record, Refused};
 use crate::change::Action;
 use crate::settings::{Config, InsertMode, KeyMode};
 
+/// A table that the sink has created for inserts has no primary key, which an upsert needs.
+const BY_KEY: &str = "give the target table a primary key, and set insert.mode=upsert and";
+
 /// Returns false if the record is ignored.
 ///
 /// # Errors
@@ -28,8 +31,7 @@ pub(crate) fn applies(
         (Action::Write, _) if operation == Some(Operation::Update) && !config.has_insert_mode => {
             Err(Refused(format!(
                 "the change event updates a row, but the sink would insert it beside the old one; \
-                 set insert.mode=upsert and {key_mode}=record_key, or to keep every version, \
-                 insert.mode=insert"
+                 {BY_KEY} {key_mode}=record_key, or to keep every version, insert.mode=insert"
             )))
         }
         (Action::Write, _) => Ok(true),
@@ -38,9 +40,8 @@ pub(crate) fn applies(
         (Action::Delete, _) if keeps_rows || is_announcement(&record.headers) => Ok(false),
         (Action::Delete, _) if is_keyed => Ok(true),
         (Action::Delete, _) => Err(Refused(format!(
-            "the record deletes a row, but the sink does not write by the record key; set \
-             insert.mode=upsert and {key_mode}=record_key, or to keep deleted rows, \
-             delete.enabled=false"
+            "the record deletes a row, but the sink does not write by the record key; {BY_KEY} \
+             {key_mode}=record_key, or to keep deleted rows, delete.enabled=false"
         ))),
         (Action::Truncate, Some(truncates)) => Ok(truncates),
         (Action::Truncate, None) if keeps_rows || deletes_follow(record) => Ok(false),

@@ -379,14 +379,26 @@ impl Task {
                     return Err(Error::Failed(text));
                 }
             }
-            let Some(fault) = input.fault else { continue };
-            let text = format!("{}: {fault}", input.name);
+            let Some(fault) = &input.fault else { continue };
+            let text = self.rejection(&input, fault);
             if self.config.halts {
                 return Err(Error::Failed(text));
             }
             tracing::error!("{text}");
         }
         Ok(())
+    }
+
+    /// Says where a bad file is, since a corrected config alone does not read it again.
+    fn rejection(&self, input: &Input, fault: &str) -> String {
+        match &self.config.errors {
+            Some(folder) => format!(
+                "{}: {fault}. To read the file again, move it back from {}",
+                input.name,
+                folder.display()
+            ),
+            None => format!("{}: {fault}", input.name),
+        }
     }
 
     /// Returns whether the file is gone.
@@ -469,7 +481,7 @@ impl SourceTask for Task {
                 && let Some((input, fault)) = faults.next()
             {
                 // It is moved once the records before the fault are safe.
-                return Err(Error::Failed(format!("{}: {fault}", input.name)));
+                return Err(Error::Failed(self.rejection(input, fault)));
             }
             if self.current.is_none() && !self.open_next()? {
                 self.env.sleep(Duration::from_millis(self.config.pause_ms)).await;
