@@ -429,6 +429,7 @@ impl Database for Postgres {
         let read = |row: &SimpleQueryRow| ExistingColumn {
             name: field(row, 0).to_owned(),
             type_name: field(row, 1).to_owned(),
+            full_type_name: Some(field(row, 8).to_owned()),
             class: ColumnClass::of(SQL, field(row, 2)),
             precision: Precision::of(SQL, field(row, 8)),
             may_conflict: false,

@@ -30,6 +30,8 @@ pub(crate) struct ExistingColumn {
     pub(crate) name: String,
     /// The type, quoted where it needs it, so that it can stand in a statement.
     pub(crate) type_name: String,
+    /// The type with its precision, if `type_name` lacks that.
+    pub(crate) full_type_name: Option<String>,
     pub(crate) class: ColumnClass,
     pub(crate) precision: Precision,
     /// Whether it may be part of a secondary unique key that an upsert would also match.

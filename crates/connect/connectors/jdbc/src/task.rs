@@ -442,7 +442,8 @@ fn cells(
         } else {
             return Ok(cell);
         };
-        let ExistingColumn { name, type_name, .. } = column;
+        let name = &column.name;
+        let type_name = column.full_type_name.as_ref().unwrap_or(&column.type_name);
         let cause = format!("column {name} {type_name} of table {} would {change}", shape.table);
         match errors.distort(distortion, &format!("{}:{name}", shape.table), &cause) {
             Ok(()) => Ok(cell),
