@@ -141,11 +141,11 @@ const DISTORTIONS: &[Rule] = &[
     },
     Rule {
         applies: |it| {
-            let is_unrepaired = |(key, text): (&String, &String)| {
+            let has_unrepaired = it.warnings.iter().any(|(key, text)| {
                 key.starts_with("converge ")
                     && (text.contains("no key") || text.contains("deleted rows stay"))
-            };
-            it.warnings.iter().any(is_unrepaired) && !it.accepts("unlogged-change")
+            });
+            has_unrepaired && !it.accepts("unlogged-change")
         },
         effect: "stops at a migration, TRUNCATE or cascade that it cannot make up for by a read",
         step: "Remove the cause in its warning, or set errors.accepted.distortions=unlogged-change \
