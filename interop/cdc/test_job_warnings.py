@@ -15,7 +15,7 @@ from harness.local_cluster import ottla
 from harness.plugin import kept_after_failure
 from harness.servers import started
 from harness.waiting import until
-from harness.worker import ConnectApi, Worker, count_records, start_built_in
+from harness.worker import ConnectApi, Worker, count_committed, start_built_in
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat")
 
@@ -139,10 +139,10 @@ def test_binlog_lacks_changes(binlog, api):
     def after(statement):
         mark = next(marks)
         server.query(f"{statement}; SET binlog_format = ROW; INSERT INTO marks VALUES ({mark})")
-        eventually("marks", lambda: count_records(api.bootstrap, f"{name}.shop.marks"), mark + 1)
+        eventually("marks", lambda: count_committed(api.bootstrap, f"{name}.shop.marks"), mark + 1)
         return warnings(api, name)
 
-    eventually("the snapshot", lambda: count_records(api.bootstrap, f"{name}.shop.marks"), 1)
+    eventually("the snapshot", lambda: count_committed(api.bootstrap, f"{name}.shop.marks"), 1)
     assert not after("CREATE TABLE d (id int PRIMARY KEY, a int, FOREIGN KEY (a) REFERENCES other.a (id) "
                      "ON UPDATE CASCADE); INSERT INTO d VALUES (1, 2); UPDATE other.a SET n = 1")
     found = after("UPDATE other.a SET id = 3 WHERE id = 2")
@@ -159,9 +159,9 @@ def test_recent_mysql_logs_cascades(api, stack, directory):
                  "CREATE TABLE b (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES a (id) ON DELETE CASCADE);"
                  "INSERT INTO b VALUES (1)")
     api.create("logged", server.connector("logged", api.bootstrap))
-    eventually("the snapshot", lambda: count_records(api.bootstrap, "logged.shop.b"), 1)
+    eventually("the snapshot", lambda: count_committed(api.bootstrap, "logged.shop.b"), 1)
     server.query("DELETE FROM a")
-    eventually("the delete and its tombstone", lambda: count_records(api.bootstrap, "logged.shop.b"), 3)
+    eventually("the delete and its tombstone", lambda: count_committed(api.bootstrap, "logged.shop.b"), 3)
     assert not warnings(api, "logged")
     api.request("DELETE", "/connectors/logged")
 

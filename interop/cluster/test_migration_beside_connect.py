@@ -33,10 +33,11 @@ def start_worker(stack, directory, bootstrap, group, topic_prefix):
         settings[f"{store}.storage.replication.factor"] = 3
     worker = started(stack, Worker(directory / "worker", bootstrap, settings, kind="apache", group=group))
     for name in PIPELINES:
-        (directory / f"{name}.in").touch()
-        (directory / f"{name}.out").touch()
-        worker.create(f"{name}-source", {"connector.class": "FileStreamSource", "file": directory / f"{name}.in", "topic": name})
-        worker.create(f"{name}-sink", {"connector.class": "FileStreamSink", "file": directory / f"{name}.out", "topics": name})
+        source, sink = directory / f"{name}.in", directory / f"{name}.out"
+        source.touch()
+        sink.touch()
+        worker.create(f"{name}-source", {"connector.class": "FileStreamSource", "file": source, "topic": name})
+        worker.create(f"{name}-sink", {"connector.class": "FileStreamSink", "file": sink, "topics": name})
     return worker
 
 

@@ -152,9 +152,9 @@ def test_copies(directory: Path, stack: ExitStack, binary: Path) -> None:
         tables = json.loads(copy(here, "status lake --format json"))["tables"]
         return [(table["target"], table["records"], table["lag"]) for table in tables]
 
-    assert progress()[0] == ("lake.orders", 1, 0)
+    assert progress()[0] == ("lake.orders", 2, 0), "one record, and its commit"
     # The topic of an empty table gets one event with its columns.
-    eventually("the empty table", lambda: progress()[1], ("lake.refunds", 1, 0))
+    eventually("the empty table", lambda: progress()[1], ("lake.refunds", 2, 0))
     assert "lake.orders" in here.run("ottla table list")
     query = 'SELECT count(amount) + 4200 AS n FROM "lake.public.refunds"'
     assert "4200" in here.run(f"ottla sql {sql_url} --config-file {login} -e '{query}'")

@@ -20,7 +20,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer
 
 from harness import nodes
 from harness.databases import PostgresSource, start_source
@@ -208,9 +208,8 @@ class Rig:
             return " ".join(client.list_topics(timeout=30).topics)
 
     def records(self, topic: str) -> int:
-        with self.client() as client:
-            partitions = client.list_topics(topic, 30).topics[topic].partitions
-            return sum(client.get_watermark_offsets(TopicPartition(topic, index), 30)[1] for index in partitions)
+        printed = self.command("node", "record", "read", topic, "--format", "json")
+        return sum(line.startswith("{") for line in printed.splitlines())
 
     def threads(self) -> int:
         """Those of Kafka Connect's workers and tasks."""

@@ -210,12 +210,18 @@ def apache_worker_libraries() -> Path:
 
 
 def count_records(bootstrap: str, prefix: str) -> int:
-    """Returns the number of records in the topic `PREFIX` and the topics `PREFIX.*`."""
+    """Returns the sum of the end offsets of the topic `PREFIX` and the topics `PREFIX.*`. Commits count too."""
     command = [nodes.Ottla.binary(), "kafka-get-offsets", "--bootstrap-server", bootstrap]
     # The command fails while there are no topics.
     listed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
     ends = [line.split(":") for line in listed.splitlines()]
     return sum(int(end) for topic, _, end in ends if topic == prefix or topic.startswith(f"{prefix}."))
+
+
+def count_committed(bootstrap: str, topic: str) -> int:
+    """Returns the number of records that a `read_committed` consumer gets, and 0 while there is no topic."""
+    command = [nodes.Ottla.binary(), "record", "read", topic, "--format", "json", "--server", bootstrap]
+    return subprocess.run(command, capture_output=True, check=False).stdout.count(b"\n")
 
 
 def start_broker(stack: ExitStack, directory: Path, settings: Settings | None = None) -> nodes.Ottla:

@@ -17,6 +17,7 @@ from harness.databases import REQUIREMENTS, start_binlog_source
 from harness.eventually import eventually
 from harness.servers import LOOPBACK
 from harness.waiting import succeed, until
+from harness.worker import count_committed
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
@@ -41,6 +42,11 @@ def configure(rig: Rig, settings: dict[str, str]) -> None:
 
 def table(rig: Rig, name: str) -> Any:
     return next(it for it in succeed(rig.status)["tables"] if it["source"].endswith(f".{name}"))
+
+
+def records(rig: Rig, name: str) -> int:
+    """The status counts offsets, and so commits too."""
+    return count_committed(rig.cluster.node.bootstrap, table(rig, name)["topic"])
 
 
 def read_again(rig: Rig, name: str) -> None:
@@ -152,7 +158,7 @@ def test_a_first_read_is_split_and_resumes_where_it_was(rig: Rig):
     rig.restart_node()
     wait_until_live(rig)
     rig.equal("pairs")
-    assert table(rig, "pairs")["records"] < ROWS * 3 // 2
+    assert records(rig, "pairs") < ROWS * 3 // 2
 
 
 def test_a_load_proceeds_while_the_newest_commit_always_waits_for_a_standby(rig: Rig):
@@ -179,7 +185,7 @@ def test_a_load_proceeds_while_the_newest_commit_always_waits_for_a_standby(rig:
 
         def is_loaded() -> bool:
             commit_next()
-            return (it := table(rig, "t"))["state"] == "live" and it["records"] > 1
+            return table(rig, "t")["state"] == "live" and records(rig, "t") > 1
 
         try:
             commit_next()
@@ -195,7 +201,7 @@ def test_large_values_make_chunks_small(rig: Rig):
         INSERT INTO files SELECT i, repeat(md5(i::text), 8000) FROM generate_series(1, 80) i""")
     rig.create()
     rig.equal("files")
-    assert table(rig, "files")["records"] in (80, 81)
+    assert records(rig, "files") in (80, 81)
 
 
 def test_a_truncate_and_a_wider_key_are_swept_while_rows_come_back(rig: Rig):
@@ -239,7 +245,7 @@ def test_an_added_table_is_read_alone_under_writes_and_resumes_after_a_kill(rig:
     create = f"create shop {kind}://cdc:cdc@{LOOPBACK}:{server.port}/shop {rig.target.url}"
     rig.copy(f"{create} --table beat,quiet")
     configure(rig, {"incremental.snapshot.chunk.size": "10"})
-    quiet = table(rig, "quiet")["records"]
+    quiet = records(rig, "quiet")
 
     def equal() -> None:
         lines = server.query("SELECT id, n, note FROM accounts ORDER BY id").splitlines()
@@ -259,4 +265,4 @@ def test_an_added_table_is_read_alone_under_writes_and_resumes_after_a_kill(rig:
         beat(rig, server.query)
         wait_until_live(rig)
     equal()
-    assert table(rig, "quiet")["records"] == quiet
+    assert records(rig, "quiet") == quiet

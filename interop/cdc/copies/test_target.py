@@ -6,6 +6,7 @@ import pytest
 from copy_rig import NAME, Rig
 
 from harness.eventually import eventually
+from harness.worker import count_committed
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
@@ -21,6 +22,11 @@ FAMILY = """CREATE TABLE parents (id int PRIMARY KEY);
 
 def table(rig: Rig, name: str) -> dict[str, Any]:
     return next(it for it in rig.status()["tables"] if it["source"] == f"public.{name}")
+
+
+def records(rig: Rig, name: str) -> int:
+    """The status counts offsets, and so commits too."""
+    return count_committed(rig.cluster.node.bootstrap, table(rig, name)["topic"])
 
 
 def expect_parked(rig: Rig, name: str, cause: str) -> None:
@@ -39,7 +45,7 @@ def expect_live(rig: Rig, name: str) -> None:
 def test_a_locked_table_is_parked_and_is_live_only_when_it_is_current(rig: Rig):
     rig.source(TABLES)
     rig.create()
-    records = table(rig, "seats")["records"]
+    before = records(rig, "seats")
     holder = rig.target.connect()
     holder.execute("BEGIN; CREATE INDEX ON seats (n)")
     rig.source("UPDATE seats SET n = 0 WHERE id = 1")
@@ -58,7 +64,7 @@ def test_a_locked_table_is_parked_and_is_live_only_when_it_is_current(rig: Rig):
     eventually("whether the table is live", is_live, True, SECONDS)
     assert rig.target(pair)[0] in [(1, 0), *changes]
     rig.equal("seats")
-    assert table(rig, "seats")["records"] == records + 1 + len(changes), "the source has not read the table again"
+    assert records(rig, "seats") == before + 1 + len(changes), "the source has not read the table again"
 
 
 def test_a_locked_row_and_a_reader_before_a_migration_park_their_table(rig: Rig):

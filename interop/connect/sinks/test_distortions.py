@@ -25,7 +25,7 @@ from harness.nodes import ROOT
 from harness.plugin import kept_after_failure
 from harness.servers import output, started
 from harness.waiting import until
-from harness.worker import JSON, STRING, count_records, start_built_in, strings
+from harness.worker import JSON, STRING, count_committed, start_built_in, strings
 
 pytestmark = pytest.mark.requires("PostgreSQL", "kcat", *databases.REQUIREMENTS["mariadb"])
 
@@ -564,9 +564,9 @@ def test_the_source_stops_until_the_distortion_is_accepted(site, name, stack):
     stack.callback(site.delete, name)
     site.stops(name, case.distortion)
     assert "secret" not in site.records(name)
-    before = count_records(site.api.bootstrap, site.topic(name))
+    before = count_committed(site.api.bootstrap, site.topic(name))
     site.accept(name, case.distortion)
-    until("the change is published", lambda: count_records(site.api.bootstrap, site.topic(name)) > before)
+    until("the change is published", lambda: count_committed(site.api.bootstrap, site.topic(name)) > before)
     assert site.warnings(name)
 
 
@@ -589,9 +589,9 @@ def test_a_masked_column_does_not_reach_the_key(site, stack):
     site.create(name, Case(distortion, "", MASK | STATE_AS_KEY))
     stack.callback(site.delete, name)
     site.stops(name, distortion)
-    assert count_records(site.api.bootstrap, name) == 0
+    assert count_committed(site.api.bootstrap, site.topic(name)) == 0
     site.accept(name, distortion)
-    eventually("the records", lambda: count_records(site.api.bootstrap, name), 2)
+    eventually("the records", lambda: count_committed(site.api.bootstrap, site.topic(name)), 2)
     assert not site.warnings(name)
 
 

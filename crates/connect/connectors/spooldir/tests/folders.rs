@@ -261,7 +261,10 @@ fn json_comes_in_lines_in_arrays_and_over_many_lines() {
     }
     let folder = SpoolDir::new(&[("a.json", b"{\"a\": 1")]);
     let error = folder.read("SpoolDirJsonSourceConnector", &[]).expect_err("half").to_string();
-    assert_eq!(error, "a.json: line 1: the file ends in the middle of a JSON value");
+    let (cause, advice) = error.split_once(". ").expect("two sentences");
+    assert_eq!(cause, "a.json: line 1: the file ends in the middle of a JSON value");
+    assert!(advice.starts_with("To read the file again, move it back from "), "{advice}");
+    assert!(advice.ends_with("bad"), "{advice}");
 }
 
 #[test]

@@ -70,16 +70,18 @@ fn a_held_worker_stores_its_offsets_and_continues_from_them() {
         let source =
             json!({"connector.class": "FileStreamSource", "file": "/in", "topic": "lines"});
         expect(&world, (NODE, "PUT /connectors/c/config"), source, (201, "")).await;
-        within_2_s(&world, "the first line", async || end(&world, "lines").await == 1).await;
+        // Each line is followed by the marker of its commit.
+        within_2_s(&world, "the first line", async || end(&world, "lines").await == 2).await;
         mark(&world, "connect-configs", MIRROR_LINK, Some("dr")).await;
         assert_eq!(active_groups(&world, "connect").await, 0);
         expect(&world, (NODE, "GET /connectors"), json!({}), (503, "mirror.link=dr")).await;
         expect(&world, (ACME, "GET /connectors"), json!({}), (200, "[]")).await;
         write(b"one\ntwo\n");
         world.env.sleep(Duration::from_secs(70)).await;
-        assert_eq!(end(&world, "lines").await, 1);
+        assert_eq!(end(&world, "lines").await, 2);
         mark(&world, "connect-configs", MIRROR_LINK, None).await;
-        within_2_s(&world, "only the second line", async || end(&world, "lines").await == 2).await;
+        world.env.sleep(Duration::from_secs(2)).await;
+        assert_eq!(end(&world, "lines").await, 4, "only the second line");
     });
 }
 

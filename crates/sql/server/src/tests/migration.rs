@@ -73,7 +73,8 @@ fn old_records_are_migrated_once_and_then_need_no_function() {
         let expected = json!({"CSAS_MASKED_3": "ERROR", "CTAS_ENDINGS_4": "RUNNING", "CTAS_USES_5": "RUNNING"});
         assert_eq!(states(&api).await, expected);
         assert_eq!(api.rows("SELECT * FROM endings;").await, json!([["2345", 1]]));
-        assert_eq!(topic.end_offsets(vec![0], false).await.unwrap()[&0], 7 + 4);
+        // The old records, their migrations, and a note with the topic IDs of each query.
+        assert_eq!(topic.end_offsets(vec![0], false).await.unwrap()[&0], 7 + 4 + 3);
     });
 }
 
