@@ -72,5 +72,6 @@ def test_no_connector_moves_doubles_or_changes(group, topic_prefix, directory: P
         for node in cluster.nodes:
             migration.replace(node, stop, start)
             check_pipelines(worker, directory, f"node {node.id} {direction}")
-            members = admin.describe_consumer_groups([group])[group].result(timeout=60).members
+            # Its successor rejects a group of Connect workers.
+            members = admin.list_groups(group, timeout=60)[0].members
             assert len(members) == 1, [member.client_id for member in members]
