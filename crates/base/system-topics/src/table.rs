@@ -194,11 +194,7 @@ pub const POSTGRES: Listener = Listener {
 };
 
 pub const SQL: Declaration = Declaration {
-    listeners: &[
-        on_localhost!("sql", "ksql.listeners", 8088),
-        POSTGRES,
-        Listener::postgres("ksql-postgres", "ksql.postgres.listener", 5433),
-    ],
+    listeners: &[on_localhost!("sql", "ksql.listeners", 8088), POSTGRES],
     topics: &[
         SystemTopic {
             per_tenant: Some(TENANT_SQL_COMMANDS),

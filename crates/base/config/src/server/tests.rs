@@ -66,10 +66,10 @@ fn one_setting_exposes_the_services_with_tls() {
     };
     let all = values(&[]);
     assert_eq!(all.matches("https://:").count(), 7);
-    assert!(all.contains("https://:8088 :5432 :5433") && all.contains("amqps://:5671"), "{all}");
+    assert!(all.contains("https://:8088 :5432") && all.contains("amqps://:5671"), "{all}");
     let sql = ("services.enabled", "sql");
-    assert_eq!(values(&[sql, ("sql.postgres.listener", "")]), "https://:8088 :5433");
-    // Its PostgreSQL listeners would not require TLS.
+    assert_eq!(values(&[sql, ("sql.postgres.listener", "")]), "https://:8088");
+    // Its PostgreSQL listener would not require TLS.
     assert_eq!(values(&[sql, ("ksql.listeners", "http://localhost:1")]), "http://localhost:1");
 }
 

@@ -47,10 +47,6 @@ pub(super) const ROWS: &[Setting] = &[
          `schema.registry.listeners`. Its other settings keep ksqlDB's names, such as \
          `ksql.service.id`.",
     ),
-    string(SQL.listeners[2].setting, "")
-        .own()
-        .works()
-        .doc("The same as `sql.postgres.listener`, for ksqlDB's language."),
     password("mirror.secret.key").cluster_wide().own().works().doc(
         "Encrypts the credentials of mirror links; the same on all brokers. If it is not set, the \
          cluster generates one and stores it as a dynamic setting.",
