@@ -92,14 +92,13 @@ pub(super) const TOPIC_ROWS: &[Setting] = &[
         "What a record that cannot be decoded does: `table` writes it to `TABLE_errors`, and \
          `stop` stops the table.",
     ),
-    long("iceberg.errors.retention.ms", -1)
-        .at_least(-1)
-        .own()
-        .works()
-        .doc("Like `iceberg.retention.ms`, for `TABLE_errors`."),
+    long("iceberg.errors.retention.ms", -2).at_least(-2).own().works().doc(
+        "Like `iceberg.retention.ms`, for `TABLE_errors`. -2 follows the topic's `retention.ms`.",
+    ),
     long("iceberg.hold.bytes", 10_737_418_240).at_least(0).own().works().doc(
         "Bytes per replica, local or remote, that retention and compaction leave to records \
-         that the table does not have yet. With 0, they do not wait for the table.",
+         that the topic's table does not have yet. Retention leaves as much to sinks, views and \
+         queries. With 0, neither waits.",
     ),
     string("iceberg.key.format", "auto")
         .one_of(FORMATS)
