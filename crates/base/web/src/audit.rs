@@ -118,6 +118,15 @@ fn in_scope<T>(work: impl FnOnce(&mut Scope) -> T) -> Option<T> {
 
 /// Keeps the current scope for a response that another task makes.
 pub fn inherit<F: Future<Output = Response>>(answering: F) -> impl Future<Output = Response> {
+    carry(async move {
+        let response = answering.await;
+        finish(Outcome::of_status(response.status));
+        response
+    })
+}
+
+/// Keeps the current scope for work that outlasts its request, such as an upgraded connection.
+pub fn carry<F: Future>(work: F) -> impl Future<Output = F::Output> {
     let scope = in_scope(|it| Scope {
         trail: it.trail.clone(),
         host: it.host,
@@ -125,13 +134,10 @@ pub fn inherit<F: Future<Output = Response>>(answering: F) -> impl Future<Output
         open: None,
     });
     async move {
-        let Some(scope) = scope else { return answering.await };
-        let recorded = async {
-            let response = answering.await;
-            finish(Outcome::of_status(response.status));
-            response
-        };
-        SCOPE.scope(RefCell::new(scope), recorded).await
+        match scope {
+            Some(scope) => SCOPE.scope(RefCell::new(scope), work).await,
+            None => work.await,
+        }
     }
 }
 

@@ -211,8 +211,28 @@ impl Client {
             return Ok(());
         }
         self.open = None;
+        let halves = self.open_socket(self.tls.is_some()).await?;
+        let connection = Connection::new(halves, Arc::default());
+        let (sender, driver) =
+            http1::handshake(connection).await.map_err(|error| broken(&self.host, &error))?;
+        self.open = Some(Open { sender, driver: Some(Box::pin(driver)), is_used: false });
+        Ok(())
+    }
+
+    /// Opens a connection for a request that upgrades it to another protocol.
+    ///
+    /// # Errors
+    /// As [`connect`](Self::connect).
+    pub async fn connect_for_upgrade(&self) -> Result<(SocketReader, SocketWriter), Unreachable> {
+        self.open_socket(true).await
+    }
+
+    async fn open_socket(
+        &self,
+        needs_tunnel: bool,
+    ) -> Result<(SocketReader, SocketWriter), Unreachable> {
         let limit = self.limit.min(CONNECT_MAX);
-        let halves = self.open_route(limit).await?;
+        let halves = self.open_route(limit, needs_tunnel).await?;
         let halves = match &self.tls {
             None => halves,
             Some(tls) => {
@@ -224,17 +244,14 @@ impl Client {
                 connected.map_err(|error| untrusted(error.to_string()))?
             }
         };
-        let connection = Connection::new(halves, Arc::default());
-        let (sender, driver) =
-            http1::handshake(connection).await.map_err(|error| broken(&self.host, &error))?;
-        self.open = Some(Open { sender, driver: Some(Box::pin(driver)), is_used: false });
-        Ok(())
+        Ok(halves)
     }
 
-    /// Connects to the server, or to the proxy; TLS needs a tunnel through it.
+    /// Connects to the server, or to the proxy; TLS and upgrades need a tunnel through it.
     async fn open_route(
         &self,
         limit: Duration,
+        needs_tunnel: bool,
     ) -> Result<(SocketReader, SocketWriter), Unreachable> {
         let Self { env, host, port, .. } = self;
         let failed = |reason| Unreachable::Address { host: host.clone(), port: *port, reason };
@@ -243,7 +260,7 @@ impl Client {
         };
         let socket = reach(env, &proxy.host, proxy.port, limit).await;
         let mut halves = socket.map_err(|error| failed(format!("proxy: {error}")))?.split();
-        if self.tls.is_some() {
+        if needs_tunnel {
             let authority = format!("{}:{port}", bracketed(host));
             let opened = tokio::time::timeout(limit, proxy.tunnel(&mut halves, &authority)).await;
             opened.unwrap_or_else(|_| Err("it did not respond".to_owned())).map_err(|reason| {

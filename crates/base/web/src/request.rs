@@ -49,7 +49,7 @@ enum Source {
         active: Arc<AtomicBool>,
         is_http2: bool,
     },
-    /// What the client sends after a WebSocket upgrade.
+    /// What the client sends after an upgrade.
     Upgraded(mpsc::Receiver<Bytes>),
 }
 

@@ -55,7 +55,7 @@ pub struct Options {
     /// had taken TLS off.
     pub tls: Option<Arc<tls::Acceptor>>,
     /// For APIs with long-lived streams. The server also speaks HTTP/2, with prior knowledge or by
-    /// ALPN, and a streamed response may stay silent for any time. If a handler answers a WebSocket
+    /// ALPN, and a streamed response may stay silent for any time. If a handler answers an
     /// upgrade with 101, the bodies of request and response are the bytes of the connection.
     pub streaming: bool,
     /// Where connections are served, if not on the thread that accepts them.
@@ -115,7 +115,7 @@ struct Conversation {
     active: Arc<AtomicBool>,
     /// The number of [`InProgress`] values.
     answers: AtomicUsize,
-    /// Set once a WebSocket upgrade is accepted.
+    /// Set once an upgrade is accepted.
     tunnel: Mutex<Option<Tunnel>>,
 }
 

@@ -1,4 +1,4 @@
-//! A connection after a WebSocket upgrade. The frames are the handler's business.
+//! A connection after an upgrade. The frames of the new protocol are the handler's business.
 
 use bytes::{Bytes, BytesMut};
 use hyper::header;
@@ -12,6 +12,8 @@ use crate::socket::Connection;
 
 /// The number of bytes to read at a time.
 const READ: usize = 1024;
+/// A request for any other, such as `h2c`, is served as an ordinary one.
+const PROTOCOLS: [&str; 2] = ["websocket", "postgresql"];
 
 /// A request for an upgrade that is not answered yet.
 pub(crate) struct Upgrade {
@@ -29,9 +31,8 @@ impl Upgrade {
     /// Returns the upgrade that a request asks for, and the body that its handler reads.
     pub(crate) fn of(head: &mut Parts) -> Option<(Self, RequestBody)> {
         let protocol = head.headers.get(header::UPGRADE)?;
-        if head.method != hyper::Method::GET
-            || !protocol.as_bytes().eq_ignore_ascii_case(b"websocket")
-        {
+        let is_known = |name: &&str| protocol.as_bytes().eq_ignore_ascii_case(name.as_bytes());
+        if head.method != hyper::Method::GET || !PROTOCOLS.iter().any(is_known) {
             return None;
         }
         let (input, body) = mpsc::channel(1);
