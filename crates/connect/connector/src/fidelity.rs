@@ -15,8 +15,21 @@ pub const SCALE_SETTING: &str = "ottla.copy.decimal.scale";
 pub const TYPE: &str = "__ottla.type";
 /// A schema parameter: the labels of an enum as JSON, if those in `allowed` are ambiguous.
 pub const ENUM_LABELS: &str = "__ottla.enum.labels";
-/// A schema parameter: the collation of a character column in MySQL.
+/// A schema parameter: the collation of a character column. That of a row is the default of its
+/// database. MySQL's have their own names, and PostgreSQL's those of [`pg_collation`].
 pub const COLLATION: &str = "__ottla.collation";
+
+/// The names of PostgreSQL's collations by what they do, since `en_US` differs between platforms.
+pub mod pg_collation {
+    /// The order of code points.
+    pub const C: &str = "C";
+    /// The order of ISO 14651, which most locales have since glibc 2.28.
+    pub const GLIBC: &str = "iso14651";
+    /// ICU's root order.
+    pub const ICU: &str = "und-x-icu";
+    /// Precedes the name of any other collation in which only identical texts are equal.
+    pub const DETERMINISTIC: &str = "deterministic ";
+}
 /// A schema parameter of a decimal without a fixed scale: its scale in a target that needs one.
 pub const DECIMAL_SCALE: &str = "__ottla.decimal.scale";
 /// The precision that goes with [`DECIMAL_SCALE`], which is Iceberg's greatest.

@@ -88,12 +88,13 @@ pub(super) const TOPIC_ROWS: &[Setting] = &[
         "A deleted or overwritten row leaves all files within this time plus the snapshot \
          retention. It counts as at least 16 commit intervals. With -1, there is no deadline.",
     ),
-    string("iceberg.errors", "table").one_of(&["table", "stop"]).own().works().doc(
-        "What a record that cannot be decoded does: `table` writes it to `TABLE_errors`, and \
-         `stop` stops the table.",
+    string("iceberg.errors", "auto").one_of(&["auto", "table", "stop"]).own().works().doc(
+        "What a bad record does: `table` writes it to `TABLE_errors`, and `stop` stops the table. \
+         `auto` stops only an upsert table, at a record with a key, whose row would be outdated.",
     ),
     long("iceberg.errors.retention.ms", -2).at_least(-2).own().works().doc(
-        "Like `iceberg.retention.ms`, for `TABLE_errors`. -2 follows the topic's `retention.ms`.",
+        "Like `iceberg.retention.ms`, for `TABLE_errors`. With -2, it is the time for which the \
+         topic keeps its records.",
     ),
     long("iceberg.hold.bytes", 10_737_418_240).at_least(0).own().works().doc(
         "Bytes per replica, local or remote, that retention and compaction leave to records \
