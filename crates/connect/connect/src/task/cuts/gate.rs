@@ -1,4 +1,4 @@
-//! Lets a copy's sink read up to a cut, and flushes it only there.
+//! Lets the sink of a copy or of `CREATE SINK` read up to a cut, and flushes it only there.
 //!
 //! All records below a cut exist, so the target's transaction never waits for the source. They are put
 //! poll by poll, so its size takes no memory here.
@@ -14,6 +14,7 @@ use env::Instant;
 use wire::Str;
 
 use super::overdue::Overdue;
+use super::relation::RelationCut;
 use super::{Cut, commits_topic, exists, list_ends};
 use crate::task::BACKOFF;
 use crate::task::leased::Halt;
@@ -27,6 +28,37 @@ const MEMBERSHIP_POLL: Duration = Duration::from_millis(1);
 const STALL_MAX: Duration = Duration::from_secs(5);
 
 pub(in crate::task) struct Gate {
+    cuts: Cuts,
+    /// Whether the sink has records that it has not committed.
+    is_midway: bool,
+}
+
+enum Cuts {
+    Copy(Box<CopyCuts>),
+    Relation(RelationCut),
+}
+
+impl Gate {
+    fn copy(&self) -> Option<&CopyCuts> {
+        if let Cuts::Copy(cuts) = &self.cuts { Some(cuts) } else { None }
+    }
+
+    fn copy_mut(&mut self) -> Option<&mut CopyCuts> {
+        if let Cuts::Copy(cuts) = &mut self.cuts { Some(cuts) } else { None }
+    }
+
+    fn relation(&mut self) -> Option<&mut RelationCut> {
+        if let Cuts::Relation(cut) = &mut self.cuts { Some(cut) } else { None }
+    }
+
+    /// Whether the limit may be behind what the target has.
+    fn is_outdated(&self) -> bool {
+        self.copy().is_some_and(|it| it.needs_newest && it.reader.is_some())
+    }
+}
+
+/// Follows the cuts that a copy's source writes.
+struct CopyCuts {
     /// The topics of the copy's tables.
     tables: BTreeSet<String>,
     topic: StateTopic,
@@ -44,12 +76,10 @@ pub(in crate::task) struct Gate {
     later: VecDeque<Cut>,
     /// The target may be ahead of the consumer's positions, but not of the newest cut.
     needs_newest: bool,
-    /// Whether the sink has records that it has not committed.
-    is_midway: bool,
     read_at: Instant,
 }
 
-impl Gate {
+impl CopyCuts {
     /// A topic of the copy that the cut lacks is newer than the cut. Other topics have no limit.
     fn end(&self, at: &TopicPartition) -> Option<i64> {
         let (topic, partition) = at;
@@ -130,9 +160,11 @@ impl Gate {
 impl SinkRun<'_> {
     /// Precedes the work of each instance of the sink.
     pub(in crate::task) fn open_gate(&mut self, task: &mut dyn SinkTask, settings: &Settings) {
-        let copy = settings.given(crate::copy::COPY).filter(|_| task.hold_transactions());
-        self.gate = copy.map(|copy| {
-            Box::new(Gate {
+        let relation = crate::copy::is_append_only(settings).zip(settings.given("topics"));
+        let relation =
+            relation.map(|(is_append_only, topic)| RelationCut::new(topic, is_append_only));
+        let copy = settings.given(crate::copy::COPY).map(|copy| {
+            Box::new(CopyCuts {
                 tables: crate::copy::current_topics(&self.context.worker, copy),
                 topic: StateTopic::new(&self.cluster, Str::from(commits_topic(copy))),
                 reader: None,
@@ -143,10 +175,12 @@ impl SinkRun<'_> {
                 limit: Cut::default(),
                 later: VecDeque::new(),
                 needs_newest: true,
-                is_midway: false,
                 read_at: self.context.env.now(),
             })
         });
+        let cuts = copy.map(Cuts::Copy).or_else(|| relation.map(Cuts::Relation));
+        let cuts = cuts.filter(|_| task.hold_transactions());
+        self.gate = cuts.map(|cuts| Box::new(Gate { cuts, is_midway: false }));
     }
 
     /// Whether the target has an open transaction, which only a cut may end.
@@ -156,29 +190,32 @@ impl SinkRun<'_> {
 
     /// The offset up to which a partition may be written, if there is a limit.
     pub(in crate::task) fn cut_end(&self, at: &TopicPartition) -> Option<i64> {
-        self.gate.as_ref().filter(|it| it.reader.is_some())?.end(at)
+        self.gate.as_ref()?.copy().filter(|it| it.reader.is_some())?.end(at)
     }
 
     /// Whether all tables that the task writes have the same state of the source, as far as it can tell.
     pub(in crate::task) fn is_at_cut(&mut self) -> bool {
-        let is_outdated = |gate: &Gate| gate.needs_newest && gate.reader.is_some();
-        let is_unsettled = self.gate.as_deref().is_some_and(|it| it.is_midway || is_outdated(it));
+        let is_unsettled = self.gate.as_deref().is_some_and(|it| it.is_midway || it.is_outdated());
         !is_unsettled && !self.select_partitions()
     }
 
     /// Another task may have written a new partition up to a later cut.
     pub(in crate::task) fn note_new_partitions(&mut self) {
-        if let Some(gate) = &mut self.gate {
+        if let Some(gate) = self.gate.as_deref_mut().and_then(Gate::copy_mut) {
             gate.needs_newest = true;
         }
     }
 
     /// Lets only the partitions be read that are before the cut. Returns whether there are any.
     fn select_partitions(&mut self) -> bool {
-        let Some(gate) = self.gate.as_ref().filter(|it| it.reader.is_some()) else { return false };
+        let Some(gate) = &self.gate else { return false };
         let mut is_behind = false;
         for at in self.opened.keys() {
-            let Some(end) = gate.end(at) else { continue };
+            let end = match &gate.cuts {
+                Cuts::Copy(cuts) => cuts.reader.as_ref().and_then(|_| cuts.end(at)),
+                Cuts::Relation(cut) => cut.end(at.1),
+            };
+            let Some(end) = end else { continue };
             if self.consumer.position(at).unwrap_or(0) < end {
                 self.consumer.resume(at);
                 is_behind = true;
@@ -189,7 +226,7 @@ impl SinkRun<'_> {
         is_behind
     }
 
-    /// Reads records, and for a copy only those before the cut.
+    /// Reads records, and with a gate only those before the cut.
     pub(in crate::task) async fn poll_to_cut(
         &mut self,
         task: &mut dyn SinkTask,
@@ -207,7 +244,7 @@ impl SinkRun<'_> {
         }
         let Err(error) = outcome else { return Ok(records) };
         self.rewind(&records);
-        let reason = format!("cannot read the commits of the copy's source: {error}");
+        let reason = format!("cannot read the commits of the source: {error}");
         if !error.may_pass() {
             return Err(Error::Failed(reason).into());
         }
@@ -222,7 +259,8 @@ impl SinkRun<'_> {
         // The group's protocol only advances while its consumer is polled.
         let is_settled = !self.opened.is_empty() && !self.consumer.is_rebalancing();
         let env = &self.context.env;
-        let Some(gate) = self.gate.as_mut().filter(|it| it.reader.is_some()) else { return Ok(()) };
+        let gate = self.gate.as_deref_mut().and_then(Gate::copy_mut);
+        let Some(gate) = gate.filter(|it| it.reader.is_some()) else { return Ok(()) };
         if is_behind {
             if env.now() >= gate.read_at + STALL_MAX {
                 gate.read_at = env.now();
@@ -246,7 +284,7 @@ impl SinkRun<'_> {
 
     /// Lets the sink read without a limit if no further cut will come.
     async fn check_overdue(&mut self) -> Result<(), client_core::Error> {
-        let Some(gate) = self.gate.as_deref_mut() else { return Ok(()) };
+        let Some(gate) = self.gate.as_deref_mut().and_then(Gate::copy_mut) else { return Ok(()) };
         if !gate.later.is_empty() || !gate.overdue.is_due() {
             return Ok(());
         }
@@ -267,7 +305,20 @@ impl SinkRun<'_> {
         &mut self,
         records: &mut Vec<ConsumedRecord>,
     ) -> Result<(), client_core::Error> {
-        let Some(gate) = &mut self.gate else { return Ok(()) };
+        let gate = match self.gate.as_deref_mut().map(|it| &mut it.cuts) {
+            Some(Cuts::Copy(cuts)) => cuts,
+            // A repair moves the consumer, and needs the table's locks on another connection.
+            Some(Cuts::Relation(cut)) if self.resync.is_some() => {
+                cut.reset();
+                return Ok(());
+            }
+            Some(Cuts::Relation(cut)) => {
+                let beyond = cut.limit(&self.cluster, records).await?;
+                self.rewind(&beyond);
+                return Ok(());
+            }
+            None => return Ok(()),
+        };
         // The source creates the topic before it writes a row, so the rows are polled first.
         if gate.needs_newest && (gate.reader.is_some() || !gate.has_looked || !records.is_empty()) {
             gate.go_to_newest().await?;
@@ -284,6 +335,19 @@ impl SinkRun<'_> {
         Ok(())
     }
 
+    /// Returns whether the target may commit what it has.
+    fn has_reached_cut(&mut self) -> bool {
+        while !self.select_partitions() {
+            let Some(cut) = self.gate.as_deref_mut().and_then(Gate::relation) else { return true };
+            if !cut.complete() {
+                // The next record, in any partition, makes the next cut.
+                self.opened.keys().for_each(|at| self.consumer.resume(at));
+                return cut.finish();
+            }
+        }
+        false
+    }
+
     /// Follows each batch, and commits the target's transaction if the batch has reached the cut.
     pub(in crate::task) async fn flush_at_cut(
         &mut self,
@@ -292,8 +356,8 @@ impl SinkRun<'_> {
     ) -> Result<(), Halt> {
         let Some(gate) = &mut self.gate else { return Ok(()) };
         gate.is_midway |= has_put;
-        let is_outdated = gate.needs_newest && gate.reader.is_some();
-        if !gate.is_midway || is_outdated || self.select_partitions() {
+        let is_midway = gate.is_midway;
+        if gate.is_outdated() || !self.has_reached_cut() || !is_midway {
             return Ok(());
         }
         let (lease, call) = (self.lease.clone(), task.flush(&self.put));

@@ -10,10 +10,13 @@
 //! After a crash, both repeat records. The source writes no cut until it has passed all that it may have
 //! written before, and the sink's first transaction goes up to the newest cut. So the repeated records
 //! are in one transaction with those that supersede them.
+//!
+//! The sink of `CREATE SINK` commits at cuts too, which it finds in its topic (`relation`).
 
 mod boundaries;
 mod gate;
 mod overdue;
+mod relation;
 mod writer;
 
 use std::collections::BTreeMap;
