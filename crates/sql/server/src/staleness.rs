@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use sql::Source;
 use tokio::sync::watch;
 
+use crate::server::Server;
 use crate::session::Session;
 use crate::standard::{SOURCE_SUFFIX, Severity, source_of};
 
@@ -39,8 +40,8 @@ const HIDDEN_CAUSE: &str = "a job or topic that feeds it is not healthy";
 
 pub(crate) struct TableFault {
     pub(crate) text: String,
-    /// The copy's source. `None` while the table is loading.
-    pub(crate) parked_by: Option<String>,
+    /// Otherwise the table has failed.
+    pub(crate) is_loading: bool,
 }
 
 /// The job list of one user.
@@ -274,6 +275,15 @@ impl Report {
     }
 }
 
+impl Server {
+    /// Returns why a table of a copy is not current. It lists no other job than the copy's source.
+    pub(crate) async fn stale_table(&self, source: &Source) -> Option<StaleTable> {
+        source.shape.as_ref().filter(|it| it.is_copied())?;
+        let report = self.own.sources.get(&self.own.cluster, &source_of(&source.topic)?).await?;
+        report.jobs.iter().find_map(|job| job.stale_table(&source.topic)).cloned()
+    }
+}
+
 impl Session {
     /// Returns the server's own list. The reader is warned if it is missing or incomplete.
     async fn checked_report(&self) -> Option<Arc<Report>> {
@@ -299,15 +309,6 @@ impl Session {
         }
         self.notices
             .push(Severity::Warning, format!("the result may differ from the database: {text}"));
-    }
-
-    /// Warns if a relation is a table that its copy is loading or has parked. Returns the name of the
-    /// job that has parked it.
-    pub(crate) async fn warn_of_table_state(&self, source: &Source) -> Option<String> {
-        let TableFault { text, parked_by } = self.table_fault(source).await?;
-        let flaw = if parked_by.is_some() { "is stale" } else { "may be incomplete" };
-        self.notices.push(Severity::Warning, format!("the result {flaw}: {text}"));
-        parked_by
     }
 
     /// Returns why a relation is not current, if it is the table of a copy.
@@ -338,7 +339,7 @@ impl Session {
             if is_visible { format!("table {topic}") } else { "a table that feeds it".to_owned() };
         let StaleTable::Failed(cause) = state else {
             let text = format!("the copy is still loading {table}");
-            return Some(TableFault { text, parked_by: None });
+            return Some(TableFault { text, is_loading: true });
         };
         let mut cause = cause.clone();
         if user.credentials.is_some() {
@@ -351,20 +352,15 @@ impl Session {
         }
         let separator = if cause.is_empty() { "" } else { ": " };
         let text = format!("the copy of {table} has failed{separator}{cause}");
-        Some(TableFault { text, parked_by: Some(job.name.clone()) })
+        Some(TableFault { text, is_loading: false })
     }
 
     /// Warns with the first cause if a topic's records are stale or incomplete. `reported` has the IDs
-    /// of the queries, and the names of the copies' sources, that the reader has been warned of.
+    /// of the queries that the reader has been warned of.
     pub(crate) async fn warn_if_stale(&self, topic: &str, reported: &[&str]) {
         let (server, user) = (&self.server, &self.user);
         let Some(report) = self.checked_report().await else { return };
         let Some(cause) = report.stale.get(topic) else { return };
-        if let Cause::Job(index, Fault::FailedTable) = cause
-            && reported.contains(&report.jobs[*index].name.as_str())
-        {
-            return;
-        }
         if let Cause::Job(index, fault) = cause
             && is_query(&report.jobs[*index])
         {

@@ -3,9 +3,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use client_core::{Admin, Isolation};
+use job_status::StaleTable;
 use ottla_streams::{Cut, Cuts, TopicCut};
 use sorting::CollectMap as _;
 use sql::{EPOCH_ENTRIES, EPOCH_HEADER};
@@ -49,12 +51,16 @@ pub(crate) async fn progress(server: &Server, query_id: &str) -> Result<Progress
 /// Returns a topic's high watermarks. A commit's markers may reach it after they have reached the
 /// group, so only these cover all that [`progress`] has reported.
 pub(crate) async fn high_watermarks(server: &Server, topic: &str) -> Result<Vec<i64>> {
+    ends(server, topic, Isolation::ReadUncommitted).await
+}
+
+async fn ends(server: &Server, topic: &str, isolation: Isolation) -> Result<Vec<i64>> {
     let cluster = &server.own.cluster;
     let missing = || ApiError::server(format!("topic {topic} does not exist"));
     let (count, _) = facts::layout(cluster, topic).await?.ok_or_else(missing)?;
     let partitions: BTreeMap<_, _> =
         (0..count).map(|index| ((Str::copy_from(topic), index), 0_i64)).collect_map();
-    Box::pin(offsets(cluster, &partitions, (LATEST, Isolation::ReadUncommitted))).await
+    Box::pin(offsets(cluster, &partitions, (LATEST, isolation))).await
 }
 
 /// An input that is a view with epochs.
@@ -76,11 +82,19 @@ struct Feed {
     withdraws: bool,
     /// Whether the query writes to the view's topic.
     is_writer: bool,
+    /// The tables of copies that were loading or had failed, by topic. Once one is current again, it
+    /// has the ends that the next cut must reach.
+    loads: BTreeMap<String, Option<Vec<i64>>>,
 }
 
 /// Returns the epoch that a cut needs of a view below.
 fn needed(cut: &Cut, topic: &str) -> i64 {
     cut.topics.get(topic).and_then(|it| it.label).map_or(0, |it| it.1)
+}
+
+fn reaches(cut: &Cut, topic: &str, ends: Option<&[i64]>) -> bool {
+    let own = cut.topics.get(topic).into_iter().flat_map(|it| &it.ends);
+    own.zip(ends.unwrap_or_default()).all(|(own, end)| own >= end)
 }
 
 impl Feed {
@@ -120,13 +134,16 @@ impl Feed {
     /// Returns the next cut that all views below have committed, and have not skipped.
     fn pop(&mut self) -> Option<Cut> {
         loop {
-            let next = self.pending.front()?;
+            let next = self.pending.front().filter(|_| self.loads.values().all(Option::is_some))?;
             if self.below.iter().any(|(topic, it)| it.progress.done < needed(next, topic)) {
                 return None;
             }
             let mut cut = Arc::unwrap_or_clone(self.pending.pop_front()?);
             self.withdraws |= cut.previous < 0;
-            if self.below.iter().all(|(topic, it)| it.progress.exact_since <= needed(&cut, topic)) {
+            if self.below.iter().all(|(topic, it)| it.progress.exact_since <= needed(&cut, topic))
+                && self.loads.iter().all(|(topic, ends)| reaches(&cut, topic, ends.as_deref()))
+            {
+                self.loads.clear();
                 for (topic, below) in &self.below {
                     cut.topics.entry(topic.clone()).or_default().ends.clone_from(&below.ends);
                 }
@@ -136,6 +153,28 @@ impl Feed {
                 return Some(cut);
             }
         }
+    }
+
+    /// Keeps the view at its last result while a table that it reads has rows that its database never
+    /// had. Returns the reason for that.
+    async fn hold_for_tables(&mut self, server: &Server, id: &str) -> Result<Option<String>> {
+        let snapshot = server.commands.snapshot();
+        let Some(query) = snapshot.catalog.query(id) else { return Ok(None) };
+        let mut reason = None;
+        for source in &query.sources {
+            let topic = &source.topic;
+            if let Some(state) = server.stale_table(source).await {
+                let state = if state == StaleTable::Loading { "is loading" } else { "has failed" };
+                reason = Some(format!("Waiting for the copy of table {topic}, which {state}"));
+                self.loads.insert(topic.clone(), None);
+            } else if let Some(load @ None) = self.loads.get_mut(topic) {
+                *load = Some(ends(server, topic, Isolation::ReadCommitted).await?);
+            }
+        }
+        if let Some(running) = server.queries.get(id).filter(|_| reason.is_some()) {
+            running.has_caught_up.store(false, Ordering::Relaxed);
+        }
+        Ok(reason)
     }
 
     /// Asks the views below how far they are. Returns the topic of one that the next cut waits for.
@@ -181,6 +220,10 @@ pub(crate) async fn feed(
         let wait = match Box::pin(feed.look(server)).await {
             Ok(topic) => topic.map(|it| format!("Waiting for the view that writes topic {it}")),
             Err(error) => Some(format!("Waiting for a view that it reads: {}", error.message)),
+        };
+        let wait = match Box::pin(feed.hold_for_tables(server, id)).await {
+            Ok(reason) => reason.or(wait),
+            Err(error) => Some(format!("Waiting for a table that it reads: {}", error.message)),
         };
         while let Some(cut) = feed.pop() {
             let count: usize = cut.topics.values().map(|it| it.ends.len()).sum();

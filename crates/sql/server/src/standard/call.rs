@@ -11,6 +11,7 @@ use sql_binder::{Parameters, Parsed, Statement};
 use sql_scalar::{Env, Type, Value};
 use sql_system::{Objects, System};
 
+use super::reads::set_compaction_lag;
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Cause, Code, Result};
 use crate::facts;
@@ -198,6 +199,7 @@ impl Session {
             for topic in &mut command.create_topics {
                 topic.configs.extend(call.encryption.clone());
             }
+            Box::pin(set_compaction_lag(&self.server, &mut command.create_topics)).await?;
         }
         planned.map_err(|mut error| {
             // The statement's inputs were authorized when it was bound.

@@ -1,12 +1,24 @@
-//! What a read says about a table whose topic may lack rows.
+//! Keeps a query from reading a captured table whose topic lacks rows.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use connector::debezium::has_placeholder;
-use sql::{InputRecord, Source};
+use sql::{Catalog, InputRecord, QueryDefinition, Source};
+use sql_binder::Statement;
+use sql_scalar::{Datum as _, Env, Error, Type, code, from_text};
 
-use super::Severity;
-use crate::error::Result;
+use super::progress::Pace;
+use super::{Planned, Severity};
+use crate::error::{ApiError, Result};
 use crate::facts::{TopicConfigs, is_trimmed};
 use crate::session::Session;
+use crate::staleness::TableFault;
+
+/// How long a query waits for a load. That of a small table, as after a migration, is over by then.
+pub(super) const LOAD_WAIT: Duration = Duration::from_secs(10);
+const IGNORE_EXPIRED: &str = "ignore_expired_input";
 
 /// Returns whether the newest records of some keys lack values that earlier ones may have.
 pub(super) fn need_history(source: &Source, records: &[InputRecord]) -> bool {
@@ -14,22 +26,24 @@ pub(super) fn need_history(source: &Source, records: &[InputRecord]) -> bool {
         && records.iter().any(|it| it.value.as_deref().is_some_and(has_placeholder))
 }
 
+fn incomplete(message: impl Into<String>, hint: &str) -> ApiError {
+    Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_hint(hint).into()
+}
+
 impl Session {
-    /// Warns of a relation that a query reads itself.
+    /// Checks a relation that a query reads itself.
     pub(super) async fn check_table(&self, source: &Source, is_scanned: bool) -> Result<()> {
         let Some(shape) = &source.shape else { return Ok(()) };
-        let (topic, mut lacks_start) = (&source.topic, shape.observed.lacks_start);
+        let topic = &source.topic;
         if shape.is_captured() {
-            let parked_by = Box::pin(self.warn_of_table_state(source)).await;
-            self.warn_if_stale(topic, parked_by.as_deref().as_slice()).await;
-            self.warn_of_capture(topic).await;
+            Box::pin(self.await_table(source, Some(LOAD_WAIT))).await?;
             // A declared table has not looked at its topic.
-            if is_scanned && !lacks_start {
-                let configs = TopicConfigs::fetch(&self.server.own.cluster, topic).await?;
-                lacks_start = is_trimmed(&self.user.cluster, topic, &configs).await?;
+            if is_scanned || shape.observed.lacks_start {
+                Box::pin(self.check_unexpired(topic, "")).await?;
             }
-        }
-        if lacks_start {
+            self.warn_if_stale(topic, &[]).await;
+            self.warn_of_capture(topic).await;
+        } else if shape.observed.lacks_start {
             let message = format!(
                 "the result may be incomplete: topic \"{topic}\" holds a table, but its first records \
                  were deleted; keep its records from expiring, and write all rows again"
@@ -39,13 +53,109 @@ impl Session {
         Ok(())
     }
 
-    /// Warns of an input of a view. Its reader may not be allowed to know the topic. Returns the name
-    /// of the job that has parked its table.
-    pub(super) async fn check_input(&self, source: &Source) -> Option<String> {
-        let shape = source.shape.as_ref()?;
-        let mut parked_by = None;
+    /// Fails if a CDC topic has lost rows of its table. `alternative` is a further way out.
+    async fn check_unexpired(&self, topic: &str, alternative: &str) -> Result<()> {
+        let configs = TopicConfigs::fetch(&self.server.own.cluster, topic).await?;
+        if !is_trimmed(&self.server.own.cluster, topic, &configs).await? {
+            return Ok(());
+        }
+        let message = format!(
+            "topic \"{topic}\" lacks rows of its table, because its first records were deleted"
+        );
+        let hint = format!(
+            "Run `ottla config set topic {topic} cleanup.policy=compact`, and have the connector \
+             take a new snapshot.{alternative}"
+        );
+        Err(incomplete(message, &hint))
+    }
+
+    /// Rejects a new materialized view that would begin without some rows of a captured table.
+    pub(super) async fn check_new_view(&self, planned: &Planned) -> Result<()> {
+        let statement @ Statement::CreateMaterializedView(create) = &planned.bound.statement else {
+            return Ok(());
+        };
+        if create.options.iter().any(|(name, value)| name == IGNORE_EXPIRED && is_true(value))
+            || !planned.snapshot.catalog.named_by(statement).is_empty()
+        {
+            return Ok(());
+        }
+        let alternative =
+            format!(" To use only the remaining records, add the option {IGNORE_EXPIRED} = true.");
+        for source in planned.bound.scope.sources() {
+            if source.shape.as_ref().is_some_and(|it| it.is_captured()) {
+                self.check_unexpired(&source.topic, &alternative).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the captured tables under a view have all their rows, and fails if one of them
+    /// will not. The view's reader may not be allowed to know their topics.
+    pub(super) async fn await_inputs(
+        &self,
+        catalog: &Catalog,
+        upstream: &[Arc<QueryDefinition>],
+        timeout: Option<Duration>,
+    ) -> Result<()> {
+        for query in upstream {
+            for source in &query.sources {
+                let Some(shape) = source.shape.as_ref().filter(|it| it.is_captured()) else {
+                    continue;
+                };
+                if shape.observed.lacks_start && !ignores_expired(catalog, query) {
+                    let message = format!(
+                        "{} lacks rows: when it was created, the first records of a table that it \
+                         reads had been deleted",
+                        self.name_of(query).await
+                    );
+                    let hint = format!(
+                        "Compact the table's topic, have the connector take a new snapshot, and \
+                         replace the view. To accept the loss, replace it with the option \
+                         {IGNORE_EXPIRED} = true."
+                    );
+                    return Err(incomplete(message, &hint));
+                }
+                let waited = Box::pin(self.await_table(source, timeout)).await;
+                // The view gets the table's rows only at the end of the load.
+                if !matches!(waited, Ok(false))
+                    && let Some(running) = self.server.queries.get(&query.id)
+                {
+                    running.has_caught_up.store(false, Ordering::Relaxed);
+                }
+                waited?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits while a copy loads a table, and fails if the table has failed. Returns whether it has waited.
+    async fn await_table(&self, source: &Source, timeout: Option<Duration>) -> Result<bool> {
+        let env = &self.server.env;
+        let deadline = timeout.map(|it| env.now() + it);
+        let (mut pace, mut has_waited) = (Pace::new(self), false);
+        while let Some(TableFault { text, is_loading }) = Box::pin(self.table_fault(source)).await {
+            if !is_loading {
+                return Err(incomplete(text, "`ottla copy status` shows how to repair the table."));
+            }
+            if deadline.is_some_and(|it| env.now() >= it) {
+                return Err(incomplete(
+                    text,
+                    "Retry when `ottla copy status` shows the table as live.",
+                ));
+            }
+            if pace.is_notice_due(self) {
+                pace.tell(self, format!("waiting: {text}"))?;
+            }
+            pace.sleep(self).await;
+            has_waited = true;
+        }
+        Ok(has_waited)
+    }
+
+    /// Warns of an input of a view.
+    pub(super) async fn check_input(&self, source: &Source) {
+        let Some(shape) = &source.shape else { return };
         if shape.is_captured() {
-            parked_by = Box::pin(self.warn_of_table_state(source)).await;
             Box::pin(self.warn_of_capture(&source.topic)).await;
         }
         if shape.observed.lacks_start {
@@ -53,6 +163,15 @@ impl Session {
                            of a table that it reads had been deleted";
             self.notices.push(Severity::Warning, message.to_owned());
         }
-        parked_by
     }
+}
+
+fn is_true(value: &str) -> bool {
+    from_text(value, &Type::Bool, &Env::default()).is_ok_and(|it| it.bool())
+}
+
+/// Whether the author of a view has accepted the loss of expired records. Only its statement has that.
+fn ignores_expired(catalog: &Catalog, query: &QueryDefinition) -> bool {
+    let declared = query.sink.as_ref().and_then(|it| catalog.declaration(&it.name));
+    declared.is_none_or(|it| it.statement.to_ascii_lowercase().contains(IGNORE_EXPIRED))
 }

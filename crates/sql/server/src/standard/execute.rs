@@ -172,6 +172,7 @@ impl Session {
     }
 
     pub(super) async fn change_catalog(&self, planned: Box<Planned>) -> Result<Done> {
+        Box::pin(self.check_new_view(&planned)).await?;
         let catalog = &planned.snapshot.catalog;
         let dropped = match &planned.bound.statement {
             statement @ (S::Drop(_) | S::Object(ObjectCommand::DropSchemas { .. })) => {

@@ -10,6 +10,7 @@ use sql::{Catalog, QueryDefinition, Source};
 use sql_scalar::{Datum as _, Error, code};
 
 use super::Severity;
+use super::captured::LOAD_WAIT;
 use super::reads::unless_closed;
 use crate::error::{Code, Result};
 use crate::queries::{Pull, Subject};
@@ -53,6 +54,7 @@ impl Session {
     pub(super) async fn refresh(&self, catalog: &Catalog, view: &Source) -> Result<()> {
         self.user.require(Operation::Read, &view.topic).await?;
         self.check_committed(&catalog.upstream(view))?;
+        Box::pin(self.await_inputs(catalog, &catalog.upstream(view), None)).await?;
         let count = self.writes.lock().count;
         for query in catalog.upstream(view) {
             Box::pin(self.catch_up_or_successor(&query)).await?;
@@ -70,6 +72,7 @@ impl Session {
         let snapshot = self.server.commands.snapshot();
         let upstream = snapshot.catalog.upstream(view);
         self.check_committed(&upstream)?;
+        Box::pin(self.await_inputs(&snapshot.catalog, &upstream, Some(LOAD_WAIT))).await?;
         let is_own = |it: &QueryDefinition| it.sink.as_ref().is_some_and(|it| it.name == view.name);
         let (mut reported, mut is_new) = (Vec::new(), false);
         for query in &upstream {
@@ -96,10 +99,9 @@ impl Session {
                 () = Box::pin(self.warn_of_takeover(view)), if !lacks_writes => {}
             }
         }
-        let mut parked_by = Vec::new();
         for query in &upstream {
             for source in &query.sources {
-                parked_by.extend(self.check_input(source).await);
+                self.check_input(source).await;
             }
             if let Some(error) = self.retried(query).await {
                 let name = self.name_of(query).await;
@@ -116,7 +118,6 @@ impl Session {
                 result => result?,
             }
         }
-        reported.extend(parked_by.iter().map(String::as_str));
         self.warn_if_stale(&view.topic, &reported).await;
         Ok(())
     }

@@ -142,12 +142,10 @@ impl Session {
                     }
                     // Without a key, a compacted record is simply no row any more.
                     let is_keyed = Shape::of(&input.source).key.is_some();
-                    let policy = match bound {
-                        None => OnCompaction::ReadOn,
-                        Some(_) if is_repeated => OnCompaction::Fail,
-                        Some(_) => OnCompaction::Warn,
-                    };
-                    feed.compacted = (is_keyed || policy == OnCompaction::Fail).then(BTreeSet::new);
+                    let policy =
+                        if bound.is_some() { OnCompaction::Fail } else { OnCompaction::ReadOn };
+                    feed.compacted =
+                        (is_keyed || is_repeated && bound.is_some()).then(BTreeSet::new);
                     if let Some(filter) = &input.filter {
                         Box::pin(feed.narrow(filter)).await?;
                     }

@@ -210,7 +210,7 @@ impl Runner {
                 return Ok(());
             }
             if extensions == 0 {
-                return Box::pin(check_compaction(&self.session, &mut feed, policy)).await;
+                return Box::pin(check_compaction(&self.session, &mut feed)).await;
             }
             let Some(rest) = Box::pin(feed.extended()).await? else { return Ok(()) };
             feed = rest;
@@ -462,14 +462,18 @@ impl Runner {
             {
                 return Err(stopped("a view of the subscription was dropped".to_owned()).into());
             }
-            let mut inputs = vec![Arc::clone(source)];
+            // A view waits for its tables, but the events of a load are no states of the table.
+            if let Some(fault) = Box::pin(session.table_fault(source)).await {
+                return Err(stopped(fault.text).into());
+            }
+            let mut inputs = Vec::new();
             for query in snapshot.catalog.upstream(source) {
                 stoppages.extend(session.stoppage(&query).await);
                 inputs.extend(query.sources.iter().cloned());
             }
             for input in inputs {
                 let fault = Box::pin(session.table_fault(&input)).await;
-                stoppages.extend(fault.filter(|it| it.parked_by.is_some()).map(|it| it.text));
+                stoppages.extend(fault.filter(|it| !it.is_loading).map(|it| it.text));
             }
         }
         for reason in stoppages.iter().filter(|it| !self.stoppages.contains(it)) {

@@ -128,7 +128,7 @@ fn a_table_without_a_key_follows_updates_and_deletes() {
 }
 
 #[test]
-fn only_those_who_missed_the_first_records_are_warned() {
+fn only_those_who_missed_the_first_records_fail() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         world.create("t", 1, &[]).await;
@@ -139,12 +139,16 @@ fn only_those_who_missed_the_first_records_are_warned() {
         assert_eq!(api.rows(READ).await, json!([[2]]));
         let before = [((Str::copy_from("t"), 0), 1)].into();
         Admin::new(&world.cluster).delete_records(before).await.unwrap();
-        api.execute("CREATE MATERIALIZED VIEW late AS SELECT count(*) AS n FROM t;").await;
-        for (query, warns) in
-            [(READ, false), ("SELECT * FROM late;", true), (&*count("true"), true)]
-        {
-            assert_eq!(api.warnings(query).await.contains("first records"), warns, "{query}");
-        }
+        assert_eq!(api.rows(READ).await, json!([[2]]));
+        let late = "CREATE MATERIALIZED VIEW late AS SELECT count(*) AS n FROM t;";
+        let (_, message) = api.refusal("/ksql", json!({"ksql": late, "dialect": "postgres"})).await;
+        assert!(message.contains("first records were deleted"), "{message}");
+        let query = json!({"sql": count("true"), "dialect": "postgres"});
+        let (_, message) = api.refusal("/query-stream", query).await;
+        assert!(message.contains("first records were deleted"), "{message}");
+        api.execute(&late.replace(" AS SELECT", " WITH (ignore_expired_input = true) AS SELECT"))
+            .await;
+        assert_eq!(api.rows("SELECT * FROM late;").await, json!([[1]]));
     });
 }
 

@@ -5,6 +5,7 @@ use serde_json::{Value as Json, json};
 use sql_scalar::Datum as _;
 
 use super::{Api, World, simulate};
+use crate::error::ApiError;
 use crate::session::Session;
 
 fn records(values: &[Json]) -> Vec<[String; 2]> {
@@ -83,7 +84,11 @@ fn a_dropped_column_of_a_change_event_is_null_and_counted() {
 
 /// Returns the count of a query whose server is paused after the query has fixed its bounds, while
 /// all rows are written again and compacted.
-async fn count_while_compacted(world: &World, api: &Api, session: &Session) -> i64 {
+async fn count_while_compacted(
+    world: &World,
+    api: &Api,
+    session: &Session,
+) -> Result<i64, ApiError> {
     let changes = [("segment.ms", "1000"), ("min.cleanable.dirty.ratio", "0")];
     let changes = changes.map(|(name, value)| (name.into(), ConfigChange::Set(value.into())));
     let admin = Admin::new(&world.cluster);
@@ -100,7 +105,7 @@ async fn count_while_compacted(world: &World, api: &Api, session: &Session) -> i
     }
     world.sleep(20).await;
     api.node.resume();
-    Box::pin(rows.next()).await.unwrap().unwrap()[0].values[0].int()
+    Ok(Box::pin(rows.next()).await?.unwrap()[0].values[0].int())
 }
 
 #[test]
@@ -108,21 +113,24 @@ fn a_scan_reads_on_if_compaction_has_displaced_its_rows() {
     simulate(async |world| {
         let (api, session) = world.launch("a", &[], |_| ());
         world.create("t", 1, &[("cleanup.policy", "compact")]).await;
-        assert_eq!(count_while_compacted(world, &api, &session).await, 5);
+        assert_eq!(count_while_compacted(world, &api, &session).await.unwrap(), 5);
         assert_eq!(session.notices.take_warnings(), [""; 0]);
     });
 }
 
 #[test]
-fn a_scan_whose_bound_cannot_move_warns_of_compaction() {
+fn a_scan_whose_bound_cannot_move_is_ahead_of_compaction_or_fails() {
     simulate(async |world| {
         let (api, session) = world.launch("a", &[("sql.table.index.max.bytes", "1")], |_| ());
         api.execute(
             "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (partitions = 2, format = 'json');",
         )
         .await;
-        assert!(count_while_compacted(world, &api, &session).await < 5);
-        let warnings = session.notices.take_warnings().concat();
-        assert!(warnings.contains("compaction may have removed rows of topic t"), "{warnings}");
+        assert_eq!(count_while_compacted(world, &api, &session).await.unwrap(), 5);
+        let no_lag = vec![("min.compaction.lag.ms".into(), ConfigChange::Set("0".into()))];
+        let topic = Str::from_static("t");
+        Admin::new(&world.cluster).alter_configs(TOPIC_RESOURCE, &topic, no_lag).await.unwrap();
+        let error = count_while_compacted(world, &api, &session).await.unwrap_err();
+        assert_eq!(error.sql.unwrap().code, "40001");
     });
 }

@@ -155,6 +155,7 @@ fn a_block_fails_if_compaction_may_have_removed_its_rows() {
         };
         set("segment.ms", "1000").await;
         set("min.cleanable.dirty.ratio", "0").await;
+        set("min.compaction.lag.ms", "0").await;
         block.snapshot = Some(Arc::default());
         assert_eq!(sums(&block, &["t"]).await, [1]);
         for _ in 0..3 {

@@ -3,34 +3,36 @@
 //! Only a record after the scan's bound can displace one of its rows. A client cannot see how far the
 //! cleaner has come, but that stops before a record that is younger than the topic's lag.
 
-use client_core::{Admin, TOPIC_RESOURCE};
+use std::time::Duration;
+
+use client_core::{Admin, Cluster, TOPIC_RESOURCE};
+use sql::NewTopic;
 use sql_scalar::{Error, code};
 use wire::Str;
 
 use crate::error::Result;
 use crate::queries::Feed;
+use crate::server::Server;
 use crate::session::Session;
-use crate::standard::Severity;
 
 const LAG: &str = "min.compaction.lag.ms";
+const LAG_MS: i64 = 3_600_000;
+const BROKER_RESOURCE: i8 = 4;
+const BROKER_LAG_MIN: &str = "log.cleaner.min.compaction.lag.ms";
+const BROKER_LAG_MAX: &str = "log.cleaner.max.compaction.lag.ms";
+const BROKER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a scan does if it has met compaction, and records follow its bound.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnCompaction {
     /// It reads those records too, which replace the removed ones.
     ReadOn,
-    /// Its bound is the time of the query's other inputs, and cannot move.
-    Warn,
-    /// It reads the earlier snapshot of a transaction.
+    /// Its bound is the time of a transaction, or of the query's other inputs, and cannot move.
     Fail,
 }
 
-/// Warns or fails if compaction may have removed a row of a scan that has reached its bound.
-pub(crate) async fn check_compaction(
-    session: &Session,
-    feed: &mut Feed,
-    policy: OnCompaction,
-) -> Result<()> {
+/// Fails if compaction may have removed a row of a scan that has reached its bound.
+pub(crate) async fn check_compaction(session: &Session, feed: &mut Feed) -> Result<()> {
     let Some(next) = feed.first_after_bound().await? else { return Ok(()) };
     let server = &session.server;
     let age_ms = server.env.clock().wall_ms().saturating_sub(next.timestamp).max(0);
@@ -44,20 +46,43 @@ pub(crate) async fn check_compaction(
             return Ok(());
         }
     }
-    let remedy = format!(
-        "To keep old rows for an hour, run `ottla config set topic {topic} {LAG}=3600000`."
+    let message =
+        format!("compaction may have removed rows of this query's snapshot from topic {topic}");
+    let hint = format!(
+        "Retry it. To keep old rows for an hour, run `ottla config set topic {topic} {LAG}={LAG_MS}`."
     );
-    if policy == OnCompaction::Fail {
-        let message = format!(
-            "compaction may have removed rows of this transaction's snapshot from topic {topic}"
-        );
-        let error = Error::new(code::SERIALIZATION_FAILURE, message);
-        return Err(error.with_hint(format!("Retry it. {remedy}")).into());
+    Err(Error::new(code::SERIALIZATION_FAILURE, message).with_hint(hint).into())
+}
+
+/// Gives the new compacted topics of a statement a lag, so that no ordinary query meets compaction.
+pub(crate) async fn set_compaction_lag(server: &Server, topics: &mut [NewTopic]) -> Result<()> {
+    let is_compacted = |topic: &&mut NewTopic| topic.configs.iter().any(|(_, it)| it == "compact");
+    let compacted: Vec<_> = topics.iter_mut().filter(is_compacted).collect();
+    if !compacted.is_empty() && !has_chosen_lag(&server.own.cluster).await? {
+        for topic in compacted {
+            topic.configs.push((LAG.to_owned(), LAG_MS.to_string()));
+        }
     }
-    let message = format!(
-        "the result may be incomplete: compaction may have removed rows of topic {topic} that \
-         changed during the query. {remedy}"
-    );
-    session.notices.push(Severity::Warning, message);
     Ok(())
+}
+
+/// Whether the brokers have a lag of their own, or a deadline that [`LAG_MS`] would exceed.
+async fn has_chosen_lag(cluster: &Cluster) -> Result<bool> {
+    let broker = cluster.metadata(Some(&[])).await?.brokers.first().map(|it| it.node_id);
+    let names = Vec::from_iter(broker.map(|it| Str::from(it.to_string())));
+    let keys = [BROKER_LAG_MIN, BROKER_LAG_MAX].map(Str::from_static);
+    let admin = Admin::new(cluster);
+    let request = admin.describe_named_configs(broker, BROKER_RESOURCE, &names, &keys);
+    let outcome = tokio::time::timeout(BROKER_TIMEOUT, request).await;
+    // A standalone server may lack the permission, and that broker may be down.
+    let Ok(Ok(described)) = outcome else { return Ok(false) };
+    let mut entries = described.into_iter().flat_map(|(_, it)| it).flatten();
+    Ok(entries.any(|entry| {
+        let value = entry.value.and_then(|it| it.parse::<i64>().ok());
+        match &*entry.name {
+            BROKER_LAG_MIN => value.is_some_and(|it| it > 0),
+            BROKER_LAG_MAX => value.is_some_and(|it| it < LAG_MS),
+            _ => false,
+        }
+    }))
 }
