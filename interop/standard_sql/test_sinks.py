@@ -71,6 +71,33 @@ def test_every_kind_of_view_arrives(sql: Connection, oracle: Connection, postgre
 
 
 @pytest.mark.requires("PostgreSQL")
+@pytest.mark.parametrize(("partitions", "count"), [(1, 8000), (3, 8000)])
+def test_a_commit_is_one_transaction_of_the_target(
+    sql: Connection, oracle: Connection, postgres: Postgres, partitions: int, count: int
+) -> None:
+    rows(sql, f"CREATE TABLE accounts (id int PRIMARY KEY, n int) WITH (partitions = {partitions})")
+    rows(sql, f"CREATE MATERIALIZED VIEW doubled WITH (partitions = {partitions}) AS SELECT id, 2 * n n FROM accounts")
+    # Each transaction of the target notes the total that it commits.
+    rows(oracle, """CREATE TABLE totals (name text, id bigint, total bigint, PRIMARY KEY (name, id));
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            EXECUTE format('INSERT INTO totals SELECT %L, txid_current(), sum(n) FROM %I
+                ON CONFLICT (name, id) DO UPDATE SET total = excluded.total', TG_TABLE_NAME, TG_TABLE_NAME);
+            RETURN NULL;
+        END $$""")
+    for name in ("accounts", "doubled"):
+        rows(sql, f"CREATE SINK {name} FROM {name} {target(postgres)}")
+        rows(oracle, f"CREATE TRIGGER note AFTER INSERT OR UPDATE ON {name} EXECUTE FUNCTION note()")
+    rows(sql, f"INSERT INTO accounts SELECT generate_series(1, {count}), 100")
+    for _ in range(2):
+        rows(sql, f"UPDATE accounts SET n = n + CASE WHEN id <= {count // 2} THEN 1 ELSE -1 END")
+    for name, factor in (("accounts", 1), ("doubled", 2)):
+        final = f"CASE WHEN id <= {count // 2} THEN 102 ELSE 98 END * {factor}"
+        await_rows(sql, oracle, name, f"SELECT id, {final} FROM generate_series(1, {count}) id")
+    expected = [("accounts", 100 * count), ("doubled", 200 * count)]
+    assert rows(oracle, "SELECT DISTINCT name, total FROM totals ORDER BY 1, 2") == expected
+
+
+@pytest.mark.requires("PostgreSQL")
 def test_each_rejection_has_a_remedy_that_works(sql: Connection, oracle: Connection, postgres: Postgres) -> None:
     rows(sql, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
     rows(sql, "CREATE VIEW plain AS SELECT id, 2 AS n FROM t")

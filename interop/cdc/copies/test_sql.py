@@ -265,7 +265,7 @@ def test_a_view_follows_a_rename_and_keeps_its_sink_at_a_drop(rig: Rig):
     eventually("the sink", sink, [("other", 4)])
 
 
-def test_only_the_readers_of_a_parked_table_are_warned(rig: Rig):
+def test_only_the_readers_of_a_parked_table_fail(rig: Rig):
     rig.source(f"""{USERS}; CREATE TABLE files (id int PRIMARY KEY, size numeric(9) NOT NULL);
         INSERT INTO files VALUES (1, 1)""")
     rig.create()
@@ -276,7 +276,7 @@ def test_only_the_readers_of_a_parked_table_are_warned(rig: Rig):
     subscriber("BEGIN; DECLARE changes CURSOR FOR SUBSCRIBE stored; FETCH 1 changes")
     rig.source("INSERT INTO files VALUES (2, 'NaN'); INSERT INTO users VALUES (4, 'Ulm', 1)")
     for query in ("SELECT count(*) FROM files", "TABLE stored"):
-        eventually(query, lambda query=query: sql.warns(query, "copy of table shop.public.files has failed"), True)
+        eventually(query, lambda query=query: "copy of table shop.public.files has failed" in sql.error(query), True)
     eventually("the subscription", lambda: subscriber.warns("FETCH 1 changes WITH (timeout = '1s')", "stalled"), True)
     rig.source("INSERT INTO files VALUES (3, 3); INSERT INTO users VALUES (5, 'Ulm', 1)")
     for query in ("SELECT count(*) FROM users", "TABLE people"):
@@ -286,7 +286,7 @@ def test_only_the_readers_of_a_parked_table_are_warned(rig: Rig):
     eventually("the table is back", lambda: (sql("TABLE stored"), sql.notices), ([(2,)], ""), 90)
 
 
-def test_the_readers_of_a_loading_table_are_warned(rig: Rig):
+def test_the_readers_of_a_loading_table_fail_and_its_views_wait(rig: Rig):
     rig.source(USERS + "; CREATE TABLE slow (id int PRIMARY KEY); INSERT INTO slow VALUES (1)")
     rig.create()
     sql = connect(rig)
@@ -299,11 +299,17 @@ def test_the_readers_of_a_loading_table_are_warned(rig: Rig):
     blocker.execute("BEGIN; REINDEX INDEX slow_pkey")
     rig.cluster.connectors("PUT", f"{NAME}.source/resume")
     for query in ("SELECT count(*) FROM slow", "TABLE above"):
-        eventually(query, lambda query=query: sql.warns(query, "still loading table shop.public.slow"), True)
+        eventually(query, lambda query=query: "still loading table shop.public.slow" in sql.error(query), True)
+    sql("CREATE MATERIALIZED VIEW later AS SELECT count(*) AS n FROM slow")
+    assert "still loading" in sql.error("TABLE later")
     eventually("another table", lambda: (sql("SELECT count(*) FROM users"), sql.notices), ([(3,)], ""))
     blocker.execute("COMMIT")
     query = "SELECT * FROM slow ORDER BY id"
     eventually("the loaded table", lambda: (sql(query), sql.notices), (rig.source(query), ""), 90)
+    assert sql("TABLE above") == sql("TABLE later") == [(2,)]
+    # The view has published no count of a part of the table.
+    published = rig.cluster.ottla("record read later --from beginning")
+    assert set(re.findall(r'"n": ?(\d+)', published)) == {"2"}, published
 
 
 def test_a_comparison_of_citext_warns(rig: Rig):
