@@ -17,7 +17,7 @@ use service::{
     Access, ClusterInstance, ClusterService, Forwarding, Host, NodeHost, REALM, Running, Service,
     TenantInstances, start_error,
 };
-use sql_server::{Config, Endpoint, MakeRegistry, Options, PostgresListener, Roster, SqlServer};
+use sql_server::{Config, Endpoint, MakeRegistry, Options, Roster, SqlServer};
 use web::Handler;
 use web::client::Target;
 
@@ -123,8 +123,8 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
                 host_name,
             };
             address = listen.start(&env, &server, &mut running).await?;
-            for listener in server.postgres_listeners() {
-                listen_postgres(&env, &server, &listener, &mut running, None).await?;
+            if let Some(listener) = server.postgres_listener() {
+                listen_postgres(&env, &server, listener, &mut running, None).await?;
             }
         }
         attach(&env, server, address, &mut running);
@@ -273,15 +273,15 @@ impl Listen<'_> {
     }
 }
 
-/// Serves PostgreSQL's protocol if it is asked for.
+/// Serves PostgreSQL's protocol on `host:port`.
 async fn listen_postgres(
     env: &Env,
     server: &SqlServer,
-    listener: &PostgresListener,
+    address: &str,
     running: &mut Running,
     monitoring: Option<&node::MetricsPort>,
 ) -> Result<(), StartError> {
-    let PostgresListener { setting, address, .. } = listener;
+    let setting = system_topics::POSTGRES.setting;
     let url = format!("http://{address}");
     if address.contains('/') || any_address(&url).is_none() {
         return Err(start_error(format!("{setting}={address}: expected host:port")));
@@ -292,7 +292,7 @@ async fn listen_postgres(
     if let Some((monitoring, tls)) = monitoring.zip(tls.as_ref()).filter(|_| !requires_tls) {
         monitoring.watch_certificates(setting, tls);
     }
-    let serving = server.serve_postgres((listener, address), tls, requires_tls, running.trail());
+    let serving = server.serve_postgres(address, tls, requires_tls, running.trail());
     let (task, bound) = serving.await.map_err(start_error)?;
     running.also(task);
     running.urls.push(format!("postgresql://{bound}/ottla"));
@@ -409,8 +409,8 @@ async fn serve_in_node(
     let mut listening = Running::in_node(host);
     // A port that the cluster has chosen may be taken on this host, which must not keep the node down.
     let origin = host.config.static_config().origin(system_topics::POSTGRES.setting);
-    listening.is_required = origin != Some(&config::Origin::Cluster)
-        && server.postgres_listeners().iter().any(PostgresListener::is_required);
+    listening.is_required =
+        origin != Some(&config::Origin::Cluster) && server.postgres_listener().is_some();
     running.is_required = listening.is_required;
     let mut address = listen.start(env, &server, &mut listening).await?;
     *running = listening;
@@ -441,13 +441,8 @@ async fn serve_in_node(
             running,
         )));
     }
-    for listener in server.postgres_listeners() {
-        match listen_postgres(env, &server, &listener, running, Some(&host.view.metrics)).await {
-            Err(error) if !listener.is_required() => {
-                tracing::error!("the SQL server runs without its PostgreSQL listener: {error}");
-            }
-            result => result?,
-        }
+    if let Some(listener) = server.postgres_listener() {
+        listen_postgres(env, &server, listener, running, Some(&host.view.metrics)).await?;
     }
     listen_automatically(env, &server, node.static_config(), running, &host.view.metrics).await;
     Ok(())
@@ -464,7 +459,7 @@ async fn listen_automatically(
     let port =
         config::services::automatic_port(settings, &system_topics::SQL, &system_topics::POSTGRES);
     let Some(port) = port else { return };
-    let listener = PostgresListener::standard(format!("127.0.0.1:{port}"));
+    let listener = format!("127.0.0.1:{port}");
     if let Err(error) = listen_postgres(env, server, &listener, running, Some(monitoring)).await {
         tracing::warn!("standard SQL is not served on port {port}: {error}");
     }

@@ -39,6 +39,10 @@ const COMPAT: &[Compat] = &[
         "ksql.internal.listener",
         "servers use the API's listener; set ksql.advertised.listener",
     ),
+    Compat::rejected(
+        "ksql.postgres.listener",
+        "send standard SQL to sql.postgres.listener, and ksqlDB's language to ksql.listeners",
+    ),
     Compat::rejected("ksql.internal.ssl.client.authentication", "use ssl.client.authentication")
         .unless(&["none"]),
     Compat::rejected(

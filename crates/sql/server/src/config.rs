@@ -77,11 +77,8 @@ settings! {
         "Replication factor of the processing log's topic; -1 for the brokers' default.";
     PUSH_QUERIES_MAX "ksql.max.push.queries" "100"
         "Concurrent push queries, `PRINT` statements and pull queries on streams, per server.";
-    POSTGRES_LISTENER "ksql.postgres.listener" ""
-        "`host:port` for ksqlDB's language over PostgreSQL's protocol, with the REST API's TLS and \
-         users. Off if empty.";
     POSTGRES_CONNECTIONS_MAX "ksql.postgres.max.connections" "200"
-        "Connections to that listener, and as many to `sql.postgres.listener`.";
+        "Connections to `sql.postgres.listener`, and as many sessions of `ottla sql`.";
     DENYLIST "ksql.properties.overrides.denylist" ""
         "Properties that requests may not override.";
     QUERIES_FILE "ksql.queries.file" ""

@@ -42,7 +42,6 @@ mod visibility;
 pub use authors::CheckOwner;
 pub use config::{Config, SETTINGS, Setting};
 pub use error::StartError;
-pub use postgres::PostgresListener;
 pub use roster::{NodeServer, Roster};
 pub use server::{Endpoint, MakeRegistry, Options, Router, SqlServer};
 pub use tenancy::TenantNames;

@@ -19,6 +19,7 @@ const STEP: Duration = Duration::from_mins(1);
 pub(crate) struct Limits {
     env: Env,
     pull_permits: Arc<Semaphore>,
+    tunnel_permits: Arc<Semaphore>,
     pull_rate: Option<TokenBucket>,
     pull_bandwidth: Option<Arc<Bandwidth>>,
     push_bandwidth: Option<Arc<Bandwidth>>,
@@ -53,6 +54,7 @@ impl Limits {
         Self {
             env: env.clone(),
             pull_permits: Arc::new(Semaphore::new(config.pull_queries_max as usize)),
+            tunnel_permits: Arc::new(Semaphore::new(config.postgres_connections_max as usize)),
             pull_rate: config.pull_rate_max.map(bucket),
             pull_bandwidth: config.pull_mib_max.map(bandwidth),
             push_bandwidth: config.push_mib_max.map(bandwidth),
@@ -80,6 +82,11 @@ impl Limits {
             return Err(self.exceeded("rate limit for pull queries", config::PULL_RATE_MAX));
         }
         Ok(Admission { _permit: Some(permit), bandwidth: self.pull_bandwidth.clone() })
+    }
+
+    pub(crate) fn admit_tunnel(&self) -> Result<OwnedSemaphorePermit> {
+        let permit = Arc::clone(&self.tunnel_permits).try_acquire_owned();
+        permit.map_err(|_| self.exceeded("its limit of sessions", config::POSTGRES_CONNECTIONS_MAX))
     }
 
     pub(crate) fn admit_scalable_push(&self) -> Result<Admission> {

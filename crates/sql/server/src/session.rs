@@ -50,8 +50,8 @@ pub(crate) struct Session {
     pub(crate) dialect: sql_binder::Dialect,
     pub(crate) database: Arc<Database>,
     pub(crate) is_http: bool,
-    /// With a time zone, the statements of `POST /ksql` are in PostgreSQL's dialect.
-    pub(crate) postgres_zone: Option<String>,
+    /// Present if the request repeats definitions of standard SQL: their spelling and time zone.
+    pub(crate) repeated: Option<(sql_binder::Dialect, String)>,
     /// Gets the changes of the running command.
     pub(crate) recorder: Option<Arc<web::audit::ChangeRecorder>>,
 }
@@ -67,12 +67,17 @@ pub(crate) struct Parsed {
 pub(crate) fn statements(text: &str) -> Result<Vec<StatementText<'_>>> {
     let mut script = split(text);
     script.statements.extend(script.rest);
-    if script.statements.len() > STATEMENTS_MAX {
+    check_count(script.statements.len())?;
+    Ok(script.statements)
+}
+
+pub(crate) fn check_count(statements: usize) -> Result<()> {
+    if statements > STATEMENTS_MAX {
         return Err(ApiError::request(format!(
             "A request has at most {STATEMENTS_MAX} statements"
         )));
     }
-    Ok(script.statements)
+    Ok(())
 }
 
 fn parse<T: FromStr>(value: &str) -> Result<T, T::Err> {
@@ -142,7 +147,7 @@ impl Session {
             dialect: sql_binder::Dialect::Ksql,
             database: Database::new(DATABASE),
             is_http: false,
-            postgres_zone: None,
+            repeated: None,
             recorder: None,
             user,
         }
@@ -272,16 +277,6 @@ impl Session {
         snapshot: &Snapshot,
         parsed: &Parsed,
     ) -> Result<sql::Plan> {
-        self.plan_with_facts(snapshot, parsed, &mut facts::empty(&self.user)).await
-    }
-
-    /// As [`Self::plan_statement`], for a caller that goes on to use the facts.
-    pub(crate) async fn plan_with_facts(
-        &self,
-        snapshot: &Snapshot,
-        parsed: &Parsed,
-        facts: &mut Facts,
-    ) -> Result<sql::Plan> {
         Box::pin(self.user.check_names(snapshot, &parsed.statement)).await?;
         if self.user.credentials.is_some()
             && !matches!(parsed.statement, Statement::DropSource { .. })
@@ -294,6 +289,6 @@ impl Session {
         }
         let settings = self.settings(snapshot)?;
         let plan = |planner: &Planner<'_>| planner.plan(&parsed.statement, &parsed.text);
-        self.plan((&snapshot.catalog, &settings), facts, plan).await
+        self.plan((&snapshot.catalog, &settings), &mut facts::empty(&self.user), plan).await
     }
 }

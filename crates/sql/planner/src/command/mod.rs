@@ -75,10 +75,10 @@ impl Command {
         &self.statement
     }
 
-    /// The session's time zone, if the statement is in PostgreSQL's dialect.
-    pub fn postgres_zone(&self) -> Option<&str> {
+    /// For a statement in standard SQL, its spelling and the session's time zone.
+    pub fn syntax(&self) -> Option<(sql_binder::Dialect, &str)> {
         let syntax = self.standard.as_ref()?;
-        matches!(syntax.dialect, StoredDialect::Postgres).then_some(syntax.zone.as_str())
+        Some((syntax.dialect.into(), &syntax.zone))
     }
 
     pub(crate) fn changes(&self) -> &[StoredChange] {

@@ -13,7 +13,7 @@ use crate::error::list;
 use crate::table::{ksql_type, standard_type, to_ksql, to_standard};
 
 /// These mean the same in both dialects, and the standard ones take every type.
-pub(super) const SHARED: [&str; 6] = ["ABS", "COALESCE", "CONCAT", "GREATEST", "LEAST", "NULLIF"];
+const SHARED: [&str; 6] = ["ABS", "COALESCE", "CONCAT", "GREATEST", "LEAST", "NULLIF"];
 
 /// Marks a stored call that is null if it fails.
 const KSQL_FLAVOR: &str = "ksql";

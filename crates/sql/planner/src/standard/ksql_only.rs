@@ -1,14 +1,17 @@
-//! The statements that are meant in ksqlDB's language, even in a session of standard SQL.
+//! What only ksqlDB's language has.
 
-use sql_syntax::{Property, Query, Relation, SourceKind, Statement, Token, tokenize};
+use sql_syntax::{
+    Expr, ExprKind, Property, Query, Relation, SelectItem, SourceKind, Statement, Token, tokenize,
+};
+use sql_types::SqlType;
 
-use crate::Catalog;
 use crate::names::read_names;
+use crate::{Catalog, Source};
 
 /// Why a statement is one of ksqlDB's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KsqlOnly {
-    /// Standard SQL has no such statement, or none for its stream or table.
+    /// Standard SQL has no such statement.
     Plainly,
     /// It starts a persistent query on ksqlDB's streams or tables. Standard SQL would copy their rows.
     ByItsSources,
@@ -45,29 +48,20 @@ pub fn ksql_only(text: &str, statement: Option<&Statement>, catalog: &Catalog) -
             }
             is_streaming(query)
         }
-        Statement::InsertValues { target, .. } | Statement::AlterSource { target, .. } => {
-            is_ksql(&target.name)
-        }
-        Statement::DropSource { target, delete_topic, .. } => {
-            *delete_topic || is_ksql(&target.name)
-        }
-        Statement::DescribeSource { name, is_extended } => {
-            (*is_extended || has_back_quotes(text)) && catalog.source(name).is_some()
-        }
-        Statement::ShowCreate(_) => has_back_quotes(text),
-        Statement::DescribeFunction(name) => {
-            sql_scalar::function_kind(&name.to_ascii_lowercase()).is_none()
-        }
+        Statement::DropSource { delete_topic, .. } => *delete_topic,
+        // Standard SQL always reads from the beginning.
+        Statement::Set { name, .. } => name.ends_with("auto.offset.reset"),
+        Statement::Print { .. }
+        | Statement::CreateType { .. }
+        | Statement::DropType { .. }
+        | Statement::AlterSystem { .. } => true,
+        Statement::Show { .. } => tokenize(text).next().is_some_and(|it| it.is("LIST")),
         _ => false,
     };
     is_plain.then_some(KsqlOnly::Plainly)
 }
 
-fn has_back_quotes(text: &str) -> bool {
-    tokenize(text).any(|token| token.text.starts_with('`'))
-}
-
-/// Then ksqlDB's parser explains a mistake better.
+/// For a statement with a mistake, or with a type that its script has yet to create.
 fn has_ksql_words(text: &str) -> bool {
     let tokens: Vec<_> = tokenize(text).collect();
     let has = |tokens: &[Token<'_>], first: &str, second: &str| {
@@ -87,11 +81,48 @@ fn has_ksql_property(properties: &[Property]) -> bool {
 }
 
 /// Whether a query has a clause that only ksqlDB's language has.
-pub(crate) fn is_streaming(query: &Query) -> bool {
+fn is_streaming(query: &Query) -> bool {
     let mut from = std::iter::once(&query.from).chain(query.joins.iter().map(|join| &join.source));
     query.emit.is_some()
         || query.window.is_some()
         || !query.partition_by.is_empty()
         || query.joins.iter().any(|join| join.within.is_some())
         || from.any(|it| matches!(&it.relation, Relation::Subquery(inner) if is_streaming(inner)))
+}
+
+/// For a view that was stored as ksqlDB's CREATE STREAM AS or CREATE TABLE AS, returns which.
+pub(super) fn created_kind(text: &str) -> Option<SourceKind> {
+    let token = tokenize(text).nth(1)?;
+    [SourceKind::Stream, SourceKind::Table]
+        .into_iter()
+        .find(|it| token.is(crate::source::noun(*it)))
+}
+
+/// Returns whether standard SQL lacks something of a table, or of a query of ksqlDB's on it.
+pub(crate) fn lacks(table: &Source, query: &Query) -> bool {
+    let is_map = |ty: &SqlType| matches!(ty, SqlType::Map(..));
+    table.ttl_ms.is_some()
+        || table.columns.iter().any(|column| column.sql_type.contains(&is_map))
+        || query.select.iter().any(|item| matches!(item, SelectItem::StructAll(_)))
+        || has(query, &|it| {
+            matches!(
+                it,
+                ExprKind::Lambda { .. }
+                    | ExprKind::Unit(_)
+                    | ExprKind::Map(_)
+                    | ExprKind::Struct(_)
+            )
+        })
+}
+
+fn has(query: &Query, test: &dyn Fn(&ExprKind) -> bool) -> bool {
+    let selected = query.select.iter().filter_map(|item| match item {
+        SelectItem::Single { expression, .. } => Some(expression),
+        _ => None,
+    });
+    let mut is_found = false;
+    for expr in selected.chain(&query.filter).chain(&query.having) {
+        expr.walk(&mut |expr: &Expr| is_found |= test(&expr.kind));
+    }
+    is_found
 }

@@ -86,7 +86,6 @@ pub(super) fn plan(
         None => created(context, new, &defined)?,
     };
     outcome.message = format!("Created query with ID {id}");
-    outcome.notices.extend(super::fallback::view_notice(text, &defined.source.topic));
     outcome.notices.extend(table::case_warnings(&plan.rel, &[], scope.sources()));
     let source_of = |_: usize, it: &Input| scope.input(it.scan.relation.id, it.has_versions);
     let mut maintenance = maintenance(context, scope, &plan, &id);
@@ -191,7 +190,7 @@ fn sink(
             Some(vec![columns.len() - 2, columns.len() - 1])
         }
     };
-    let written_as = super::fallback::created_kind(&view.statement);
+    let written_as = super::ksql_only::created_kind(&view.statement);
     if written_as == Some(SourceKind::Stream) && key.is_some() {
         fail!(code::WRONG_OBJECT_TYPE, "the query produces a table"; "Use CREATE TABLE AS SELECT.");
     }

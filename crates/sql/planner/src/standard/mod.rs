@@ -6,10 +6,8 @@
 mod alter;
 mod create;
 mod describe;
-mod differences;
 mod drop;
 mod epochs;
-mod fallback;
 mod functions;
 mod indexes;
 mod ksql_only;
@@ -25,16 +23,14 @@ mod stored;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use sql_binder::{Dialect, Name, Parameters, Parsed, Statement};
+use sql_binder::{Name, Parameters, Parsed, Statement};
 use sql_dataflow::Mode;
 use sql_scalar::{Env, Type, code};
 use sql_syntax::SourceKind;
 use sql_system::System;
 
 pub use self::describe::Described;
-pub use self::differences::{Difference, function_differences};
-pub(crate) use self::fallback::lacks;
-pub use self::fallback::{Fallback, falls_back};
+pub(crate) use self::ksql_only::lacks;
 pub use self::ksql_only::{KsqlOnly, ksql_only};
 pub(crate) use self::materialized::Maintenance;
 pub use self::query::{QueryInput, QueryPlan, Scope};
@@ -162,14 +158,6 @@ fn bind_once(context: &Context<'_>, request: &Request<'_>) -> Result<Bound> {
             own.add(source);
         }
     }
-    if let (Statement::Query(query) | Statement::Subscribe(query, _), Dialect::Ksql) =
-        (&mut bound.statement, parsed.dialect())
-    {
-        fallback::name_columns(&mut query.names);
-    }
-    if parsed.dialect() == Dialect::Ksql && context.command.is_none() {
-        fallback::check_bounded(&bound.statement, parsed.text())?;
-    }
     let scope = Scope::new(context, parsed.dialect(), own.take(), &bound.relations);
     let sql_binder::Bound { statement, parameters, relations, qualifiers } = bound;
     Ok(Bound { statement, parameters, scope, relations, qualifiers })
@@ -201,7 +189,7 @@ fn plan(context: &Context<'_>, request: &Request<'_>) -> Result<Outcome> {
         Statement::CreateMaterializedView(view) => {
             let planned = materialized::plan(context, &scope, view, request);
             if matches!(planned, Ok(_) | Err(Error::Needs(_)))
-                || fallback::created_kind(text) == Some(SourceKind::Table)
+                || ksql_only::created_kind(text) == Some(SourceKind::Table)
                 || context.reads_only_inserts.replace(true)
             {
                 return planned;

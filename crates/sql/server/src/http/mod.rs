@@ -19,7 +19,7 @@ use self::request::{Body, KSQL_JSON, read_json};
 use crate::error::{ApiError, Code, Result};
 use crate::server::{Server, SqlServer};
 use crate::session::Session;
-use crate::{queries, statements};
+use crate::{postgres, queries, statements};
 
 /// The paths that servers use among themselves.
 pub(crate) const PULL_PATH: &str = "/internal/pull";
@@ -39,6 +39,8 @@ enum Route {
     Query,
     QueryStream,
     WebSocket,
+    Tunnel,
+    FindKsql,
     Inserts,
     CloseQuery,
     Terminate,
@@ -68,6 +70,8 @@ const ROUTES: &[(&str, &str, Route)] = &[
     ("GET", "/v1/metadata", Route::Metadata),
     ("GET", "/v1/metadata/id", Route::MetadataId),
     ("GET", "/ws/query", Route::WebSocket),
+    ("GET", "/postgresql", Route::Tunnel),
+    ("POST", "/find-ksql", Route::FindKsql),
     ("GET", "/status", Route::Statuses),
     ("GET", "/status/", Route::Status),
     ("GET", "/clusterStatus", Route::ClusterStatus),
@@ -146,7 +150,7 @@ async fn respond(
         Err(_) if matches!(route, Route::Live | Route::Metrics) => Session::new(server, user),
         session => session?,
     };
-    if matches!(route, Route::Statements | Route::Query)
+    if matches!(route, Route::Statements | Route::Query | Route::FindKsql)
         && request.header("x-ottla-agent").is_some()
     {
         session.user = Box::pin(session.user.agent(&session.server)).await?;
@@ -159,6 +163,15 @@ async fn respond(
     }
 }
 
+async fn find_ksql(session: &Session, request: Request) -> Result<Json> {
+    let script: request::Script = read_json(request).await?;
+    crate::session::check_count(script.statements.len())?;
+    Ok(match Box::pin(session.find_ksql(&script.statements)).await? {
+        Some((index, reason)) => json!({"index": index, "reason": reason}),
+        None => json!({}),
+    })
+}
+
 async fn respond_to_others(
     mut session: Session,
     request: Request,
@@ -169,6 +182,8 @@ async fn respond_to_others(
         Route::Query | Route::QueryStream | Route::WebSocket => {
             return query::upgrade(session, request);
         }
+        Route::Tunnel => return postgres::upgrade(session, request),
+        Route::FindKsql => find_ksql(&session, request).await?,
         Route::Root => return Ok(status::redirect()),
         Route::Health => return Ok(status::health(&server).await),
         Route::Inserts => return inserts::respond(session, request).await,

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use sql::ResultRow;
 use tokio::sync::mpsc;
-use web::header::{HeaderName, HeaderValue};
 use web::{BodyStream, Request, Response};
 
 use super::request::{Body, DELIMITED, JSON, KSQL_JSON, PROTOBUF, parse_json, read_json};
@@ -122,12 +121,7 @@ pub(super) async fn respond(
 ) -> Result<Response> {
     let (format, content_type) = negotiate(&request, is_query)?;
     let started = start(&mut session, read_json(request).await?, format).await?;
-    let engine = if started.rows.is_standard { "standard" } else { "ksql" };
-    let mut response = Response::new(200, content_type, started.into_body());
-    response
-        .headers
-        .insert(HeaderName::from_static("ottla-sql-engine"), HeaderValue::from_static(engine));
-    Ok(response)
+    Ok(Response::new(200, content_type, started.into_body()))
 }
 
 pub(super) fn upgrade(mut session: Session, request: Request) -> Result<Response> {

@@ -35,6 +35,11 @@ pub(super) struct Body {
 }
 
 #[derive(Deserialize)]
+pub(super) struct Script {
+    pub(super) statements: Vec<String>,
+}
+
+#[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct CloseQuery {
     pub(super) query_id: String,
@@ -76,12 +81,12 @@ impl Body {
         session.is_http = true;
         session.dialect = match self.dialect.as_deref() {
             None | Some("ksql") => Dialect::Ksql,
-            Some("postgres" | "auto") => Dialect::Postgres,
-            Some(_) => {
-                return Err(ApiError::request("The dialect must be postgres or ksql, or auto"));
-            }
+            Some("postgres") => Dialect::Postgres,
+            Some(_) => return Err(ApiError::request("The dialect must be postgres or ksql")),
         };
-        session.postgres_zone = self.postgres_zone;
+        // Earlier releases stored definitions of standard SQL with ksqlDB's names and functions too.
+        let spelling = if self.dialect.is_some() { session.dialect } else { Dialect::Postgres };
+        session.repeated = self.postgres_zone.map(|zone| (spelling, zone));
         for (name, value) in texts(self.streams_properties) {
             session.set(&name, &value).map_err(ApiError::request)?;
         }
@@ -91,9 +96,6 @@ impl Body {
         if let Some(offset) = self.command_sequence_number.filter(|offset| *offset >= 0) {
             let server = &session.server;
             Box::pin(server.commands.reach(offset, server.config.command_timeout)).await?;
-        }
-        if self.dialect.as_deref() == Some("auto") {
-            session.dialect = Box::pin(session.choose_dialect(&text)).await?;
         }
         Ok(text)
     }

@@ -10,8 +10,9 @@ use sql_format::{Times, write_json};
 use sql_types::Field;
 
 use super::websocket;
-use crate::error::{ApiError, Result};
+use crate::error::{ApiError, Code, Result};
 use crate::queries::{Ending, Rows, RowsKind};
+use crate::standard;
 use crate::statements::result_fields;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,6 +33,7 @@ pub(super) enum Format {
 pub(super) struct Writer {
     format: Format,
     kind: RowsKind,
+    standard_types: Option<Vec<sql_scalar::Type>>,
     protobuf: Option<super::protobuf::RowEncoder>,
     /// An element that waits until it is known whether a comma follows it.
     held: Option<String>,
@@ -63,11 +65,17 @@ pub(super) fn websocket_error(error: &ApiError) -> Vec<Bytes> {
 
 impl Writer {
     pub(super) fn new(format: Format, rows: &Rows) -> Result<Self> {
+        if format == Format::Protobuf && rows.is_standard {
+            let message =
+                "Standard SQL sends its results as JSON, since Protobuf would cut its times";
+            return Err(ApiError::new(Code::NotAcceptable, message));
+        }
         let protobuf =
             (format == Format::Protobuf).then(|| super::protobuf::RowEncoder::new(&rows.columns));
         Ok(Self {
             format,
             kind: rows.kind,
+            standard_types: rows.standard_types.clone(),
             protobuf: protobuf.transpose()?,
             held: None,
             warnings: Vec::new(),
@@ -136,8 +144,11 @@ impl Writer {
     ) -> Result<Option<Bytes>> {
         let values = || {
             let mut json = Vec::with_capacity(64);
-            for (value, column) in row.values.iter().zip(columns) {
-                write_json(&mut json, value, &column.sql_type, Times::Text);
+            for (index, (value, column)) in row.values.iter().zip(columns).enumerate() {
+                match self.standard_types.as_ref().and_then(|types| types.get(index)) {
+                    Some(ty) => standard::write_json(&mut json, value, ty),
+                    None => write_json(&mut json, value, &column.sql_type, Times::Text),
+                }
                 json.push(b',');
             }
             json.pop();

@@ -30,7 +30,7 @@ pub(super) async fn info(server: &Server) -> Result<Json> {
         "kafkaClusterId": server.cluster_id().await?,
         "ksqlServiceId": server.config.service_id,
         "serverStatus": if server.commands.fault().is_some() { "DEGRADED" } else { "RUNNING" },
-        "dialects": ["ksql", "postgres", "auto"],
+        "dialects": ["ksql", "postgres"],
     }}))
 }
 

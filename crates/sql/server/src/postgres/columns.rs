@@ -1,92 +1,86 @@
-//! The columns of a result in either dialect, and its rows as messages.
+//! The columns of a result, and its rows as messages.
 
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 use sql_scalar::{Env, Type, Value};
-use sql_types::Field;
 
 use super::error::c_string;
-use super::ksql::types;
+use crate::standard::{self, write_json};
+
+/// A format code that PostgreSQL lacks: each value is JSON, as in the responses of the REST API.
+const JSON: i16 = i16::from_be_bytes(*b"JS");
 
 /// Format codes: none for text, one for all values, or one for each.
 #[derive(Clone, Default)]
 pub(super) struct Formats(pub(super) Vec<i16>);
 
 impl Formats {
+    fn code(&self, index: usize) -> i16 {
+        self.0.get(if self.0.len() == 1 { 0 } else { index }).copied().unwrap_or(0)
+    }
+
     pub(super) fn is_binary(&self, index: usize) -> bool {
-        self.0.get(if self.0.len() == 1 { 0 } else { index }) == Some(&1)
+        self.code(index) == 1
     }
 
     /// Whether they are valid for this many values.
     pub(super) fn fit(&self, count: usize) -> bool {
         (self.0.len() <= 1 || self.0.len() == count) && self.0.iter().all(|it| matches!(it, 0 | 1))
     }
+
+    pub(super) fn fit_result(&self, count: usize) -> bool {
+        self.0 == [JSON] || self.fit(count)
+    }
 }
 
 #[derive(Clone)]
-pub(super) enum Columns {
-    Ksql(Vec<Field>),
-    /// With the time zone of their text.
-    Standard(crate::standard::Columns, Env),
+pub(super) struct Columns {
+    pub(super) all: standard::Columns,
+    /// Has the time zone of their text.
+    pub(super) env: Env,
 }
 
 impl Columns {
+    pub(super) fn new(all: standard::Columns, env: Env) -> Self {
+        Self { all, env }
+    }
+
     pub(super) fn of_text(names: &[&str]) -> Self {
-        Self::Standard(
-            names.iter().map(|it| ((*it).to_owned(), Type::Text)).collect(),
-            Env::default(),
-        )
+        Self::new(names.iter().map(|it| ((*it).to_owned(), Type::Text)).collect(), Env::default())
     }
 
     pub(super) fn description(&self, formats: &Formats) -> RowDescription {
-        let shapes: Vec<_> = match self {
-            Self::Ksql(all) => all.iter().map(|it| (&*it.name, types::shape(&it.ty))).collect(),
-            Self::Standard(all, _) => {
-                all.iter().map(|(name, ty)| (&**name, (ty.oid(), ty.size(), ty.typmod()))).collect()
-            }
-        };
-        let fields =
-            shapes.into_iter().enumerate().map(|(index, (name, (oid, size, modifier)))| {
-                let format = formats.is_binary(index).into();
-                FieldDescription::new(c_string(name), 0, 0, oid, size, modifier, format)
-            });
+        let fields = self.all.iter().enumerate().map(|(index, (name, ty))| {
+            let format = formats.code(index);
+            FieldDescription::new(c_string(name), 0, 0, ty.oid(), ty.size(), ty.typmod(), format)
+        });
         RowDescription::new(fields.collect())
     }
 
     pub(super) fn oids(&self) -> Vec<u32> {
-        match self {
-            Self::Ksql(all) => all.iter().map(|it| types::oid(&it.ty)).collect(),
-            Self::Standard(all, _) => all.iter().map(|(_, ty)| ty.oid()).collect(),
-        }
+        self.all.iter().map(|(_, ty)| ty.oid()).collect()
     }
 
     pub(super) fn row(&self, values: &[Value], formats: &Formats) -> DataRow {
-        let count = values.len().min(match self {
-            Self::Ksql(all) => all.len(),
-            Self::Standard(all, _) => all.len(),
-        });
-        let (mut data, mut text, mut binary) = (BytesMut::new(), String::new(), Vec::new());
-        for (index, value) in values[..count].iter().enumerate() {
-            let start = data.len();
-            data.put_i32(-1);
-            match (self, formats.is_binary(index)) {
-                _ if value.is_null() => continue,
-                (Self::Ksql(all), true) => types::write_binary(&mut data, value, &all[index].ty),
-                (Self::Ksql(all), false) => types::write_text(&mut data, value, &all[index].ty),
-                (Self::Standard(all, _), true) => {
-                    binary.clear();
-                    sql_scalar::write_binary(value, &all[index].1, &mut binary);
-                    data.put_slice(&binary);
-                }
-                (Self::Standard(all, env), false) => {
-                    text.clear();
-                    sql_scalar::write_text(value, &all[index].1, env, &mut text);
-                    data.put_slice(text.as_bytes());
-                }
+        let mut data = BytesMut::new();
+        let mut text = String::new();
+        let mut bytes = Vec::new();
+        for (index, (value, (_, ty))) in values.iter().zip(&self.all).enumerate() {
+            if value.is_null() {
+                data.put_i32(-1);
+                continue;
             }
-            let length = (data.len() - start - 4) as i32;
-            data[start..start + 4].copy_from_slice(&length.to_be_bytes());
+            text.clear();
+            bytes.clear();
+            match formats.code(index) {
+                0 => sql_scalar::write_text(value, ty, &self.env, &mut text),
+                JSON => write_json(&mut bytes, value, ty),
+                _ => sql_scalar::write_binary(value, ty, &mut bytes),
+            }
+            data.put_i32((text.len() + bytes.len()) as i32);
+            data.put_slice(text.as_bytes());
+            data.put_slice(&bytes);
         }
-        DataRow::new(data, count as i16)
+        DataRow::new(data, values.len().min(self.all.len()) as i16)
     }
 }

@@ -5,21 +5,22 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Socket;
+use env::{Env, Socket};
 use pgwire::messages::PgWireFrontendMessage as In;
 use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{Bind, BindComplete, CloseComplete, Parse, ParseComplete};
 use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery, TransactionStatus};
 use pgwire::messages::startup::ParameterStatus;
-use sql_binder::Dialect;
 use sql_scalar::Error;
+use tokio::sync::Notify;
 
 use super::client::Client;
 use super::columns::{Columns, Formats};
 use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result, c_string};
 use super::portal::{Portal, Work};
+use super::socket::Wire;
 use super::state::State;
-use super::{Frontend, execution, ksql, startup};
+use super::{Frontend, administration, execution, startup};
 use crate::session::Session;
 
 /// How long a client may take to log in.
@@ -38,29 +39,41 @@ pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket, client: IpAdd
             return Err(PgError::new(CONNECTION_FAILURE, "the client did not log in"));
         }
     };
-    let error = match opened {
-        Ok(None) => return Ok(()),
+    match opened {
+        Ok(None) => Ok(()),
         Ok(Some((state, registration))) => {
-            let session = &state.session;
-            let (server, user) = (Arc::clone(&session.server), Arc::clone(&session.user));
-            let client = Client::new(&mut wire, &registration.cancelled, session);
-            let mut connection = Connection { client, state, reported: BTreeMap::new() };
-            tokio::select! {
-                biased;
-                ended = Box::pin(connection.run()) => match ended {
-                    Ok(()) => return Ok(()),
-                    Err(error) => error,
-                },
-                error = server.session_ended(&user) => error.into(),
-            }
+            converse(&mut wire, state, &registration.cancelled).await
         }
-        Err(error) => error,
+        Err(error) => end(&mut wire, &frontend.server.env, error).await,
+    }
+}
+
+/// Answers the messages of a client that has logged in.
+pub(super) async fn converse(wire: &mut Wire, state: State, cancelled: &Notify) -> Result<()> {
+    let server = Arc::clone(&state.session.server);
+    let user = Arc::clone(&state.session.user);
+    let error = {
+        let client = Client::new(wire, cancelled, &state.session);
+        let mut connection = Connection { client, state, reported: BTreeMap::new() };
+        tokio::select! {
+            biased;
+            ended = Box::pin(connection.run()) => match ended {
+                Ok(()) => return Ok(()),
+                Err(error) => error,
+            },
+            error = server.session_ended(&user) => error.into(),
+        }
     };
+    end(wire, &server.env, error).await
+}
+
+/// Tells the client why its connection ends, and returns that error.
+async fn end(wire: &mut Wire, env: &Env, error: PgError) -> Result<()> {
     wire.send(&error.fatal_response())?;
     tokio::select! {
         biased;
         _ = wire.flush() => {}
-        () = frontend.server.env.sleep(STARTUP_TIMEOUT) => {}
+        () = env.sleep(STARTUP_TIMEOUT) => {}
     }
     Err(error)
 }
@@ -124,11 +137,7 @@ impl Connection<'_> {
                 TransactionStatus::Idle
             }
         };
-        let parameters: Vec<_> = match state.dialect {
-            Dialect::Postgres => state.settings.reported().collect(),
-            Dialect::Ksql => ksql::driver::PARAMETERS.to_vec(),
-        };
-        for (name, value) in parameters {
+        for (name, value) in state.settings.reported() {
             if reported.get(name).is_none_or(|known| known != value) {
                 reported.insert(name, value.to_owned());
                 wire.send(&ParameterStatus::new(name.to_owned(), c_string(value)))?;
@@ -162,7 +171,8 @@ impl Connection<'_> {
             In::Describe(it) => {
                 let name = it.name.unwrap_or_default();
                 let mut portal = state.take_portal(&name)?;
-                if matches!(&portal.work, Work::Ksql(text) if ksql::returns_rows(text)) {
+                if matches!(&portal.work, Work::Administration(text) if administration::returns_rows(text))
+                {
                     execution::start(client, state, &mut portal).await?;
                 }
                 self.describe(portal.columns.as_ref(), &portal.formats)?;
@@ -194,7 +204,7 @@ impl Connection<'_> {
     async fn simple_query(&mut self, script: &str) -> Result<()> {
         let Self { client, state, .. } = self;
         state.portals.remove("");
-        let texts = state.split(script)?;
+        let texts = State::split(script)?;
         if texts.is_empty() {
             return client.wire.send(&EmptyQueryResponse::new());
         }
@@ -229,7 +239,7 @@ impl Connection<'_> {
         let mut portal =
             client.wait(Box::pin(state.bind(&statement, &bind.parameters, &formats))).await?;
         portal.formats = Formats(bind.result_column_format_codes);
-        if portal.columns.as_ref().is_some_and(|it| !portal.formats.fit(it.oids().len())) {
+        if portal.columns.as_ref().is_some_and(|it| !portal.formats.fit_result(it.oids().len())) {
             return Err(Error::new(PROTOCOL_VIOLATION, "the formats do not fit the columns").into());
         }
         state.add_portal(name, portal)?;

@@ -8,12 +8,9 @@ use crate::error::ApiError;
 pub(super) const NOT_SUPPORTED: &str = "0A000";
 pub(super) const CONNECTION_FAILURE: &str = "08006";
 pub(super) const PROTOCOL_VIOLATION: &str = "08P01";
-pub(super) const INVALID_VALUE: &str = "22023";
 pub(super) const NOT_AUTHORIZED: &str = "28000";
 pub(super) const INVALID_PASSWORD: &str = "28P01";
-pub(super) const INVALID_STATEMENT: &str = "42000";
 pub(super) const TOO_MANY_CONNECTIONS: &str = "53300";
-pub(super) const LIMIT_EXCEEDED: &str = "54000";
 
 #[derive(Debug, thiserror::Error)]
 #[error("{report}")]

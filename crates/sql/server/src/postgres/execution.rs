@@ -16,7 +16,7 @@ use super::portal::{Portal, Work};
 use super::prepared::planned_columns;
 use super::settings::{ISOLATION, READ_ONLY, REPEATABLE_READ};
 use super::state::State;
-use super::{copy, ksql, show};
+use super::{administration, copy, show};
 use crate::standard::{self, Planned};
 use crate::tables;
 
@@ -29,7 +29,9 @@ pub(super) async fn start(
     state.check_not_failed(if let Work::Command(it) = &portal.work { Some(it) } else { None })?;
     match std::mem::take(&mut portal.work) {
         Work::None => {}
-        Work::Ksql(text) => client.wait(Box::pin(ksql::start(state, &text, portal))).await?,
+        Work::Administration(text) => {
+            client.wait(Box::pin(administration::start(state, &text, portal))).await?
+        }
         Work::Standard(planned) => Box::pin(start_standard(client, state, planned, portal)).await?,
         Work::Command(C::Show(name)) => {
             portal.rows = client.wait(Box::pin(show::rows(state, name.as_deref()))).await?;

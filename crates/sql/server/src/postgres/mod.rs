@@ -1,16 +1,17 @@
-//! PostgreSQL's wire protocol, version 3.0. Each listener has one dialect: PostgreSQL's or ksqlDB's.
+//! PostgreSQL's wire protocol, version 3.0, on its own port and in a `tunnel` through the HTTP port.
 //!
 //! A connection is a [`Session`](crate::session::Session) with a `state` of its own. `connection`
-//! answers its messages, `prepared` turns SQL into portals, and `execution` runs those. `ksql` has
-//! what only ksqlDB's language needs.
+//! answers its messages, `prepared` turns SQL into portals, and `execution` runs those.
+//! `administration` runs the statements that PostgreSQL has no grammar for.
 
+mod administration;
 mod client;
 mod columns;
 mod connection;
 mod copy;
+mod entities;
 mod error;
 mod execution;
-mod ksql;
 mod portal;
 mod prepared;
 mod settings;
@@ -20,6 +21,7 @@ mod startup;
 mod state;
 mod temporary;
 mod transaction;
+mod tunnel;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -29,11 +31,11 @@ use std::time::Duration;
 
 use env::{ListenOptions, Listener, Task};
 use parking_lot::Mutex;
-use sql_binder::Dialect;
 use tokio::sync::{Notify, Semaphore};
 use web::audit::Trail;
 
-use crate::config::{POSTGRES_LISTENER, STANDARD_LISTENER};
+pub(crate) use self::tunnel::upgrade;
+use crate::config::STANDARD_LISTENER;
 use crate::error::StartError;
 use crate::server::{Server, SqlServer};
 
@@ -45,7 +47,6 @@ const SPARE_CONNECTIONS: usize = 16;
 /// What the connections of a listener share.
 struct Frontend {
     server: Arc<Server>,
-    dialect: Dialect,
     tls: Option<Arc<tls::Acceptor>>,
     requires_tls: bool,
     /// The sessions by the secret key with which their statements are cancelled.
@@ -65,36 +66,10 @@ impl Drop for Registration {
     }
 }
 
-/// A listener that the settings ask for.
-pub struct PostgresListener {
-    pub setting: &'static str,
-    /// As `host:port`.
-    pub address: String,
-    dialect: Dialect,
-}
-
-impl PostgresListener {
-    /// A listener for standard SQL that no setting names.
-    pub fn standard(address: String) -> Self {
-        Self { setting: STANDARD_LISTENER.name, address, dialect: Dialect::Postgres }
-    }
-
-    /// Whether a node must not start without it, since its clients would reach whichever program
-    /// has the port. Released configurations rely on starting without that of ksqlDB's dialect.
-    pub fn is_required(&self) -> bool {
-        self.dialect == Dialect::Postgres
-    }
-}
-
 impl SqlServer {
-    /// The listener for standard SQL comes first.
-    pub fn postgres_listeners(&self) -> Vec<PostgresListener> {
-        let all = [(STANDARD_LISTENER, Dialect::Postgres), (POSTGRES_LISTENER, Dialect::Ksql)];
-        let all = all.into_iter().map(|(setting, dialect)| {
-            let address = self.0.config.text(setting).to_owned();
-            PostgresListener { setting: setting.name, address, dialect }
-        });
-        all.filter(|listener| !listener.address.is_empty()).collect()
+    /// The `host:port` that the settings give for PostgreSQL's protocol.
+    pub fn postgres_listener(&self) -> Option<&str> {
+        Some(self.0.config.text(STANDARD_LISTENER)).filter(|address| !address.is_empty())
     }
 
     /// Serves PostgreSQL's protocol until the task is aborted. With `tls`, clients can use TLS.
@@ -104,11 +79,12 @@ impl SqlServer {
     /// The address cannot be listened on.
     pub async fn serve_postgres(
         &self,
-        (&PostgresListener { setting, dialect, .. }, address): (&PostgresListener, SocketAddr),
+        address: SocketAddr,
         tls: Option<Arc<tls::Acceptor>>,
         requires_tls: bool,
         trail: Trail,
     ) -> Result<(Task<()>, SocketAddr), StartError> {
+        let setting = STANDARD_LISTENER.name;
         let failed = |error: &dyn Error| StartError::Invalid(format!("{setting}: {error}"));
         let env = &self.0.env;
         let port = env
@@ -121,7 +97,7 @@ impl SqlServer {
         let listener =
             listening.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
         let server = Arc::clone(&self.0);
-        let frontend = Frontend { server, dialect, tls, requires_tls, sessions: Mutex::default() };
+        let frontend = Frontend { server, tls, requires_tls, sessions: Mutex::default() };
         Ok((env.spawn("postgres", accept(Arc::new(frontend), listener, trail)), bound))
     }
 }

@@ -19,7 +19,7 @@ use crate::standard::Planned;
 pub(super) enum Work {
     #[default]
     None,
-    Ksql(String),
+    Administration(String),
     Command(SessionCommand),
     Standard(Box<Planned>),
 }
@@ -27,7 +27,7 @@ pub(super) enum Work {
 #[derive(Default)]
 pub(super) struct Portal {
     pub(super) work: Work,
-    /// `None` if it returns no rows. In ksqlDB's dialect they are known once it has started.
+    /// `None` if it returns no rows. Those of [`Work::Administration`] are known once it has started.
     pub(super) columns: Option<Columns>,
     /// The types of the columns that the client was told for the prepared statement.
     pub(super) described: Option<Vec<u32>>,

@@ -6,22 +6,22 @@ use sql_scalar::{CastContext, Env, Error, Type, Value, code};
 use sql_syntax::{Position, StatementText};
 
 use super::columns::{Columns, Formats};
-use super::error::{INVALID_STATEMENT, PgError, Result};
+use super::error::{PgError, Result};
 use super::portal::{Portal, Work};
 use super::settings::TIME_ZONE;
 use super::state::{State, unknown_statement};
-use super::{ksql, show};
+use super::{administration, show};
 use crate::session::statements;
 use crate::standard::{self, Call, Planned};
 
 /// A statement of a request.
 pub(super) enum Text {
-    Ksql(String),
+    Administration(String),
     Standard(Parsed),
 }
 
 pub(super) enum Prepared {
-    Ksql(ksql::Prepared),
+    Administration(String),
     Standard { parsed: Parsed, types: Vec<Type>, columns: Option<Columns> },
 }
 
@@ -29,7 +29,7 @@ impl Prepared {
     /// About the bytes of its text.
     pub(super) fn size(&self) -> usize {
         match self {
-            Self::Ksql(prepared) => prepared.size(),
+            Self::Administration(text) => text.len(),
             Self::Standard { parsed, types, .. } => parsed.text().len() + size_of_val(&types[..]),
         }
     }
@@ -72,7 +72,7 @@ fn split_mixed(script: &str) -> Option<Result<Vec<Text>, Error>> {
     }
     let parse = |start: usize, text: &str| {
         if standard::is_administration(text) {
-            return Ok(Some(Text::Ksql(text.to_owned())));
+            return Ok(Some(Text::Administration(text.to_owned())));
         }
         let parsed = sql_binder::parse(text, Dialect::Postgres).map_err(|mut error| {
             error.position = error.position.map(|at| at + script[..start].chars().count());
@@ -84,25 +84,24 @@ fn split_mixed(script: &str) -> Option<Result<Vec<Text>, Error>> {
 }
 
 impl State {
-    pub(super) fn split(&self, script: &str) -> Result<Vec<Text>> {
-        if self.dialect == Dialect::Ksql || standard::is_administration(script) {
-            return Ok(statements(script)?.iter().map(|it| Text::Ksql(it.text.into())).collect());
+    pub(super) fn split(script: &str) -> Result<Vec<Text>> {
+        if standard::is_administration(script) {
+            let all = statements(script)?;
+            return Ok(all.iter().map(|it| Text::Administration(it.text.into())).collect());
         }
-        match sql_binder::split(script, self.dialect) {
+        match sql_binder::split(script, Dialect::Postgres) {
             Ok(all) => Ok(all.into_iter().map(Text::Standard).collect()),
             Err(error) => Ok(split_mixed(script).unwrap_or(Err(error))?),
         }
     }
 
     pub(super) async fn parse(&self, script: &str, oids: Vec<u32>) -> Result<Prepared> {
-        let mut texts = self.split(script)?;
+        let mut texts = Self::split(script)?;
         if texts.len() > 1 {
-            let is_ksql = self.dialect == Dialect::Ksql;
-            let state = if is_ksql { INVALID_STATEMENT } else { code::SYNTAX_ERROR };
-            return Err(PgError::new(state, "a prepared statement is one statement"));
+            return Err(PgError::new(code::SYNTAX_ERROR, "a prepared statement is one statement"));
         }
-        match texts.pop().unwrap_or(Text::Ksql(String::new())) {
-            Text::Ksql(text) => ksql::Prepared::new(&text, oids).map(Prepared::Ksql),
+        match texts.pop().unwrap_or(Text::Administration(String::new())) {
+            Text::Administration(text) => Ok(Prepared::Administration(text)),
             Text::Standard(parsed) => {
                 let declared = oids.into_iter().map(declared_type).collect::<Result<_, _>>()?;
                 self.prepare(parsed, declared).await
@@ -125,15 +124,17 @@ impl State {
         let Planned { bound, .. } = *self.session.bind(call).await?;
         let columns = match &bound.statement {
             Statement::Execute { name, .. } => self.standard(name)?.2.cloned(),
-            other => standard::columns(other).map(|it| Columns::Standard(it, Env::default())),
+            other => standard::columns(other).map(|it| Columns::new(it, Env::default())),
         };
         Ok(Prepared::Standard { parsed, types: bound.parameters, columns })
     }
 
     /// Returns the types of the parameters, and the columns if the statement returns rows.
-    pub(super) async fn describe(&mut self, name: &str) -> Result<(Vec<u32>, Option<Columns>)> {
-        match self.prepared.get_mut(name).ok_or_else(|| unknown_statement(name))? {
-            Prepared::Ksql(prepared) => prepared.describe(&self.session).await,
+    pub(super) async fn describe(&self, name: &str) -> Result<(Vec<u32>, Option<Columns>)> {
+        match self.prepared.get(name).ok_or_else(|| unknown_statement(name))? {
+            Prepared::Administration(text) => {
+                Ok((Vec::new(), administration::columns(&self.session, text).await?))
+            }
             Prepared::Standard { types, columns, .. } => {
                 Ok((types.iter().map(Type::oid).collect(), columns.clone()))
             }
@@ -141,13 +142,16 @@ impl State {
     }
 
     pub(super) async fn bind(
-        &mut self,
+        &self,
         name: &str,
         values: &[Option<Bytes>],
         formats: &Formats,
     ) -> Result<Box<Portal>> {
-        if let Some(Prepared::Ksql(prepared)) = self.prepared.get_mut(name) {
-            return prepared.bind(&self.session, values, formats).await;
+        if let Some(Prepared::Administration(text)) = self.prepared.get(name) {
+            if !values.is_empty() {
+                return Err(Error::unsupported("a parameter in this statement").into());
+            }
+            return Ok(Portal::new(Work::Administration(text.clone()), None));
         }
         let (parsed, types, columns) = self.standard(name)?;
         if values.len() != types.len() || !formats.fit(types.len()) {
@@ -166,7 +170,7 @@ impl State {
 
     pub(super) async fn without_parameters(&self, text: Text) -> Result<Box<Portal>> {
         match text {
-            Text::Ksql(text) => Ok(Portal::new(Work::Ksql(text), None)),
+            Text::Administration(text) => Ok(Portal::new(Work::Administration(text), None)),
             Text::Standard(parsed) => self.portal(&parsed, &[], &|_, _| Ok(Value::Null)).await,
         }
     }
@@ -245,5 +249,5 @@ impl State {
 type Argument<'a> = &'a (dyn Fn(usize, &Env) -> Result<Value, Error> + Sync);
 
 pub(super) fn planned_columns(Planned { call, bound, .. }: &Planned) -> Option<Columns> {
-    Some(Columns::Standard(standard::columns(&bound.statement)?, call.env.clone()))
+    Some(Columns::new(standard::columns(&bound.statement)?, call.env.clone()))
 }

@@ -1,4 +1,4 @@
-//! `SHOW` in PostgreSQL's dialect: run-time parameters, and the lists of tables and views.
+//! `SHOW`: run-time parameters, and the lists of tables and views.
 
 use std::collections::VecDeque;
 

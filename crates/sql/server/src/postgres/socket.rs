@@ -1,10 +1,11 @@
 //! Reads and writes messages on a connection.
 
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use client_core::BoxFuture;
 use env::{SocketReader, SocketWriter};
 use pgwire::messages::startup::PasswordMessageFamily;
-use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage};
+use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
+use tokio::sync::mpsc;
 
 use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result};
 
@@ -14,11 +15,32 @@ const READ_BYTES: usize = 8 * 1024;
 /// Output is sent at the latest when it has this size.
 const OUTPUT_BYTES: usize = 64 * 1024;
 
+enum Reader {
+    Socket(SocketReader),
+    Tunnel(mpsc::Receiver<Bytes>),
+}
+
+enum Writer {
+    Socket(SocketWriter),
+    Tunnel(mpsc::Sender<Bytes>),
+}
+
+impl Writer {
+    async fn write(&mut self, bytes: Bytes) -> std::io::Result<()> {
+        match self {
+            Self::Socket(socket) => socket.write_all(&bytes).await,
+            Self::Tunnel(pieces) => {
+                pieces.send(bytes).await.map_err(|_| std::io::ErrorKind::BrokenPipe.into())
+            }
+        }
+    }
+}
+
 pub(super) struct Wire {
-    reader: SocketReader,
+    reader: Reader,
     /// `None` while `writing` has it.
-    writer: Option<SocketWriter>,
-    writing: Option<BoxFuture<'static, (SocketWriter, std::io::Result<()>)>>,
+    writer: Option<Writer>,
+    writing: Option<BoxFuture<'static, (Writer, std::io::Result<()>)>>,
     input: BytesMut,
     output: BytesMut,
     pub(super) context: DecodeContext,
@@ -26,6 +48,19 @@ pub(super) struct Wire {
 
 impl Wire {
     pub(super) fn new((reader, writer): (SocketReader, SocketWriter)) -> Self {
+        Self::between(Reader::Socket(reader), Writer::Socket(writer))
+    }
+
+    /// A connection that is past its startup.
+    pub(super) fn tunneled(input: mpsc::Receiver<Bytes>, output: mpsc::Sender<Bytes>) -> Self {
+        let mut wire = Self::between(Reader::Tunnel(input), Writer::Tunnel(output));
+        wire.context.awaiting_frontend_ssl = false;
+        wire.context.awaiting_frontend_startup = false;
+        wire.context.protocol_version = ProtocolVersion::PROTOCOL3_0;
+        wire
+    }
+
+    fn between(reader: Reader, writer: Writer) -> Self {
         let (input, output) = (BytesMut::new(), BytesMut::new());
         Self {
             reader,
@@ -39,13 +74,14 @@ impl Wire {
 
     /// Begins TLS. Bytes that came before it could be anybody's, so they end the connection.
     pub(super) fn upgrade(self, acceptor: &tls::Acceptor) -> Result<Self> {
-        let Some(writer) = self.writer.filter(|_| self.input.is_empty()) else {
+        let writer = self.writer.filter(|_| self.input.is_empty());
+        let (Reader::Socket(reader), Some(Writer::Socket(writer))) = (self.reader, writer) else {
             return Err(PgError::new(
                 PROTOCOL_VIOLATION,
                 "received plaintext after the SSL request",
             ));
         };
-        let (reader, writer, _) = acceptor.upgrade((self.reader, writer), &[b"postgresql"])?;
+        let (reader, writer, _) = acceptor.upgrade((reader, writer), &[b"postgresql"])?;
         Ok(Self::new((reader, writer)))
     }
 
@@ -84,7 +120,15 @@ impl Wire {
 
     async fn fill(&mut self) -> Result<()> {
         self.input.reserve(READ_BYTES);
-        match self.reader.read(&mut self.input).await? {
+        let count = match &mut self.reader {
+            Reader::Socket(socket) => socket.read(&mut self.input).await?,
+            Reader::Tunnel(pieces) => {
+                let piece = pieces.recv().await.unwrap_or_default();
+                self.input.extend_from_slice(&piece);
+                piece.len()
+            }
+        };
+        match count {
             0 => Err(PgError::new(CONNECTION_FAILURE, "the client closed the connection")),
             _ => Ok(()),
         }
@@ -122,7 +166,7 @@ impl Wire {
             };
             let bytes = self.output.split();
             self.writing = Some(Box::pin(async move {
-                let result = writer.write_all(&bytes).await;
+                let result = writer.write(bytes.freeze()).await;
                 (writer, result)
             }));
         }

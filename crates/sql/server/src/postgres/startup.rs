@@ -11,14 +11,12 @@ use pgwire::messages::startup::{
 use pgwire::messages::{
     PgWireFrontendMessage as In, ProtocolVersion, SslNegotiationMetaMessage as Ssl,
 };
-use sql_binder::Dialect;
 use web::Credentials;
 
 use super::error::{
     INVALID_PASSWORD, NOT_AUTHORIZED, NOT_SUPPORTED, PROTOCOL_VIOLATION, PgError, Result,
     TOO_MANY_CONNECTIONS,
 };
-use super::ksql::driver;
 use super::socket::Wire;
 use super::state::State;
 use super::{Frontend, Registration};
@@ -85,7 +83,7 @@ pub(super) async fn open(
         settings: Vec::new(),
         ..sql_system::Session::default()
     };
-    let mut state = State::new(session, frontend.dialect, identity);
+    let mut state = State::new(session, identity);
     configure(&startup, &mut state)?;
     wire.send(&Authentication::Ok)?;
     wire.send(&BackendKeyData::new(state.identity.backend_pid, SecretKey::I32(key as i32)))?;
@@ -96,14 +94,14 @@ fn unsupported(name: &str, value: &str) -> PgError {
     PgError::new(NOT_SUPPORTED, format!("{name}={value} is not supported"))
 }
 
-/// Applies the run-time parameters. ksqlDB's dialect takes only those that change nothing.
+/// Applies the run-time parameters.
 fn configure(startup: &Startup, state: &mut State) -> Result<()> {
     for (name, value) in &startup.parameters {
-        match (name.as_str(), state.dialect) {
-            ("user" | "database", _) => {}
-            ("options", _) if value.is_empty() => {}
+        match name.as_str() {
+            "user" | "database" => {}
+            "options" if value.is_empty() => {}
             _ if name.starts_with(EXTENSION) => {}
-            ("options", Dialect::Postgres) => {
+            "options" => {
                 // No startup message has a zero byte, so one can stand for an escaped space.
                 for word in value.replace("\\ ", "\0").split_whitespace().filter(|it| *it != "-c") {
                     let bare = word.strip_prefix("--").or_else(|| word.strip_prefix("-c"));
@@ -112,9 +110,7 @@ fn configure(startup: &Startup, state: &mut State) -> Result<()> {
                     state.set(&name.replace('-', "_"), Some(&value.replace('\0', " ")), false)?;
                 }
             }
-            (_, Dialect::Postgres) => state.set(name, Some(value), false)?,
-            _ if driver::accepts(name, value) => {}
-            _ => return Err(unsupported(name, value)),
+            _ => state.set(name, Some(value), false)?,
         }
     }
     state.settings.keep_as_initial();

@@ -22,7 +22,6 @@ const PORTALS_MAX: usize = 16;
 /// The unnamed statement and portal have the empty name. A cursor is a portal.
 pub(super) struct State {
     pub(super) session: Session,
-    pub(super) dialect: Dialect,
     /// Without its settings.
     pub(super) identity: sql_system::Session,
     pub(super) settings: Settings,
@@ -43,19 +42,12 @@ pub(super) fn unknown_portal(name: &str) -> PgError {
 }
 
 impl State {
-    pub(super) fn new(
-        mut session: Session,
-        dialect: Dialect,
-        identity: sql_system::Session,
-    ) -> Self {
+    pub(super) fn new(mut session: Session, identity: sql_system::Session) -> Self {
         (session.writes, session.wait_max) = (Arc::default(), None);
-        session.dialect = dialect;
-        if dialect == Dialect::Postgres {
-            session.database = Database::new(&identity.database);
-        }
+        session.dialect = Dialect::Postgres;
+        session.database = Database::new(&identity.database);
         Self {
             session,
-            dialect,
             identity,
             settings: Settings::default(),
             transaction: None,
@@ -111,7 +103,6 @@ impl State {
     /// Notes that a statement has failed.
     pub(super) fn fail(&mut self) {
         match &mut self.transaction {
-            _ if self.dialect == Dialect::Ksql => {}
             Some(transaction) => transaction.fail(&mut self.settings),
             None if self.changes > 0 => {
                 self.warn("what was written before the error is not rolled back");
@@ -180,15 +171,15 @@ impl State {
                 "CLOSE CURSOR ALL"
             }
             C::Deallocate(Some(name)) => match self.prepared.remove(name) {
-                None if self.dialect == Dialect::Postgres => return Err(unknown_statement(name)),
-                _ => "DEALLOCATE",
+                None => return Err(unknown_statement(name)),
+                Some(_) => "DEALLOCATE",
             },
             C::Deallocate(None) => {
                 self.prepared.clear();
                 "DEALLOCATE ALL"
             }
             C::Discard(what) if what.eq_ignore_ascii_case("ALL") => {
-                if self.transaction.is_some() && self.dialect == Dialect::Postgres {
+                if self.transaction.is_some() {
                     let message = "DISCARD ALL cannot run inside a transaction block";
                     return Err(PgError::new(code::ACTIVE_SQL_TRANSACTION, message));
                 }
@@ -231,15 +222,13 @@ impl State {
                 let new = Transaction::new(self.session.server.env.clock().wall_ms(), settings);
                 self.set_mode(*mode, false)?;
                 let pending = &self.transaction.get_or_insert(new).pending;
-                self.session.pending =
-                    (self.dialect == Dialect::Postgres).then(|| Arc::clone(pending));
+                self.session.pending = Some(Arc::clone(pending));
                 "BEGIN"
             }
             (C::Commit, None | Some(Transaction { has_failed: false, .. })) => {
                 self.end_transaction();
                 "COMMIT"
             }
-            (C::Rollback, None) if self.dialect == Dialect::Ksql => "ROLLBACK",
             (C::Commit | C::Rollback, block) => {
                 let mut block = block.take().unwrap_or_else(|| Transaction::new(0, settings));
                 // Drivers roll back after an error, and would raise a second one in its place.

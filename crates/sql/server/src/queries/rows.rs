@@ -47,6 +47,8 @@ pub(crate) struct Rows {
     pub(crate) ending: Ending,
     pub(crate) admission: Admission,
     pub(crate) is_standard: bool,
+    /// For a result of standard SQL, the types that its values have instead of those of `columns`.
+    pub(crate) standard_types: Option<Vec<sql_scalar::Type>>,
     session: Session,
     source: Source,
     /// The rest of a large result, such as a sorted one.
@@ -92,6 +94,7 @@ impl Rows {
             session,
             source,
             is_standard: false,
+            standard_types: None,
             unsent: Default::default(),
         }
     }
@@ -114,6 +117,7 @@ impl Rows {
             session: session.clone(),
             source,
             is_standard: false,
+            standard_types: None,
             unsent: Default::default(),
         }
     }
@@ -226,15 +230,9 @@ impl Session {
 
     async fn start_with_latest(&self, source: StatementText<'_>) -> Result<Rows> {
         let snapshot: Arc<Snapshot> = self.server.commands.latest().await?;
-        let fall_back = async |rejection| {
-            let mut facts = crate::facts::empty(&self.user);
-            let planned = self.fall_back(&snapshot, source, rejection, &mut facts).await?;
-            self.warn_of_functions(&planned);
-            self.open(planned).await
-        };
         let parsed = match self.parse(&snapshot.catalog, source) {
             Ok(parsed) => parsed,
-            Err(rejection) => return fall_back(rejection).await,
+            Err(rejection) => return Err(self.naming_standard_sql(source, rejection).await),
         };
         match &parsed.statement {
             Statement::Print { topic, from_beginning, interval, limit } => {
@@ -248,17 +246,9 @@ impl Session {
             Statement::Query(_) => {}
             _ => return Err(not_a_query()),
         }
-        let mut facts = crate::facts::empty(&self.user);
-        match Box::pin(self.plan_with_facts(&snapshot, &parsed, &mut facts)).await {
-            Err(rejection) => {
-                let rows = fall_back(rejection).await?;
-                Box::pin(self.warn_if_order_decided(&snapshot, &parsed)).await;
-                Ok(rows)
-            }
-            Ok(Plan::Local(plan)) => {
-                Box::pin(self.warn_of_differences(&snapshot, &parsed, &mut facts)).await;
-                local::start(self, &snapshot, &parsed.text, plan).await
-            }
+        match Box::pin(self.plan_statement(&snapshot, &parsed)).await {
+            Err(rejection) => Err(self.naming_standard_sql(source, rejection).await),
+            Ok(Plan::Local(plan)) => local::start(self, &snapshot, &parsed.text, plan).await,
             Ok(Plan::Pull(plan)) => Pull::start(self, &snapshot, parsed.text, plan).await,
             _ => Err(ApiError::server("The statement is not a query")),
         }

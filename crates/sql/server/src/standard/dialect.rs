@@ -1,21 +1,17 @@
-//! Where PostgreSQL's dialect and ksqlDB's API meet: the statements of ksqlDB that the dialect takes,
-//! and requests over HTTP that choose the dialect.
+//! The statements of ksqlDB's parser that standard SQL takes, and what they ask of the binder.
 
 use std::sync::Arc;
 
 use client_core::BoxFuture;
-use serde_json::{Value as Json, json};
 use sql::Source;
 use sql::table::Shape;
-use sql_binder::SessionCommand;
+use sql_binder::Dialect;
 use sql_syntax::{Listing, Position, SourceKind, Statement as S, parse_statement, tokenize};
 
-use super::fallback::check_available;
-use super::{Columns, Planned, columns, kind_name};
+use super::http::check_available;
+use super::{Columns, Planned, columns};
 use crate::error::{ApiError, Result};
-use crate::queries::Rows;
 use crate::session::{Session, statements};
-use crate::statements::tabular;
 
 /// Whether a request is one statement that PostgreSQL has no grammar for, such as those about queries,
 /// topics and connectors. ksqlDB's parser reads those.
@@ -23,7 +19,8 @@ pub(crate) fn is_administration(script: &str) -> bool {
     let mut tokens = tokenize(script);
     let Some(first) = tokens.next() else { return false };
     let mut words =
-        "ASSERT CREATE DESCRIBE DISMISS DROP EXPLAIN PAUSE RESUME SHOW TERMINATE".split(' ');
+        "ASSERT CREATE DESCRIBE DISMISS DROP EXPLAIN PAUSE RESUME SET SHOW TERMINATE UNSET"
+            .split(' ');
     if !words.any(|word| first.is(word)) || !statements(script).is_ok_and(|all| all.len() == 1) {
         return false;
     }
@@ -40,6 +37,8 @@ pub(crate) fn is_administration(script: &str) -> bool {
         | S::ShowCreate(_)
         | S::ExplainQuery(_)
         | S::Control { .. }
+        | S::Set { .. }
+        | S::Unset { .. }
         | S::AssertTopic { .. }
         | S::AssertSchema { .. } => true,
         _ => false,
@@ -64,7 +63,7 @@ impl Session {
         Box::pin(async move {
             let text =
                 if self.variables.is_empty() { text.to_owned() } else { self.substitute(text)? };
-            let parsed = sql_binder::parse(&text, self.dialect)?;
+            let parsed = sql_binder::parse(&text, Dialect::Postgres)?;
             let parsed = parsed.ok_or_else(|| ApiError::statement("The statement is empty"))?;
             let planned = self.bind(self.call_without_connection(parsed, "UTC").await?).await?;
             check_available(&planned.bound.statement)?;
@@ -95,21 +94,5 @@ impl Session {
             source: source.cloned(),
             statement,
         })
-    }
-
-    pub(crate) async fn query_in_dialect(&self, text: &str) -> Result<Rows> {
-        self.open(self.bind_text(text).await?).await
-    }
-
-    pub(crate) async fn execute_in_dialect(&self, text: &str) -> Result<Json> {
-        let planned = self.bind_text(text).await.map_err(|error| error.in_statement(text))?;
-        if let sql_binder::Statement::Session(SessionCommand::Show(Some(name))) =
-            &planned.bound.statement
-        {
-            let all = self.listing(name).await?;
-            let rows = all.iter().map(|it| json!([it.relation.name, kind_name(it.relation.kind)]));
-            return Ok(tabular::rows(&["name", "type"], rows.collect()));
-        }
-        Box::pin(self.execute_for_entity(planned)).await
     }
 }

@@ -2,17 +2,18 @@
 //!
 //! A [`Call`] is bound to the catalog (`call`), and `execute` carries out the result. Queries run on
 //! the queries' threads (`query`, `runner`), after the views that they read have caught up
-//! (`freshness`). `fallback` brings here what ksqlDB's language rejects.
+//! (`freshness`). `http` serves the requests that choose this dialect, and `languages` finds a
+//! statement that was sent in the wrong one.
 
-mod auto;
 mod call;
 mod captured;
 mod databases;
 mod dialect;
-mod differences;
 mod execute;
-mod fallback;
 mod freshness;
+mod http;
+mod json;
+mod languages;
 mod named_tables;
 mod notices;
 mod objects;
@@ -30,11 +31,10 @@ pub(crate) use call::{Call, Planned};
 pub(crate) use databases::{CopyCache, Database, SOURCE_SUFFIX, source_of};
 pub(crate) use dialect::is_administration;
 pub(crate) use execute::{Columns, columns, is_change, tag};
-pub(crate) use fallback::{Routed, TAGGED_ID};
 pub(crate) use freshness::Writes;
+pub(crate) use json::write_json;
 pub(crate) use notices::{Notices, Severity};
 pub(crate) use objects::{is_listing, kind_name};
-pub(crate) use query::result_columns;
 pub(crate) use reads::Position;
 pub(crate) use replacement::{Step, drive_replacement};
 pub(crate) use serials::Serials;

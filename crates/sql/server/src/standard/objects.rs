@@ -106,7 +106,8 @@ impl Session {
         Ok(all)
     }
 
-    pub(super) async fn listing_entity(&self, name: &str) -> Result<Json> {
+    /// The response of ksqlDB's API to `SHOW VIEWS`.
+    pub(crate) async fn views_entity(&self) -> Result<Json> {
         let view = |Described { catalog_name, relation, .. }| {
             let columns = relation.columns.iter();
             let columns =
@@ -118,7 +119,7 @@ impl Session {
                 "columns": columns.collect::<Json>(),
             })
         };
-        let views: Json = self.listing(name).await?.into_iter().map(view).collect();
+        let views: Json = self.listing("views").await?.into_iter().map(view).collect();
         Ok(entity("views", json!({"views": views})))
     }
 

@@ -7,6 +7,7 @@ use serde_json::{Map, json};
 use sorting::SharedSort as _;
 use sql::Command;
 use sql::table::Shape;
+use sql_binder::Dialect;
 use sql_syntax::tokenize;
 
 use super::audit::masked;
@@ -19,7 +20,8 @@ const KEPT_PROPERTIES: [&str; 2] = ["auto.offset.reset", "processing.guarantee"]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Script {
     statements: Vec<String>,
-    postgres_zone: Option<String>,
+    /// For standard SQL, the spelling and the time zone.
+    standard: Option<(Dialect, String)>,
 }
 
 impl Script {
@@ -37,7 +39,7 @@ impl Script {
         }
         if !tokenize(&text).next().is_some_and(|it| it.text.eq_ignore_ascii_case("ALTER")) {
             script.statements.clear();
-            script.postgres_zone = command.postgres_zone().map(str::to_owned);
+            script.standard = command.syntax().map(|(dialect, zone)| (dialect, zone.to_owned()));
         }
         script.statements.push(text);
         script
@@ -162,7 +164,7 @@ fn change(name: &str, old: Option<&Object<'_>>, new: Option<&Object<'_>>) -> Opt
         // No statement removes a column.
         (Some(_), Some(new)) if new.origin.script.statements.len() > 1 => None,
         (Some(old), new) => recreation(old, new.is_some()),
-        (None, new) => Some(plain(&new?.drop)),
+        (None, new) => Some(removal(&new?.drop)),
     };
     let topics = old.into_iter().chain(new).flat_map(|it| &it.topics).cloned().collect();
     let [old, new] =
@@ -184,6 +186,16 @@ fn plain(statement: &str) -> Inverse {
         "/ksql".to_owned(),
         json!({"ksql": format!("{statement};")}).to_string(),
     )
+}
+
+/// The names in `statement` are those of ksqlDB's catalog, whose language drops no view or schema.
+fn removal(statement: &str) -> Inverse {
+    let noun = tokenize(statement).nth(1);
+    if !noun.is_some_and(|noun| ["VIEW", "MATERIALIZED", "SCHEMA"].iter().any(|it| noun.is(it))) {
+        return plain(statement);
+    }
+    let body = json!({"ksql": format!("{statement};"), "dialect": "ksql", "postgresZone": "UTC"});
+    Inverse::request("POST", "/ksql".to_owned(), body.to_string())
 }
 
 fn recreation(object: &Object<'_>, exists: bool) -> Option<Inverse> {
@@ -213,8 +225,11 @@ fn recreation(object: &Object<'_>, exists: bool) -> Option<Inverse> {
         .collect();
     // A statement can end in a comment.
     let text = statements.join("\n;") + "\n;";
-    let body =
-        json!({"ksql": text, "streamsProperties": kept, "postgresZone": script.postgres_zone});
+    let mut body = json!({"ksql": text, "streamsProperties": kept});
+    if let Some((dialect, zone)) = &script.standard {
+        body["dialect"] = if *dialect == Dialect::Ksql { "ksql" } else { "postgres" }.into();
+        body["postgresZone"] = zone.as_str().into();
+    }
     Some(Inverse::request("POST", "/ksql".to_owned(), body.to_string()))
 }
 

@@ -25,7 +25,7 @@ use sql_syntax::{Listing, QueryAction, Statement, tokenize};
 
 pub(crate) use command::{Definition, register, run_command, status, terminate_cluster};
 pub(crate) use connectors::example_of_copy;
-pub(crate) use describe::{explain_statement, plan_entity, result_fields};
+pub(crate) use describe::{plan_entity, result_fields};
 pub(crate) use dropped_topics::record_drops;
 pub(crate) use history::Script;
 pub(crate) use insert::Inserter;
@@ -137,7 +137,7 @@ async fn execute(session: &mut Session, parsed: &Parsed) -> Result<Option<Json>>
 }
 
 /// Adds the end of a statement to the audit log and the metrics.
-pub(crate) fn record<T>(session: &Session, parsed: &Parsed, result: &Result<T>) {
+fn record<T>(session: &Session, parsed: &Parsed, result: &Result<T>) {
     audit::finish(result);
     let kind = if is_command(&parsed.statement) { Kind::Command } else { Kind::Other };
     session.server.counters.count(kind, result.is_ok());
@@ -164,11 +164,7 @@ async fn dispatch(session: &Session, parsed: &Parsed) -> Result<Option<Json>> {
         }
         _ => Box::pin(inquire(session, &snapshot, parsed)).await?,
     };
-    Ok(Some(if tabular::is_wanted(session, &parsed.statement) {
-        tabular::of_entity(entity)
-    } else {
-        entity
-    }))
+    Ok(Some(if session.dialect == Dialect::Postgres { tabular::of_entity(entity) } else { entity }))
 }
 
 /// Runs a statement that leaves the catalog as it is.

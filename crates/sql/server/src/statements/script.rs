@@ -1,24 +1,22 @@
 //! Several statements in a row: those of a request, or of a headless server's file.
 
-use std::sync::Arc;
-
 use serde_json::Value as Json;
 use sql::{Catalog, CommandPlan, Facts, Plan, Planner, TopicFacts};
 use sql_format::RegistrySchema;
-use sql_syntax::{Statement, StatementText};
+use sql_syntax::{Statement, StatementText, tokenize};
 
 use super::{apply_to_session, echo, execute, is_planned};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::session::{Parsed, Session, statements};
-use crate::standard::{Routed, is_administration};
+use crate::standard::is_administration;
 
 /// Validates all statements of a request, then runs them in order.
 pub(crate) async fn run_script(session: &mut Session, text: &str) -> Result<Vec<Json>> {
     let sources = statements(text)?;
-    if let Some(zone) = &session.postgres_zone {
-        return Box::pin(session.run_postgres_definitions(text, zone)).await;
+    if let Some((dialect, zone)) = &session.repeated {
+        return Box::pin(session.repeat_definitions(text, *dialect, zone)).await;
     }
     let snapshot = session.server.commands.latest().await?;
     if session.dialect == sql_binder::Dialect::Postgres && !is_administration(text) {
@@ -29,19 +27,29 @@ pub(crate) async fn run_script(session: &mut Session, text: &str) -> Result<Vec<
     }
     let mut entities = Vec::new();
     for source in sources {
-        let result = match session.route(source).await {
-            Ok(Routed::Ksql(parsed)) => execute(session, &parsed).await,
-            Ok(Routed::Standard(planned)) => {
-                Box::pin(session.execute_for_entity(planned)).await.map(Some)
-            }
-            Err(error) => Err(error),
-        };
-        match result {
+        match run(session, source).await {
             Ok(entity) => entities.extend(entity),
-            Err(error) => return Err(ApiError { entities, ..error }),
+            Err(error) => {
+                let error = session.naming_standard_sql(source, error).await;
+                return Err(ApiError { entities, ..error });
+            }
         }
     }
     Ok(entities)
+}
+
+async fn run(session: &mut Session, source: StatementText<'_>) -> Result<Option<Json>> {
+    if lists_views(source.text) {
+        return Box::pin(session.views_entity()).await.map(Some);
+    }
+    let parsed = session.parse(&session.server.commands.snapshot().catalog, source)?;
+    execute(session, &parsed).await
+}
+
+/// ksqlDB has no views, but its clients see them among the streams and tables.
+fn lists_views(text: &str) -> bool {
+    let words: Vec<_> = tokenize(text).filter(|token| !token.is(";")).take(3).collect();
+    matches!(words[..], [show, views] if show.is("SHOW") && views.is("VIEWS"))
 }
 
 /// Plans the statements against a copy of the catalog, so that a mistake in a later one leaves
@@ -52,7 +60,7 @@ async fn rehearse(
     sources: &[StatementText<'_>],
 ) -> Result<()> {
     let (mut catalog, mut facts) = (snapshot.catalog.clone(), facts::empty(&session.user));
-    for source in sources {
+    for source in sources.iter().filter(|source| !lists_views(source.text)) {
         let planned = match session.parse(&catalog, *source) {
             Ok(parsed) => {
                 let failed = |error: ApiError| error.in_statement(&echo(&parsed));
@@ -84,23 +92,11 @@ async fn rehearse(
         };
         let plan = match planned {
             Ok(plan) => plan,
-            Err(rejection) => {
-                let state = Arc::new(Snapshot { catalog: catalog.clone(), ..snapshot.clone() });
-                let planned = session.fall_back(&state, *source, rejection, &mut facts).await?;
-                if !sql::standard::is_command(&planned.bound.statement) {
-                    continue;
-                }
-                session.plan_command(&state, &planned.call, &mut facts).await?
-            }
+            Err(rejection) => return Err(session.naming_standard_sql(*source, rejection).await),
         };
         if let Plan::Command(plan) = plan {
             let applied = catalog.apply(&plan.command, &session.server.host);
-            let applied =
-                applied.map_err(|error| ApiError::from(error).in_statement(source.text))?;
-            // The later statements see a replaced view only once its query has run.
-            if applied.query_id.is_some_and(|id| catalog.phase(&id).is_some()) {
-                return Ok(());
-            }
+            applied.map_err(|error| ApiError::from(error).in_statement(source.text))?;
             predict(plan, &mut facts);
         }
     }

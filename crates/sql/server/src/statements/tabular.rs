@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
-use sql_binder::Dialect;
 use sql_scalar::{Error, FunctionKind, code};
-use sql_syntax::Statement;
 
 use super::entity;
 use crate::error::Result;
@@ -41,13 +39,6 @@ fn select(items: &[Json], columns: &[Column]) -> Json {
     let row =
         |item: &Json| -> Json { columns.iter().map(|it| json!(item.pointer(it.1))).collect() };
     rows(&Vec::from_iter(columns.iter().map(|it| it.0)), items.iter().map(row).collect())
-}
-
-/// Whether [`of_entity`] applies. Scripts on PostgreSQL's port parse the JSON of the other statements.
-pub(super) fn is_wanted(session: &Session, statement: &Statement) -> bool {
-    let has_columns =
-        matches!(statement, Statement::ExplainQuery(_) | Statement::Show { is_extended: true, .. });
-    session.dialect == Dialect::Postgres && (session.is_http || has_columns)
 }
 
 /// Turns those of ksqlDB's entities into rows that would otherwise be one cell of JSON.

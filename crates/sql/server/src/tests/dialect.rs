@@ -1,4 +1,4 @@
-//! PostgreSQL's dialect over HTTP, and the statements that it takes from ksqlDB.
+//! Standard SQL over HTTP, and the border between it and ksqlDB's language.
 
 use super::*;
 
@@ -50,79 +50,76 @@ async fn with_prices(world: &World) -> Api {
 }
 
 #[test]
-fn ksqldbs_dialect_keeps_its_answer_and_warns_only_of_a_difference() {
+fn ksqldbs_language_keeps_its_answers_and_runs_no_standard_sql() {
     simulate(async |world| {
         let api = with_prices(world).await;
         let sum = "SELECT sum(cents) FROM prices";
-        assert_eq!(api.rows(sum).await, json!([[270]]));
-        let warning = api.warnings(sum).await;
-        assert!(warning.contains("compacted") && warning.contains("--dialect postgres"));
-        for dialect in ["postgres", "auto"] {
-            let (_, result) = api.in_dialect(dialect, sum).await;
-            assert_eq!((&result[0]["warnings"], &result[1]), (&Json::Null, &json!([170])));
-        }
-        let negated = "SELECT cents FROM `page-views` WHERE NOT (cents = 50)";
-        for same in ["SELECT sum(cents) FROM `page-views`", negated] {
-            assert_eq!(api.warnings(same).await, "null", "{same}");
-        }
-        world.append("page-views", &[["fig".to_owned(), r#"{"cents":null}"#.to_owned()]]).await;
-        assert!(api.warnings(negated).await.contains("NULL"));
-    });
-}
-
-#[test]
-fn the_dialect_auto_runs_the_statements_that_only_ksqldb_has() {
-    simulate(async |world| {
-        let api = with_prices(world).await;
-        let run = async |sql: &str| {
-            let (status, result) = api.in_dialect("auto", sql).await;
-            assert_eq!(status, 200, "{sql}: {result}");
-            result
-        };
-        run("CREATE TYPE word AS STRING").await;
-        run("CREATE STREAM s (w word) WITH (KAFKA_TOPIC='s', PARTITIONS=1, FORMAT='JSON')").await;
-        run("INSERT INTO s (ROWTIME, w) VALUES (7, 'a')").await;
-        assert_eq!(run("SELECT w FROM s EMIT CHANGES LIMIT 1").await[1], json!(["a"]));
-        let upper = run("SELECT UCASE(w) FROM s").await;
-        assert_eq!(upper[1], json!(["A"]));
-        assert!(upper[0]["warnings"].to_string().contains("ran in ksqlDB's dialect"));
-        let counted = run("CREATE TABLE n AS SELECT w, COUNT(*) FROM s GROUP BY w").await;
-        assert!(counted[0]["commandStatus"]["queryId"].as_str().unwrap().starts_with("CTAS_N"));
-        run("CREATE TABLE copied AS SELECT * FROM prices").await;
-        assert_eq!(run("SELECT count(*) FROM copied").await[1], json!([2]));
-        // ksqlDB's dialect would answer this with null.
-        let (status, error) = api.in_dialect("auto", "SELECT 1 / (cents - 50) FROM prices").await;
-        assert!(status == 400 && error.to_string().contains("division by zero"), "{error}");
-    });
-}
-
-#[test]
-fn the_dialect_auto_says_when_it_leaves_standard_sql() {
-    simulate(async |world| {
-        let api = with_prices(world).await;
-        for (sql, is_warned) in [
-            ("CREATE TABLE t (id int PRIMARY KEY, s string)", true),
-            ("INSERT INTO t (id, s) VALUES (1, UCASE('a'))", true),
-            ("INSERT INTO t SELECT cents, UCASE('a') FROM prices", true),
-            ("ALTER TABLE t ADD COLUMN u string", true),
-            ("INSERT INTO t (id, s) VALUES (2, upper('a'))", false),
-            ("DESCRIBE `T`", false),
-            ("SHOW CREATE TABLE `T`", false),
+        assert_eq!(api.in_dialect("ksql", sum).await.1[1], json!([270]));
+        assert_eq!(api.in_dialect("postgres", sum).await.1[1], json!([170]));
+        api.execute(VISITS).await;
+        let topics = world.topics().await;
+        for (sql, is_standard) in [
+            ("CREATE TABLE t (id int PRIMARY KEY)", true),
+            ("CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM prices", true),
+            ("WITH p AS (SELECT * FROM prices) SELECT * FROM p", true),
+            ("CREATE TABLE n AS SELECT COUNT(*) AS n FROM visits", false),
+            ("SELECT nope FROM prices", false),
         ] {
-            let (status, result) = api.in_dialect("auto", sql).await;
-            let has_warning = result.to_string().contains("ran in ksqlDB's dialect");
-            assert_eq!((status, has_warning), (200, is_warned), "{sql}: {result}");
+            let (status, error) = api.in_dialect("ksql", sql).await;
+            assert_eq!((status, names_standard_sql(&error)), (400, is_standard), "{sql}: {error}");
         }
-        // A column may be named like a property of ksqlDB, whose ROUND has another type.
-        let query =
-            "SELECT round(2.5) AS r FROM (SELECT 'x' AS kafka_topic) q WHERE kafka_topic = 'x'";
-        let mut columns = Vec::new();
-        for dialect in ["auto", "postgres"] {
-            api.in_dialect(dialect, &format!("CREATE VIEW in_{dialect} AS {query}")).await;
-            let (_, described) = api.in_dialect(dialect, &format!("DESCRIBE in_{dialect}")).await;
-            columns.push(described[0]["rows"][0][1].clone());
+        assert_eq!(world.topics().await, topics);
+    });
+}
+
+#[test]
+fn the_first_statement_of_ksqldb_in_a_script_is_found() {
+    simulate(async |world| {
+        let api = with_prices(world).await;
+        api.execute(VISITS).await;
+        let standard = [
+            "CREATE TABLE t (id int PRIMARY KEY, kafka_topic text)",
+            "INSERT INTO t SELECT cents, upper('a') FROM prices WHERE 'x' = 'EMIT CHANGES'",
+            "CREATE TABLE copied AS SELECT * FROM prices",
+            "SELECT nope FROM visits",
+            "SELECT 1 / 0 FROM prices",
+            "SET 'ottla.owner' = 'jobs'",
+            "PAUSE `CTAS_TOTALS_1`",
+            "SHOW STREAMS",
+            "BEGIN",
+        ];
+        assert_eq!(api.post("/find-ksql", json!({"statements": standard})).await, (200, json!({})));
+        for (sql, reason) in [
+            ("CREATE STREAM s (w word) WITH (KAFKA_TOPIC='s')", "not in standard SQL"),
+            ("SELECT page FROM visits EMIT CHANGES", "not in standard SQL"),
+            ("SET 'auto.offset.reset' = 'earliest'", "not in standard SQL"),
+            ("PRINT prices", "not in standard SQL"),
+            ("CREATE TABLE n AS SELECT page, COUNT(*) FROM visits GROUP BY page", "persistent"),
+            ("INSERT INTO visits (ROWTIME, page) VALUES (7, 'a')", "\"rowtime\""),
+            ("SELECT UCASE(page) FROM visits", "ucase"),
+            ("SELECT * FROM `page-views`", "double quotes"),
+        ] {
+            let script = json!({"statements": [standard[0], sql]});
+            let (_, found) = api.post("/find-ksql", script).await;
+            assert_eq!(found["index"], 1, "{sql}: {found}");
+            assert!(found["reason"].as_str().unwrap().contains(reason), "{sql}: {found}");
         }
-        assert_eq!(columns, ["numeric", "numeric"]);
+    });
+}
+
+#[test]
+fn times_keep_their_microseconds_and_their_zone() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        let sql = "SELECT timestamptz '2027-01-02 03:04:05.123456+01', timestamp '1969-01-01', \
+                   ARRAY[time '03:04:05.000001'], timestamp 'infinity'";
+        let expected = json!([
+            "2027-01-02T02:04:05.123456Z",
+            "1969-01-01T00:00:00.000",
+            ["03:04:05.000001"],
+            "infinity"
+        ]);
+        assert_eq!(api.in_dialect("postgres", sql).await.1[1], expected);
     });
 }
 
@@ -140,7 +137,7 @@ fn topics_are_listed_and_an_error_on_their_name_suggests_quotes() {
             api.in_dialect("postgres", columns).await.1[1][0],
             "page-views.cents prices.cents"
         );
-        for dialect in ["postgres", "ksql", "auto"] {
+        for dialect in ["postgres", "ksql"] {
             for (name, is_hinted) in [("page-views", true), ("page-view", false)] {
                 let (_, error) = api.in_dialect(dialect, &format!("SELECT * FROM {name}")).await;
                 let message = error["message"].as_str().unwrap();

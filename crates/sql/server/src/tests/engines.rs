@@ -1,4 +1,4 @@
-//! Which engine runs a query of ksqlDB's port.
+//! The clauses and errors that ksqlDB's language shares with standard SQL.
 
 use serde_json::json;
 
@@ -29,12 +29,6 @@ fn sorting_paging_and_distinct_keep_ksqldbs_null_logic() {
                 let sql = format!("SELECT {select} FROM {from} WHERE NOT (note = 'a') {rest};");
                 assert_eq!(api.rows(&sql).await, expected, "{sql}");
             }
-        }
-        for (key, engine) in [("id", "ksql"), ("_offset", "standard")] {
-            let sql = format!("SELECT id FROM pay ORDER BY {key};");
-            let response = a.open("/query", "*/*", json!({"sql": sql}).to_string()).await;
-            assert_eq!(response.headers["ottla-sql-engine"], engine);
-            assert_eq!(a.warnings(&sql).await.contains("sorts by"), engine == "standard");
         }
     });
 }

@@ -46,6 +46,8 @@ use crate::session::Session;
 use crate::{Config, Options, Roster, SqlServer};
 
 const PORT: u16 = 8088;
+/// How ksqlDB's language rejects a statement of standard SQL.
+const IS_STANDARD: &str = "This is standard SQL.";
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 struct World {
@@ -154,7 +156,7 @@ impl World {
         self.launch(host, properties, prepare).0
     }
 
-    /// Also returns a session, for a test that reads a result step by step.
+    /// Also returns a session in standard SQL, for a test that reads a result step by step.
     fn launch(
         &self,
         host: &'static str,
@@ -174,7 +176,8 @@ impl World {
         env: &Env,
         server: SqlServer,
     ) -> (Api, Session) {
-        let session = Session::new(&server.0, Arc::clone(&server.0.own));
+        let mut session = Session::new(&server.0, Arc::clone(&server.0.own));
+        session.dialect = sql_binder::Dialect::Postgres;
         let port = env.network().bind(([0, 0, 0, 0], PORT).into(), &ListenOptions::default());
         let options = web::Options { streaming: true, ..web::Options::default() };
         drop(env.spawn("sql", server.run(Some((host.to_owned(), PORT)))));
@@ -249,7 +252,17 @@ impl Api {
         (response.status, rest_of(&mut response).await)
     }
 
-    async fn post(&self, path: &str, body: Json) -> (u16, Json) {
+    /// Without a dialect in `body`, it repeats the request in standard SQL if the error says so.
+    async fn post(&self, path: &str, mut body: Json) -> (u16, Json) {
+        let (status, result) = self.post_once(path, &body).await;
+        if !body["dialect"].is_null() || !names_standard_sql(&result) {
+            return (status, result);
+        }
+        body["dialect"] = "postgres".into();
+        self.post_once(path, &body).await
+    }
+
+    async fn post_once(&self, path: &str, body: &Json) -> (u16, Json) {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let (status, text) = self.text(path, "application/json", body).await;
         (status, serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}")))
@@ -259,10 +272,26 @@ impl Api {
         self.post(path, Json::Null).await
     }
 
+    /// Runs a script. If it has standard SQL, each statement is a request in its own language.
     async fn execute(&self, sql: &str) -> Json {
-        let (status, entities) = self.post("/ksql", json!({"ksql": sql})).await;
-        assert_eq!(status, 200, "{sql}: {entities}");
-        entities
+        let (status, entities) = self.post_once("/ksql", &json!({"ksql": sql})).await;
+        if !names_standard_sql(&entities) {
+            assert_eq!(status, 200, "{sql}: {entities}");
+            return entities;
+        }
+        let mut all = Vec::new();
+        let mut properties = json!({});
+        for statement in crate::session::statements(sql).unwrap() {
+            let parsed = sql_syntax::parse_statement(statement.text, statement.position, &|_| None);
+            if let Ok(sql_syntax::Statement::Set { name, value }) = parsed {
+                properties[name] = value.into();
+            }
+            let body = json!({"ksql": statement.text, "properties": properties});
+            let (status, entities) = self.post("/ksql", body).await;
+            assert_eq!(status, 200, "{}: {entities}", statement.text);
+            all.extend_from_slice(entities.as_array().unwrap());
+        }
+        all.into()
     }
 
     /// The code and the message with which a request fails.
@@ -293,6 +322,10 @@ impl Api {
         assert_eq!(status, 200, "{sql}: {result}");
         result.as_array().unwrap()[1..].into()
     }
+}
+
+fn names_standard_sql(response: &Json) -> bool {
+    response["message"].as_str().is_some_and(|message| message.contains(IS_STANDARD))
 }
 
 async fn rest_of(response: &mut StreamedResponse) -> String {

@@ -48,18 +48,6 @@ fn a_chain_of_views_has_own_writes_at_once_and_others_after_a_refresh() {
 }
 
 #[test]
-fn a_ksql_statement_that_becomes_a_view_says_so() {
-    simulate(async |world| {
-        let api = world.start("a", &[]);
-        assert!(!api.execute(SALES).await.to_string().contains("It ran as"));
-        let rest = "counted AS SELECT COUNT(*) AS n FROM sales";
-        let created = api.execute(&format!("CREATE TABLE {rest};")).await;
-        let warnings = created[0]["warnings"].to_string();
-        assert!(warnings.contains(&format!("CREATE MATERIALIZED VIEW {rest}")), "{created}");
-    });
-}
-
-#[test]
 fn a_new_view_is_read_only_once_it_has_its_history() {
     simulate(async |world| {
         let (a, b) = (world.start("a", &[]), world.start("b", &[]));
@@ -138,17 +126,6 @@ fn an_ad_hoc_query_fails_on_an_unreadable_record_and_over_its_memory() {
             .query_error("SELECT count(DISTINCT n) FROM generate_series(1, 1000000) AS n;")
             .await;
         assert!(error.contains("memory"), "{error}");
-    });
-}
-
-#[test]
-fn a_script_with_a_mistake_changes_nothing() {
-    simulate(async |world| {
-        let api = world.start("a", &[]);
-        let script = format!("{SALES} CREATE VIEW wrong AS SELECT nope FROM best;");
-        let (_, error) = api.refusal("/ksql", json!({"ksql": script})).await;
-        assert!(error.contains("NOPE"), "{error}");
-        assert_eq!(world.topics().await, [""; 0]);
     });
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn send(
     portal: &mut Portal,
     options: &CopyOptions,
 ) -> Result<u64> {
-    let Some(ref all @ Columns::Standard(ref columns, ref env)) = portal.columns.clone() else {
+    let Some(ref all @ Columns { all: ref columns, ref env }) = portal.columns.clone() else {
         return Err(Error::internal("COPY has no columns").into());
     };
     let is_binary = options.format == CopyFormat::Binary;

@@ -1,9 +1,17 @@
 //! The entities of the REST API as rows of text.
 
-use serde_json::Value as Json;
-use sql_types::{Field, SqlType, Value};
+use std::collections::VecDeque;
 
-use super::Table;
+use serde_json::Value as Json;
+use sql_types::Value;
+
+use super::columns::Columns;
+
+/// A result that is complete.
+pub(super) struct Table {
+    pub(super) columns: Columns,
+    pub(super) rows: VecDeque<Vec<Value>>,
+}
 
 /// The name of a column, and the JSON pointer to its value in an element.
 type Column = (&'static str, &'static str);
@@ -20,7 +28,6 @@ const SOURCE: &[Column] = &[
 /// For an entity's type: the pointer to its list, and the columns.
 const LISTS: &[(&str, &str, &[Column])] = &[
     ("streams", "/streams", SOURCE),
-    ("tables", "/tables", SOURCE),
     (
         "queries",
         "/queries",
@@ -32,9 +39,17 @@ const LISTS: &[(&str, &str, &[Column])] = &[
             ("error", "/error"),
         ],
     ),
-    ("views", "/views", &[NAME, ("type", "/type"), ("definition", "/definition")]),
     ("kafka_topics", "/topics", &[NAME, ("replicas", "/replicaInfo")]),
-    ("function_names", "/functions", &[NAME, ("type", "/type"), ("category", "/category")]),
+    (
+        "kafka_topics_extended",
+        "/topics",
+        &[
+            NAME,
+            ("replicas", "/replicaInfo"),
+            ("consumers", "/consumerCount"),
+            ("groups", "/consumerGroupCount"),
+        ],
+    ),
     ("properties", "/properties", &[NAME, ("value", "/value")]),
     ("variables", "/variables", &[NAME, ("value", "/value")]),
     (
@@ -61,7 +76,7 @@ pub(super) fn table(entity: &Json) -> Table {
     if entity["@type"] == "rows" {
         let names = elements(&entity["columns"]).filter_map(Json::as_str);
         return Table {
-            columns: names.map(|name| Field::new(name, SqlType::String)).collect(),
+            columns: Columns::of_text(&Vec::from_iter(names)),
             rows: elements(&entity["rows"])
                 .map(|row| elements(row).map(Some).map(cell).collect())
                 .collect(),
@@ -76,7 +91,7 @@ pub(super) fn table(entity: &Json) -> Table {
     let row =
         |item: &Json| columns.iter().map(|(_, pointer)| cell(item.pointer(pointer))).collect();
     Table {
-        columns: columns.iter().map(|(name, _)| Field::new(*name, SqlType::String)).collect(),
+        columns: Columns::of_text(&Vec::from_iter(columns.iter().map(|(name, _)| *name))),
         rows: items.iter().map(row).collect(),
     }
 }
