@@ -353,7 +353,7 @@ def test_isolation(rig: Rig) -> None:
     )
     assert not any(word in shown for word in ("globex", "acme.", ".tenant.", str(rig.folder))), shown
     rig.expect(200, "out", "acme/ann", "console", "GET /api/connect/connectors")
-    rig.expect(200, "LOUD", "acme/ann", "console", "GET /api/sql/query?sql=SHOW%20STREAMS;")
+    rig.expect(200, "LOUD", "acme/ann", "console", "GET /api/sql/query?dialect=ksql&sql=SHOW%20STREAMS;")
     for node in (0, 1):
         assert rig.expect(200, "", "acme/bob", "connect", "GET /connectors?expand=info", node=node) == {}
         for request in (

@@ -68,11 +68,10 @@ def plant(site, directory, closed):
     http |= {"connection.password": secret("connector")}
     http |= {f"{it}.converter": "org.apache.kafka.connect.storage.StringConverter" for it in ("key", "value")}
     site.put("connect/connectors/post/config", http)
-    statements = (
-        "CREATE STREAM s (amount STRING) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');"
-        f"CREATE MATERIALIZED VIEW v AS SELECT SUM(CAST(amount AS INT)) AS n FROM s WHERE amount <> '{MARKER}';"
-    )
-    succeed(lambda: site.call("sql/statements", {"sql": statements}))
+    stream = "CREATE STREAM s (amount STRING) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');"
+    succeed(lambda: site.call("sql/statements", {"sql": stream, "dialect": "ksql"}))
+    view = f"CREATE MATERIALIZED VIEW v AS SELECT sum(amount::int) AS n FROM s WHERE amount <> '{MARKER}';"
+    site.call("sql/statements", {"sql": view})
 
 
 def test_a_bundle_has_no_secret_and_no_record(stack: ExitStack, directory: Path) -> None:

@@ -40,7 +40,7 @@ def test_a_declared_stream_has_the_rows_of_its_topic(stack: ExitStack, directory
         return {"schema": {"id": registered["id"], "json": part[2]}}
 
     def run(sql):
-        return site.call("sql/statements", {"sql": sql})["output"]
+        return site.call("sql/statements", {"sql": sql, "dialect": "ksql"})["output"]
 
     def describe(topic, key, value):
         site.ottla("topic", "create", topic)

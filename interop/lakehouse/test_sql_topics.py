@@ -22,7 +22,7 @@ def test_each_window_is_a_row(stack, directory):
     url = free_url()
     lake, start = Lake(stack, directory, {"ksql.listeners": url}), int(time.time()) // HOUR * HOUR - 2 * HOUR
     succeed(lambda: ottla("sql", url, "-e", "SHOW STREAMS;"))
-    ottla("sql", url, "-e", """
+    ottla("sql", url, "--dialect", "ksql", "-e", """
         SET 'auto.offset.reset' = 'earliest';
         CREATE STREAM s (k STRING KEY, n INT) WITH (kafka_topic = 's', partitions = 3, format = 'AVRO');
         CREATE TABLE hours AS SELECT k, count(*) n FROM s WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k;

@@ -74,7 +74,8 @@ class Bank:
         return self.cluster.spawn(GROUP, shlex.join(words))
 
     def sql(self, path: str, statement: str, properties: dict[str, str] | None = None) -> Any:
-        body = {"ksql": statement, "streamsProperties": properties or {}}
+        dialect = "postgres" if "balances" in statement else "ksql"
+        body = {"ksql": statement, "dialect": dialect, "streamsProperties": properties or {}}
         return self.cluster.hosts[0].http(SQL, "POST", path, body, JSON, str(self.login))
 
     def pay(self) -> None:

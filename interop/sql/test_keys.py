@@ -63,5 +63,5 @@ def test_print_shows_windowed_keys_and_protobuf(node: SqlNode) -> None:
     api.execute("CREATE TABLE counts WITH (VALUE_FORMAT='PROTOBUF', RETENTION_MS=-1) AS SELECT host, COUNT(*) AS n "
                 "FROM pings WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY host;"
                 "INSERT INTO pings (ROWTIME, host, ms) VALUES (1500, 'a', 1);")
-    command = [node.binary(), "sql", node.url, "-e", "PRINT COUNTS FROM BEGINNING LIMIT 1;"]
+    command = [node.binary(), "sql", node.url, "--dialect", "ksql", "-e", "PRINT COUNTS FROM BEGINNING LIMIT 1;"]
     assert "key: [a@1000/-], value: N: 1," in subprocess.check_output(command, text=True, timeout=60)

@@ -1,4 +1,4 @@
-"""psql, psycopg, asyncpg and JDBC run queries over PostgreSQL's protocol; a WebAssembly function is among them."""
+"""psql, psycopg, asyncpg and JDBC use the tables of ksqlDB in standard SQL; a WebAssembly function is among them."""
 
 import asyncio
 import contextlib
@@ -57,10 +57,8 @@ def state_of(action: Callable[[], object]) -> str | None:
 
 def with_psycopg(port: int, api: Api) -> None:
     with connect(port, autocommit=True) as connection:
-        connection.execute(
-            f"CREATE TABLE input ({COLUMNS}) WITH (KAFKA_TOPIC='input', PARTITIONS=2, VALUE_FORMAT='JSON')"
-        )
-        connection.execute("CREATE TABLE items AS SELECT * FROM input")
+        api.execute(f"CREATE TABLE input ({COLUMNS}) WITH (KAFKA_TOPIC='input', PARTITIONS=2, VALUE_FORMAT='JSON');")
+        api.execute("CREATE TABLE items AS SELECT * FROM input;")
         for row in (FIRST, (2, *[None] * 10)):
             assert connection.execute(f"INSERT INTO input VALUES ({', '.join(['%s'] * 11)})", row).rowcount == 1
         connection.execute("INSERT INTO input (id, name, tags) VALUES (%s, %s, ARRAY['a', NULL])", ["3", "79927398713"])
@@ -79,22 +77,14 @@ def with_psycopg(port: int, api: Api) -> None:
                 "SELECT tags, LUHN_VALID(name) FROM items WHERE id = 3", binary=binary
             ).fetchall() == [(["a", None], True)]
         assert connection.execute("SELECT id FROM items ORDER BY id DESC LIMIT %s", [2]).fetchall() == [(3,), (2,)]
-        assert state_of(lambda: connection.execute("SELECT nope FROM items")) == "42000"
-        assert state_of(lambda: connection.execute("SELECT id FROM items WHERE id = %s", ["1 OR true"])) == "22023"
-        assert state_of(lambda: connection.execute("SET statement_timeout = 5")) == "0A000"
-        assert connection.execute("SELECT 1 + 1").fetchall() == [(2,)]
+        assert state_of(lambda: connection.execute("SELECT nope FROM items")) == "42703"
+        assert state_of(lambda: connection.execute("SELECT id FROM items WHERE id = %s", ["1 OR true"])) == "22P02"
 
-        connection.execute("SET 'auto.offset.reset' = 'earliest'")
-        rows = connection.cursor().stream("SELECT id FROM input EMIT CHANGES")
+        rows = connection.cursor().stream("SUBSCRIBE (SELECT id FROM input)")
         assert next(rows)[0] in (1, 2, 3)
         threading.Timer(0.2, connection.cancel).start()
         assert state_of(lambda: list(rows)) == "57014"
         eventually(lambda: len(api.execute("SHOW QUERIES;")[0]["queries"]), 1)
-    with connect(port) as connection:
-        assert len(connection.execute("SHOW TABLES").fetchall()) == 2
-        connection.rollback()
-        connection.execute("INSERT INTO input (id) VALUES (2)")
-        assert state_of(connection.rollback) == "0A000"
 
 
 async def with_asyncpg(port: int) -> None:
@@ -103,7 +93,7 @@ async def with_asyncpg(port: int) -> None:
     query = "SELECT * FROM items WHERE id IN ($1, $2) AND price BETWEEN $3 AND 0 AND seen > $4 LIMIT $5"
     rows = await connection.fetch(query, 1, 2, decimal.Decimal("-2e3"), datetime.datetime(2000, 1, 1), 5)
     assert [tuple(row) for row in rows] == [FIRST], rows
-    assert await connection.fetchval("SHOW TABLES") == "INPUT"
+    assert (await connection.fetchrow("SHOW QUERIES"))["state"] == "RUNNING"
     await connection.close()
 
 
@@ -122,7 +112,7 @@ def with_psql(port: int) -> None:
         "DESCRIBE items",
         "",
     )
-    assert done.stdout.startswith('-1234.050|t|\\x00ff|2024-02-29 23:59:58.12\n["a",null]\nID|INTEGER|KEY\n'), done
+    assert done.stdout.startswith('-1234.050|t|\\x00ff|2024-02-29 23:59:58.12\n{a,NULL}\nid|integer|true\n'), done
     assert "public|items|" in psql("\\dt").stdout
 
 
@@ -174,7 +164,7 @@ def with_bad_messages(port: int) -> None:
 def test_users(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     authority = Authority(directory / "certificates")
     node, port = secure_node(directory, authority), nodes.free_port()
-    node.settings["ksql.postgres.listener"] = f"127.0.0.1:{port}"
+    node.settings["sql.postgres.listener"] = f"127.0.0.1:{port}"
     tls = {"sslmode": "verify-full", "sslrootcert": str(authority.certificate), "autocommit": True}
     start(stack, node, kill=False)
     assert "requires TLS" in str(
@@ -187,9 +177,7 @@ def test_users(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         connect(port, user="node", password="node-secret", **tls) as admin,
         connect(port, user="bob", password="bob-secret", **tls) as bob,
     ):
-        admin.execute(
-            "CREATE STREAM secrets (word STRING) WITH (KAFKA_TOPIC='secrets', PARTITIONS=1, VALUE_FORMAT='JSON')"
-        )
+        admin.execute("CREATE TABLE secrets (word text) WITH (format = 'json')")
         admin.execute("INSERT INTO secrets VALUES ('otter')")
         assert admin.execute("SELECT * FROM secrets").fetchall() == [("otter",)]
         assert state_of(lambda: bob.execute("SELECT * FROM secrets")) == "42501"
@@ -197,12 +185,12 @@ def test_users(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
 
 @pytest.mark.requires("psql", "java", "mvn")
 def test_clients(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    """All clients read the table that psycopg creates."""
+    """All clients read the rows that psycopg writes."""
     port = nodes.free_port()
     node = SqlNode(
         directory / "node",
         {
-            "ksql.postgres.listener": f"127.0.0.1:{port}",
+            "sql.postgres.listener": f"127.0.0.1:{port}",
             "ksql.postgres.max.connections": 4,
             "ksql.extension.dir": nodes.ROOT / "crates" / "sql" / "wasm" / "examples",
         },

@@ -23,6 +23,10 @@ class Ksql:
         properties = {"auto.offset.reset": "earliest", "commit.interval.ms": "100"}
         return self.post("/ksql", {"ksql": text, "streamsProperties": properties}).json()
 
+    def repeat(self, definition: str) -> Any:
+        """As `ottla undo` does for a view that an earlier release stored with ksqlDB's names and functions."""
+        return self.post("/ksql", {"ksql": definition, "dialect": "ksql", "postgresZone": "UTC"}).json()
+
     def query(self, text: str) -> tuple[list[str], list[Any]]:
         """The names of the columns, and the rows."""
         response = self.post("/query-stream", {"sql": text, "properties": {"auto.offset.reset": "earliest"}})

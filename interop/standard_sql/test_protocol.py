@@ -272,24 +272,15 @@ def test_a_long_wait_says_why(node: StandardNode, sql: Connection) -> None:
 
 
 def test_other_ports(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    port = nodes.free_port()
-    node = start(stack, StandardNode(directory / "node", {"ksql.postgres.listener": f"127.0.0.1:{port}"}))
+    node = start(stack, StandardNode(directory / "node"))
     script = (
         "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 20), (2, 22);"
         "CREATE MATERIALIZED VIEW v AS SELECT sum(n) AS total FROM t; CREATE VIEW w AS SELECT id FROM t;"
         "SHOW VIEWS; EXPLAIN SELECT * FROM w; WITH x AS (SELECT total FROM v) SELECT total * 101 AS y FROM x;"
     )
     printed = ottla("sql", node.urls["ksql"], "-e", script)
-    assert all(text in printed for text in ("INSERT 0 2", "MATERIALIZED VIEW", "Execution plan", "4242")), printed
-
-    async def client() -> None:
-        connection = await asyncpg.connect(host="127.0.0.1", port=port, user="anyone")
-        assert await connection.execute("UPDATE t SET n = $1 WHERE id = $2", 1, 2) == "UPDATE 1"
-        query = "SELECT total FROM v WHERE EXISTS (SELECT 1 FROM w WHERE id = $1)"
-        assert dict(await connection.fetchrow(query, 2)) == {"TOTAL": 21}
-        await connection.close()
-
-    asyncio.run(client())
+    assert all(text in printed for text in ("INSERT 0 2", "materialized view", "QUERY PLAN", "4242")), printed
+    ottla("sql", node.urls["ksql"], "-e", "UPDATE t SET n = 1 WHERE id = 2; REFRESH MATERIALIZED VIEW v")
     with httpx.Client(base_url=node.urls["console"] + "/api/", timeout=60, trust_env=False) as console:
         kinds = {it["name"]: (it["type"], len(it["columns"])) for it in console.get("sql").json()["sources"]}
         assert [kinds[name] for name in "TVW"] == [("TABLE", 2), ("MATERIALIZED VIEW", 1), ("VIEW", 1)]

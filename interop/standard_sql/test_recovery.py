@@ -138,10 +138,10 @@ def test_a_query_keeps_the_functions_that_it_was_created_with(directory, stack):
         CREATE STREAM s (w STRING) WITH (KAFKA_TOPIC='s', PARTITIONS=1, FORMAT='JSON');
         INSERT INTO s VALUES ('ab');
         CREATE STREAM own AS SELECT LENGTH(w) n FROM s;
-        CREATE MATERIALIZED VIEW octets AS SELECT OCTET_LENGTH(w) n FROM s;
         CREATE STREAM builtin AS SELECT UPPER(w) w FROM s;""")
     both = "SELECT COUNT_DISTINCT_EXACT(w), COUNT(DISTINCT w) FROM s GROUP BY w EMIT CHANGES LIMIT 1"
     assert ksql.rows(both) == [[4, 1]]
+    ksql.repeat("CREATE MATERIALIZED VIEW octets AS SELECT OCTET_LENGTH(w) n FROM s")
     sql.execute("CREATE MATERIALIZED VIEW doubled AS SELECT sum(twice(w)) FROM s")
     assert sql.execute("SELECT twice('abc'), length('abc'), * FROM doubled, octets").fetchall() == [(6, 3, 4, 4)]
 
@@ -163,11 +163,9 @@ def test_an_occupied_port_stops_the_node(directory, stack):
     assert node.process.wait(30) != 0
 
 
-@pytest.mark.parametrize("setting, scheme", [("ksql.postgres.listener", ""), ("ksql.listeners", "http://")])
-def test_a_node_starts_without_the_ports_of_ksqldb(directory, stack, setting, scheme):
+def test_a_node_starts_without_the_port_of_ksqldb(directory, stack):
     taken = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-    settings = {"sql.postgres.listener": "", "ksql.postgres.listener": f"127.0.0.1:{nodes.free_port()}"}
-    settings[setting] = f"{scheme}127.0.0.1:{taken.getsockname()[1]}"
+    settings = {"sql.postgres.listener": "", "ksql.listeners": f"http://127.0.0.1:{taken.getsockname()[1]}"}
     create_topic(start(stack, StandardNode(directory / "node", settings)), "works")
 
 

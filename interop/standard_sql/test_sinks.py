@@ -115,10 +115,9 @@ def test_each_rejection_has_a_remedy_that_works(sql: Connection, oracle: Connect
     rows(sql, create)
     await_rows(sql, oracle, "v", "SELECT 1, 2")
     assert [row[:3] for row in rows(sql, "SHOW SINKS")] == [("S", "v", "v")]
-    assert [row[:2] for row in rows(sql, "SHOW CONNECTORS EXTENDED")] == [("S", "sink")]
-    for released in ("SHOW CONNECTORS", "DESCRIBE CONNECTOR s"):
-        [(cell,)] = rows(sql, released)
-        assert '"state":"RUNNING' in str(cell)
+    for listing in ("SHOW CONNECTORS", "SHOW CONNECTORS EXTENDED"):
+        assert [row[:2] for row in rows(sql, listing)] == [("S", "sink")]
+    assert rows(sql, "DESCRIBE CONNECTOR s")[0][2] == "RUNNING"
     assert sqlstate(sql, "DROP TABLE t CASCADE") == "2BP01"
     replace = "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT"
     assert sqlstate(sql, f"{replace} id FROM t") == "2BP01"

@@ -131,7 +131,7 @@ class Side:
             return json.load(response)
 
     def sql(self, script: str) -> list[Any]:
-        lines = ottla("sql", self.url("ksql"), "--output", "json", "-e", script).splitlines()
+        lines = ottla("sql", self.url("ksql"), "--dialect", "ksql", "--output", "json", "-e", script).splitlines()
         return [json.loads(line) for line in lines]
 
 

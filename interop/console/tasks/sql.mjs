@@ -1,5 +1,6 @@
 // Streaming SQL.
 
+import { readFile } from "node:fs/promises";
 import { expect, seen } from "../browser.mjs";
 import { post } from "./records.mjs";
 
@@ -57,13 +58,25 @@ CREATE TABLE per_item AS SELECT item, COUNT(*) AS n FROM sales GROUP BY item;
 INSERT INTO sales VALUES (9007199254740993, '<b>fig</b>');`;
 
 export const tasks = ({ look, isOttla }) => isOttla && {
-  // The page remembers the choice for the tasks that follow.
-  "begin with standard SQL, and choose ksqlDB's language": async (page, hand) => {
+  "begin with standard SQL": async (page, hand) => {
     await hand.click("link", "SQL");
     await type(page, "SELECT sum(n) FROM generate_series(1, 100) n; DESCRIBE FUNCTION date_trunc;");
     await hand.click("button", "Run");
     await seen(page, "5050");
     await seen(page, "signature");
+  },
+  // The page remembers the choice of ksqlDB's language for the tasks that follow.
+  "see the top of a large result, export all of it, and learn which statement failed": async (page, hand) => {
+    await hand.click("link", "SQL");
+    await type(page, "SELECT n, NULL AS a, 'null' AS b, timestamptz '2027-01-02 03:04:05.123456Z' AS t FROM generate_series(1, 2500) n ORDER BY n DESC;\nSELECT 1 / 0;");
+    await hand.click("button", "Run");
+    await seen(page, "Statement 2, at line 2: division by zero");
+    await seen(page, "the first 1,000 are shown");
+    const cells = await page.getByRole("table", { name: "Result" }).getByRole("row").nth(1).getByRole("cell").allInnerTexts();
+    expect(cells.join("|") === "2500|NULL|null|2027-01-02T03:04:05.123456Z", cells.join("|"));
+    const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "CSV", exact: true }).click()]);
+    const lines = (await readFile(await download.path(), "utf8")).trimEnd().split("\r\n");
+    expect(lines.length === 2501 && lines[2500] === '1,,"null","2027-01-02T03:04:05.123456Z"', lines.at(-1));
     await hand.click("button", "ksqlDB");
   },
   "run a script, and follow a stream live": async (page, hand) => {
@@ -74,7 +87,7 @@ export const tasks = ({ look, isOttla }) => isOttla && {
     await hand.click("button", "Query SALES");
     await seen(page, "9007199254740993");
     await seen(page, "<b>fig</b>");
-    await post(page, "sql/statements", { sql: "INSERT INTO sales VALUES (2, 'quince');" });
+    await post(page, "sql/statements", { sql: "INSERT INTO sales VALUES (2, 'quince');", dialect: "ksql" });
     await seen(page, "2 rows so far");
     await look(page, "sql-live");
     await hand.click("button", "Stop");
@@ -145,12 +158,13 @@ export const tasks = ({ look, isOttla }) => isOttla && {
   },
   "create a materialized view, and subscribe to it": async (page, hand) => {
     await page.goto("/sql");
-    await type(page, "CREATE MATERIALIZED VIEW total AS SELECT sum(amount) * 1111 AS cents FROM `fees`;");
+    await hand.click("button", "Standard SQL");
+    await type(page, "CREATE MATERIALIZED VIEW total AS SELECT sum(amount) * 1111 AS cents FROM fees;");
     await hand.click("button", "Run");
     await seen(sourcesOf(page), "Materialized views");
-    await hand.click("button", "TOTAL");
+    await hand.click("button", "total");
     await seen(sourcesOf(page), "sum(amount)");
-    await hand.click("button", "Query TOTAL");
+    await hand.click("button", "Query total");
     await seen(page.getByRole("table", { name: "Result" }), "3333");
     await look(page, "sql-view");
   },

@@ -274,16 +274,16 @@ class SqlView(Product):
         )
 
     def create(self) -> None:
-        query = self.query(f"`{ORDERS}`", f"`{CUSTOMERS}`")
-        self.site.sql(f"CREATE MATERIALIZED VIEW buyers WITH (topic = 'buyers', format = 'json') AS {query}")
+        query = self.query(f'"{ORDERS}"', f'"{CUSTOMERS}"')
+        self.site.standard_sql(f"CREATE MATERIALIZED VIEW buyers WITH (topic = 'buyers', format = 'json') AS {query}")
 
     def redefine(self) -> None:
-        self.site.sql("DROP MATERIALIZED VIEW buyers;")
+        self.site.standard_sql("DROP MATERIALIZED VIEW buyers;")
         self.amount += " + 1"
         succeed(self.create)
 
     def check(self) -> None:
-        header, *rest = self.site.http(SQL, "POST", "/query", {"ksql": "SELECT * FROM buyers;"})
+        header, *rest = self.site.standard_sql("SELECT * FROM buyers;", "/query")
         query = self.query("orders", "customers")
         expect("warnings" not in header["header"] and "finalMessage" in rest[-1], f"{header} {rest[-1]}")
         expect_result(self.site, query, (element["row"]["columns"] for element in rest[:-1]))

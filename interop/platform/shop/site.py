@@ -238,3 +238,6 @@ class Site:
         guarantee = {"processing.guarantee": "exactly_once_v2"} if exactly_once else {}
         body = {"ksql": statement, "streamsProperties": {"auto.offset.reset": "earliest"} | guarantee}
         return self.http(SQL, "POST", "/ksql", body, user)
+
+    def standard_sql(self, statement: str, path: str = "/ksql") -> Any:
+        return self.http(SQL, "POST", path, {"ksql": statement, "dialect": "postgres"}, "shop")

@@ -52,7 +52,7 @@ class AllPorts:
             "inter.broker.listener.name": "INTERNAL",
             "amqp.listeners": f"amqp://127.0.0.1:{self.ports['amqp']}",
             "amqp.management.listeners": f"http://127.0.0.1:{self.ports['management']}",
-            "ksql.postgres.listener": f"127.0.0.1:{self.ports['postgres']}",
+            "sql.postgres.listener": f"127.0.0.1:{self.ports['postgres']}",
             "sasl.enabled.mechanisms": "SCRAM-SHA-256",
             "listener.name.clients.scram-sha-256.sasl.jaas.config": f"{module} required;",
             "connection.failed.authentication.delay.ms": 0,

@@ -23,7 +23,7 @@ from harness.waiting import expect, succeed
 
 PORTS = {"console": 8080, "schema.registry": 8081, "rest.proxy": 8082, "connect": 8083, "ksql": 8088}
 PORTS |= {"iceberg": 8181, "metrics": 9404, "management": 15671}
-AMQP, STANDARD, KSQL = 5671, 5432, 5433
+AMQP, STANDARD = 5671, 5432
 LIMITED, TENANT = User("ann"), User("acme/admin")
 FILES = {ADMIN: "admin.properties", LIMITED: "ann.properties", TENANT: "acme.properties"}
 #: The tenant has resources of the same names as the cluster, with other contents.
@@ -104,17 +104,14 @@ class Site:
             consumer.commit(offsets=[TopicPartition("payroll", 0, 0)], asynchronous=False)
         node.call(user, "schema.registry", "POST", "/subjects/payroll-value/versions", {"schema": '"string"'})
         node.call(user, "ksql", "POST", "/ksql", {"ksql": "SHOW STREAMS;"})
-        for port, statement in (
-            (STANDARD, "CREATE TABLE payroll_rates (id int PRIMARY KEY, note text)"),
-            (STANDARD, f"INSERT INTO payroll_rates VALUES (1, '{NOTES[user]}')"),
-            (
-                STANDARD,
-                "CREATE MATERIALIZED VIEW payroll_totals AS SELECT note, count(*) FROM payroll_rates GROUP BY 1",
-            ),
-            (KSQL, "CREATE STREAM pay (note STRING) WITH (KAFKA_TOPIC='payroll', VALUE_FORMAT='JSON')"),
+        for statement in (
+            "CREATE TABLE payroll_rates (id int PRIMARY KEY, note text)",
+            f"INSERT INTO payroll_rates VALUES (1, '{NOTES[user]}')",
+            "CREATE MATERIALIZED VIEW payroll_totals AS SELECT note, count(*) FROM payroll_rates GROUP BY 1",
         ):
-            accepted(node.postgres(user, statement, port))
-        counts = "CREATE TABLE payroll_counts WITH (KAFKA_TOPIC='payroll_counts') AS "
+            accepted(node.postgres(user, statement))
+        counts = "CREATE STREAM pay (note STRING) WITH (KAFKA_TOPIC='payroll', VALUE_FORMAT='JSON');"
+        counts += "CREATE TABLE payroll_counts WITH (KAFKA_TOPIC='payroll_counts') AS "
         counts += "SELECT note, COUNT(*) AS n FROM pay GROUP BY note;"
         node.call(
             user, "ksql", "POST", "/ksql", {"ksql": counts, "streamsProperties": {"auto.offset.reset": "earliest"}}
@@ -169,6 +166,15 @@ class Node:
         text = succeed(lambda: accepted(self.http(user, port, method, path, json.dumps(body))), SECONDS)
         return json.loads(text or "null")
 
+    def ksql(self, user: User, statement: str) -> tuple[int, str]:
+        """Returns the rows of a query as `postgres` does, and the body of any other response."""
+        is_query = statement.startswith("SELECT")
+        path = "/query-stream" if is_query else "/ksql"
+        status, text = self.http(user, "ksql", "POST", path, json.dumps({"sql": statement}))
+        if is_query and status == 200:
+            text = str([tuple(json.loads(line)) for line in text.splitlines()[1:]])
+        return status, text
+
     def amqp_connection(self, user: User = ADMIN) -> Any:
         login = pika.PlainCredentials(user.name, self.site.password(user))
         tls = pika.SSLOptions(self.site.tls, self.host.name)
@@ -184,8 +190,8 @@ class Node:
         except pika.exceptions.AMQPError as error:
             return 403 if "ACCESS_REFUSED" in repr(error) else 400, repr(error)
 
-    def postgres(self, user: User, statement: str, port: int = KSQL, sslmode: str = "verify-full") -> tuple[int, str]:
-        login = f"host={self.host.name} port={port} user={user.name} password={self.site.password(user)} "
+    def postgres(self, user: User, statement: str, sslmode: str = "verify-full") -> tuple[int, str]:
+        login = f"host={self.host.name} port={STANDARD} user={user.name} password={self.site.password(user)} "
         login += f"sslmode={sslmode} sslrootcert={self.site.authority} gssencmode=disable"
         try:
             with psycopg.connect(login, autocommit=True) as connection:

@@ -118,7 +118,7 @@ def test_the_adoption_of_a_route_names_both_owners(node: AllPorts, log: AuditTop
 def test_a_tenant_keeps_its_name_and_address_through_the_console(node: AllPorts, log: AuditTopic) -> None:
     user = User("acme/admin", REMOTE.host)
     node.post("console", "/api/registry/subjects/t/versions", {"schema": '"int"'}, user)
-    node.post("console", "/api/sql/statements", {"sql": "CREATE TYPE t AS INT;"}, user)
+    node.post("console", "/api/sql/statements", {"sql": "CREATE TYPE t AS INT;", "dialect": "ksql"}, user)
     node.http(user, "console", "DELETE", "/api/connect/connectors/t")
     events = log.new_events()
     for resource in ("Subject:t", "Type:T", "Connector:t"):

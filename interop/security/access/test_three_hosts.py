@@ -17,7 +17,7 @@ from all_ports import ADMIN, RECORD, User
 from api_scenarios import SECRET
 from confluent_kafka import Producer
 from route_table import Row, served
-from secure_hosts import FILES, KSQL, LIMITED, NOTES, SECONDS, STANDARD, TENANT, Node, Site, accepted, guide
+from secure_hosts import FILES, LIMITED, NOTES, SECONDS, TENANT, Node, Site, accepted, guide
 from test_ports import PERMISSIONS, ROWS, attempt, verdict
 
 from harness.eventually import eventually
@@ -32,6 +32,8 @@ each_user = pytest.mark.parametrize("user", FILES, ids=["administrator", "limite
 GRANTED = {ADMIN: set(PERMISSIONS), LIMITED: {"t.Read", "t.Describe", "g.Read", "g.Describe"}}
 #: Routes that change what all tenants share.
 SHARED = re.compile(r"/(brokers/|broker-configs|admin/loggers|storage/|mirrors/|moves|alerts)")
+STANDARD, KSQL = "standard", "ksql"
+RUN = {STANDARD: Node.postgres, KSQL: Node.ksql}
 VIEWS = {
     STANDARD: "SELECT note FROM payroll_totals WHERE note = '{note}'",
     KSQL: "SELECT note FROM payroll_counts WHERE note = '{note}'",
@@ -51,14 +53,14 @@ STATEMENTS = {
     ],
     KSQL: [
         (True, "SELECT * FROM pay LIMIT 1"),
-        (True, "DESCRIBE pay"),
+        (True, "SHOW STREAMS"),
         (True, "SHOW TABLES"),
         (False, "CREATE STREAM {new} (id INT) WITH (KAFKA_TOPIC='{new}', VALUE_FORMAT='JSON', PARTITIONS=1)"),
         (False, "INSERT INTO {new} VALUES (1)"),
         (False, "DROP STREAM {new} DELETE TOPIC"),
     ],
 }
-each_dialect = pytest.mark.parametrize("port", [STANDARD, KSQL], ids=["standard", "ksql"])
+each_dialect = pytest.mark.parametrize("dialect", RUN)
 
 
 @pytest.fixture(scope="module")
@@ -113,13 +115,13 @@ def test_routes(site: Site, port: str, user: User) -> None:
 
 @each_user
 @each_dialect
-def test_statements(site: Site, port: int, user: User) -> None:
+def test_statements(site: Site, dialect: str, user: User) -> None:
     results = []
     for node in site.nodes:
-        new = f"payroll_{port}_{node.host.name}_{user.name[:3]}"
+        new = f"payroll_{dialect}_{node.host.name}_{user.name[:3]}"
         rows = []
-        for only_reads, statement in STATEMENTS[port]:
-            status, text = node.postgres(user, statement.format(new=new), port)
+        for only_reads, statement in STATEMENTS[dialect]:
+            status, text = RUN[dialect](node, user, statement.format(new=new))
             assert (status == 200) == (only_reads or user != LIMITED), f"{node.host.name}: {statement}: {text}"
             rows.append((status, text if only_reads else ""))
         assert NOTES[user] in rows[0][1]
@@ -127,16 +129,23 @@ def test_statements(site: Site, port: int, user: User) -> None:
     assert results[0] == results[1] == results[2]
 
 
-def wait_for_view(node: Node, user: User, port: int) -> None:
-    read = functools.partial(node.postgres, user, VIEWS[port].format(note=NOTES[user]), port)
+def wait_for_view(node: Node, user: User, dialect: str) -> None:
+    read = functools.partial(RUN[dialect], node, user, VIEWS[dialect].format(note=NOTES[user]))
     eventually(f"the view through {node.host.name}", read, (200, str([(NOTES[user],)])), SECONDS)
 
 
 @each_user
 @each_dialect
-def test_a_view_is_read_through_each_node(site: Site, port: int, user: User) -> None:
+def test_a_view_is_read_through_each_node(site: Site, dialect: str, user: User) -> None:
     for node in site.nodes:
-        wait_for_view(node, user, port)
+        wait_for_view(node, user, dialect)
+
+
+@each_user
+def test_the_shell_has_a_session_through_each_node(site: Site, user: User) -> None:
+    for node in site.nodes:
+        url = f"https://{node.host.name}:8088"
+        assert NOTES[user] in site.ottla(f"sql {url} -e 'BEGIN; TABLE payroll_rates; COMMIT'", user)
 
 
 def test_a_task_is_restarted_through_each_node(site: Site) -> None:
@@ -152,8 +161,8 @@ def test_a_task_is_restarted_through_each_node(site: Site) -> None:
 
 
 def test_no_password_is_taken_without_tls(site: Site) -> None:
-    for node, port in itertools.product(site.nodes, VIEWS):
-        assert "requires TLS" in node.postgres(ADMIN, "SELECT 1", port, "disable")[1]
+    for node in site.nodes:
+        assert "requires TLS" in node.postgres(ADMIN, "SELECT 1", "disable")[1]
         (line,) = re.findall("Kafka Server started.*", node.host.output())
         assert not re.search("(http|amqp)://", line), line
 

@@ -54,7 +54,7 @@ class ServiceCluster(Cluster):
         self.target, self.amqp_port, self.postgres_port = target, free_port(), free_port()
         self.brokers[0].settings |= {
             "amqp.listeners": f"amqp://{HERE}:{self.amqp_port}",
-            "ksql.postgres.listener": f"{HERE}:{self.postgres_port}",
+            "sql.postgres.listener": f"{HERE}:{self.postgres_port}",
         }
         self.brokers[1].settings |= {f"{name}.listeners": f"http://{HERE}:{self.ports[1][name]}" for name in SERVICES}
 

@@ -74,7 +74,7 @@ def create_view(cluster: Cluster, user: str) -> None:
     cluster.ottla("topic", "create", f"{user}.in")
     cluster.ottla("record", "write", f"{user}.in", '{"n": 1}')
     view = {"ksql": f'CREATE MATERIALIZED VIEW "{user}.total" AS SELECT count(*) AS n FROM "{user}.in";'}
-    status, text = cluster.http("ksql", "/ksql", basic(user, "secret"), view)
+    status, text = cluster.http("ksql", "/ksql", basic(user, "secret"), view | {"dialect": "postgres"})
     assert status == 200, text
     eventually("it is listed", lambda: len(owned(cluster, user)), 1)
 

@@ -30,7 +30,7 @@ from harness.waiting import TIMEOUT_SECONDS, expect, succeed, until
 
 PORTS = {"console": 8080, "registry": 8081, "rest": 8082, "connect": 8083, "ksql": 8088}
 PORTS |= {"iceberg": 8181, "management": 15671}
-AMQP, AMQP_ON_LOOPBACK, STANDARD, KSQL = 5671, 5672, 5432, 5433
+AMQP, AMQP_ON_LOOPBACK, STANDARD = 5671, 5672, 5432
 LDAP_HANDLER = "io.confluent.security.auth.provider.ldap.LdapAuthenticateCallbackHandler"
 #: A node learns of a change in the directory within this time.
 LDAP_REFRESH_SECONDS = 1
@@ -242,10 +242,10 @@ class Client:
         with channel.connection:
             yield channel
 
-    def postgres(self, port: int = STANDARD) -> Any:
+    def postgres(self) -> Any:
         login = {"user": self.login.name, "password": self.login.password, "gssencmode": "disable"}
         trust = {"sslmode": "verify-full", "sslrootcert": str(self.site.authority)}
-        return psycopg.connect(host=self.host.name, port=port, autocommit=True, **login, **trust)
+        return psycopg.connect(host=self.host.name, port=STANDARD, autocommit=True, **login, **trust)
 
     def sql(self, *statements: str) -> str:
         """Returns the rows of the last statement."""

@@ -11,7 +11,7 @@ from typing import Any
 import pika
 import psycopg
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
-from directory_site import KSQL, Client, Login, Site, deliver
+from directory_site import Client, Login, Site, deliver
 from row import Row, record
 from ways import SHARED
 
@@ -160,15 +160,6 @@ class PushQuery(Reader):
         body = {"sql": f"SELECT * FROM {self.name} EMIT CHANGES;", "properties": {"auto.offset.reset": "earliest"}}
         with self.user.response("ksql", "POST /query-stream", body) as response:
             yield from iter(response.read1, b"")
-
-
-class PushQueryOverPostgres(PushQuery):
-    kind = "postgres-push-query"
-
-    def read(self) -> Iterator[object]:
-        with self.user.postgres(KSQL) as connection:
-            connection.execute("SET 'auto.offset.reset'='earliest'")
-            yield from connection.cursor().stream(f"SELECT * FROM {self.name} EMIT CHANGES")
 
 
 class RestConsumer(Reader):
@@ -331,6 +322,6 @@ class SqlInserts(Writer):
 SESSIONS: list[type[Row]] = [
     *(KafkaConsumer, KafkaShareConsumer, KafkaProducer, DelegationToken),
     *(AmqpConsumer, AmqpExclusiveConsumer, AmqpPublisher, ManagementRequests),
-    *(SqlSubscription, SqlInserts, PushQuery, PushQueryOverPostgres),
+    *(SqlSubscription, SqlInserts, PushQuery),
     *(RestConsumer, RestProducer, ConsoleTail, RegistryRequests, ConnectRequests, CatalogRequests),
 ]
