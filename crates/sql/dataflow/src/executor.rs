@@ -114,7 +114,8 @@ impl Executor {
 
     /// Queues a record whose row has only [`Input::columns`].
     pub fn push(&mut self, input: usize, record: Upsert) {
-        if self.watermarks.admit(&self.inputs, input, &record, &mut self.graph.books.time) {
+        let time = &mut self.graph.books.time;
+        if self.watermarks.admit(&self.inputs, input, &record, time.clock_ms, time) {
             self.inputs[input].push(record, &mut self.graph);
         }
     }

@@ -1,4 +1,4 @@
-//! The rows that are left out because an expression failed.
+//! The rows for which an expression has failed.
 
 use sql_scalar::Error;
 
@@ -8,6 +8,8 @@ const KEPT_MAX: usize = 64;
 #[derive(Default)]
 pub(crate) struct Failures {
     pub(crate) rows: i64,
+    /// Whether it keeps all errors. Its owner then takes them after each slice of work.
+    pub(crate) is_exact: bool,
     /// A retraction is matched by its message.
     recent: Vec<(Error, i64)>,
     /// Stands for the errors that had no room.
@@ -18,6 +20,13 @@ impl Failures {
     #[cold]
     pub(crate) fn add(&mut self, error: Error, weight: i64) {
         self.rows += weight;
+        if self.is_exact {
+            match self.recent.last_mut() {
+                Some((last, sum)) if last.message == error.message => *sum += weight,
+                _ => self.recent.push((error, weight)),
+            }
+            return;
+        }
         match self.recent.iter().position(|(known, _)| known.message == error.message) {
             Some(index) if self.recent[index].1 == -weight => drop(self.recent.remove(index)),
             Some(index) => self.recent[index].1 += weight,
@@ -25,6 +34,11 @@ impl Failures {
             None if weight > 0 => self.overflow = Some(error),
             None => {}
         }
+    }
+
+    /// Returns the errors and their retractions since the last call.
+    pub(crate) fn take_weighted(&mut self) -> Vec<(Error, i64)> {
+        std::mem::take(&mut self.recent)
     }
 
     /// Returns the errors since the last call that were not retracted.

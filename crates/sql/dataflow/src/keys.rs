@@ -16,6 +16,7 @@ pub(crate) const FRAGMENTS: &[u8] = &[0, 0, 4];
 pub(crate) const EPOCHS: &[u8] = &[0, 0, 5];
 pub(crate) const WAITING: &[u8] = &[0, 0, 6];
 pub(crate) const HELD: &[u8] = &[0, 0, 7];
+pub(crate) const FAILURES: &[u8] = &[0, 0, 8];
 pub(crate) const TIME: &[u8] = &[0, 0, 48];
 pub(crate) const INDEXES: &[u8] = &[0, 0, 32];
 pub(crate) const INDEX_ENTRIES: &[u8] = &[0, 0, 33];

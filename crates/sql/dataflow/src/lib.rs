@@ -9,7 +9,8 @@
 //! - No operator retracts a row before it has emitted it, and both take the same path.
 //! - Results do not depend on the order in which partitions are read. A hash of the row breaks
 //!   ties. Only the spelling of a group's key (`1.0` or `1.00`) is that of its first row.
-//! - A row whose expression fails is counted with its weight, so errors are retracted too.
+//! - A row whose expression fails is counted with its weight, so errors are retracted too. A view
+//!   writes nothing while any remains, unless it [skips](Plan::skipping) them.
 //! - Operators gather changes by key, and use the store once per key and flush. After a flush, all
 //!   of their state is in the store.
 //! - Work comes in slices, and the last operator with work runs first. So the rows between
@@ -42,7 +43,8 @@ pub use spill::{Disk, SpillFile};
 use sql_types::Value;
 pub use store::Store;
 pub use task::{
-    Barrier, Changelog, Host, Logged, Task, epoch_of, failed_rows, look_up, look_up_index, scan,
+    Barrier, Changelog, Failing, Host, Logged, Task, UNKNOWN_FAILURE, epoch_of, failed_rows,
+    first_failure, look_up, look_up_index, scan,
 };
 
 pub type Row = Vec<Value>;

@@ -33,6 +33,11 @@ impl<T: Default> Pending<T> {
         (&mut self.gathered[index], &mut self.bytes)
     }
 
+    /// Returns what waits for a flush.
+    pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
+        self.gathered.values()
+    }
+
     /// All keys of the last flush must have been taken.
     pub(crate) fn flush(&mut self) {
         debug_assert_eq!(self.flushed.len(), 0);

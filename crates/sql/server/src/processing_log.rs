@@ -33,9 +33,6 @@ const RAISE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a commit waits for the warnings before it. This is below a transaction's timeout.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
-const FAILED_ROWS: &str = "the view has left out failed rows, and is incomplete until they are \
-    corrected or deleted; a read of the view says how many remain, and the processing log has the errors";
-
 const COLUMNS: &str = "LOGGER STRING, LEVEL STRING, TIME BIGINT, MESSAGE STRUCT<TYPE INT, \
     DESERIALIZATIONERROR STRUCT<TARGET STRING, ERRORMESSAGE STRING, RECORDB64 STRING, \
     CAUSE ARRAY<STRING>, `topic` STRING>, \
@@ -164,8 +161,12 @@ pub(crate) struct QueryLog {
     pub(crate) errors: Counter,
     pub(crate) last_error: Mutex<Option<String>>,
     pub(crate) late_records: Counter,
-    /// The rows that the tasks of a materialized view on this server leave out.
+    /// The rows with an error in the tasks of a materialized view on this server.
     pub(crate) failed_rows: AtomicI64,
+    /// Those of them that the view leaves out.
+    pub(crate) skipped_rows: AtomicI64,
+    /// By stage and partition, an error with which such a task holds the view back.
+    pub(crate) failures: Mutex<BTreeMap<(usize, i32), String>>,
     /// The late rows of those tasks. Unlike `late_records`, they outlast a restart.
     pub(crate) late_rows: AtomicI64,
     /// By the key of a warning that is counted.
@@ -191,6 +192,8 @@ impl QueryLog {
             last_error: Mutex::default(),
             late_records: Counter::new(),
             failed_rows: AtomicI64::new(0),
+            skipped_rows: AtomicI64::new(0),
+            failures: Mutex::default(),
             late_rows: AtomicI64::new(0),
             occurrences: Mutex::default(),
             unstored: Warnings::default(),
@@ -211,17 +214,6 @@ impl QueryLog {
     fn raise(&self, key: &str, text: &str) {
         self.unstored.set_lasting(key, text);
         self.raised.send_modify(|count| *count += 1);
-    }
-
-    fn count_several(&self, key: &'static str, message: &str, count: u64) {
-        let now = self.writer.topic.cluster().env().now();
-        let mut all = self.occurrences.lock();
-        let own = all.entry(key).or_insert(Occurrences { count: 0, raise_at: now });
-        own.count += count;
-        if now >= own.raise_at {
-            own.raise_at = now + RAISE_INTERVAL;
-            self.raise(key, message);
-        }
     }
 
     /// Logs the error that stopped the query.
@@ -254,12 +246,17 @@ impl ProcessingLog for QueryLog {
         self.late_rows.fetch_add(count, Ordering::Relaxed);
     }
 
-    fn add_failed_rows(&self, count: i64) {
+    fn add_failed_rows(&self, count: i64, are_skipped: bool) {
         self.failed_rows.fetch_add(count, Ordering::Relaxed);
-        // A task that has restarted tells its count only with its next change.
-        if count > 0 {
-            self.count_several("failed-rows", FAILED_ROWS, count.unsigned_abs());
+        if are_skipped {
+            self.skipped_rows.fetch_add(count, Ordering::Relaxed);
         }
+    }
+
+    fn set_failure(&self, task: (usize, i32), message: Option<&str>) {
+        let mut failures = self.failures.lock();
+        failures.remove(&task);
+        failures.extend(message.map(|it| (task, it.to_owned())));
     }
 
     fn warn(&self, key: &'static str, message: &str) {
@@ -267,7 +264,14 @@ impl ProcessingLog for QueryLog {
     }
 
     fn count(&self, key: &'static str, message: &str) {
-        self.count_several(key, message, 1);
+        let now = self.writer.topic.cluster().env().now();
+        let mut all = self.occurrences.lock();
+        let own = all.entry(key).or_insert(Occurrences { count: 0, raise_at: now });
+        own.count += 1;
+        if now >= own.raise_at {
+            own.raise_at = now + RAISE_INTERVAL;
+            self.raise(key, message);
+        }
     }
 
     fn log(&self, error: RecordError) {

@@ -68,7 +68,7 @@ fn emit(current: Option<Current>, weight: i64, cx: &mut Context<'_>) {
     match current {
         None => {}
         Some(Ok(row)) => cx.emit(row, weight),
-        // The source of a view has logged the record.
+        // The source of the view has skipped the record.
         Some(Err(reason)) if cx.is_view() && reason.is_empty() => cx.failures.rows += weight,
         Some(Err(reason)) => cx.failures.add(Error::new(code::DATA_EXCEPTION, reason), weight),
     }

@@ -74,6 +74,7 @@ impl Builder<'_> {
                 key: None,
                 reads_clock: false,
                 has_epochs: false,
+                skips_failures: false,
                 sends_timestamps: false,
                 layout: String::new(),
             },

@@ -92,6 +92,7 @@ pub struct Plan {
     /// The key columns of a view that is not append-only.
     pub(crate) key: Option<Vec<Scalar>>,
     pub(crate) has_epochs: bool,
+    pub(crate) skips_failures: bool,
     /// Whether stage 0 appends the timestamp of its record to each row, for the view's topic.
     pub(crate) sends_timestamps: bool,
     reads_clock: bool,
@@ -169,6 +170,16 @@ impl Plan {
             ));
         }
         Ok(Self { root, ..self })
+    }
+
+    /// Returns the plan of a view that leaves failing rows out. It can continue on the state of this.
+    #[must_use]
+    pub fn skipping(self) -> Self {
+        Self { skips_failures: true, ..self }
+    }
+
+    pub fn skips_failures(&self) -> bool {
+        self.skips_failures
     }
 
     pub fn inputs(&self) -> &[Input] {

@@ -2,6 +2,7 @@
 //!
 //! A sender's barrier follows its changes of the epoch. Its later records wait in the store until
 //! the other senders have reached the same barrier. If one has skipped that, the task skips it too.
+//! The last stage also skips an epoch at whose end a row fails.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -42,15 +43,25 @@ struct Sender {
     waiting: Range<i64>,
 }
 
+/// The last epoch, if its results are held back for failing rows.
+#[derive(Clone, Copy)]
+pub(super) struct Stall {
+    pub(super) time: i64,
+    /// Whether no change of a later epoch has arrived.
+    pub(super) is_current: bool,
+}
+
+/// A view without epochs uses these only to write results that were held back.
 #[derive(Default)]
 pub(super) struct Epochs {
     /// The last epoch that the task has ended, or zero.
     pub(super) done: i64,
     /// It has skipped no epoch after this one.
-    exact_since: i64,
+    pub(super) exact_since: i64,
     /// The epoch whose results are being written, or zero.
     pub(super) writing: i64,
     pub(super) held: Held,
+    pub(super) stall: Option<Stall>,
     senders: BTreeMap<i64, Sender>,
 }
 
@@ -73,7 +84,11 @@ impl Epochs {
             stored.split_first_chunk::<4>().ok_or_else(corrupt)?;
         let mut epochs = Self { done, exact_since, writing, ..Self::default() };
         epochs.held.spills = spills;
-        for &[from, time, previous, senders, is_blocked, start, end] in rest.as_chunks::<7>().0 {
+        let (links, stall) = rest.as_chunks::<7>();
+        if let &[time, is_current] = stall {
+            epochs.stall = Some(Stall { time, is_current: is_current != 0 });
+        }
+        for &[from, time, previous, senders, is_blocked, start, end] in links {
             let last = Barrier { time, previous, complete: 0, senders };
             epochs
                 .senders
@@ -88,8 +103,14 @@ impl Epochs {
             stored.extend([*from, last.time, last.previous, last.senders]);
             stored.extend([i64::from(*is_blocked), waiting.start, waiting.end]);
         }
+        stored.extend(self.stall.iter().flat_map(|it| [it.time, i64::from(it.is_current)]));
         let row: Vec<_> = stored.into_iter().map(Value::Bigint).collect();
         state.put(keys::EPOCHS, &[&row])
+    }
+
+    /// Whether results are held in the store, or records wait there.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.held.spills > 0 || self.senders.values().any(|it| !it.waiting.is_empty())
     }
 
     /// Takes a sender's barrier. Returns true if that ends its epoch.
@@ -110,15 +131,18 @@ impl Epochs {
 }
 
 impl Task {
-    /// Returns the last epoch that it has ended, and that after which it has skipped none.
-    pub fn epochs(&self) -> [i64; 2] {
-        [self.epochs.done, self.epochs.exact_since]
+    /// Returns the last epoch that it has ended, that after which it has skipped none, and the one
+    /// whose results it holds back for failing rows. Each is zero if there is none.
+    pub fn epochs(&self) -> [i64; 3] {
+        [self.epochs.done, self.epochs.exact_since, self.epochs.stall.map_or(0, |it| it.time)]
     }
 
     /// Whether [`Self::resume`] has work.
     pub fn is_busy(&self) -> bool {
         let mut senders = self.epochs.senders.values();
-        self.epochs.writing > 0 || senders.any(|it| !it.is_blocked && !it.waiting.is_empty())
+        self.epochs.writing > 0
+            || self.plan.skips_failures && self.has_stored_failures
+            || senders.any(|it| !it.is_blocked && !it.waiting.is_empty())
     }
 
     /// Does as much of the work that needs no input as fits a transaction.
@@ -138,10 +162,21 @@ impl Task {
         self.advance_time(Some(complete), host)?;
         self.graph.flush();
         self.run(host)?;
+        let is_last = self.stage == self.plan.depth();
+        // The rows that the topic would reject are counted as they are stored.
+        if is_last
+            && (self.is_blocked() || self.epochs.held.spills > 0 || self.has_rejected_result(host))
+        {
+            self.store_held(host)?;
+        }
+        if is_last && self.is_blocked() {
+            self.epochs.stall = Some(Stall { time, is_current: true });
+            return Ok(());
+        }
         if previous != self.epochs.done {
             self.epochs.exact_since = time;
         }
-        if self.stage == self.plan.depth() {
+        if is_last {
             return self.write_epoch(time, host);
         }
         self.send_all(host)?;

@@ -40,20 +40,25 @@ impl Outbox {
 
     /// The first flush sends to every receiver, so that each checks what it has.
     pub(super) fn flush(&mut self, progress: &mut Progress, host: &mut dyn Host) -> Result<()> {
-        let told =
-            progress.sent.get(&[self.partition.into(), 0]).map_or(0, |link| link.failed_rows);
-        let has_news = told != progress.all_failed_rows();
         for to in 0..self.lanes.len() {
+            let link = progress.sent.get(&[self.partition.into(), to as i64]);
+            let has_news = link.map_or(0, |it| it.failed_rows) != progress.failed_rows_for(to);
             if has_news || !self.lanes[to].has_sent || !self.lanes[to].changes.is_empty() {
-                self.send(to, progress, host)?;
+                self.send(to, true, progress, host)?;
             }
         }
         Ok(())
     }
 
-    fn send(&mut self, to: usize, progress: &mut Progress, host: &mut dyn Host) -> Result<()> {
+    fn send(
+        &mut self,
+        to: usize,
+        is_flushed: bool,
+        progress: &mut Progress,
+        host: &mut dyn Host,
+    ) -> Result<()> {
         let (lane, ends) = (&mut self.lanes[to], [self.partition.into(), to as i64]);
-        let failed_rows = if to == 0 { progress.all_failed_rows() } else { 0 };
+        let current = progress.failed_rows_for(to);
         let (link, changes) =
             (progress.sent.entry(ends).or_default(), std::mem::take(&mut lane.changes));
         let mut rest = &changes[..];
@@ -61,6 +66,9 @@ impl Outbox {
             let (part, after) = rest.split_at(rest.len().min(self.record_bytes));
             let (stamp, is_partial) =
                 ((link.stamp + 1).max(host.now_ms() * 1_000), !after.is_empty());
+            // The receiver must not go on before it has all changes of the correction.
+            let is_early = current == 0 && (is_partial || !is_flushed);
+            let failed_rows = if is_early { link.failed_rows } else { current };
             let is_first = !std::mem::replace(&mut lane.has_sent, true);
             let header = [
                 ends[0],
@@ -116,7 +124,7 @@ impl Task {
             binary::write(row, out);
             // The row after a retraction is often its replacement, and should arrive with it.
             if out.len() > outbox.record_bytes / 4 * if *weight < 0 { 3 } else { 2 } {
-                outbox.send(to, &mut self.progress, host)?;
+                outbox.send(to, false, &mut self.progress, host)?;
             }
         }
         Ok(())
@@ -179,6 +187,9 @@ impl Task {
             let node = self.plan.nodes.get(reader as usize);
             node.filter(|it| it.stage == self.stage && it.route.is_some()).ok_or_else(corrupt)?;
             self.graph.push(reader as usize, (row, weight));
+            if let Some(stall) = &mut self.epochs.stall {
+                stall.is_current = false;
+            }
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Holds the results of a view back until their epoch ends.
+//! Holds the results of a view back until their epoch ends, and while a row fails.
 //!
 //! They stay in memory unless a commit comes first or they are many. Then they go to the store,
 //! beside the rows that readers see, so a long epoch needs neither memory nor a long transaction.
@@ -39,7 +39,9 @@ fn decode(stored: &[Value]) -> Vec<Change> {
 
 impl Task {
     pub(super) fn holds_results(&self) -> bool {
-        self.plan.has_epochs && self.epochs.writing == 0
+        let Held { appended, spills, .. } = &self.epochs.held;
+        self.epochs.writing == 0
+            && (self.plan.has_epochs || *spills > 0 || !appended.is_empty() || self.is_blocked())
     }
 
     fn held_key(&self, suffix: &[u8]) -> Vec<u8> {
@@ -62,14 +64,18 @@ impl Task {
         let mut pending = std::mem::take(&mut self.results.pending);
         pending.flush();
         while let Some((key, changes)) = pending.next() {
-            let key = self.held_key(&key);
+            let entry = self.held_key(&key);
+            let mut all = self.take_unpublished(&key, host)?;
+            let held = decode(&self.graph.state(host).get(&entry)?.unwrap_or_default());
+            held.into_iter().chain(changes).for_each(|change| merge(&mut all, change));
+            if !self.plan.skips_failures {
+                self.check_held(&key, &all, host)?;
+            }
             let mut state = self.graph.state(host);
-            let mut all = decode(&state.get(&key)?.unwrap_or_default());
-            changes.into_iter().for_each(|change| merge(&mut all, change));
             if all.is_empty() {
-                state.delete(&key)?
+                state.delete(&entry)?
             } else {
-                state.put(&key, &[&encode(&all)])?
+                state.put(&entry, &[&encode(&all)])?
             }
             self.epochs.held.spills += 1;
         }
@@ -82,18 +88,40 @@ impl Task {
         Ok(())
     }
 
-    /// Begins to write the results of an epoch. The operators must be flushed.
-    pub(super) fn write_epoch(&mut self, time: i64, host: &mut dyn Host) -> Result<()> {
-        if self.epochs.held.spills > 0 {
-            self.store_held(host)?;
+    /// Begins to write what was held back for failing rows, unless the end of an epoch will do that.
+    /// The operators must be flushed.
+    pub(super) fn release(&mut self, host: &mut dyn Host) -> Result<()> {
+        if self.epochs.writing > 0 || self.is_blocked() {
+            return Ok(());
         }
+        if !self.plan.has_epochs && self.epochs.held.spills > 0 {
+            return self.write_epoch(self.epochs.done + 1, host);
+        }
+        // A view that has begun to skip rows gets no further epoch without input.
+        let Some(stall) = self.epochs.stall.filter(|_| self.plan.skips_failures) else {
+            return Ok(());
+        };
+        if stall.time == self.epochs.done {
+            self.epochs.stall = None;
+        } else if stall.is_current && self.graph.books.time.clock_ms <= stall.time {
+            self.epochs.exact_since = stall.time;
+            self.write_epoch(stall.time, host)?;
+        }
+        Ok(())
+    }
+
+    /// Begins to write the results of an epoch. They must be all in memory, or all in the store.
+    pub(super) fn write_epoch(&mut self, time: i64, host: &mut dyn Host) -> Result<()> {
+        self.epochs.stall = None;
         self.epochs.writing = time;
         self.write_held(host)
     }
 
     /// Writes as many as fit a transaction. The epoch is done after the last.
     pub(super) fn write_held(&mut self, host: &mut dyn Host) -> Result<()> {
-        host.set_epoch(self.epochs.writing);
+        if self.plan.has_epochs {
+            host.set_epoch(self.epochs.writing);
+        }
         self.write_results(true, host)?;
         let appended = std::mem::take(&mut self.epochs.held.appended);
         self.write_appended(appended, host)?;
@@ -133,8 +161,11 @@ impl Task {
                 host.set_timestamp(pop_number(&mut row));
             }
             for _ in 0..add_copies(0, weight)? {
-                if let Some(error) = host.publish(&row, false)? {
-                    self.graph.failures.add(error, 1);
+                match host.publish(&row, false)? {
+                    None => {}
+                    Some(error) if self.plan.skips_failures => self.graph.failures.add(error, 1),
+                    // Such a row is never retracted.
+                    Some(error) => return Err(host.stop(error)),
                 }
             }
         }

@@ -7,6 +7,7 @@
 mod changelog;
 mod epochs;
 mod exchange;
+mod failing;
 mod held;
 mod indexes;
 mod progress;
@@ -15,13 +16,14 @@ mod time;
 
 use std::sync::Arc;
 
-use sql_scalar::{Env, Error, Result};
+use sql_scalar::{Env, Error, Result, code};
 use sql_types::Value;
 
 pub use self::changelog::{Changelog, Logged};
-use self::epochs::Epochs;
 pub use self::epochs::{Barrier, epoch_of};
+use self::epochs::{Epochs, Stall};
 use self::exchange::Outbox;
+pub use self::failing::{Failing, UNKNOWN_FAILURE, first_failure};
 use self::indexes::Indexes;
 pub use self::indexes::look_up_index;
 pub use self::progress::failed_rows;
@@ -52,6 +54,17 @@ pub trait Host: Store {
     /// Writes a row to the view's topic, or the tombstone of its key. Returns the reason if the row
     /// cannot be written.
     fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<Error>>;
+
+    /// Returns the reason that [`Self::publish`] would return for a row.
+    fn rejection(&self, row: &[Value]) -> Option<Error>;
+
+    /// Records the error of a row that the view leaves out.
+    fn skip(&mut self, message: &str) -> Result<()>;
+
+    /// Adds the way out to the error of a row that nothing can correct.
+    fn stop(&self, error: Error) -> Error {
+        error
+    }
 
     /// Sets the epoch of the rows that are published from now on.
     fn set_epoch(&mut self, _time: i64) {}
@@ -86,6 +99,8 @@ pub struct Task {
     timing: Timing,
     queued: usize,
     has_changed: bool,
+    /// False if the store is known to have no error.
+    has_stored_failures: bool,
 }
 
 impl Task {
@@ -104,6 +119,7 @@ impl Task {
         graph.books.value_bytes_max = Some(piece_bytes);
         let progress = Progress::load(&mut graph.state(host))?;
         graph.failures.rows = progress.failed_rows;
+        graph.failures.is_exact = stage > 0;
         let flushes = progress.flushes;
         if committed > Some(flushes) {
             return Err(inconsistent("its changelog ends before its committed offsets"));
@@ -111,11 +127,8 @@ impl Task {
         let readers = if stage < plan.depth() { plan.parallelism } else { 0 };
         let outbox = Outbox::new(partition, readers, piece_bytes);
         let mut task = Self {
-            epochs: if plan.has_epochs {
-                Epochs::load(&mut graph.state(host))?
-            } else {
-                Epochs::default()
-            },
+            epochs: Epochs::load(&mut graph.state(host))?,
+            has_stored_failures: stage > 0 && progress.failed_rows > 0,
             plan,
             stage,
             graph,
@@ -128,6 +141,10 @@ impl Task {
             has_changed: true,
         };
         task.load_time(host)?;
+        if task.plan.has_epochs && readers == 0 && task.epochs.writing == 0 && task.is_blocked() {
+            // Earlier releases wrote their epochs in spite of failing rows.
+            task.epochs.stall.get_or_insert(Stall { time: task.epochs.done, is_current: false });
+        }
         if flushes == 0 && partition == 0 {
             task.graph.seed();
         } else if readers == 0 && flushes > committed.unwrap_or(0) {
@@ -168,12 +185,18 @@ impl Task {
         input: usize,
         at: &Upsert,
         what: &Unreadable,
+        reason: &str,
         host: &mut dyn Host,
     ) -> Result<()> {
         let is_new = self.progress.advance(input, at)?;
+        // The host reports a record that is skipped, and a change is no error yet.
+        let stored = if self.plan.skips_failures || what.is_change() { "" } else { reason };
         if (is_new || self.plan.is_idempotent())
-            && !self.plan.inputs[input].reject(at, what, "", &mut self.graph)
+            && !self.plan.inputs[input].reject(at, what, stored, &mut self.graph)
         {
+            if is_new && !self.plan.skips_failures {
+                return Err(host.stop(Error::new(code::DATA_EXCEPTION, reason)));
+            }
             self.graph.failures.rows += i64::from(is_new);
         }
         (self.queued, self.has_changed) = (self.queued + 1, true);
@@ -182,7 +205,11 @@ impl Task {
 
     /// Takes a batch from the stage before.
     pub fn receive(&mut self, batch: &[u8], host: &mut dyn Host) -> Result<()> {
-        if self.plan.has_epochs { self.admit(batch, host) } else { self.apply_batch(batch, host) }
+        if self.plan.has_epochs || self.is_busy() {
+            self.admit(batch, host)
+        } else {
+            self.apply_batch(batch, host)
+        }
     }
 
     fn apply_batch(&mut self, batch: &[u8], host: &mut dyn Host) -> Result<()> {
@@ -199,6 +226,7 @@ impl Task {
         self.queued = 0;
         let mut produced = 0_u64;
         while self.graph.step(host)? {
+            self.record_failures(host)?;
             for (reader, mut changes) in std::mem::take(&mut self.graph.outputs) {
                 for (row, weight) in changes.iter().filter(|(_, weight)| *weight > 0) {
                     let records = if reader.is_some() { 1 } else { weight.unsigned_abs() };
@@ -231,9 +259,8 @@ impl Task {
         self.write_results(true, host)
     }
 
-    /// Reports the failed rows, and empties the outbox.
+    /// Empties the outbox, and tells the next stage of the failing rows.
     fn send_all(&mut self, host: &mut dyn Host) -> Result<()> {
-        self.graph.failures.take().for_each(|error| host.log(&error.message));
         self.progress.failed_rows = self.graph.failures.rows;
         self.send_watermarks();
         self.outbox.flush(&mut self.progress, host)
@@ -243,11 +270,17 @@ impl Task {
     pub fn flush(&mut self, host: &mut dyn Host) -> Result<i64> {
         self.has_changed |= self.timer_ms().is_some_and(|due| due <= host.now_ms());
         if std::mem::take(&mut self.has_changed) || self.is_indexing() {
-            self.advance_time(None, host)?;
+            // No new result may overtake the held ones.
+            if self.plan.has_epochs || self.epochs.writing == 0 {
+                self.advance_time(None, host)?;
+            }
             self.settle(host)?;
+            self.release(host)?;
             self.save_time(host)?;
+            self.record_failures(host)?;
+            self.skip_failures(host)?;
             self.send_all(host)?;
-            if self.plan.has_epochs {
+            if self.plan.has_epochs || self.epochs.done > 0 || self.epochs.has_backlog() {
                 self.epochs.save(&mut self.graph.state(host))?;
             }
             self.progress.flushes += 1;

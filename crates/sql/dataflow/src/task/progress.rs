@@ -16,11 +16,14 @@ struct Position {
     time_ms_max: i64,
 }
 
+/// Stands for failing rows that another link counts.
+const COUNTED_ELSEWHERE: i64 = -1;
+
 /// The last batch from one task to another.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Link {
     pub(super) stamp: i64,
-    /// The failed rows of the sender and of the tasks before it. Only partition 0 is told.
+    /// See [`Progress::failed_rows_for`].
     pub(super) failed_rows: i64,
     /// Whether the batch continues in the next record.
     pub(super) is_partial: bool,
@@ -50,7 +53,7 @@ pub(super) fn inconsistent(reason: &str) -> Error {
     Error::new("XX001", message)
 }
 
-/// Returns the rows that a view leaves out because of errors, from a store of its last stage. The
+/// Returns the rows of a view that have an error, from a store of its last stage. The
 /// counts of that stage's partitions add up.
 pub fn failed_rows(store: &mut dyn Store) -> Result<i64> {
     Ok(Progress::load(&mut State { store, books: &mut Bookkeeping::default() })?.all_failed_rows())
@@ -114,7 +117,21 @@ impl Progress {
     }
 
     pub(super) fn all_failed_rows(&self) -> i64 {
-        self.failed_rows + self.received.values().map(|link| link.failed_rows).sum::<i64>()
+        self.failed_rows + self.received.values().map(|link| link.failed_rows.max(0)).sum::<i64>()
+    }
+
+    pub(super) fn has_failing_sender(&self) -> bool {
+        self.received.values().any(|link| link.failed_rows != 0)
+    }
+
+    /// Returns what a receiver is told of the failing rows of this task and of those before it. Only
+    /// partition 0 gets their number, so that each is counted once.
+    pub(super) fn failed_rows_for(&self, to: usize) -> i64 {
+        match self.all_failed_rows() {
+            count @ 1.. if to == 0 => count,
+            ..=0 if !self.has_failing_sender() => 0,
+            _ => COUNTED_ELSEWHERE,
+        }
     }
 
     /// Moves to a record. Returns false if it was read before.

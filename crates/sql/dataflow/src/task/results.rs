@@ -130,7 +130,7 @@ impl Task {
 
     /// Unless the operators are flushed, a deletion waits: it may be half of an update.
     pub(super) fn write_results(&mut self, is_flushed: bool, host: &mut dyn Host) -> Result<()> {
-        if self.holds_results() {
+        if self.holds_results() || self.epochs.writing == 0 && self.has_rejected_result(host) {
             return self.store_held(host);
         }
         let mut pending = std::mem::take(&mut self.results.pending);
@@ -177,6 +177,25 @@ impl Task {
         }
         let mut state = self.graph.state(host);
         if entry.rows.is_empty() { state.delete(key) } else { state.put(key, &[&entry.into_row()]) }
+    }
+
+    /// Removes the rows of a key if the topic has rejected them, so that they are held like new ones.
+    /// Otherwise their correction would wait for itself.
+    pub(super) fn take_unpublished(
+        &mut self,
+        key: &[u8],
+        host: &mut dyn Host,
+    ) -> Result<Vec<Change>> {
+        if self.graph.failures.rows <= 0 || self.plan.skips_failures {
+            return Ok(Vec::new());
+        }
+        let key = [keys::RESULTS, key].concat();
+        let mut state = self.graph.state(host);
+        let entry = state.get(&key)?.map(Entry::of).unwrap_or_default();
+        let Value::String(message) = &entry.rejection else { return Ok(Vec::new()) };
+        state.delete(&key)?;
+        self.graph.failures.add(Error::internal(message.as_str()), -1);
+        Ok(entry.rows)
     }
 
     /// Also remembers it, in a ring of entries.

@@ -5,18 +5,17 @@
 //! tasks in stage 0, and each input's watermark.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use sql_scalar::{Datum, Result};
 use sql_types::{Value, binary};
 
 use super::{Host, Task};
 use crate::state::corrupt;
-use crate::time::{AHEAD_MAX_MS, Watermarks};
+use crate::time::Watermarks;
 use crate::{Upsert, keys};
 
 pub(super) const REPORT: i64 = -1;
-/// How often a task repeats each warning while rows keep causing it.
+/// How often a task repeats its warning while rows keep causing it.
 const WARNING_INTERVAL_MS: i64 = 60_000;
 
 #[derive(Default)]
@@ -29,18 +28,8 @@ pub(super) struct Timing {
     due_ms: BTreeMap<i32, i64>,
     /// The last report since the task was opened.
     sent: Vec<i64>,
-    /// By the key of a warning: when it was last given.
-    warned_ms: BTreeMap<&'static str, i64>,
-}
-
-impl Timing {
-    fn warn(&mut self, key: &'static str, text: fmt::Arguments<'_>, host: &mut dyn Host) {
-        let now_ms = host.now_ms();
-        if self.warned_ms.get(key).is_none_or(|last| now_ms - last >= WARNING_INTERVAL_MS) {
-            self.warned_ms.insert(key, now_ms);
-            host.warn(key, &text.to_string());
-        }
-    }
+    /// When it last warned of a row in the future.
+    warned_ms: Option<i64>,
 }
 
 fn array(numbers: &mut dyn Iterator<Item = i64>) -> Value {
@@ -84,25 +73,20 @@ impl Task {
     /// Returns false for a record that is behind the watermark of its partition.
     pub(super) fn is_timely(&mut self, input: usize, record: &Upsert, host: &mut dyn Host) -> bool {
         let (timing, time) = (&mut self.timing, &mut self.graph.books.time);
-        let (&Upsert { offset, partition, .. }, future_rows) = (record, time.future_rows);
-        let is_timely = timing.watermarks.admit(&self.plan.inputs, input, record, time);
-        if time.future_rows > future_rows {
-            let text = format_args!(
+        let future_rows = time.future_rows;
+        let now_ms = host.now_ms();
+        let is_timely = timing.watermarks.admit(&self.plan.inputs, input, record, now_ms, time);
+        // If all rows are like this one, nothing else tells why no window closes.
+        if time.future_rows > future_rows
+            && timing.warned_ms.is_none_or(|last| now_ms - last >= WARNING_INTERVAL_MS)
+        {
+            timing.warned_ms = Some(now_ms);
+            let Upsert { offset, partition, .. } = record;
+            let text = format!(
                 "the row at offset {offset} of partition {partition} is more than a day ahead of its \
                  record's timestamp, so it has not moved the watermark or closed any window"
             );
-            timing.warn("future-row", text, host);
-        }
-        if !is_timely
-            && let Some(&micros) = timing.watermarks.reports.get(&(input, partition))
-            && micros / 1_000 > host.now_ms().saturating_add(AHEAD_MAX_MS)
-        {
-            let text = format_args!(
-                "rows are dropped as late, because rows before offset {offset} of partition \
-                 {partition} have moved the watermark more than a day into the future. If their time \
-                 is wrong, create the materialized view again from a topic without them"
-            );
-            timing.warn("future-watermark", text, host);
+            host.warn("future-row", &text);
         }
         is_timely
     }

@@ -15,7 +15,7 @@ use crate::{Host, Output, Plan, Row, Store, Task, Upsert};
 /// What outlives a task.
 #[derive(Clone, Default)]
 pub(super) struct Durable {
-    stage: usize,
+    pub(super) stage: usize,
     partition: i32,
     pub(super) store: MemoryStore,
     /// Its partition of the exchange topic.
@@ -24,6 +24,7 @@ pub(super) struct Durable {
     committed: Option<i64>,
     /// What it wrote to the view's topic: rows, and whether they are deleted.
     pub(super) published: Vec<(Row, bool)>,
+    pub(super) skipped: Vec<String>,
     sent: Vec<(i32, Vec<u8>)>,
     pub(super) now_ms: i64,
     /// The calls of the store, and the entries that scans returned.
@@ -66,11 +67,21 @@ impl Host for Durable {
     }
 
     fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<Error>> {
-        if crate::row_bytes(row) > RECORD_BYTES_MAX {
-            return Ok(Some(Error::new("54000", "the row is too large")));
+        let rejection = self.rejection(row);
+        if rejection.is_none() {
+            self.published.push((row.to_vec(), is_deleted));
         }
-        self.published.push((row.to_vec(), is_deleted));
-        Ok(None)
+        Ok(rejection)
+    }
+
+    fn rejection(&self, row: &[Value]) -> Option<Error> {
+        let is_too_large = crate::row_bytes(row) > RECORD_BYTES_MAX;
+        is_too_large.then(|| Error::new("54000", "the row is too large"))
+    }
+
+    fn skip(&mut self, message: &str) -> Result<()> {
+        self.skipped.push(message.to_owned());
+        Ok(())
     }
 
     fn log(&mut self, _: &str) {}
@@ -89,9 +100,12 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
+    /// The view skips failing rows.
     pub(super) fn new(rel: &Rel, parallelism: u32, record_bytes_max: usize) -> Self {
-        let (plan, mut hosts) =
-            (Arc::new(Plan::view(rel, Output::of(rel), parallelism).unwrap()), Vec::new());
+        let (plan, mut hosts) = (
+            Arc::new(Plan::view(rel, Output::of(rel), parallelism).unwrap().skipping()),
+            Vec::new(),
+        );
         for stage in 0..=plan.depth() {
             let count = if stage == 0 { PARTITIONS as i32 } else { parallelism as i32 };
             hosts.extend((0..count).map(|partition| Durable {
@@ -110,6 +124,13 @@ impl Cluster {
             indexes: None,
             record_bytes_max,
         }
+    }
+
+    /// Starts the tasks again on their state.
+    pub(super) fn set_skipping(&mut self, rel: &Rel, skips: bool) {
+        let plan = Plan::view(rel, Output::of(rel), self.plan.parallelism as u32).unwrap();
+        self.plan = Arc::new(if skips { plan.skipping() } else { plan });
+        self.restart();
     }
 
     /// Appends a record to partition 0. A row of only a key is a deletion.
@@ -151,6 +172,10 @@ impl Cluster {
         }
         if commits {
             host.committed = Some(task.flush(host)?);
+            while records == usize::MAX && task.is_busy() {
+                task.resume(host)?;
+                host.committed = Some(task.flush(host)?);
+            }
             for (to, batch) in std::mem::take(&mut host.sent) {
                 let reader =
                     self.hosts.iter_mut().find(|it| (it.stage, it.partition) == (stage + 1, to));

@@ -9,10 +9,11 @@ use sql_scalar::{Env, Error, Result};
 use sql_types::Value;
 
 use super::clock::frozen;
+use super::failing::with_division;
 use super::generate::{Log, PARTITIONS, Random};
 use super::{bag, naive, seeds};
 use crate::store::MemoryStore;
-use crate::{Barrier, Host, Output, Plan, Row, Store, Task};
+use crate::{Barrier, Failing, Host, Output, Plan, Row, Store, Task};
 
 /// Their times are 1 and so on.
 const EPOCHS: usize = 5;
@@ -70,6 +71,14 @@ impl Host for Written {
         self.epoch = time;
     }
 
+    fn rejection(&self, _: &[Value]) -> Option<Error> {
+        None
+    }
+
+    fn skip(&mut self, _: &str) -> Result<()> {
+        Ok(())
+    }
+
     fn log(&mut self, message: &str) {
         self.logged.push_str(message);
     }
@@ -97,9 +106,10 @@ pub(super) struct Model<'a> {
 }
 
 impl<'a> Model<'a> {
+    /// The view skips failing rows.
     pub(super) fn new(random: &'a Random, rel: &Rel, output: Output) -> Self {
         let plan = Plan::view(rel, output, random.pick([1, 1, 3])).unwrap();
-        let (plan, mut workers) = (Arc::new(plan.in_epochs().unwrap()), Vec::new());
+        let (plan, mut workers) = (Arc::new(plan.in_epochs().unwrap().skipping()), Vec::new());
         for stage in 0..=plan.depth() {
             let count = if stage == 0 { PARTITIONS as i32 } else { plan.parallelism as i32 };
             workers.extend((0..count).map(|at| Worker { id: (stage, at), ..Worker::default() }));
@@ -116,6 +126,14 @@ impl<'a> Model<'a> {
         }
     }
 
+    /// Starts the tasks again from their commits.
+    fn set_skipping(&mut self, rel: &Rel, skips: bool) {
+        let parallelism = self.plan.parallelism as u32;
+        let plan = Plan::view(rel, Output::of(rel), parallelism).unwrap().in_epochs().unwrap();
+        self.plan = Arc::new(if skips { plan.skipping() } else { plan });
+        self.workers.iter_mut().for_each(|it| it.task = None);
+    }
+
     /// Ends an epoch at the end of the log.
     pub(super) fn add_epoch(&mut self) {
         self.ends.push(self.log.len());
@@ -127,6 +145,11 @@ impl<'a> Model<'a> {
 
     pub(super) fn has_logged(&self, text: &str) -> bool {
         self.workers.iter().any(|it| it.committed.logged.contains(text))
+    }
+
+    fn failing(&self) -> Failing {
+        let writer = self.workers.iter().find(|it| it.id == (self.plan.depth(), 0)).unwrap();
+        Failing::read(&self.plan, &mut writer.committed.store.clone()).unwrap()
     }
 
     pub(super) fn late_rows(&self) -> i64 {
@@ -215,15 +238,15 @@ impl<'a> Model<'a> {
         let (writer, others): (Vec<_>, Vec<_>) =
             self.workers.iter().partition(|it| it.id == (self.plan.depth(), 0));
         assert!(others.iter().all(|it| it.committed.published.is_empty()));
-        let [done, exact_since] = writer[0].task.as_ref().unwrap().epochs();
+        let [done, exact_since, stalled] = writer[0].task.as_ref().unwrap().epochs();
         let (published, mut compared) = (&writer[0].committed.published, 0);
         assert!(
-            done == self.ends.len() as i64 && published.is_sorted_by_key(|it| it.0),
+            done.max(stalled) == self.ends.len() as i64 && published.is_sorted_by_key(|it| it.0),
             "seed {seed}"
         );
         let mut topic = HashMap::<Row, &(i64, Row, bool)>::new();
         for (time, end) in (1_i64..).zip(&self.ends) {
-            let mut is_exact = time >= exact_since;
+            let mut is_exact = (exact_since..=done).contains(&time);
             for record in published.iter().filter(|it| it.0 == time) {
                 let key = match &self.plan.key {
                     Some(key) => {
@@ -237,11 +260,9 @@ impl<'a> Model<'a> {
             if is_exact {
                 let rows = topic.values().filter(|it| !it.2).map(|it| it.1[..rel.arity()].to_vec());
                 let log: Log = self.log[..*end].to_vec();
-                assert_eq!(
-                    bag(rows.collect()),
-                    bag(naive::evaluate(&frozen(rel, time), &log).0),
-                    "seed {seed} at {time}\n{rel}"
-                );
+                let (expected, has_failed) = naive::evaluate(&frozen(rel, time), &log);
+                assert!(self.plan.skips_failures || !has_failed, "seed {seed} at {time}\n{rel}");
+                assert_eq!(bag(rows.collect()), bag(expected), "seed {seed} at {time}\n{rel}");
                 compared += 1;
             }
         }
@@ -264,4 +285,33 @@ fn a_view_publishes_only_its_results_at_the_ends_of_epochs() {
         compared += model.check(&rel, seed);
     }
     assert!(compared > seeds().count(), "{compared}");
+}
+
+#[test]
+fn no_epoch_with_a_failing_row_is_published_unless_the_view_skips_it() {
+    let (mut stalls, mut stops) = (0, 0);
+    for seed in seeds() {
+        let random = &Random::new(seed);
+        let rel = with_division(random.narrow(seed % 3));
+        let mut model = Model::new(random, &rel, Output::of(&rel));
+        model.set_skipping(&rel, false);
+        for _ in 0..EPOCHS {
+            random.write(&mut model.log);
+            model.add_epoch();
+        }
+        let has_failed = naive::evaluate(&frozen(&rel, EPOCHS as i64), &model.log).1;
+        if let Err(error) = model.run_all() {
+            assert!(has_failed && error.code == "22012", "seed {seed}: {error}\n{rel}");
+            stops += 1;
+        } else {
+            model.check(&rel, seed);
+            assert_eq!(model.failing().rows > 0, has_failed, "seed {seed}\n{rel}");
+            stalls += usize::from(has_failed);
+        }
+        model.set_skipping(&rel, true);
+        model.run_all().and_then(|()| model.run_all()).unwrap();
+        assert!(model.check(&rel, seed) > 0, "seed {seed}\n{rel}");
+        assert_eq!(model.failing(), Failing::default(), "seed {seed}\n{rel}");
+    }
+    assert!(stalls > 20 && stops > 5, "{stalls} stalled, {stops} stopped");
 }

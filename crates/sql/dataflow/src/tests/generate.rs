@@ -235,7 +235,7 @@ impl Random {
         if self.below(3) == 0 { rel } else { rel.aggregate(group, vec![self.call()]) }
     }
 
-    fn narrow(&self, depth: u64) -> Rel {
+    pub(super) fn narrow(&self, depth: u64) -> Rel {
         let rel = self.rel(depth);
         let (all, is_plain) = (rel.columns(), self.flip());
         let number = |index: usize| {

@@ -4,6 +4,7 @@ mod clock;
 mod cluster;
 mod costs;
 mod epochs;
+mod failing;
 mod generate;
 mod indexes;
 mod limits;

@@ -149,29 +149,9 @@ fn an_idle_partition_is_passed_and_its_next_row_is_counted_as_late() {
 }
 
 #[test]
-fn a_watermark_in_the_future_is_logged_once_it_makes_a_row_late() {
+fn a_stray_row_in_the_future_closes_no_window_and_makes_no_row_late() {
     let far = 2 * 86_400_000_000;
-    for (times, is_logged) in [([20, 20, 1], false), ([1, far, far], false), ([far, far, 1], true)]
-    {
-        let random = &Random::new(1);
-        let mut model = Model::new(random, &tumbling(events(0)), Output::Closed);
-        for at in times {
-            write(&mut model.log, 0, 0, [0, at, 0]);
-        }
-        model.add_epoch();
-        model.run_all().unwrap();
-        assert_eq!(model.has_logged("into the future"), is_logged, "{times:?}");
-    }
-}
-
-#[test]
-fn a_stray_row_in_the_future_closes_no_window_and_test_data_there_does() {
-    let far = 2 * 86_400_000_000;
-    for (times, closed) in [
-        ([1, far, 2, 20], [1, 2]),
-        ([far, 1, 2, 20], [1, 2]),
-        ([far, far + 1, far + 20, 2 * far], [2, 3]),
-    ] {
+    for times in [[1, far, 2, 20], [far, 1, 2, 20]] {
         let random = &Random::new(1);
         let mut model = Model::new(random, &tumbling(events(0)), Output::Closed);
         for (row, at) in (0..).zip(times) {
@@ -181,7 +161,7 @@ fn a_stray_row_in_the_future_closes_no_window_and_test_data_there_does() {
         model.run_all().unwrap();
         let windows = model.published();
         let rows: i64 = windows.iter().map(|it| sql_scalar::Datum::int(&it[2])).sum();
-        assert_eq!([windows.len() as i64, rows / 2], closed, "{times:?}");
+        assert_eq!([windows.len() as i64, rows / 2], [1, 2], "{times:?}");
         assert_eq!(model.late_rows(), 0, "{times:?}");
         assert!(model.has_logged("has not moved the watermark"), "{times:?}");
     }

@@ -7,7 +7,7 @@ mod bound;
 mod watermarks;
 
 pub(crate) use self::bound::{Bound, Marks, offset_of};
-pub(crate) use self::watermarks::{AHEAD_MAX_MS, Watermarks};
+pub(crate) use self::watermarks::Watermarks;
 
 /// What the operators of a task know of time.
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub(crate) struct Time {
     pub(crate) watermarks: Vec<i64>,
     /// The rows that this task has dropped because they were behind a watermark.
     pub(crate) late_rows: i64,
-    /// The rows since its start that were too far in the future to move a watermark.
+    /// The rows since its start that were more than a day in the future.
     pub(crate) future_rows: i64,
 }
 

@@ -6,15 +6,19 @@
 
 use std::collections::BTreeMap;
 
-use sql_scalar::Datum;
+use sql_scalar::{Datum, Type};
 use sql_types::Value;
 
 use super::Time;
 use crate::{Input, Upsert};
 
 const IDLE_MS: i64 = 5_000;
-/// A day, because a `timestamp` in local time can be 14 hours ahead of the clock.
-pub(crate) const AHEAD_MAX_MS: i64 = 86_400_000;
+/// How far the clock of a record's producer may be ahead of this server's.
+const SKEW_MS: i64 = 5_000;
+/// A row that is further ahead of its record is reported.
+const REPORTED_AHEAD_MS: i64 = 86_400_000;
+/// A `timestamp` in local time can be this far ahead of the clock.
+const ZONE_OFFSET_MAX_MS: i64 = 14 * 3_600_000;
 
 /// By input and partition. After stage 1, a partition is a task of the stage before.
 type Reports = BTreeMap<(usize, i32), i64>;
@@ -30,17 +34,21 @@ fn of_input(reports: &Reports, input: usize) -> impl Iterator<Item = (&(usize, i
     reports.range((input, i32::MIN)..=(input, i32::MAX))
 }
 
-/// Whether a row would move its partition's `watermark` from the present far into the future. The
-/// present is the record's timestamp, so that a replay decides the same.
+/// Returns the time that a row with the time `at` proves to have passed, in microseconds.
 ///
-/// If a partition begins with two rows in the future, as test data does, that is where its time is.
-/// After the first of them, its watermark is `i64::MIN`.
-fn is_outlier(watermark: Option<i64>, proposed: i64, record_ms: i64) -> bool {
-    let limit = record_ms.saturating_add(AHEAD_MAX_MS).saturating_mul(1_000);
-    let is_jump = |from: i64| {
-        from > i64::MIN && from <= limit && proposed.saturating_sub(from) > AHEAD_MAX_MS * 1_000
-    };
-    proposed > limit && record_ms >= 0 && watermark.is_none_or(is_jump)
+/// No event happens after its record was written. A row that says so counts as if it were as far in
+/// the past. So time still moves if all clocks are slightly fast, and a time that is far off moves
+/// nothing. To count it as the present would make the rest of a backfill late.
+fn credible(at: i64, ty: &Type, record_ms: i64, now_ms: i64) -> i64 {
+    let mut limit_ms = now_ms.saturating_add(SKEW_MS);
+    if record_ms >= 0 {
+        limit_ms = limit_ms.min(record_ms);
+    }
+    if matches!(ty, Type::Timestamp(_)) {
+        limit_ms = limit_ms.saturating_add(ZONE_OFFSET_MAX_MS);
+    }
+    let limit = limit_ms.saturating_mul(1_000).saturating_add(999);
+    if at <= limit { at } else { limit.saturating_sub(at.saturating_sub(limit)) }
 }
 
 fn encode(reports: &Reports) -> Value {
@@ -81,6 +89,7 @@ impl Watermarks {
         inputs: &[Input],
         input: usize,
         record: &Upsert,
+        now_ms: i64,
         time: &mut Time,
     ) -> bool {
         let (Some(declared), Some(row)) = (inputs[input].watermark, &record.row) else {
@@ -91,11 +100,12 @@ impl Watermarks {
             // `infinity` must not close every window.
             Some(Value::Bigint(i64::MAX)) => {}
             Some(&Value::Bigint(at)) if Some(at) >= own && at >= time.watermark(input) => {
-                let mut proposed = at.saturating_sub(declared.delay_micros);
-                if is_outlier(own, proposed, record.time_ms) {
-                    (proposed, time.future_rows) = (i64::MIN, time.future_rows + 1);
-                }
-                self.report(input, record.partition, proposed);
+                let Input { scan, columns, .. } = &inputs[input];
+                let ty = &scan.relation.types[columns[declared.column]];
+                let passed = credible(at, ty, record.time_ms, now_ms);
+                let ahead_ms = (at / 1_000).saturating_sub(record.time_ms);
+                time.future_rows += i64::from(passed < at && ahead_ms > REPORTED_AHEAD_MS);
+                self.report(input, record.partition, passed.saturating_sub(declared.delay_micros));
             }
             _ => {
                 time.late_rows += 1;

@@ -16,6 +16,7 @@ use super::{find_name, text};
 use crate::Error;
 
 const SCHEMA_CHANGE: &str = "the table has changed in the database";
+pub(super) const NEW_SCHEMA: &str = "the topic's schema has changed";
 const NOT_LOADED: &str = "the value is unknown until the copy has read the table again";
 
 /// A column of a captured table, as a change event has described it. Commands store this.
@@ -147,10 +148,10 @@ impl SourceColumn {
     }
 }
 
-/// Whether an error concerns all later records of a captured table, and not the one at hand. A reader
+/// Whether an error concerns all later records of a topic, and not the one at hand. A reader
 /// must stop at it: to leave out each record would delete every row that the database writes again.
 pub fn is_schema_change(error: &Error) -> bool {
-    matches!(error, Error::Invalid(message) if message.starts_with(SCHEMA_CHANGE))
+    matches!(error, Error::Invalid(message) if message.starts_with(SCHEMA_CHANGE) || message.starts_with(NEW_SCHEMA))
 }
 
 /// Whether a record is sound, but a later one of its key has the value of a column.

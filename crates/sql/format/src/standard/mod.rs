@@ -6,6 +6,7 @@
 mod avro;
 mod connect;
 mod epoch;
+mod evolution;
 mod infer;
 mod json_read;
 mod json_write;

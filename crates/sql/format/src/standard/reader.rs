@@ -17,7 +17,7 @@ use topic_rows::detect::is_unframed;
 use super::json_read::{self, Target};
 use super::lineage::{self, SourceColumn};
 use super::schema_read::{Conversion, Members};
-use super::{Codec, Convention, EpochUnit, Form, text};
+use super::{Codec, Convention, EpochUnit, Form, evolution, text};
 use crate::debezium::{self, Event};
 use crate::{Error, RegistrySchema, Result, Schemas, json};
 
@@ -26,6 +26,8 @@ pub struct RowReader {
     unit: Option<EpochUnit>,
     /// The header that values without a schema ID would have.
     unframed: Option<[u8; 5]>,
+    /// See [`Self::with_known_schema`].
+    known_schema: Option<i32>,
     fields: Vec<Field>,
     /// `None` for a key, all of whose fields are read.
     slots: Option<Vec<Option<usize>>>,
@@ -85,6 +87,7 @@ impl RowReader {
             codec,
             unit: None,
             unframed: None,
+            known_schema: None,
             columns: vec![SourceColumn::default(); fields.len()],
             fields,
             slots,
@@ -118,6 +121,11 @@ impl RowReader {
     /// Sets the ID of the schema for binary values that name none.
     pub fn with_unframed(self, id: Option<i32>) -> Self {
         RowReader { unframed: id.map(prefix), ..self }
+    }
+
+    /// Makes it an error, and not NULL, if a schema with a higher ID lacks a wanted field of this one.
+    pub fn with_known_schema(self, known_schema: Option<i32>) -> Self {
+        RowReader { known_schema, ..self }
     }
 
     /// Reads into `row`, which has a null in each slot. Returns false if the bytes stand for no row.
@@ -268,7 +276,11 @@ impl RowReader {
     }
 
     fn framed(&self, how: Reading, frame: &Frame<'_>, row: &mut [Value]) -> Result<bool> {
-        let fetch = |id| self.schemas.by_id(id);
+        let fetch = |id| {
+            let schema = self.schemas.by_id(id)?;
+            evolution::check(&schema, self.known_schema, &*self.schemas, self.target())?;
+            Ok(schema)
+        };
         let (decoder, payload) =
             self.decoders.registered(frame, fetch, |it, message| self.compile(it, message))?;
         self.decode(how, &decoder, payload, row)

@@ -83,8 +83,7 @@ impl Catalog {
         })
     }
 
-    /// Plans a scan that gives, for each partition, the number of rows that a view leaves out
-    /// because an expression fails.
+    /// Plans a scan that gives the fields of [`sql_dataflow::Failing`] for each partition of a view.
     ///
     /// # Errors
     /// The query does not maintain a view.
@@ -93,15 +92,33 @@ impl Catalog {
         Ok(PullPlan {
             columns: Vec::new(),
             query_id: query_id.to_owned(),
-            store: dataflow.last_store().to_owned(),
+            store: dataflow.stage_store(dataflow.plan.depth()),
             topic: dataflow.sink.topic.clone(),
             keys: None,
             source: Arc::clone(&dataflow.sink),
-            reading: Reading::Failures,
+            reading: Reading::Failing(Arc::clone(dataflow)),
             checked_key: 0..0,
             peer_text: None,
             merger: Merger::unordered(settings),
         })
+    }
+
+    /// Plans a scan that gives the SQLSTATE and the message of one error in each task of a stage.
+    /// Without a stage, it is [`Self::pull_failures`].
+    ///
+    /// # Errors
+    /// The query does not maintain a view.
+    pub fn pull_errors(
+        &self,
+        query_id: &str,
+        stage: Option<usize>,
+        settings: &Settings,
+    ) -> Result<PullPlan> {
+        let counts = self.pull_failures(query_id, settings)?;
+        let Some(stage) = stage else { return Ok(counts) };
+        let dataflow = self.dataflow(query_id)?;
+        let store = dataflow.stage_store(stage.min(dataflow.plan.depth()));
+        Ok(PullPlan { store, reading: Reading::FirstFailure, ..counts })
     }
 
     fn dataflow(&self, query_id: &str) -> Result<&Arc<Dataflow>> {

@@ -24,7 +24,7 @@ use crate::error::{Result, reject};
 use crate::logical::{Node, Step};
 use crate::planner::Context;
 use crate::results::row_bytes;
-use crate::run::{Dataflow, Log, Pipeline, failed_rows};
+use crate::run::{Dataflow, Log, Pipeline};
 use crate::{Explanation, Merger, ResultColumn, RunError, Source, explain};
 
 pub(crate) const HINT: &str = "\nAdd EMIT CHANGES if you intended to issue a push query.";
@@ -62,7 +62,9 @@ enum Reading {
     /// The rows of a materialized view.
     Rows(Arc<Dataflow>, Option<IndexLookup>),
     /// How many rows of a materialized view fail.
-    Failures,
+    Failing(Arc<Dataflow>),
+    /// The error of one of them.
+    FirstFailure,
 }
 
 #[derive(Clone)]
@@ -181,7 +183,7 @@ impl PullPlan {
                 Reading::Rows(dataflow, _) => {
                     keep(dataflow.look_up(store, &key.lookup.key.values)?)
                 }
-                Reading::Failures => {}
+                Reading::Failing(_) | Reading::FirstFailure => {}
             }
             if bytes > self.merger.bytes_max {
                 return Err(self.merger.exceeded());
@@ -214,8 +216,12 @@ impl PullPlan {
                 dataflow.scan(store, &mut position.last, out)?;
                 return Ok(position.last.is_none());
             }
-            Reading::Failures => {
-                out.push(vec![Value::Bigint(failed_rows(store)?)]);
+            Reading::FirstFailure => {
+                out.extend(Dataflow::first_failure(store)?);
+                return Ok(true);
+            }
+            Reading::Failing(dataflow) => {
+                out.push(dataflow.failing(store)?);
                 return Ok(true);
             }
         };

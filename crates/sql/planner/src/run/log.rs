@@ -26,6 +26,10 @@ pub struct Hooks {
     /// Whether a materialized view only builds its state, and writes nothing to its topic.
     pub is_muted: bool,
     pub rules: Option<Arc<dyn SinkRules>>,
+    /// Whether a setting tells a materialized view to leave out the records that it cannot read.
+    pub skips_unreadable: bool,
+    /// The sentence that tells how a materialized view can skip failing rows.
+    pub skip_hint: Arc<str>,
 }
 
 /// The data contract rules of the schemas that a query writes with.
@@ -44,8 +48,11 @@ pub(crate) type IndexedColumns = Arc<dyn Fn() -> Vec<Vec<String>> + Send + Sync>
 pub trait ProcessingLog: Send + Sync {
     fn log(&self, error: RecordError);
 
-    /// Changes the number of rows that the tasks of a materialized view leave out.
-    fn add_failed_rows(&self, _count: i64) {}
+    /// Changes the number of rows with an error in the tasks of a materialized view.
+    fn add_failed_rows(&self, _count: i64, _are_skipped: bool) {}
+
+    /// Sets the error with which the task of this stage and partition holds such a view back.
+    fn set_failure(&self, _task: (usize, i32), _message: Option<&str>) {}
 
     /// Changes the number of late rows that those tasks have dropped, also before their last start.
     fn add_late_rows(&self, _count: i64) {}
@@ -106,6 +113,8 @@ impl Hooks {
             indexes: Arc::new(Vec::<Vec<String>>::new),
             is_muted: false,
             rules: None,
+            skips_unreadable: false,
+            skip_hint: Arc::default(),
         }
     }
 
@@ -161,8 +170,12 @@ impl Log {
         Log(Some(Arc::clone(&hooks.log)))
     }
 
-    pub(crate) fn add_failed_rows(&self, count: i64) {
-        self.0.iter().for_each(|log| log.add_failed_rows(count));
+    pub(crate) fn add_failed_rows(&self, count: i64, are_skipped: bool) {
+        self.0.iter().for_each(|log| log.add_failed_rows(count, are_skipped));
+    }
+
+    pub(crate) fn set_failure(&self, task: (usize, i32), message: Option<&str>) {
+        self.0.iter().for_each(|log| log.set_failure(task, message));
     }
 
     pub(crate) fn add_late_rows(&self, count: i64) {

@@ -17,10 +17,10 @@ mod topology;
 use sql_types::Value;
 
 pub use self::binary::RowSerde;
+pub(crate) use self::dataflow::Dataflow;
 pub use self::dataflow::{
-    Comparison, DUE_ENTRY, EPOCH_ENTRIES, EPOCH_HEADER, Ledger, ReadPosition,
+    Comparison, DUE_ENTRY, EPOCH_ENTRIES, EPOCH_HEADER, Ledger, ReadPosition, STALLED_ENTRY,
 };
-pub(crate) use self::dataflow::{Dataflow, failed_rows};
 pub(crate) use self::key::{Key, KeyRef, KeySerde, Suffix};
 pub(crate) use self::log::Log;
 pub use self::log::{Hooks, ProcessingLog, RecordError, RecordErrorKind, SinkRules};

@@ -84,6 +84,8 @@ impl ViewPlan {
     ) -> Result<PersistentQuery> {
         let (plan, id) = (self.lower()?, sink.source.query_id.clone().unwrap_or_default());
         let plan = if maintenance.has_epochs { plan.in_epochs()? } else { plan };
+        let dead_letter_topic = self.options.dead_letter_topic.clone();
+        let plan = if dead_letter_topic.is_some() { plan.skipping() } else { plan };
         maintenance.fingerprint = plan.fingerprint();
         let sources = plan.inputs().iter().enumerate().map(|(at, input)| source_of(at, input));
         let dataflow = Dataflow {
@@ -93,8 +95,8 @@ impl ViewPlan {
             encoder: sink.encoder,
             ordered_enums: table::ordered_enums(&self.rel, &[]),
             env: Env::default().with_zone(&self.options.zone)?,
+            dead_letter_topic: dead_letter_topic.clone(),
         };
-        let dead_letter_topic = self.options.dead_letter_topic.clone();
         PersistentQuery::of_view(context, id, (dataflow, maintenance), dead_letter_topic)
     }
 }

@@ -5,6 +5,7 @@ mod comparisons;
 mod decode;
 mod define;
 mod encode;
+mod evolution;
 mod existing;
 mod filter;
 mod headers;

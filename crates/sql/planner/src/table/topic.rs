@@ -55,6 +55,7 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
     let columns = value.fields.iter().map(|it| Attribute::new(&*it.name, it.ty.clone())).collect();
     let mut shape = Shape { unframed: value.unframed, ..Shape::new(columns) };
     shape.observe_columns(&value);
+    shape.observed.schema_id = super::evolution::newest_schema(context, topic, value.codec)?;
     let key = match observe(context, topic, Part::Key)? {
         Some(key) if is_envelope && key.codec.form == Form::Record => {
             add_primary_key(&mut shape, &key);

@@ -10,16 +10,18 @@ mod store;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_dataflow::Plan;
+use sql_dataflow::{Failing, Plan};
 use sql_scalar::{Datum, Env, Type};
 use sql_types::Value;
 use streams_core::serdes::BytesSerde;
-use streams_core::{Produced, Repartitioned, StateStore, StoreBuilder, StreamsBuilder, Topology};
+use streams_core::{
+    KStream, Produced, Repartitioned, StateStore, StoreBuilder, StreamsBuilder, Topology,
+};
 
 pub use self::comparison::Comparison;
 pub use self::ledger::{Ledger, ReadPosition};
 use self::stage::Stage;
-pub use self::stage::{DUE_ENTRY, EPOCH_ENTRIES, EPOCH_HEADER};
+pub use self::stage::{DUE_ENTRY, EPOCH_ENTRIES, EPOCH_HEADER, STALLED_ENTRY};
 use self::store::Entries;
 use super::{Hooks, Key, Row};
 use crate::error::{Error, Result};
@@ -39,6 +41,8 @@ pub(crate) struct Dataflow {
     pub(crate) env: Env,
     /// The enums on whose order its result depends.
     pub(crate) ordered_enums: Vec<Type>,
+    /// Set exactly if the plan skips failing rows.
+    pub(crate) dead_letter_topic: Option<String>,
 }
 
 impl Dataflow {
@@ -54,6 +58,7 @@ impl Dataflow {
         };
         let (sources, (name, first)) = (source::streams(&builder, self, hooks)?, stage(0));
         let mut stream = builder.add_processor(&name, first, &Vec::from_iter(&sources), &[&name]);
+        stream = self.without_dead_letters(stream);
         for number in 1..=self.plan.depth() {
             let exchange = Repartitioned::<Vec<u8>, Vec<u8>>::with(BytesSerde, BytesSerde)
                 .with_name(format!("Exchange-{number}"))
@@ -61,6 +66,7 @@ impl Dataflow {
                 .with_partitioner(|_, key, _, _| Some(i32::from_be_bytes(*key?.first_chunk()?)));
             let (name, next) = stage(number);
             stream = builder.add_processor(&name, next, &[&stream.repartition(exchange)], &[&name]);
+            stream = self.without_dead_letters(stream);
         }
         let mut sink = Produced::with(BytesSerde, BytesSerde).with_name("Sink");
         if self.plan.depth() == 0 {
@@ -73,6 +79,14 @@ impl Dataflow {
         builder.build().map_err(|error| Error::Rejected(format!("Invalid topology: {error}")))
     }
 
+    /// Sends the records of a stage that have only headers to the dead letter topic.
+    fn without_dead_letters(&self, stream: KStream<Vec<u8>, Vec<u8>>) -> KStream<Vec<u8>, Vec<u8>> {
+        let Some(topic) = &self.dead_letter_topic else { return stream };
+        let letters = stream.filter(|key, value| key.is_none() && value.is_none());
+        letters.to(topic, Produced::with(BytesSerde, BytesSerde));
+        stream.filter(|key, value| key.is_some() || value.is_some())
+    }
+
     pub(crate) fn stage_store(&self, number: usize) -> String {
         if number == self.plan.depth() { LAST_STORE.to_owned() } else { format!("Stage-{number}") }
     }
@@ -82,9 +96,15 @@ impl Dataflow {
         self.plan.is_keyed().then_some(LAST_STORE)
     }
 
-    /// Returns the store for [`failed_rows`].
-    pub(crate) fn last_store(&self) -> &str {
-        LAST_STORE
+    /// Returns the fields of [`Failing`] for a store of the last stage.
+    pub(crate) fn failing(&self, store: &mut StateStore) -> Result<Row, RunError> {
+        let failing = Entries::read(store, |entries| Failing::read(&self.plan, entries))?;
+        Ok(vec![Value::Bigint(failing.rows), Value::Boolean(failing.is_behind)])
+    }
+
+    /// Returns the SQLSTATE and the message of one failing row in a store of any stage.
+    pub(crate) fn first_failure(store: &mut StateStore) -> Result<Option<Row>, RunError> {
+        Ok(Entries::read(store, sql_dataflow::first_failure)?.map(Vec::from))
     }
 
     pub(crate) fn epoch_of(store: &mut StateStore) -> Result<Option<i64>, RunError> {
@@ -134,9 +154,4 @@ impl Dataflow {
         *from = Key::of(next.map(|bytes| Value::Bytes(bytes.into())).into_iter());
         Ok(())
     }
-}
-
-/// Returns one partition's share of the rows that a view leaves out because of errors.
-pub(crate) fn failed_rows(store: &mut StateStore) -> Result<i64, RunError> {
-    Entries::read(store, sql_dataflow::failed_rows)
 }

@@ -23,8 +23,16 @@ const DECLARED_REMEDY: &str = "the view has stopped at its last true result. Run
 pub(super) struct Arrival {
     pub(super) input: usize,
     pub(super) record: Upsert,
-    /// A record that is not a whole row, with the reason unless the operators can apply it.
-    pub(super) error: Option<Box<(Option<String>, Unreadable)>>,
+    pub(super) flaw: Option<Box<Flaw>>,
+}
+
+/// Why a record is not a whole row.
+#[derive(Clone)]
+pub(super) struct Flaw {
+    pub(super) what: Unreadable,
+    pub(super) message: String,
+    /// False if the operators can apply it, or if a later record has the rest of its row.
+    pub(super) is_bad: bool,
 }
 
 pub(super) fn streams(
@@ -44,13 +52,23 @@ pub(super) fn streams(
         let (log, has_versions) = (Log::new(hooks), read.has_versions);
         let members = MemberCheck::new(source, &read.columns);
         let labels = LabelCheck::new(source, &read.columns, &view.ordered_enums);
-        let remedy = if Shape::of(source).is_inferred() { REMEDY } else { DECLARED_REMEDY };
+        let shape = Shape::of(source);
+        let is_inferred = shape.is_inferred() || source.read_only && !shape.is_captured();
+        let remedy = if is_inferred { REMEDY } else { DECLARED_REMEDY };
+        let skips = view.plan.skips_failures() || hooks.skips_unreadable;
         let options = consumed(input).with_decoder(move |raw, at| {
             if let Some(warning) = members.as_ref().and_then(|it| it.warning(raw.value.as_deref()))
             {
                 log.processing("Source", &warning, &[]);
             }
-            let arrival = decode(&decoder, input, has_versions, raw, at, &log, remedy)?;
+            let arrival = decode(&decoder, input, has_versions, raw, at, remedy)?;
+            if let Some(flaw) = arrival.as_ref().and_then(|it| it.flaw.as_ref())
+                && flaw.is_bad
+                && skips
+            {
+                let bytes = raw.value.as_deref().or(raw.key.as_deref()).unwrap_or_default();
+                log.deserialization(&flaw.message, &at.topic, raw.value.is_none(), bytes);
+            }
             if let Some(row) = arrival.as_ref().and_then(|it| it.record.row.as_ref())
                 && let Some(column) = labels.unknown(row)
                 && !labels.is_history(raw.timestamp)
@@ -75,7 +93,6 @@ fn decode(
     has_versions: bool,
     raw: &RawRecord,
     at: &RecordMetadata,
-    log: &Log,
     remedy: &str,
 ) -> Result<Option<Arrival>, Error> {
     let headers: Vec<_> =
@@ -94,35 +111,23 @@ fn decode(
         let text = "the table's primary key has changed; drop the view and create it again";
         return Err(Error::new(ErrorKind::Store, text));
     }
-    let (key, row, error) = match decoded {
+    let (key, row, flaw) = match decoded {
         Ok(None) => return Ok(None),
         Ok(Some(Decoded { key, row })) => (key, row, None),
         Err(error @ ReadError::Unavailable(_)) => return Err(Error::unavailable(error)),
         Err(error) if is_schema_change(&error) => {
             return Err(Error::new(ErrorKind::Store, format!("{error}; {remedy}")));
         }
-        // The row is left out until the record that has its value.
-        Err(error) if is_not_loaded(&error) => {
+        Err(error) => {
             let what = decoder.identify(&record).map_err(Error::unavailable)?;
-            (Vec::new(), None, Some(Box::new((None, what))))
-        }
-        Err(ReadError::Invalid(message)) => {
-            let what = decoder.identify(&record).map_err(Error::unavailable)?;
-            let message = (has_versions || !what.is_change()).then_some(message);
-            if let Some(message) = &message {
-                log.deserialization(
-                    message,
-                    &at.topic,
-                    value.is_none(),
-                    value.or(key).unwrap_or_default(),
-                );
-            }
-            (Vec::new(), None, Some(Box::new((message, what))))
+            let is_bad = !is_not_loaded(&error) && (has_versions || !what.is_change());
+            let flaw = Flaw { what, message: error.to_string(), is_bad };
+            (Vec::new(), None, Some(Box::new(flaw)))
         }
     };
     Ok(Some(Arrival {
         input,
         record: Upsert { key, row, time_ms: raw.timestamp, partition, offset },
-        error,
+        flaw,
     }))
 }

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sql_dataflow::{Barrier, Host, Store, Task, Upsert};
+use sql_dataflow::{Barrier, Host, Store, Task, Unreadable, Upsert};
+use sql_format::standard::sql_error;
 use sql_scalar::Result;
 use sql_types::Value;
 use streams_core::{
@@ -16,7 +17,7 @@ use streams_core::{
     PunctuationType, Record, Schedule,
 };
 
-use super::source::Arrival;
+use super::source::{Arrival, Flaw};
 use super::store::to_sql;
 use super::{Dataflow, Ledger, ReadPosition};
 use crate::run::binary::fatal;
@@ -32,8 +33,13 @@ const INDEXING_INTERVAL: Duration = Duration::from_millis(50);
 pub const EPOCH_HEADER: &str = "ottla.epoch";
 /// The entries in which the task that writes a view's topic commits [`Task::epochs`].
 pub const EPOCH_ENTRIES: [&str; 2] = ["#epoch", "#exact-since"];
+/// The entry with the last of [`Task::epochs`]: the epoch that is held back for failing rows, or zero.
+pub const STALLED_ENTRY: &str = "#stalled";
 /// The entry with [`Task::due_ms`], or zero: when the view needs an epoch even without input.
 pub const DUE_ENTRY: &str = "#due";
+
+/// As in the dead letters that the library writes.
+const MESSAGE_HEADER: &str = "__streams.errors.message";
 
 type Context<'a> = ProcessorContext<'a, Vec<u8>, Vec<u8>>;
 
@@ -45,6 +51,8 @@ struct Setup {
     record_bytes_max: usize,
     indexes: IndexedColumns,
     rules: Option<Arc<dyn SinkRules>>,
+    skips_unreadable: bool,
+    skip_hint: Arc<str>,
 }
 
 pub(super) struct Stage {
@@ -54,6 +62,8 @@ pub(super) struct Stage {
     ledger: Ledger,
     /// As last reported to the log.
     failed_rows: i64,
+    /// The task, while the log has its [`Task::failure`].
+    failing: Option<(usize, i32)>,
     /// Set while the task has work that needs no input.
     resumption: Option<Schedule>,
     /// Set while the task builds or deletes an index.
@@ -68,7 +78,10 @@ pub(super) struct Stage {
 
 impl Drop for Stage {
     fn drop(&mut self) {
-        self.setup.log.add_failed_rows(-self.failed_rows);
+        self.setup.log.add_failed_rows(-self.failed_rows, self.setup.view.plan.skips_failures());
+        if let Some(task) = self.failing {
+            self.setup.log.set_failure(task, None);
+        }
         self.setup.log.add_late_rows(-self.late_rows.unwrap_or(0));
     }
 }
@@ -85,10 +98,13 @@ impl Stage {
                 record_bytes_max,
                 indexes: Arc::clone(&hooks.indexes),
                 rules: hooks.rules.clone(),
+                skips_unreadable: hooks.skips_unreadable,
+                skip_hint: Arc::clone(&hooks.skip_hint),
             },
             task: None,
             ledger: Ledger::default(),
             failed_rows: 0,
+            failing: None,
             resumption: None,
             indexing: None,
             timer: None,
@@ -143,9 +159,10 @@ impl Stage {
     /// Before a commit: tells other views how far this one is, and schedules the rest of its work.
     fn report_epoch(&mut self, cx: &mut Context<'_>) {
         let Setup { view, number, .. } = &self.setup;
-        let Some(task) = self.task.as_ref().filter(|_| view.plan.has_epochs()) else { return };
-        if *number == view.plan.depth() && cx.task_id().partition == 0 {
-            for (name, time) in EPOCH_ENTRIES.into_iter().zip(task.epochs()) {
+        let Some(task) = &self.task else { return };
+        if view.plan.has_epochs() && *number == view.plan.depth() && cx.task_id().partition == 0 {
+            for (name, time) in EPOCH_ENTRIES.into_iter().chain([STALLED_ENTRY]).zip(task.epochs())
+            {
                 cx.set_commit_entry(name, time);
             }
             cx.set_commit_entry(DUE_ENTRY, task.due_ms().unwrap_or(0));
@@ -196,11 +213,55 @@ impl Stage {
         self.ledger.has_gap |= before + 1 != flushes;
         let entry: Vec<_> = self.ledger.encode(true).collect();
         self.run(cx, |_, host| host.put(Ledger::KEY, Some(&entry)))?;
+        self.report_failures(cx)
+    }
+
+    fn report_failures(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
+        let failure = self.run(cx, |task, host| task.failure(host))?;
+        if failure.is_some() || self.failing.is_some() {
+            let task = (self.setup.number, cx.task_id().partition);
+            self.setup.log.set_failure(task, failure.as_deref());
+            self.failing = failure.map(|_| task);
+        }
         if self.setup.number == self.setup.view.plan.depth() {
             let count = self.run(cx, |_, host| sql_dataflow::failed_rows(host))?;
-            self.setup.log.add_failed_rows(count - std::mem::replace(&mut self.failed_rows, count));
+            let added = count - std::mem::replace(&mut self.failed_rows, count);
+            self.setup.log.add_failed_rows(added, self.setup.view.plan.skips_failures());
         }
         Ok(())
+    }
+
+    /// Takes a record that is not a whole row. The library logs it and writes its dead letter if this
+    /// returns an error of deserialization.
+    #[cold]
+    fn reject(
+        &mut self,
+        input: usize,
+        record: Upsert,
+        flaw: Flaw,
+        cx: &mut Context<'_>,
+    ) -> Result<(), BoxError> {
+        let Flaw { what, message, is_bad } = flaw;
+        let skips_all = self.setup.view.plan.skips_failures();
+        let is_skipped = is_bad && (skips_all || self.setup.skips_unreadable);
+        if skips_all || !is_skipped {
+            let reason = format!(
+                "cannot read the record at offset {} of partition {} of topic {}: {message}",
+                record.offset, record.partition, self.setup.view.sources[input].topic
+            );
+            self.run(cx, |task, host| {
+                host.advance(task, input, &record)?;
+                task.reject(input, &record, &what, &reason, host)
+            })?;
+        } else if let Unreadable::Value(key) = what {
+            // The key's earlier row is no longer current.
+            self.run(cx, |task, host| host.push(task, input, Upsert { key, ..record }))?;
+        }
+        if is_skipped {
+            Err(Error::new(ErrorKind::Deserialization, message).into())
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -213,18 +274,20 @@ impl Processor<(), Arrival> for Stage {
         record: Record<(), Arrival>,
         cx: &mut Context<'_>,
     ) -> Result<(), BoxError> {
-        let Some(Arrival { input, record, error }) = record.value else { return Ok(()) };
-        let Some((message, what)) = error.map(|it| *it) else {
+        let Some(Arrival { input, record, flaw }) = record.value else { return Ok(()) };
+        if let Some(flaw) = flaw {
+            return self.reject(input, record, *flaw, cx);
+        }
+        if !self.setup.view.plan.skips_failures() {
             return self.run(cx, |task, host| host.push(task, input, record));
-        };
-        let Some(message) = message else {
-            return self.run(cx, |task, host| {
-                host.advance(task, input, &record)?;
-                task.reject(input, &record, &what, host)
-            });
-        };
-        self.run(cx, |task, host| task.reject(input, &record, &what, host))?;
-        Err(Error::new(ErrorKind::Deserialization, message).into())
+        }
+        // Each record runs alone, so that the library writes the one that fails as a dead letter.
+        let failure = self.run(cx, |task, host| {
+            host.push(task, input, record)?;
+            task.run(host)?;
+            Ok(task.take_failure())
+        })?;
+        failure.map_or(Ok(()), |error| Err(Error::new(ErrorKind::Processing, error).into()))
     }
 
     fn end_cut(&mut self, end: CutEnd, cx: &mut Context<'_>) -> Result<(), BoxError> {
@@ -279,6 +342,11 @@ impl Processor<Vec<u8>, Vec<u8>> for Stage {
     }
 }
 
+struct Encoded {
+    key: Option<Vec<u8>>,
+    value: Option<Vec<u8>>,
+}
+
 struct Runtime<'a, 'b> {
     setup: &'a Setup,
     ledger: &'a mut Ledger,
@@ -326,6 +394,26 @@ impl Runtime<'_, '_> {
             self.ledger.time_ms = time_ms;
         }
         Ok(())
+    }
+
+    /// Returns the record of a row, or why the view's topic cannot hold it.
+    fn encode(&self, row: &[Value], is_deleted: bool) -> Result<Encoded> {
+        let Setup { view, rules, record_bytes_max, .. } = self.setup;
+        let key = view.encoder.key(row).map_err(sql_error)?;
+        let value =
+            (!is_deleted).then(|| view.encoder.value(row)).transpose().map_err(sql_error)?;
+        // No transform may run, because the topic must have the same rows as the store.
+        if let Some(rules) = rules.as_ref().filter(|_| !is_deleted) {
+            rules.verify(key.as_deref(), value.as_deref()).map_err(sql_error)?;
+        }
+        let bytes: usize = key.iter().chain(&value).map(Vec::len).sum();
+        if bytes > *record_bytes_max {
+            let message = format!(
+                "a row has {bytes} bytes, but a record of the view can hold {record_bytes_max}"
+            );
+            return Err(sql_scalar::Error::new("54000", message));
+        }
+        Ok(Encoded { key, value })
     }
 
     fn with_store<T>(
@@ -380,26 +468,10 @@ impl Host for Runtime<'_, '_> {
     }
 
     fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<sql_scalar::Error>> {
-        let (encoder, bytes_max) = (&self.setup.view.encoder, self.setup.record_bytes_max);
-        let (key, value) =
-            match (encoder.key(row), (!is_deleted).then(|| encoder.value(row)).transpose()) {
-                (Ok(key), Ok(value)) => (key, value),
-                (Err(error), _) | (_, Err(error)) => {
-                    return Ok(Some(sql_format::standard::sql_error(error)));
-                }
-            };
-        // No transform may run, because the topic must have the same rows as the store.
-        if let Some(rules) = self.setup.rules.as_ref().filter(|_| !is_deleted)
-            && let Err(error) = rules.verify(key.as_deref(), value.as_deref())
-        {
-            return Ok(Some(sql_format::standard::sql_error(error)));
-        }
-        let bytes: usize = key.iter().chain(&value).map(Vec::len).sum();
-        if bytes > bytes_max {
-            let message =
-                format!("a row has {bytes} bytes, but a record of the view can hold {bytes_max}");
-            return Ok(Some(sql_scalar::Error::new("54000", message)));
-        }
+        let Encoded { key, value } = match self.encode(row, is_deleted) {
+            Ok(record) => record,
+            Err(error) => return Ok(Some(error)),
+        };
         if let (None, Some(value)) = (&key, &value) {
             self.ledger.digest = self.ledger.digest.wrapping_add(Ledger::hash(value));
         }
@@ -427,5 +499,23 @@ impl Host for Runtime<'_, '_> {
 
     fn warn(&mut self, key: &'static str, message: &str) {
         self.setup.log.warn(key, message);
+    }
+
+    fn rejection(&self, row: &[Value]) -> Option<sql_scalar::Error> {
+        self.encode(row, false).err()
+    }
+
+    fn skip(&mut self, message: &str) -> Result<()> {
+        self.log(message);
+        let mut headers = Headers::default();
+        headers.push(MESSAGE_HEADER, Some(message.to_owned().into()));
+        let letter = Record { key: None, value: None, timestamp: self.now_ms(), headers };
+        self.cx.forward(letter).map_err(|error| to_sql(self.failure.insert(error)))
+    }
+
+    fn stop(&self, error: sql_scalar::Error) -> sql_scalar::Error {
+        let hint = &self.setup.skip_hint;
+        let message = format!("{error}; the view has stopped at its last true result. {hint}");
+        sql_scalar::Error::new(error.code, message)
     }
 }
