@@ -4,10 +4,10 @@
 //! are a key if they determine that identity. Nulls count as equal throughout.
 
 use sorting::SharedSort as _;
-use sql_scalar::{Kind, Scalar};
+use sql_scalar::{AggregateClass, Kind, Scalar};
 
 use crate::expression::{is_exact, is_volatile, without_widening};
-use crate::{Join, JoinKind, Ranking, Rel, Scan, SetCall, TopN};
+use crate::{AggregateCall, Join, JoinKind, Ranking, Rel, Scan, SetCall, TopN};
 
 type Attribute = usize;
 
@@ -163,10 +163,9 @@ impl Dependencies {
             Rel::Join(join) => self.join(join),
             Rel::TemporalJoin { join, .. } => self.of(&join.left),
             // A group's values are those of one input row, so the input's dependencies still hold.
-            Rel::Aggregate { input, group, .. } => {
+            Rel::Aggregate { input, group, calls } => {
                 let rows = self.of(input);
-                let group = self.values(group, &rows);
-                self.keyed_by(group)
+                self.aggregate(&rows, group, calls)
             }
             Rel::TopN { input, top } => {
                 let rows = self.of(input);
@@ -194,6 +193,25 @@ impl Dependencies {
         let mut rows = self.unrelated(0);
         self.declare_key(&mut rows, columns.clone());
         Rows { columns, ..rows }
+    }
+
+    /// Where texts are grouped by their keys in a collation, the least of them tells its group.
+    fn aggregate(&mut self, input: &Rows, group: &[Scalar], calls: &[AggregateCall]) -> Rows {
+        let keys = self.values(group, input);
+        let mut rows = self.keyed_by(keys);
+        for call in calls {
+            let result = self.attribute();
+            rows.columns.push(result);
+            if matches!(call.function.class(), AggregateClass::Min)
+                && call.filter.is_none()
+                && let Some(at) =
+                    group.iter().position(|it| it.collated_text() == call.args.first())
+            {
+                self.rules.push((vec![result], vec![rows.columns[at]]));
+                rows.preferred.push(result);
+            }
+        }
+        rows
     }
 
     fn scan(&mut self, scan: &Scan) -> Rows {

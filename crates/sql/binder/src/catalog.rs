@@ -35,6 +35,11 @@ pub trait Resolver {
     fn keeps_old_results(&self) -> bool {
         false
     }
+
+    /// Whether expressions get their [`sql_scalar::CollationMark`]s.
+    fn marks_collations(&self) -> bool {
+        false
+    }
 }
 
 /// A resolved call, with its arguments coerced.

@@ -55,6 +55,7 @@ pub const INVALID_NAME: &str = "42602";
 pub const NAME_TOO_LONG: &str = "42622";
 pub const DATATYPE_MISMATCH: &str = "42804";
 pub const INDETERMINATE_DATATYPE: &str = "42P18";
+pub const INDETERMINATE_COLLATION: &str = "42P22";
 pub const WRONG_OBJECT_TYPE: &str = "42809";
 pub const UNDEFINED_COLUMN: &str = "42703";
 pub const UNDEFINED_FUNCTION: &str = "42883";

@@ -15,6 +15,7 @@
 mod aggregates;
 mod arrays;
 pub mod code;
+mod collation;
 mod datetime;
 mod datum;
 mod env;
@@ -32,6 +33,7 @@ mod types;
 mod wire;
 
 pub use aggregates::{Aggregate, AggregateClass, aggregate};
+pub use collation::{Collation, CollationMark};
 pub use datetime::interval_with_fields;
 pub use datum::{Datum, VALUE_BYTES_MAX, check_size};
 pub use env::{Catalog, Env};

@@ -120,6 +120,10 @@ impl Resolver for WithCatalogs<'_> {
         self.inner.keeps_old_results()
     }
 
+    fn marks_collations(&self) -> bool {
+        self.inner.marks_collations()
+    }
+
     fn function(&self, name: &str, args: &[Scalar], dialect: Dialect) -> Result<Option<Call>> {
         match self.inner.function(name, args, dialect)? {
             None => Ok(functions::call(&self.system, name, args)?.map(Call::Scalar)),

@@ -9,7 +9,9 @@ mod references;
 mod subqueries;
 mod windows;
 
-use sql_scalar::{CastContext, Kind, Parameter, Result, Scalar, Type, Value, Volatility, code};
+use sql_scalar::{
+    CastContext, CollationMark, Kind, Parameter, Result, Scalar, Type, Value, Volatility, code,
+};
 use sqlparser::ast::{self, CaseWhen, DataType, Expr, Ident, ObjectName, TypeModifier};
 
 pub(crate) use self::calls::{Argument, Invocation, idents};
@@ -135,6 +137,12 @@ impl Binder<'_> {
             Some((name, _)) if value.ty != Type::Unknown => self.before(position(name.span)),
             _ => start(expr),
         };
+        let is_text = value.ty == Type::Text && value.as_constant().is_none();
+        let value = if is_text && ty.is_string() && self.resolver.marks_collations() {
+            CollationMark::PlainText.apply(value)
+        } else {
+            value
+        };
         sql_scalar::cast(value, &ty, CastContext::Explicit).map_err(|error| located(error, at))
     }
 
@@ -147,13 +155,16 @@ impl Binder<'_> {
         }
         if !among(name, "default C POSIX ucs_basic") {
             let message = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
-            return Err(
-                error(code::UNDEFINED_OBJECT, at, message).with_hint("Text collates as \"C\".")
-            );
+            let hint = "Text collates as \"C\", or in a database copy as in its source.";
+            return Err(error(code::UNDEFINED_OBJECT, at, message).with_hint(hint));
         }
         // A collation asks for the order of text.
         let text = value.ty.without_labels();
-        sql_scalar::cast(value, &text, CastContext::Implicit)
+        let value = sql_scalar::cast(value, &text, CastContext::Implicit)?;
+        if among(name, "default") || !self.resolver.marks_collations() {
+            return Ok(value);
+        }
+        Ok(CollationMark::CodePoints.apply(sql_scalar::resolved(value)?))
     }
 
     fn case(

@@ -25,6 +25,7 @@ pub(crate) const TABLES: &[&[Builtin]] = &[
     like::FUNCTIONS,
     regex_functions::FUNCTIONS,
     binary::FUNCTIONS,
+    crate::collation::FUNCTIONS,
 ];
 
 pub(crate) fn string(text: &str) -> Result<Value> {
@@ -62,7 +63,7 @@ fn offset(text: &str, chars: i64) -> usize {
     text.char_indices().nth(chars.max(0) as usize).map_or(text.len(), |(offset, _)| offset)
 }
 
-fn lower(letter: char) -> char {
+pub(crate) fn lower(letter: char) -> char {
     letter.to_lowercase().next().unwrap_or(letter)
 }
 

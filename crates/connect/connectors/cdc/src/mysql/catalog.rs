@@ -8,6 +8,7 @@ use connector::Distortion;
 use env::Env;
 
 use super::binlog::TableMap;
+use super::collations::Collations;
 use super::config::Config;
 use super::connection::MySqlError;
 use super::ddl::{Body, Change, Schemas, Statement, TableId};
@@ -103,7 +104,21 @@ impl<'a> Catalog<'a> {
                 _ => {}
             }
         }
+        self.read_collations(&kept).await?;
         Ok(kept)
+    }
+
+    async fn read_collations(&self, changes: &[Change]) -> Result<(), MySqlError> {
+        for change in changes.iter().filter(|_| self.config.options.is_copy) {
+            if let Some(id @ (database, table)) = change.table()
+                && !matches!(change, Change::Dropped(_))
+                && self.config.takes(database, table)?
+            {
+                let mut connection = self.config.address.connect().await?;
+                Collations::read(self.config, &mut connection, Some(id)).await?;
+            }
+        }
+        Ok(())
     }
 
     /// MySQL logs CREATE TABLE IF NOT EXISTS also for a table that exists. Returns that table, if

@@ -6,6 +6,7 @@ use connector::{SettingError, Settings};
 use env::Env;
 
 use super::Flavor;
+use super::collations::Collations;
 use super::connection::{Address, MySqlError};
 use super::ddl::TableId;
 use super::definition::Definition;
@@ -36,6 +37,7 @@ pub(crate) struct Config {
     pub(crate) options: Arc<Options>,
     pub(crate) forms: ColumnFormats,
     pub(crate) source: Source,
+    pub(crate) collations: Collations,
     pub(crate) databases: IncludeExclude,
     /// The settings that select tables, as an offset has them.
     pub(crate) table_filters: Arc<str>,
@@ -83,6 +85,7 @@ impl Config {
             address: Address::read(settings)?,
             changes: ChangeSchemas::new(&options.prefix, &source.schema, flavor),
             source,
+            collations: Collations::default(),
             options: Arc::new(options),
             forms: ColumnFormats::read(settings, flavor == Flavor::MariaDb)?,
             databases: IncludeExclude::read(settings, &s::DATABASE_INCLUDE, &s::DATABASE_EXCLUDE)?,
@@ -137,10 +140,13 @@ impl Config {
     /// Describes a table as its records have it.
     pub(crate) fn mapped(
         &self,
-        (database, table): &TableId,
+        id: &TableId,
         definition: &Definition,
     ) -> Result<Mapped, MySqlError> {
+        let (database, table) = id;
         let path = [database.as_str(), table.as_str()];
+        let completed = self.collations.complete(id, definition);
+        let definition = completed.as_ref().unwrap_or(definition);
         Mapped::new(&self.options, &self.forms, &self.source.schema, path, definition)
     }
 }

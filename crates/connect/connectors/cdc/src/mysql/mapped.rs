@@ -56,7 +56,7 @@ impl Mapped {
             // In Debezium, only points among the geometries can be required.
             schema.optional = column.optional || form == ColumnFormat::Geometry;
             schema.default = default(forms, &form, column);
-            if options.is_copy && column.has_charset() && schema.name.is_none() {
+            if options.is_copy && column.has_charset() {
                 let collation = column.collation.as_deref().unwrap_or("default_ci");
                 schema = schema.parameter(connector::fidelity::COLLATION, collation);
             }

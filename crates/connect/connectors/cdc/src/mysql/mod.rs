@@ -7,6 +7,7 @@ mod charset;
 mod check;
 mod chunk_reader;
 mod chunks;
+mod collations;
 mod compared;
 mod config;
 mod connection;

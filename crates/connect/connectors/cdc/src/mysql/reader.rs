@@ -67,6 +67,7 @@ async fn run(
     let mut queries = config.address.connect().await?;
     check_binlog(config, &mut queries).await?;
     let server = Server::read(config, &mut queries).await?;
+    super::collations::Collations::read(config, &mut queries, None).await?;
     super::check::masks(&mut queries, config).await?;
     history.create().await?;
     let mode = config.options.snapshot;

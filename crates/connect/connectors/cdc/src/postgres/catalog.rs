@@ -19,7 +19,8 @@ const DEPTH_MAX: usize = 16;
 /// A default refers to no column. With the table's OID, `pg_get_expr` would wait for its lock.
 const COLUMNS: &str = "SELECT a.attname, a.atttypid, a.atttypmod, \
     a.attnotnull OR (t.typtype = 'd' AND t.typnotnull), \
-    CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) END, a.attgenerated, a.attnum \
+    CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) END, a.attgenerated, a.attnum, \
+    a.attcollation \
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid \
     LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
     WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
@@ -84,6 +85,8 @@ pub(crate) struct CatalogColumn {
     pub(crate) default: Option<String>,
     /// `s` for a stored generated column, `v` for a virtual one.
     pub(crate) generated: Option<char>,
+    /// The OID of its collation, or zero.
+    pub(crate) collation: u32,
     /// Values in the stream that the column's enum did not have when it was looked up.
     pub(crate) other_labels: Vec<String>,
 }
@@ -219,6 +222,7 @@ pub(crate) struct CatalogKey {
 pub(crate) struct Types {
     known: HashMap<u32, CatalogType>,
     pub(super) native: super::native::NativeTypes,
+    pub(super) collations: super::collations::Collations,
     /// The schema and name of each type, as the replication stream has last sent them.
     pub(crate) streamed_names: HashMap<u32, [String; 2]>,
 }
@@ -279,6 +283,7 @@ pub(crate) async fn columns(
             required: is_true(&row, 3),
             default: text(&row, 4),
             generated: text(&row, 5).and_then(|kind| kind.chars().next()),
+            collation: number(&row, 7)?,
             other_labels: Vec::new(),
         })
     };

@@ -5,6 +5,7 @@ mod capture;
 mod catalog;
 mod check;
 mod chunk_reader;
+mod collations;
 mod compared;
 mod compat;
 mod config;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use connector::definition::Definition;
-use connector::fidelity::PgType;
+use connector::fidelity::{COLLATION, PgType, pg_collation};
 use connector::{Decimal, Value};
 
 use super::capture::CapturedTable;
@@ -14,7 +14,7 @@ use super::form::{CatalogKind, CatalogType, ColumnFormat, ColumnFormats};
 use super::pgoutput::{Cell, OldRow, Relation};
 use super::publication::PublishedColumns;
 use super::text::Interval;
-use super::{defaults, exact, keyless, native, source_type};
+use super::{collations, defaults, exact, keyless, native, source_type};
 use crate::fidelity::{Misfit, unmapped_schema};
 use crate::modes::NANOSECONDS_RANGE;
 use crate::records::RowValues;
@@ -114,6 +114,7 @@ impl Describer<'_> {
                 type_modifier: column.type_modifier,
                 required: known.is_some_and(|known| known.required),
                 default: known.and_then(|known| known.default.clone()),
+                collation: known.map_or(0, |known| known.collation),
                 ..CatalogColumn::default()
             }
         });
@@ -186,6 +187,25 @@ impl Describer<'_> {
         Ok(declared)
     }
 
+    /// Returns the collation of a copy's database, unless it is the order of code points.
+    async fn default_collation(&mut self) -> Result<Option<String>, PgError> {
+        if !self.config.options.is_copy {
+            return Ok(None);
+        }
+        let name = self.types.collations.name(self.connection, collations::DEFAULT).await?;
+        Ok(name.filter(|it| it != pg_collation::C))
+    }
+
+    /// Returns the collation of a copy's column, if that has its own.
+    async fn own_collation(&mut self, column: &CatalogColumn) -> Result<Option<String>, PgError> {
+        if !self.config.options.is_copy || matches!(column.collation, 0 | collations::DEFAULT) {
+            return Ok(None);
+        }
+        let name = self.types.collations.name(self.connection, column.collation).await?;
+        let has_default = self.default_collation().await?.is_some();
+        Ok(name.filter(|it| has_default || it != pg_collation::C))
+    }
+
     async fn map(
         &mut self,
         path: [&str; 2],
@@ -222,6 +242,9 @@ impl Describer<'_> {
                 schema = native::with_type(schema, &declared);
                 growing.extend(native::can_grow(&declared).then_some((mapped.len(), declared)));
             }
+            if let Some(name) = self.own_collation(&column).await? {
+                schema = schema.parameter(COLLATION, name);
+            }
             let default = column.default.as_deref();
             // In Debezium's key schema, a column that the value excludes is plainly optional.
             let is_in_value = options.columns.is_in_value(&path.join("."), &column.name)?;
@@ -239,7 +262,8 @@ impl Describer<'_> {
             described.push(Column { name: column.name, schema, source });
         }
         let table = Table::new(options, &source.schema, path, described, key)?;
-        let table = crate::declared::declare(options, table.defined(options, definition));
+        let table = table.defined(options, definition).collated(self.default_collation().await?);
+        let table = crate::declared::declare(options, table);
         Ok(Mapped {
             nulls_special_numbers: forms.fidelity.allows_misfits
                 || (forms.fidelity.has_exact_target && options.nulls_special_numbers),

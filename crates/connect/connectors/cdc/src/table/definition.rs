@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use connector::definition::{DEFINITION, Definition, Lineage};
+use connector::fidelity::COLLATION;
 use connector::{Kind, Schema};
 
 use super::Table;
@@ -11,7 +12,7 @@ use crate::options::Options;
 impl Table {
     /// Takes a definition under the names of the source's columns. It says no more than the rows do:
     /// nothing of an excluded column, and the masked value of a masked one.
-    pub(crate) fn defined(mut self, options: &Options, definition: Option<Definition>) -> Self {
+    pub(crate) fn defined(self, options: &Options, definition: Option<Definition>) -> Self {
         let Some(mut definition) = definition else { return self };
         let field_name = |name: &str| options.field_names.field_name(name);
         let mut lineages = std::mem::take(&mut definition.columns);
@@ -28,8 +29,20 @@ impl Table {
                 definition.columns.insert(field_name(&column.name), lineage);
             }
         }
+        self.with_row_parameter(DEFINITION, definition.text())
+    }
+
+    /// Takes the default collation of the table's database.
+    pub(crate) fn collated(self, default: Option<String>) -> Self {
+        match default {
+            Some(name) => self.with_row_parameter(COLLATION, name),
+            None => self,
+        }
+    }
+
+    fn with_row_parameter(mut self, name: &str, value: String) -> Self {
         let Some((_, after)) = self.envelope.field("after") else { return self };
-        let row = Arc::new(Schema::clone(&after.schema).parameter(DEFINITION, definition.text()));
+        let row = Arc::new(Schema::clone(&after.schema).parameter(name, value));
         if let Kind::Struct(fields) = &mut Arc::make_mut(&mut self.envelope).kind {
             let rows = fields.iter_mut().filter(|it| matches!(&*it.name, "before" | "after"));
             rows.for_each(|it| it.schema = Arc::clone(&row));
