@@ -48,8 +48,8 @@ BINARY = {
     "numeric(10,2)": ("-99999999.99", "1.28", "{}"),
     "numeric(38,10)": ("9" * 28 + "." + "9" * 10, "0", "{}"),
     "numeric(60,2)": ("9" * 58, "-0.01", TEXT),
-    "numeric": ("1e50", "-0.000000000001", TEXT),
-    "money": ("12.30", "-1", "{}::numeric::text"),
+    "numeric": ("1e17", "-0.000000000001", "{}"),
+    "money": ("12.30", "-1", "{}::numeric"),
 }
 #: Protobuf loses the names of these types, and null arrays.
 NAMED = {

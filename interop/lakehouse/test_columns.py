@@ -127,7 +127,7 @@ def check_awkward_json(lake, judges):
         assert all(row.pop("_timestamp") for row in rows)
         assert [{name: it for name, it in row.items() if it is not None} for row in rows] == [
             {name: number for number, name in enumerate(names.values())},
-            {"a": 1.5, "A_2": 2, "_rest": '{"big":18446744073709551616}'}, {"_rest": "[1]"}], judge
+            {"a": 1.5, "A_2": 2, "big": "18446744073709551616"}, {"_rest": "[1]"}], judge
         [bad] = judge.rows("kafka.t_errors")
         assert (bad["value"], bad["_kafka"]["offset"]) == (b"{", 3) and "value cannot be decoded" in bad["reason"]
 

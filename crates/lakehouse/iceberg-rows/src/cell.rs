@@ -7,7 +7,7 @@ use convert::table::parse_json;
 use iceberg::value::decimal;
 use iceberg::{Field, Type};
 use schema::json::{Dialect, Json, Number, Value as JsonValue};
-use topic_rows::infer::{EXACT_MAX, JsonType};
+use topic_rows::infer::{EXACT_MAX, JsonType, fits_double};
 
 use crate::columns::{Columns, Note, Role, TOP};
 
@@ -82,8 +82,11 @@ impl Cell {
         if self.is_json {
             return Value::text(json.to_string());
         }
+        if self.json_type() == Some(JsonType::Number) && !is_double(json) {
+            return Value::Null;
+        }
         let value = exact(json, &self.ty);
-        if !value.is_null() || self.json_type().is_some() {
+        if !value.is_null() {
             return value;
         }
         let cast = match &json.value {
@@ -93,7 +96,7 @@ impl Cell {
         cast.unwrap_or(Value::Null)
     }
 
-    /// Converts as standard SQL does for a declared column.
+    /// Converts as standard SQL does.
     fn cast(&self, text: &str, is_number: bool) -> Option<Value> {
         let number = || {
             let number: Decimal = Some(text).filter(|it| it.len() <= DIGITS_MAX)?.parse().ok()?;
@@ -154,6 +157,16 @@ impl Cell {
             _ => JsonValue::Number(Number::Int(value.as_integer()?)),
         };
         Some(json.into())
+    }
+}
+
+/// Only a declared `double` may round.
+fn is_double(json: &Json) -> bool {
+    match &json.value {
+        JsonValue::Number(Number::Int(number)) => number.unsigned_abs() <= EXACT_MAX,
+        JsonValue::Number(Number::Big(text) | Number::Decimal(text)) => fits_double(text),
+        JsonValue::Text(text) => fits_double(text),
+        _ => true,
     }
 }
 

@@ -8,16 +8,19 @@ use connector::{Kind, Schema, Value};
 use iceberg::{Field, Type};
 use schema::json::{Json, Number, Object, Value as JsonValue};
 use topic_rows::debezium::is_unavailable_json;
-use topic_rows::infer::{EXACT_MAX, JsonType};
+use topic_rows::infer::{EXACT_MAX, JsonType, Tally};
 
 use crate::cell::{Cell, exact};
 use crate::columns::{Columns, Note, Role, TOP, position};
+use crate::row::Rejected;
 use crate::sample::Sample;
 use crate::table::Table;
 
 /// Further fields, and those with longer names, stay in `_rest`.
 const FIELDS_MAX: usize = 200;
 const NAME_BYTES_MAX: usize = 255;
+/// In the reason of a bad record that is valid JSON.
+pub const MISFIT: &str = "has a value that does not fit its column's type";
 
 /// What decides the types besides the record.
 #[derive(Clone, Copy)]
@@ -84,7 +87,7 @@ impl JsonColumns {
 
     fn step(&self, object: &Object, name: &str, json: &Json, hints: Hints<'_>) -> Option<Step> {
         let found = JsonType::of(json);
-        if found == Some(JsonType::Null) {
+        if found == JsonType::Null {
             return None;
         }
         let tally = || hints.sample.tally(name, hints.is_captured);
@@ -98,28 +101,33 @@ impl JsonColumns {
                     Some(Step::Add(Cell::declared(it.ty)))
                 }
                 _ if self.by_name.len() >= FIELDS_MAX || name.len() > NAME_BYTES_MAX => None,
-                _ => found.map(|own| Step::Add(Cell::inferred(tally().usual().unwrap_or(own)))),
+                _ => Some(Step::Add(Cell::inferred(column_type(with(tally(), json))))),
             };
         };
         let Column { at, inferred, has_large, .. } = *column.as_ref()?;
-        match (inferred?, found?) {
-            (JsonType::Integer, JsonType::Integer) => {
-                let is_large = json.as_number()?.as_i64()?.unsigned_abs() > EXACT_MAX;
-                (is_large && !has_large).then_some(Step::NoteLarge(at))
+        let own = inferred?;
+        if (own, found) == (JsonType::Integer, JsonType::Integer) {
+            let is_large = json.as_number()?.as_i64()?.unsigned_abs() > EXACT_MAX;
+            return (is_large && !has_large).then_some(Step::NoteLarge(at));
+        }
+        if own == found || is_unavailable_json(json) {
+            return None;
+        }
+        if hints.sample.is_whole && column_type(tally()) > own {
+            return Some(Step::Retype(at, column_type(tally())));
+        }
+        if own != JsonType::Integer {
+            return None;
+        }
+        // What the column would need for this value alone, which may be a number in a string.
+        let mut alone = with(Tally::default(), json);
+        alone.add("0");
+        match column_type(alone) {
+            JsonType::Integer => (alone.has_large && !has_large).then_some(Step::NoteLarge(at)),
+            JsonType::Number if !has_large && !tally().has_large => {
+                Some(Step::Retype(at, JsonType::Number))
             }
-            (JsonType::Integer, JsonType::Number) => {
-                (!has_large && !tally().has_large).then_some(Step::Retype(at, JsonType::Number))
-            }
-            (JsonType::Number, JsonType::Integer) => None,
-            (own, found) if own == found || !hints.sample.is_whole || is_unavailable_json(json) => {
-                None
-            }
-            (_, found) => {
-                let fits = |it: &JsonType| {
-                    *it == found || (*it, found) == (JsonType::Number, JsonType::Integer)
-                };
-                tally().usual().filter(fits).map(|usual| Step::Retype(at, usual))
-            }
+            _ => None,
         }
     }
 
@@ -162,37 +170,55 @@ impl JsonColumns {
         declare(hints.declared, columns, fields);
     }
 
-    /// Fills the columns, and returns the JSON of what fits none.
+    /// Fills the columns, and returns the JSON of the fields that have none.
     pub(crate) fn fill(
         &self,
         mut json: Json,
         row: &mut [Value],
         mut unavailable: Option<&mut Vec<usize>>,
-    ) -> Option<String> {
-        if let JsonValue::Object(object) = &mut json.value {
-            object.retain(|name, json| {
-                let other_case = || self.declared_as(name).and_then(|it| self.by_name.get(it));
-                let column = match self.by_name.get(name).or_else(other_case) {
-                    _ if json.value == JsonValue::Null => return false,
-                    None => return true,
-                    Some(None) => return false,
-                    Some(Some(column)) if !row[column.at].is_null() => return true,
-                    Some(Some(column)) => column,
-                };
-                if let Some(unavailable) =
-                    unavailable.as_mut().filter(|_| is_unavailable_json(json))
-                {
-                    unavailable.push(column.at);
-                    return false;
-                }
-                row[column.at] = column.cell.read(json);
-                row[column.at].is_null()
-            });
-            if object.is_empty() {
-                return None;
+    ) -> Result<Option<String>, Rejected> {
+        let JsonValue::Object(object) = &mut json.value else { return Ok(Some(json.to_string())) };
+        let mut misfit = None;
+        object.retain(|name, json| {
+            let other_case = || self.declared_as(name).and_then(|it| self.by_name.get(it));
+            let column = match self.by_name.get(name).or_else(other_case) {
+                _ if json.value == JsonValue::Null => return false,
+                None => return true,
+                Some(None) => return false,
+                Some(Some(column)) if !row[column.at].is_null() => return true,
+                Some(Some(column)) => column,
+            };
+            if let Some(unavailable) = unavailable.as_mut().filter(|_| is_unavailable_json(json)) {
+                unavailable.push(column.at);
+                return false;
             }
+            row[column.at] = column.cell.read(json);
+            if row[column.at].is_null() && misfit.is_none() {
+                misfit = Some(format!(
+                    "field {name} {MISFIT} {}; iceberg.columns can give it another",
+                    column.cell.ty
+                ));
+            }
+            false
+        });
+        match misfit {
+            Some(reason) => Err(Rejected::Bad(reason)),
+            None if object.is_empty() => Ok(None),
+            None => Ok(Some(json.to_string())),
         }
-        Some(json.to_string())
+    }
+}
+
+fn with(mut tally: Tally, json: &Json) -> Tally {
+    tally.add(&json.to_string());
+    tally
+}
+
+/// Iceberg has no type for all numbers. Those that neither `long` nor `double` holds are text.
+fn column_type(tally: Tally) -> JsonType {
+    match tally.widest() {
+        JsonType::Number if tally.has_large => JsonType::Text,
+        other => other,
     }
 }
 

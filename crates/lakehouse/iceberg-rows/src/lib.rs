@@ -31,6 +31,7 @@ pub use columns::is_legacy;
 pub use conversion::Conversion;
 pub use convert::{SchemaRequest, SchemaResponse, SchemaType};
 pub use formats::{fractions_column, is_upsert, may_hide_fractions};
+pub use json::MISFIT;
 pub use kafka::{error_row, errors_schema};
 pub use key::encode_key;
 pub use mapper::{Mapper, SKIP_TOMBSTONES};

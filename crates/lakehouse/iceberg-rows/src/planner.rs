@@ -11,7 +11,7 @@ use iceberg::{Field, MAX_DEPTH, Type};
 use crate::columns::{Columns, Role, TOP, UNTYPED};
 use crate::conversion::common;
 use crate::plan::{Plan, Slot, Slots};
-use crate::scalar::{Cast, scalar};
+use crate::scalar::{Cast, decimal_as_text, scalar};
 
 /// Of a table, with the nested ones.
 const COLUMNS_MAX: usize = 5_000;
@@ -136,6 +136,11 @@ impl Planner<'_> {
             }
             _ if self.has_format(column, source, "date", &Type::Date) => {
                 self.primitive(column, Type::Date, Some(Cast::Date))
+            }
+            _ if column.ty == Type::String
+                && let Some(cast) = decimal_as_text(source) =>
+            {
+                self.primitive(column, Type::String, Some(cast))
             }
             Some((ty, cast)) => self.primitive(column, ty, cast),
             None => self.nested(column, source),

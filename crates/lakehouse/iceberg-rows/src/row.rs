@@ -169,7 +169,7 @@ impl RowPlan {
         let rest = match content.value {
             Decoded::Null => None,
             Decoded::Schemaless(value) => {
-                json.fill(value, &mut row, is_upsert.then_some(&mut unavailable))
+                json.fill(value, &mut row, is_upsert.then_some(&mut unavailable))?
             }
             Decoded::Typed(_, value, rest) => {
                 let mut values = fields_of(value);

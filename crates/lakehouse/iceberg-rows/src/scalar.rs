@@ -15,6 +15,8 @@ use topic_rows::logical::Unit;
 use crate::cell::timestamp;
 
 pub(crate) const PRECISION_MAX: u8 = 38;
+/// Of a decimal without a fixed scale, as in a database copy.
+const DEFAULT_SCALE: u8 = 20;
 const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
 
 /// Turns a source value into the physical form of its column.
@@ -63,25 +65,42 @@ pub(crate) fn scalar(source: &Arc<Schema>) -> Option<(Type, Option<Cast>)> {
                 (Some(precision @ 1..=PRECISION_MAX), Some(scale)) if scale <= precision => {
                     (Type::Decimal { precision, scale }, Some(Cast::Decimal(precision)))
                 }
+                (None, Some(scale @ ..=PRECISION_MAX))
+                    if !source.parameters.contains_key(PRECISION) =>
+                {
+                    let ty = Type::Decimal { precision: PRECISION_MAX, scale };
+                    (ty, Some(Cast::Decimal(PRECISION_MAX)))
+                }
                 _ => (Type::String, Some(Cast::DecimalText(Arc::clone(source)))),
             }
         }
         Kind::Bytes if table::is_uuid(source) => (Type::String, Some(Cast::Uuid)),
         Kind::Bytes => (Type::Binary, None),
         Kind::Struct(fields) if fields.is_empty() => (Type::String, Some(Cast::EmptyRecord)),
-        // Protobuf keeps only the last part of the name.
-        Kind::Struct(_) if source.is(VARIABLE_DECIMAL) || source.is("VariableScaleDecimal") => {
-            let named = Schema::clone(source).named(VARIABLE_DECIMAL);
-            match decimal_scale(source) {
-                Some(scale) => {
-                    let ty = Type::Decimal { precision: PRECISION_MAX, scale };
-                    (ty, Some(Cast::Rescale(named.into(), scale)))
-                }
-                None => (Type::String, Some(Cast::DecimalText(named.into()))),
-            }
+        Kind::Struct(_) if let Some(named) = variable_decimal(source) => {
+            let scale = decimal_scale(source).unwrap_or(DEFAULT_SCALE);
+            (Type::Decimal { precision: PRECISION_MAX, scale }, Some(Cast::Rescale(named, scale)))
         }
         Kind::Array(_) | Kind::Map(..) | Kind::Struct(_) => return None,
     })
+}
+
+/// Protobuf keeps only the last part of the name.
+fn variable_decimal(source: &Schema) -> Option<Arc<Schema>> {
+    let is_named = source.is(VARIABLE_DECIMAL) || source.is("VariableScaleDecimal");
+    (is_named && matches!(source.kind, Kind::Struct(_)))
+        .then(|| source.clone().named(VARIABLE_DECIMAL).into())
+}
+
+/// Returns the cast of a decimal without a precision into a column that is a `string` already.
+pub(crate) fn decimal_as_text(source: &Arc<Schema>) -> Option<Cast> {
+    let is_unbounded = matches!(source.kind, Kind::Bytes)
+        && source.is(logical::DECIMAL)
+        && !source.parameters.contains_key(PRECISION);
+    if is_unbounded {
+        return Some(Cast::DecimalText(Arc::clone(source)));
+    }
+    variable_decimal(source).filter(|_| decimal_scale(source).is_none()).map(Cast::DecimalText)
 }
 
 /// Existing tables depend on every case, even on a name that does not fit its physical type.

@@ -31,6 +31,13 @@ pub(crate) fn is_unshared(image: &Image, server: &ServerConfig) -> bool {
     lake.warehouse_url.is_empty() && lake.catalog_uri.is_empty() && image.cluster.brokers.len() > 1
 }
 
+/// Gives the errors table the retention of its topic, unless it has its own or nothing maintains it.
+fn follow_topic(config: &mut TableConfig, topic_retention_ms: i64) {
+    if config.errors_retention_ms == -2 && config.maintenance_enable {
+        config.errors_retention_ms = topic_retention_ms;
+    }
+}
+
 impl TableSettings {
     pub(crate) fn read(
         table: &TopicTable<'_>,
@@ -41,6 +48,9 @@ impl TableSettings {
         let topic = image.topics.by_name(table.topic).ok_or("the topic does not exist")?;
         let own = || table.settings.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let (log, _) = server.topic_defaults.log_config_of_stored(own());
+        let mut config = TableConfig::of(own()).map_err(|error| error.to_string())?;
+        let topic_retention_ms = if log.cleanup_policy.delete { log.retention_ms } else { -1 };
+        follow_topic(&mut config, topic_retention_ms);
         Ok(Self {
             topic: topic.name.clone(),
             topic_id: topic.id,
@@ -52,7 +62,25 @@ impl TableSettings {
             is_compacted: log.cleanup_policy.compact,
             delete_retention_ms: log.delete_retention_ms,
             is_unshared: is_unshared(image, server),
-            config: TableConfig::of(own()).map_err(|error| error.to_string())?,
+            config,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_errors_table_has_the_retention_of_its_topic_by_default() {
+        for (setting, expected) in [
+            (("iceberg.enable", "true"), 7),
+            (("iceberg.errors.retention.ms", "-1"), -1),
+            (("iceberg.maintenance.enable", "false"), -2),
+        ] {
+            let mut config = TableConfig::of([setting]).unwrap();
+            follow_topic(&mut config, 7);
+            assert_eq!(config.errors_retention_ms, expected);
+        }
     }
 }

@@ -12,6 +12,8 @@ use crate::json::{Event, each_member, members};
 const MEMBERS_MAX: usize = 1_000;
 /// A double has every integer up to this one.
 pub const EXACT_MAX: u64 = 1 << 53;
+/// No program needs more significant digits to write a double.
+const DOUBLE_DIGITS: usize = 17;
 
 pub type Members = Vec<(String, Tally)>;
 
@@ -24,7 +26,8 @@ pub enum Found {
     Objects(Members),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// In the order in which [`Tally::widest`] moves on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum JsonType {
     Null,
     Boolean,
@@ -35,17 +38,15 @@ pub enum JsonType {
 }
 
 impl JsonType {
-    /// `None` for an integer beyond 64 bits.
-    pub fn of(json: &Json) -> Option<Self> {
-        Some(match &json.value {
+    pub fn of(json: &Json) -> Self {
+        match &json.value {
             JsonValue::Null => Self::Null,
             JsonValue::Bool(_) => Self::Boolean,
-            JsonValue::Number(Number::Big(_)) => return None,
             JsonValue::Number(Number::Int(_)) => Self::Integer,
             JsonValue::Number(_) => Self::Number,
             JsonValue::Text(_) => Self::Text,
             JsonValue::Array(_) | JsonValue::Object(_) => Self::Nested,
-        })
+        }
     }
 
     fn of_text(raw: &str) -> Self {
@@ -60,26 +61,50 @@ impl JsonType {
     }
 }
 
+/// Whether a double has the digits of a JSON number.
+pub fn fits_double(number: &str) -> bool {
+    let unsigned = number.trim_start_matches('-');
+    if unsigned.bytes().all(|it| it.is_ascii_digit()) {
+        return unsigned.parse::<u64>().is_ok_and(|it| it <= EXACT_MAX);
+    }
+    let mantissa = unsigned.split(['e', 'E']).next().unwrap_or_default();
+    let digits = mantissa.trim_matches(['0', '.']).bytes().filter(u8::is_ascii_digit).count();
+    digits == 0 || (digits <= DOUBLE_DIGITS && number.parse::<f64>().is_ok_and(f64::is_normal))
+}
+
 /// The values that a member has in a sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Tally {
-    /// By [`JsonType`].
-    counts: [usize; 6],
-    /// Whether there is an integer that a double would round.
+    /// By [`JsonType`]. A string that spells a number counts as that number.
+    has: [bool; 6],
+    /// Whether a number is written without quotes.
+    has_bare_number: bool,
+    /// Whether there is a number that a double would round.
     pub has_large: bool,
 }
 
 impl Tally {
-    fn add(&mut self, raw: &str) {
-        self.counts[JsonType::of_text(raw) as usize] += 1;
-        self.has_large |=
-            raw.parse::<i128>().is_ok_and(|it| it.unsigned_abs() > u128::from(EXACT_MAX));
+    /// Adds the JSON text of a value.
+    pub fn add(&mut self, raw: &str) {
+        let quoted = raw.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+        let numeral = quoted.filter(|it| {
+            it.ends_with(|last: char| last.is_ascii_digit())
+                && !it.starts_with(' ')
+                && it.parse::<serde_json::Number>().is_ok()
+        });
+        let value = numeral.unwrap_or(raw);
+        let ty = JsonType::of_text(value);
+        self.has[ty as usize] = true;
+        if matches!(ty, JsonType::Integer | JsonType::Number) {
+            self.has_bare_number |= numeral.is_none();
+            self.has_large |= !fits_double(value);
+        }
     }
 
-    /// The narrowest type that holds all values.
+    /// The narrowest type that holds all values. `"12"` is a number only among numbers.
     pub fn widest(&self) -> JsonType {
-        let [_, booleans, integers, numbers, texts, nested] = self.counts.map(|it| it > 0);
-        let is_text = texts || (booleans && (integers || numbers));
+        let [_, booleans, integers, numbers, texts, nested] = self.has;
+        let is_text = texts || ((integers || numbers) && (booleans || !self.has_bare_number));
         let types = [
             (nested, JsonType::Nested),
             (is_text, JsonType::Text),
@@ -88,20 +113,6 @@ impl Tally {
             (booleans, JsonType::Boolean),
         ];
         types.into_iter().find(|it| it.0).map_or(JsonType::Null, |it| it.1)
-    }
-
-    /// The type of more than half of the values, for a reader that keeps the others elsewhere.
-    pub fn usual(&self) -> Option<JsonType> {
-        let [_, booleans, integers, numbers, texts, nested] = self.counts;
-        let is_whole = numbers == 0 || (self.has_large && integers >= numbers);
-        let types = [
-            (nested, JsonType::Nested),
-            (texts, JsonType::Text),
-            (integers + numbers, if is_whole { JsonType::Integer } else { JsonType::Number }),
-            (booleans, JsonType::Boolean),
-        ];
-        let all: usize = self.counts[1..].iter().sum();
-        types.into_iter().find(|it| 2 * it.0 > all).map(|it| it.1)
     }
 }
 

@@ -18,8 +18,53 @@ impl Lake {
 fn a_fraction_widens_whole_numbers_unless_that_would_round_them() {
     let mut lake = Lake::default();
     lake.show(b"", br#"{"price":10,"id":9007199254740993}"#);
-    let found = lake.show(b"", br#"{"price":10.5,"id":1.5}"#);
-    assert_eq!(found, r#"price=Float64(10.5) _rest={"id":1.5}"#);
+    assert_eq!(lake.show(b"", br#"{"price":10.5}"#), "price=Float64(10.5)");
+    for value in
+        [r#"{"id":1.5}"#, r#"{"price":9007199254740993}"#, r#"{"price":1.000000000000000001}"#]
+    {
+        starts(lake.show(b"", value.as_bytes()), "Bad(field ");
+    }
+}
+
+#[test]
+fn a_value_of_another_type_is_converted_exactly_or_its_record_is_bad() {
+    let mut lake = Lake::default();
+    lake.show(b"", br#"{"price":10,"name":"tea","hot":true}"#);
+    let found = lake.show(b"", br#"{"price":"12","name":7,"hot":"false"}"#);
+    assert_eq!(found, "price=12 name=7 hot=Boolean(false)");
+    assert_eq!(lake.show(b"", br#"{"price":"12.5"}"#), "price=Float64(12.5)");
+    starts(lake.show(b"", br#"{"price":"n/a"}"#), "Bad(field price has a value that does not fit");
+    starts(lake.show(b"", br#"{"hot":1}"#), "Bad(field hot");
+}
+
+#[test]
+fn a_new_column_holds_all_sampled_values() {
+    for (values, expected) in [
+        (["1", r#""12""#], "long"),
+        (["1", r#""1.5""#], "double"),
+        ([r#""1""#, r#""12""#], "string"),
+        (["1", r#""007""#], "string"),
+        (["1.5", "9007199254740993"], "string"),
+        (["1", "18446744073709551616"], "string"),
+    ] {
+        let [first, other] = values.map(|it| Bytes::from(format!(r#"{{"n":{it}}}"#)));
+        let mut lake = Lake { neighbors: vec![other.clone()], ..Lake::default() };
+        starts(lake.show(b"", &first), "n=");
+        starts(lake.show(b"", &other), "n=");
+        assert_eq!(lake.type_of("n"), expected, "{values:?}");
+    }
+}
+
+#[test]
+fn a_decimal_without_a_scale_is_a_decimal_unless_its_column_is_text() {
+    let decimal = "{'type':'record','name':'VariableScaleDecimal','namespace':'io.debezium.data',\
+                   'fields':[{'name':'scale','type':'int'},{'name':'value','type':'bytes'}]}";
+    let mut lake = Lake::default();
+    lake.show_avro(&[("text", "'string'")], &[0]);
+    let fields = [("text", decimal), ("n", "'io.debezium.data.VariableScaleDecimal'")];
+    let value = lake.avro(&fields, &[2, 2, 95, 2, 2, 95]);
+    starts(lake.show(b"", &value), "text=9.5 n=Bytes");
+    assert_eq!([lake.type_of("text"), lake.type_of("n")], ["string", "decimal(38, 20)"]);
 }
 
 #[test]
@@ -29,17 +74,17 @@ fn a_table_of_the_first_layout_keeps_its_columns_and_types() {
     lake.make_legacy();
     assert_eq!(lake.schema.fields.pop().unwrap().name, "_timestamp");
     let before = lake.schema.clone();
-    assert_eq!(lake.show(b"", br#"{"price":10.5}"#), r#"_rest={"price":10.5}"#);
+    starts(lake.show(b"", br#"{"price":10.5}"#), "Bad(field price");
     assert_eq!(lake.schema, before);
 }
 
 #[test]
-fn one_odd_record_decides_neither_format_nor_type() {
+fn one_odd_record_does_not_decide_the_format() {
     let neighbors = vec![Bytes::from_static(br#"{"n":1}"#); 2];
     let mut lake = Lake { neighbors, ..Lake::default() };
     starts(lake.show(b"", b"test"), "Bad(");
-    assert_eq!(lake.show(b"k", br#"{"n":"?"}"#), r#"_rest={"n":"?"}"#);
-    assert_eq!([lake.type_of("n"), lake.type_of("_kafka.key")], ["long", "string"]);
+    assert_eq!(lake.show(b"k", br#"{"n":"?"}"#), "n=?");
+    assert_eq!([lake.type_of("n"), lake.type_of("_kafka.key")], ["string", "string"]);
 }
 
 #[test]
@@ -108,10 +153,8 @@ fn times_and_decimals_can_be_declared() {
     lake.options.times = vec!["at".to_owned()];
     lake.options.columns =
         config::iceberg::declared_columns("s timestamp(seconds), d decimal(2,1)").unwrap();
-    assert_eq!(
-        lake.show(b"", br#"{"at":2,"S":1.5,"d":10}"#),
-        r#"at=2000 S=1500000 _rest={"d":10}"#
-    );
+    assert_eq!(lake.show(b"", br#"{"at":2,"S":1.5}"#), "at=2000 S=1500000");
+    starts(lake.show(b"", br#"{"d":10}"#), "Bad(field d");
     assert_eq!(lake.show(b"", br#"{"at":"1970-01-01T00:00:01Z"}"#), "at=1000000");
     assert_eq!([lake.type_of("at"), lake.type_of("d")], ["timestamptz", "decimal(2, 1)"]);
 }
@@ -172,7 +215,9 @@ fn hidden_fractions_of_the_first_layout_are_found_and_recovered() {
     lake.make_legacy();
     assert!(hides(&lake, 1) && !hides(&lake, 2));
 
-    let Ok(Change::Append(row)) = lake.map(b"", br#"{"price":10.5}"#) else { panic!("no row") };
+    // As an earlier release has written a fraction.
+    let is_rest = |it: &Field| (it.name == "_rest").then(|| Value::text(r#"{"price":10.5}"#));
+    let row = lake.schema.fields.iter().map(|it| is_rest(it).unwrap_or(Value::Null)).collect();
     lake.options.columns =
         config::iceberg::declared_columns("price double, n date, new int").unwrap();
     let mut mapper = Mapper::new(lake.options);

@@ -181,11 +181,12 @@ async fn try_records(job: &Job, metadata: &TableMetadata) -> Result<(), Error> {
         for _ in 0..TRIAL_STEPS {
             match mapper.map(&view(0, record)) {
                 Ok(Change::Append(row)) if mapper.has_rest(&row) => {
-                    return Err(misfit(
-                        "a value would be only in _rest, as nested JSON without a schema is",
-                    ));
+                    return Err(misfit("a value would be only in _rest"));
                 }
                 Ok(_) => has_row |= record.value.is_some(),
+                Err(Unmapped::Bad(reason)) if reason.contains(iceberg_rows::MISFIT) => {
+                    return Err(misfit(&reason));
+                }
                 Err(Unmapped::Bad(reason)) => bad = Some(reason),
                 Err(Unmapped::Stop(reason)) => return Err(misfit(&reason)),
                 Err(Unmapped::NeedsSchema(request)) => {

@@ -36,19 +36,15 @@ fn a_fraction_rewrites_the_column_also_after_a_rollback() {
 }
 
 #[test]
-fn most_of_the_first_records_overturn_an_odd_one() {
+fn the_first_records_widen_a_column_until_it_holds_them_all() {
     run(2, async |world| {
         let writer = world.start(Request::default());
         for (n, price) in [(0, "true"), (1, "5"), (2, "6")] {
             world.produce([priced(n, price)]).await;
             world.settle(&writer).await.unwrap();
         }
-        assert_eq!(column(world, "price").await, [Value::Null, Value::Int64(5), Value::Int64(6)]);
-        assert_eq!(
-            column(world, "_rest").await,
-            [Value::text(r#"{"price":true}"#), Value::Null, Value::Null]
-        );
-        assert_eq!(writer.status.lock().rest_records, 1);
+        assert_eq!(column(world, "price").await, ["true", "5", "6"].map(Value::text));
+        assert_eq!(writer.status.lock().rest_records, 0);
     });
 }
 

@@ -68,6 +68,7 @@ fn a_replayed_upsert_undoes_no_later_change() {
 fn a_delete_removes_the_earlier_bad_records_of_its_key() {
     run(3, async |world| {
         world.settings.is_compacted = true;
+        world.settings.config = table_config(&[("iceberg.errors", "table")]);
         let put = |id, value: Option<&str>| record(0, 5, id, value.map(str::to_owned));
         let (writer, bad) = (world.start(Request::default()), Some("{"));
         for (records, offsets) in [
