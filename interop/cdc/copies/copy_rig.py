@@ -26,9 +26,9 @@ SETTINGS = {"connect.offset.flush.interval.ms": "500", "group.initial.rebalance.
 class Database:
     """A database of a PostgreSQL server. Calling it runs statements, and returns the rows of the first."""
 
-    def __init__(self, stack: ExitStack, server: Postgres, name: str) -> None:
+    def __init__(self, stack: ExitStack, server: Postgres, name: str, options: str = "") -> None:
         self.stack, self.server, self.name = stack, server, name
-        server.sql("postgres", f"CREATE DATABASE {name}")
+        server.sql("postgres", f"CREATE DATABASE {name} {options}")
         self.connection = self.connect()
 
     @property

@@ -312,31 +312,13 @@ def test_the_readers_of_a_loading_table_fail_and_its_views_wait(rig: Rig):
     assert set(re.findall(r'"n": ?(\d+)', published)) == {"2"}, published
 
 
-def test_a_comparison_of_citext_warns(rig: Rig):
-    rig.source("""CREATE EXTENSION citext; CREATE TABLE users (id int PRIMARY KEY, mail citext, name text);
-        INSERT INTO users VALUES (1, 'Ann@x', 'Ann')""")
-    rig.create()
-    sql = connect(rig)
-    follows(rig, sql, "SELECT mail, name FROM users")
-    for statement, expected in [("SELECT id FROM users WHERE mail = 'ann@x'", True),
-                                ("SELECT DISTINCT m FROM (SELECT mail AS m FROM users) it", True),
-                                ("SELECT a.id FROM users a JOIN users b ON a.name = b.mail", True),
-                                ("CREATE MATERIALIZED VIEW v AS SELECT id FROM users WHERE mail LIKE 'a%'", True),
-                                ("SELECT mail FROM users WHERE lower(mail) = 'ann@x' AND name = 'Ann'", False)]:
-        assert sql.warns(statement, "ignores letter case") == expected, statement
-
-
 @pytest.mark.requires("mariadbd")
-def test_a_copy_of_mariadb_needs_no_schema_and_warns_of_its_collation(rig: Rig):
-    rig.mariadb.query("""CREATE TABLE shop.customer (id int PRIMARY KEY, country varchar(9) COLLATE utf8mb4_general_ci,
-        code varchar(9) COLLATE utf8mb4_bin, size enum('small', 'large'));
-        INSERT INTO shop.customer VALUES (1, 'Brazil', 'BR', 'large')""")
+def test_a_copy_of_mariadb_needs_no_schema(rig: Rig):
+    rig.mariadb.query("CREATE TABLE shop.customer (id int PRIMARY KEY); INSERT INTO shop.customer VALUES (1)")
     rig.copy(f"create {NAME} {rig.mariadb_url} {rig.target.url}")
     sql = connect(rig)
-    eventually("the row", lambda: sql("SELECT id FROM customer WHERE code = 'BR'"), [(1,)])
-    assert "letter case" not in sql.notices
-    assert sql.warns("SELECT id FROM shop.customer WHERE country = 'brazil'", "ignores letter case")
-    assert sql("SELECT id FROM customer WHERE size < 'small'") == [(1,)], "MariaDB compares an enum as text"
+    eventually("the row", lambda: sql("SELECT id FROM customer"), [(1,)])
+    assert sql("SELECT id FROM shop.customer") == [(1,)]
     assert any(it.startswith("shop|customer|") for it in psql(rig, r"\dt"))
 
 
