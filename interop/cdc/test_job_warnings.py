@@ -237,7 +237,7 @@ def test_sink_misses_deleted_records(it, api):
 
 
 @pytest.mark.parametrize("is_stopped", [False, True])
-def test_sink_uses_offsets_again(it, api, is_stopped):
+def test_sink_stops_at_offsets_that_it_has_written(it, api, is_stopped):
     sink(it, api)
     write(it, api, 1)
     sunk(it, "1.00")
@@ -245,10 +245,17 @@ def test_sink_uses_offsets_again(it, api, is_stopped):
         stop(api, it.name)
     ottla("topic", "delete", it.name, "--server", api.bootstrap)
     ottla("topic", "create", it.name, "--server", api.bootstrap)
-    resume(api, it.name)
+    api.request("PUT", f"/connectors/{it.name}/resume")
     write(it, api, 2)
+    cause = "gives out offsets that the sink has already written"
+    until("the sink stops", lambda: cause in api.failure(it.name))
+    stop(api, it.name)
+    api.request("PUT", f"/connectors/{it.name}/resume")
+    until("a new task stops too", lambda: cause in api.failure(it.name))
+    sunk(it, "1.00")
+    it.sql("TRUNCATE sunk")
+    ottla("connector", "--connect", api.url, "reset-offsets", it.name, "--execute")
     sunk(it, "2.00")
-    warns(api, it.name, "have started again")
 
 
 @pytest.mark.parametrize("action", ["stop", "pause"])

@@ -1,6 +1,7 @@
 """Sinks that use offsets as positions, names or versions lose nothing when offsets are given out again."""
 
 import json
+import os
 import urllib.request
 from contextlib import ExitStack
 
@@ -8,11 +9,14 @@ import pytest
 from topics import Topics
 from web import ELASTICSEARCH, OpenSearch
 
+from harness import nodes
 from harness.databases import Chdb, Redis, ZooKeeper
 from harness.eventually import eventually
+from harness.local_cluster import ottla
 from harness.plugin import kept_after_failure
 from harness.servers import Minio, output, started
-from harness.worker import STRING, start_built_in
+from harness.waiting import until
+from harness.worker import STRING, Worker, start_built_in
 
 pytestmark = pytest.mark.requires("micromamba", "curl", "Apache Kafka", str(ZooKeeper.LIBRARIES / "zookeeper.jar"))
 WORKER = {"connect.key.converter": STRING, "connect.value.converter.schemas.enable": "false",
@@ -130,6 +134,30 @@ def test_topic_created_again(connect, target, name):
         topics.write(name, records(name, sorted(later, key=lambda it: it >= 120)[partition::2]), partition)
     connect.request("PUT", f"/connectors/{name}/resume")
     expect_numbers(connect, target, name, [*(former if target.keeps_all else ()), *later])
+
+
+@on(S3)
+def test_a_truncation_that_reuses_offsets_stops_the_sink(stack, directory, target):
+    """Apache Kafka continues at the end of a log that has lost records, where Ottla leaves a gap."""
+    broker = nodes.Apache(directory / "kafka")
+    stack.callback(broker.stop, kill=True)
+    topics = Topics(broker.start().wait_ready().bootstrap)
+    topics.create("cut")
+    converters = {"key.converter": STRING, "value.converter.schemas.enable": "false"}
+    connect = started(stack, Worker(directory / "worker", broker.bootstrap, converters))
+    connect.create("cut", {**target.config("cut"), "topics": "cut"})
+    topics.write("cut", records("", range(5)))
+    (segment,) = (broker.folder / "data/cut-0").glob("*.log")
+    size = segment.stat().st_size
+    topics.write("cut", records("", range(5, 10)))
+    expect_numbers(connect, target, "cut", range(10))
+    broker.stop(kill=True)
+    os.truncate(segment, size)
+    broker.start().wait_ready()
+    topics.write("cut", records("", range(20, 30)))
+    until("the sink stops", lambda: "was truncated" in connect.failure("cut"))
+    ottla("connector", "--connect", connect.url, "reset-offsets", "cut", "--execute")
+    expect_numbers(connect, target, "cut", [*range(10), *range(20, 30)])
 
 
 @on(S3, UnconditionalS3)

@@ -59,6 +59,9 @@ pub struct PartStatus {
     /// The number of skipped records. Only Ottla reports it, for `expand=skipped`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped: Option<u64>,
+    /// Whether a source's task writes in transactions. Only Ottla reports it, for `expand=runtime`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exactly_once: Option<bool>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

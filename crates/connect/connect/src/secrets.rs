@@ -5,8 +5,6 @@
 
 use connector::{Setting, SettingType};
 
-pub(crate) const HIDDEN: &str = "[hidden]";
-
 /// Parts of a name that has a secret, and of what precedes one in a value.
 const WORDS: [&str; 14] = [
     "password",

@@ -442,11 +442,11 @@ pub trait SinkTask: Send {
         Ok(true)
     }
 
-    /// Returns whether it makes the IDs of a topic's records of their partition and offset, which a
-    /// new topic of that name has again.
-    fn identifies_by_offset(&self, topic: &str) -> bool {
+    /// Declares what it makes of a topic's offsets. The runtime stops it before it gets an offset
+    /// again that would make it lose a record.
+    fn offset_use(&self, topic: &str) -> OffsetUse {
         let _ = topic;
-        false
+        OffsetUse::None
     }
 
     /// Declares what it does with the placeholder for an unchanged TOAST value in a topic's records.
@@ -478,6 +478,16 @@ pub trait SinkTask: Send {
 
     /// Ends connections. It is called once, also after a failure.
     async fn stop(&mut self) {}
+}
+
+/// What a sink makes of the offsets of records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OffsetUse {
+    None,
+    /// It skips records below the last offset that it has taken from a topic with the same ID.
+    Position,
+    /// It makes IDs of the topic's name, the partition and the offset.
+    Identity,
 }
 
 /// What [`SinkTask::remove_rows`] has moved for a topic ID, also in calls that were interrupted.

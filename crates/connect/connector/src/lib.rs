@@ -40,8 +40,8 @@ pub use capture::{CaptureMeter, CaptureState, CapturedEvents, RetainedLog, Snaps
 pub use check::{Outcome, Report, Step, WarningCause};
 pub use compat::{Compat, Handling, Review};
 pub use contract::{
-    Assigned, Connector, Description, Errors, Plugin, Refused, RemovedRows, Sink, SinkTask, Source,
-    SourceOffsets, SourceTask,
+    Assigned, Connector, Description, Errors, OffsetUse, Plugin, Refused, RemovedRows, Sink,
+    SinkTask, Source, SourceOffsets, SourceTask,
 };
 pub use decimal::{Decimal, NotDecimal, Rounding};
 pub use distortion::{Distortion, Placeholders, Policy};

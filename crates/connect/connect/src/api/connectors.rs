@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use connect_client::{ConnectorInfo, ConnectorSlots, ConnectorStatus, Expanded};
+use change_history::HIDDEN;
+use connect_client::{ConnectorInfo, ConnectorSlots, ConnectorStatus, Expanded, PartStatus};
 use connector::{JsonObject, Settings};
 use security::Operation;
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use crate::herder::{Herder, Restart, target_of};
 use crate::json_config::{ConfigPatch, JsonConfig};
 use crate::owner::{OWNER, OWNER_IMPLIED, remove_marks};
 use crate::review::review;
-use crate::secrets::{HIDDEN, is_secret};
+use crate::secrets::is_secret;
 use crate::store::{SEALED_CONFIG, Target, TaskId};
 use crate::validate::Depth;
 
@@ -39,8 +40,8 @@ fn redacted(call: &Call, mut status: ConnectorStatus, operations: i32) -> Connec
         status.connector.trace = None;
         status.tasks.iter_mut().for_each(|task| task.status.trace = None);
     }
-    if !wants_skipped(call) {
-        status.tasks.iter_mut().for_each(|task| task.status.skipped = None);
+    for task in &mut status.tasks {
+        remove_unrequested(call, &mut task.status);
     }
     status
 }
@@ -75,9 +76,11 @@ async fn sender_operations(call: &Call, name: &str, depth: Depth) -> Result<i32,
     Ok(operations(call, &[name.to_owned()]).await?.pop().unwrap_or(0))
 }
 
-/// Clients that bind Kafka's status classes fail on an unknown field, so it has to be asked for.
-fn wants_skipped(call: &Call) -> bool {
-    call.query.all("expand").any(|it| it == "skipped")
+/// Clients that bind Kafka's status classes fail on an unknown field, so each has to be asked for.
+fn remove_unrequested(call: &Call, status: &mut PartStatus) {
+    let wants = |name: &str| call.query.all("expand").any(|it| it == name);
+    status.skipped = status.skipped.filter(|_| wants("skipped"));
+    status.exactly_once = status.exactly_once.filter(|_| wants("runtime"));
 }
 
 async fn own_operations(call: &Call) -> Result<i32, ApiError> {
@@ -333,7 +336,7 @@ pub(super) async fn task_status(call: Call) -> Answer {
     if !Operation::DescribeConfigs.is_in(own_operations(&call).await?) {
         task.status.trace = None;
     }
-    task.status.skipped = task.status.skipped.filter(|_| wants_skipped(&call));
+    remove_unrequested(&call, &mut task.status);
     json(200, &task)
 }
 

@@ -36,7 +36,8 @@ const OF_STATUS: &[Parameter] = &[Parameter {
     name: "expand",
     kind: "string",
     about: "skipped: add the number of records that each task has skipped; runtime: add where the \
-            connector runs, why, its owner, and warnings of settings without effect",
+            connector runs, why, its owner, warnings of settings without effect, and whether each \
+            task of a source is exactly-once",
 }];
 const RESTART: &[Parameter] = &[
     Parameter { name: "includeTasks", kind: "boolean", about: "also restart the tasks" },

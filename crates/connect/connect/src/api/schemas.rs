@@ -94,7 +94,10 @@ pub(super) fn all() -> Value {
             "name": text, "connector": state, "tasks": list(named("TaskState")), "type": text,
             "failed_tables": map(text.clone()),
         })),
-        "TaskState": {"allOf": [object(json!({"id": integer, "skipped": integer})), state]},
+        "TaskState": {"allOf": [
+            object(json!({"id": integer, "skipped": integer, "exactly_once": {"type": "boolean"}})),
+            state,
+        ]},
         "TaskInfoList": list(object(json!({"id": task_id, "config": named("Config")}))),
         "TaskConfigList": list(named("Config")),
         "ActiveTopics": map(object(json!({"topics": list(text.clone())}))),

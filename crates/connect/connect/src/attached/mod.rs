@@ -14,6 +14,7 @@ mod reports;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use change_history::HIDDEN;
 use client_core::Partial;
 use futures_util::future::join_all;
 use security::Operation;
@@ -26,7 +27,7 @@ use crate::error::ApiError;
 use crate::herder::Herder;
 use crate::java::{JavaWorker, State};
 use crate::owner::OWNER;
-use crate::secrets::{HIDDEN, is_secret};
+use crate::secrets::is_secret;
 use gaps::{Gap, reported};
 use placement::{Cause, Placement};
 pub use remote::Remote;

@@ -79,7 +79,10 @@ impl Herder {
             Some(Plugin::Sink(_)) => {
                 let (admin, group) = self.sink_group(name, &settings)?;
                 match changes {
-                    None => delete_group(&admin, &group).await?,
+                    None => {
+                        delete_group(&admin, &group).await?;
+                        self.forget_reused_offsets(name).await?;
+                    }
                     Some(changes) => {
                         alter_group(&admin, &group, sink_changes(&changes)?).await?;
                     }

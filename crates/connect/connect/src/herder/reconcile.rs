@@ -212,6 +212,7 @@ impl Herder {
             generation: self.generation(),
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             skipped: None,
+            exactly_once: None,
             copy: None,
             worker_kind: Some(self.worker().kind()),
         };

@@ -30,7 +30,7 @@ pub(crate) struct OffsetView {
 
 impl From<Status> for PartStatus {
     fn from(status: Status) -> Self {
-        let Status { state, trace, worker_id, version, skipped, .. } = status;
+        let Status { state, trace, worker_id, version, skipped, exactly_once, .. } = status;
         let state = match state {
             State::Unassigned => connect_client::State::Unassigned,
             State::Running => connect_client::State::Running,
@@ -39,7 +39,7 @@ impl From<Status> for PartStatus {
             State::Restarting => connect_client::State::Restarting,
             State::Stopped => connect_client::State::Stopped,
         };
-        PartStatus { state, worker_id, trace, version, skipped }
+        PartStatus { state, worker_id, trace, version, skipped, exactly_once }
     }
 }
 

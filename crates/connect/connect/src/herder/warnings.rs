@@ -8,8 +8,8 @@ use connector::{JobRecord, RetainedLog, Warnings};
 use super::Herder;
 use crate::error::ApiError;
 use crate::store::TaskId;
-use crate::task::Counts;
 use crate::task::upgrade::ORIGIN;
+use crate::task::{Counts, REUSED_PREFIX};
 
 impl Herder {
     /// The warnings of the chosen tasks, by key. `running` has those of them that run here.
@@ -99,6 +99,21 @@ impl Herder {
             }
         }
         Ok(())
+    }
+
+    /// Lets a stopped sink go on that had found reused offsets.
+    pub(super) async fn forget_reused_offsets(&self, name: &str) -> Result<(), ApiError> {
+        let store = self.worker().offsets();
+        store.catch_up().await?;
+        for (task, mut part) in store.record_parts(name) {
+            let count = part.assumptions.len();
+            part.assumptions.retain(|key, _| !key.starts_with(REUSED_PREFIX));
+            if part.assumptions.len() < count {
+                let task = TaskId { connector: name.to_owned(), task };
+                store.write_record_part(&task, Some(&part)).await?;
+            }
+        }
+        store.catch_up().await
     }
 
     fn task_count(&self, name: &str) -> u32 {

@@ -42,6 +42,9 @@ pub(crate) struct Status {
     /// The records that a task has skipped since its start. Other kinds of workers do not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) skipped: Option<u64>,
+    /// Whether a source's task writes in transactions at present.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) exactly_once: Option<bool>,
     /// The database copy that a task runs for. A source without it does not write that copy's commits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) copy: Option<String>,

@@ -176,6 +176,10 @@ impl SourceRun<'_> {
         self.ownership.holds().await
     }
 
+    pub(super) async fn publish_guarantee(&mut self) {
+        Box::pin(self.context.status.set_exactly_once(self.transactions.is_some())).await;
+    }
+
     pub(super) fn open_plain_producer(&mut self) {
         self.transactions = None;
         self.producer = Producer::new(&self.topics.cluster, self.producer_config.clone());

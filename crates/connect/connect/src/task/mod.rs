@@ -53,6 +53,7 @@ pub(crate) use commands::Command;
 pub(crate) use counts::Counts;
 pub(crate) use errors::{Cause, Failure, Stage};
 pub(crate) use guarantee::check_guarantee;
+pub(crate) use inputs::REUSED_PREFIX;
 pub(crate) use pipeline::{Conversion, Pipeline};
 pub(crate) use topics::NewTopics;
 pub(crate) use transaction::TransactionalId;

@@ -372,7 +372,7 @@ impl<'a> SinkRun<'a> {
                 moved.push(at.clone());
             }
             if let Some(id) = partition.topic_id {
-                Box::pin(self.check_input(task, &at.0, id)).await;
+                Box::pin(self.check_input(task, &at.0, id)).await?;
             }
             self.positions.open(at.clone());
             self.opened.insert(at, partition);

@@ -184,6 +184,7 @@ impl SourceRun<'_> {
         let mut flush_due = env.now() + self.flush_interval();
         let (mut backoff, mut tried, mut recovery_due) = (BACKOFF, env.now(), env.now());
         self.context.works().await;
+        self.publish_guarantee().await;
         loop {
             match self.commands.next() {
                 Command::Stop => return Ok(()),
@@ -203,6 +204,7 @@ impl SourceRun<'_> {
                     if !Box::pin(self.review_guarantee(task)).await? {
                         return Ok(());
                     }
+                    self.publish_guarantee().await;
                 }
                 Event::Recovered => self.context.works().await,
                 Event::CutDue => {

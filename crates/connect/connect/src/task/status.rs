@@ -44,6 +44,7 @@ impl TaskStatus {
             generation: self.generation,
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             skipped: Some(self.skipped()),
+            exactly_once: last.as_ref().and_then(|it| it.exactly_once),
             copy: self.copy.clone(),
             worker_kind: Some(self.worker.kind()),
         };
@@ -52,6 +53,16 @@ impl TaskStatus {
         }
         self.counts.states.lock().enter(state, self.worker.env().clock().wall_ms());
         self.write(last.insert(status)).await;
+    }
+
+    /// Publishes whether a running source writes in transactions, if that has changed.
+    pub(super) async fn set_exactly_once(&self, is_on: bool) {
+        if let Some(own) = &mut *self.last.lock().await
+            && own.exactly_once.replace(is_on) != Some(is_on)
+            && self.worker.statuses().task(&self.id).is_none_or(|it| !it.succeeds(own))
+        {
+            self.write(own).await;
+        }
     }
 
     /// The state and the trace that were published last.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use connector::{Assigned, Error, Errors, SinkRecord, SinkTask, TopicPartition};
+use connector::{Assigned, Error, Errors, OffsetUse, SinkRecord, SinkTask, TopicPartition};
 use connector_io::Error as RemoteError;
 use env::Env;
 use sorting::CollectMap as _;
@@ -206,6 +206,10 @@ fn topic_id_key(place: &TopicPartition) -> String {
 
 #[async_trait]
 impl SinkTask for Task {
+    fn offset_use(&self, _: &str) -> OffsetUse {
+        if self.config.exactly_once { OffsetUse::Position } else { OffsetUse::None }
+    }
+
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
         if !self.config.exactly_once {
             return Ok(());

@@ -8,8 +8,8 @@ use connector::{Data, Kind, Refused, Schema, SinkRecord, Value};
 use connector_io::logical::standard::Style;
 use convert::JsonCodec;
 use convert::java_text;
+use serde_json::json;
 use serde_json::value::RawValue;
-use serde_json::{Value as Json, json};
 
 use super::config::{Config, Ids, Nulls, Stream};
 use super::mapping::Rewrite;
@@ -163,19 +163,22 @@ fn without(document: &[u8], fields: &[&str]) -> Result<Vec<u8>, Refused> {
 
 /// Adds the field `@timestamp`, without which a data stream takes no document.
 fn with_time(document: &[u8], stream: &Stream, record: &SinkRecord) -> Result<Vec<u8>, Refused> {
-    let mut json: Json =
-        serde_json::from_slice(document).map_err(|error| Refused(error.to_string()))?;
-    let found = stream.time_fields.iter().find_map(|name| json.get(name).cloned());
+    let refused = |error: serde_json::Error| Refused(error.to_string());
+    let of_record = serde_json::value::to_raw_value(&record.record.timestamp).map_err(refused)?;
+    // Raw values keep every digit of a decimal.
+    let mut members: BTreeMap<String, &RawValue> =
+        serde_json::from_slice(document).map_err(refused)?;
+    let found = stream.time_fields.iter().find_map(|name| members.get(name).copied());
     let time = match (found, stream.time_fields.is_empty()) {
         (Some(time), _) => time,
-        (None, true) => record.record.timestamp.into(),
+        (None, true) => &*of_record,
         (None, false) => {
             let fields = stream.time_fields.join(", ");
             return Err(Refused(format!("the record has none of the timestamp fields {fields}")));
         }
     };
-    json["@timestamp"] = time;
-    Ok(json.to_string().into_bytes())
+    members.insert("@timestamp".to_owned(), time);
+    serde_json::to_vec(&members).map_err(refused)
 }
 
 /// Tells whether a map of this schema becomes a list of keys and values.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use connector::{
-    Assigned, Distortion, Error, Errors, Placeholders, Refused, SchemaMap, SinkRecord, SinkTask,
-    TopicPartition, Value,
+    Assigned, Distortion, Error, Errors, OffsetUse, Placeholders, Refused, SchemaMap, SinkRecord,
+    SinkTask, TopicPartition, Value,
 };
 use connector_io::{Error as RemoteError, Method, Retries, encode};
 use convert::JsonCodec;
@@ -377,8 +377,8 @@ impl SinkTask for Task {
         }
     }
 
-    fn identifies_by_offset(&self, topic: &str) -> bool {
-        self.config.ids_of(topic) == Ids::Place
+    fn offset_use(&self, topic: &str) -> OffsetUse {
+        if self.config.ids_of(topic) == Ids::Place { OffsetUse::Identity } else { OffsetUse::None }
     }
 
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {

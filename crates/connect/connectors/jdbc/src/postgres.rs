@@ -113,7 +113,7 @@ impl Postgres {
         let mut settings = format!(
             "SET LOCAL TimeZone = {}; SET LOCAL DateStyle = ISO; SET LOCAL bytea_output = hex; \
              SET LOCAL extra_float_digits = 3;",
-            SQL.literal(&zone.name)
+            SQL.literal(&zone.postgres_name())
         );
         if let Some(limit) = server.timeout().filter(|_| server.is_sink && !has_own_timeout) {
             // A backend that waits for a lock does not notice that its client has given up.

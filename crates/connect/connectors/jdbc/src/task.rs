@@ -8,7 +8,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use connector::fidelity::TYPE;
 use connector::{
-    Distortion, Error, Errors, Placeholders, Refused, SinkRecord, SinkTask, TopicPartition, Value,
+    Distortion, Error, Errors, OffsetUse, Placeholders, Refused, SinkRecord, SinkTask,
+    TopicPartition, Value,
 };
 use connector_io::{Error as RemoteError, Retries};
 use env::Env;
@@ -492,7 +493,7 @@ impl SinkTask for Task {
     }
 
     fn hold_transactions(&mut self) -> bool {
-        self.holds_transactions = self.config.is_copy;
+        self.holds_transactions = self.config.address.dialect() == Dialect::Postgres;
         self.holds_transactions
     }
 
@@ -509,8 +510,8 @@ impl SinkTask for Task {
         }
     }
 
-    fn identifies_by_offset(&self, _: &str) -> bool {
-        self.config.key == KeyMode::Kafka
+    fn offset_use(&self, _: &str) -> OffsetUse {
+        if self.config.key == KeyMode::Kafka { OffsetUse::Identity } else { OffsetUse::None }
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {

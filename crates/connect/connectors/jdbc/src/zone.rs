@@ -2,6 +2,7 @@
 
 use connector::{Setting, SettingError, Settings};
 use jiff::Timestamp;
+use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
 /// A time zone by its name.
@@ -15,7 +16,7 @@ impl Zone {
     /// Reads the setting. UTC needs no database of time zones on this machine.
     pub(crate) fn read(settings: &Settings, setting: &Setting) -> Result<Self, SettingError> {
         let name = settings.required(setting)?.trim();
-        Self::named(name).ok_or_else(|| {
+        Self::named(name).or_else(|| Self::of_offset(name)).ok_or_else(|| {
             let reason = format!("is {name:?}, which is not in this host's time zone database");
             SettingError::new(setting.name, reason)
         })
@@ -27,6 +28,21 @@ impl Zone {
             name => TimeZone::get(name).ok()?,
         };
         Some(Zone { name: name.to_owned(), zone })
+    }
+
+    /// Reads an offset such as `+01:00`, which is ahead of UTC as in Java.
+    fn of_offset(text: &str) -> Option<Self> {
+        let zone = DateTimeParser::new().parse_time_zone(text).ok()?;
+        Self::fixed(zone.to_fixed_offset().ok()?.seconds())
+    }
+
+    /// Its name for PostgreSQL, which reads the sign of an offset as POSIX does.
+    pub(crate) fn postgres_name(&self) -> String {
+        match self.name.split_at_checked(1) {
+            Some(("+", offset)) => format!("UTC-{offset}"),
+            Some(("-", offset)) => format!("UTC+{offset}"),
+            _ => self.name.clone(),
+        }
     }
 
     /// A zone that is always so many seconds ahead of UTC.
@@ -95,6 +111,18 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+
+    #[test]
+    fn the_name_of_a_fixed_zone_is_a_valid_setting() {
+        let setting = Setting::string("db.timezone", "");
+        for (seconds, in_postgres) in [(3_600, "UTC-01"), (-12_600, "UTC+03:30")] {
+            let name = Zone::fixed(seconds).unwrap().name;
+            let settings = Settings::from_iter([(setting.name, name.as_str())]);
+            let zone = Zone::read(&settings, &setting).unwrap();
+            assert_eq!(zone.offset(0), i64::from(seconds));
+            assert_eq!(zone.postgres_name(), in_postgres);
+        }
+    }
 
     #[test]
     fn zones_of_the_machine_are_known() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Assigned, Distortion, Error, Errors, Placeholders, Refused, SinkRecord, SinkTask,
+    Assigned, Distortion, Error, Errors, OffsetUse, Placeholders, Refused, SinkRecord, SinkTask,
     TopicPartition,
 };
 use env::Env;
@@ -87,6 +87,10 @@ fn group(config: &Config, record: &SinkRecord, now: i64) -> Result<Option<Group>
 impl SinkTask for Task {
     fn placeholders(&self, _: &str) -> Placeholders {
         Placeholders::Forward
+    }
+
+    fn offset_use(&self, _: &str) -> OffsetUse {
+        OffsetUse::Position
     }
 
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {

@@ -520,6 +520,9 @@ fn shown(status: &ConnectorStatus, warnings: &TaskWarnings) -> (String, bool) {
     for task in &status.tasks {
         let part = &task.status;
         let _ = writeln!(out, "task {}: {} on {}", task.id, part.state, part.worker_id);
+        if let Some(is_on) = part.exactly_once {
+            let _ = writeln!(out, "  exactly-once: {}", if is_on { "yes" } else { "no" });
+        }
         if let Some(count @ 1..) = part.skipped {
             let _ = writeln!(out, "  skipped records: {count}");
         }

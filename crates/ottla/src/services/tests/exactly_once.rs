@@ -70,6 +70,13 @@ async fn end_offset(cluster: &Cluster) -> i64 {
     topic.end_offsets(vec![0], false).await.expect("an offset")[&0]
 }
 
+/// The status of the source's task, with Ottla's fields or without.
+async fn task_status(world: &World, query: &str) -> serde_json::Value {
+    let path = format!("/connectors/in/tasks/0/status{query}");
+    let (_, text) = world.ask(world.port("connect"), None, (Method::GET, &path), "").await;
+    serde_json::from_str(&text).expect("JSON")
+}
+
 async fn create_topic(cluster: &Cluster, configs: Vec<(Str, Str)>) {
     let new = NewTopic { partitions: Some(1), configs, ..NewTopic::default() };
     StateTopic::new(cluster, Str::from_static("lines")).create(new).await.expect("a topic");
@@ -140,6 +147,7 @@ fn a_running_source_becomes_exactly_once_when_the_brokers_allow_it() {
         create_source(&world, None, &[]).await;
         assert_eq!(read_up_to(&cluster, "99").await, lines(100));
         assert_eq!(end_offset(&cluster).await, 100);
+        assert_eq!(task_status(&world, "?expand=runtime").await["exactly_once"], false);
         let settings = [
             PLAINTEXT,
             replicas,
@@ -156,6 +164,8 @@ fn a_running_source_becomes_exactly_once_when_the_brokers_allow_it() {
         }
         assert_eq!(read_up_to(&cluster, "399").await, lines(400));
         assert!(end_offset(&cluster).await > 400, "commit markers are among the lines");
+        assert_eq!(task_status(&world, "?expand=runtime").await["exactly_once"], true);
+        assert_eq!(task_status(&world, "").await.get("exactly_once"), None);
     });
 }
 

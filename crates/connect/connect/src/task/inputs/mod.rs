@@ -2,6 +2,7 @@
 
 mod last_record;
 mod positions;
+mod reused_offsets;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,6 +14,7 @@ use system_topics::origin::{TopicOrigin, has_room_for_gap};
 use wire::{Str, Uuid};
 
 pub(super) use self::positions::Positions;
+pub(crate) use self::reused_offsets::REUSED_PREFIX;
 use super::Context;
 use super::resync::logs_of;
 use crate::copy::key_of_topic;
@@ -176,38 +178,37 @@ impl<'a> Inputs<'a> {
     }
 
     /// Warns of what a replacement means for a sink that cannot compare its target with the topic.
+    /// Returns whether the new topic may give out the former one's offsets again. A restore and a
+    /// failover skip them.
     pub(super) async fn report_replaced(
         &self,
         topic: &Str,
         id: TopicId,
         replacement: &Replacement,
-        uses_offsets: bool,
         cluster: &Cluster,
-    ) {
-        let may_differ = match replacement.verdict(cluster, topic, id).await.map(|(it, _)| it) {
-            Ok(verdict) if verdict.continues() => return,
+    ) -> bool {
+        let mut is_known = true;
+        match replacement.verdict(cluster, topic, id).await.map(|(it, _)| it) {
+            Ok(verdict) if verdict.continues() => return false,
             Ok(Verdict::Recreated) => {
                 self.report_recreated(topic);
-                if uses_offsets {
-                    self.report_reused_offsets(topic);
-                }
-                return;
+                return true;
             }
             // A repartition gives the topic another ID too, and stores no origin.
             Ok(Verdict::Unknown) if !self.is_recovered() => match logs_of(cluster, topic).await {
-                Ok(logs) => logs.values().any(|log| has_room_for_gap(0..log.end)),
-                Err(_) => true,
+                Ok(logs) if !logs.values().any(|log| has_room_for_gap(0..log.end)) => return true,
+                logs => is_known = logs.is_ok(),
             },
-            Ok(_) => true,
+            Ok(_) => {}
             Err(error) => {
                 tracing::warn!("cannot read the origin of topic {topic}: {error}");
-                true
+                is_known = false;
             }
-        };
+        }
         // A copy is verified after each recovery.
         let is_verified =
             self.is_copy && self.is_recovered() && !matches!(replacement, Replacement::Truncated);
-        if may_differ && !is_verified {
+        if !is_verified {
             let event = replacement.event();
             let remedy = if self.is_copy {
                 "run `ottla copy verify --repair`"
@@ -220,6 +221,7 @@ impl<'a> Inputs<'a> {
             );
             self.report_restored(topic, &text);
         }
+        !is_known && matches!(replacement, Replacement::OtherId(_))
     }
 
     pub(super) fn report_restored(&self, topic: &str, text: &str) {
@@ -284,16 +286,6 @@ impl<'a> Inputs<'a> {
             );
         }
         warnings.assume(&gap_key, &format!("{from}{}", offsets.end));
-    }
-
-    pub(super) fn report_reused_offsets(&self, topic: &str) {
-        let text = format!(
-            "the offsets of topic {topic} have started again, and the sink makes its IDs of them, so \
-             new records replace earlier ones or are not written; write them to another target"
-        );
-        if self.context.counts.errors.warnings().set_lasting(&format!("offsets:{topic}"), &text) {
-            tracing::warn!("task {}: {text}", self.context.id);
-        }
     }
 }
 

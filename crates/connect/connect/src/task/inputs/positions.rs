@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use checkpoint::{Checkpoint, Log, Position, Verdict};
 use client_core::{Admin, ConsumedRecord, OffsetReset};
-use connector::{Error, SinkTask, TopicPartition};
+use connector::{Error, OffsetUse, SinkTask, TopicPartition};
 use env::Instant;
 use system_topics::origin::Gaps;
 use wire::Uuid;
@@ -152,16 +152,20 @@ impl SinkRun<'_> {
                 }
             } else if self.positions.all.contains_key(&at) {
                 suspects.push((at.clone(), -1));
-            } else if task.identifies_by_offset(&at.0) {
-                self.inputs.report_reused_offsets(&at.0);
+            } else if task.offset_use(&at.0) == OffsetUse::Identity {
+                self.inputs.note_reuse(&at.0, Replacement::Truncated.event());
                 self.context.try_to_save_record(false).await;
+                self.inputs.check_reuse(task, &at.0)?;
             }
             self.positions.jumps.remove(&at);
         }
         for (at, leader_epoch) in suspects {
             match self.check_last_record(task, &at, leader_epoch).await {
                 Ok(true) => {}
-                Ok(false) => records.retain(|it| !is_in(it, &at)),
+                Ok(false) => {
+                    self.inputs.check_reuse(task, &at.0)?;
+                    records.retain(|it| !is_in(it, &at));
+                }
                 Err(error) if error.may_pass() => {
                     self.retry_later(records, &error).await;
                     break;
@@ -317,8 +321,9 @@ impl SinkRun<'_> {
             self.handle_replacement(task, &at.0, id, Replacement::Truncated).await;
         }
         // A table that is compared with its topic gets all rows again.
-        if divergence.reuses_offsets && self.resync.is_none() && task.identifies_by_offset(&at.0) {
-            self.inputs.report_reused_offsets(&at.0);
+        let depends_on_offsets = self.resync.is_none() && task.offset_use(&at.0) != OffsetUse::None;
+        if divergence.reuses_offsets && depends_on_offsets {
+            self.inputs.note_reuse(&at.0, Replacement::Truncated.event());
         }
         self.context.try_to_save_record(false).await;
         Ok(false)

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use checkpoint::Verdict as TopicVerdict;
 use client_core::{Admin, Cluster, OffsetReset};
-use connector::{Error, RemovedRows, SinkRecord, SinkTask, TopicId, Value};
+use connector::{Error, OffsetUse, RemovedRows, SinkRecord, SinkTask, TopicId, Value};
 use system_topics::origin::Gaps;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
@@ -92,7 +92,15 @@ impl Resync {
 
 impl SinkRun<'_> {
     /// Compares a topic that the task has opened with the one that it has read before.
-    pub(super) async fn check_input(&mut self, task: &mut dyn SinkTask, topic: &Str, id: TopicId) {
+    ///
+    /// # Errors
+    /// The topic reuses offsets that the sink depends on.
+    pub(super) async fn check_input(
+        &mut self,
+        task: &mut dyn SinkTask,
+        topic: &Str,
+        id: TopicId,
+    ) -> Result<(), Error> {
         let found = self.inputs.replacement(topic, id, &self.consumer, &self.cluster).await;
         // A partition that is opened meanwhile is not at the position of the current step.
         let unfinished = self.resync.take().map(|it| it.replacement);
@@ -100,6 +108,7 @@ impl SinkRun<'_> {
             Some(replacement) => self.handle_replacement(task, topic, id, replacement).await,
             None => self.inputs.accept(topic, id),
         }
+        self.inputs.check_reuse(task, topic)
     }
 
     /// Begins to compare the table of a `CREATE SINK` with its topic. Any other sink warns.
@@ -111,9 +120,13 @@ impl SinkRun<'_> {
         replacement: Replacement,
     ) {
         let Some(is_append_only) = self.inputs.is_append_only else {
-            let uses_offsets = task.identifies_by_offset(topic);
-            self.inputs.report_replaced(topic, id, &replacement, uses_offsets, &self.cluster).await;
-            return self.inputs.accept(topic, id);
+            let reuses = self.inputs.report_replaced(topic, id, &replacement, &self.cluster).await;
+            self.inputs.accept(topic, id);
+            if reuses && task.offset_use(topic) == OffsetUse::Identity {
+                self.inputs.note_reuse(topic, "created again or repartitioned");
+                self.context.try_to_save_record(false).await;
+            }
+            return;
         };
         let text = format!(
             "topic {topic} was restored or replaced, so the table may differ from it until the sink \

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bson::RawArrayBuf;
-use connector::{Error, Errors, Placeholders, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector::{
+    Error, Errors, OffsetUse, Placeholders, Refused, SinkRecord, SinkTask, TopicPartition,
+};
 use env::Env;
 
 use super::config::{Config, Configs, OnError, Tombstones};
@@ -180,8 +182,11 @@ impl SinkTask for Task {
         self.configs.of(topic).placeholders()
     }
 
-    fn identifies_by_offset(&self, topic: &str) -> bool {
-        matches!(self.configs.of(topic).id, IdStrategy::KafkaMetadata)
+    fn offset_use(&self, topic: &str) -> OffsetUse {
+        match self.configs.of(topic).id {
+            IdStrategy::KafkaMetadata => OffsetUse::Identity,
+            _ => OffsetUse::None,
+        }
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
