@@ -1,8 +1,12 @@
-"""Tables and interactive readers do not pass on a field that a schema's rule is to mask without saying so."""
+"""Tables and interactive readers apply a schema's rules for readers, and `ottla schema` names what a version breaks."""
 
 import json
 import subprocess
 import urllib.request
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
 
 import psycopg
 import pytest
@@ -11,89 +15,178 @@ from harness import nodes
 from harness.waiting import TIMEOUT_SECONDS, succeed, until
 from lake import TABLE, Lake
 
-SCHEMA = {"type": "record", "name": "Person", "fields": [{"name": "ssn", "type": "string"}]}
+SSN = {"name": "ssn", "type": "string", "default": ""}
+CITY = {"name": "city", "type": "string", "default": ""}
+SCHEMA = {"type": "record", "name": "Person", "fields": [SSN, CITY]}
 MASK = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "READ", "expr": "name == 'ssn' ; '***'"}
+UNKNOWN = MASK | {"expr": "hash(value)"}
 RULE = "has the rule 'mask'"
 
 
-def write(lake, topic, *rules):
-    """Registers a version with these rules, and writes a record with it."""
+class Node:
+    """A lake with a REST Proxy and both SQL ports."""
+
+    def __init__(self, stack: ExitStack, directory: Path) -> None:
+        self.proxy = f"http://127.0.0.1:{nodes.free_port()}"
+        self.ksql = f"http://127.0.0.1:{nodes.free_port()}"
+        self.postgres = nodes.free_port()
+        settings = {
+            "rest.proxy.listeners": self.proxy,
+            "ksql.listeners": self.ksql,
+            "sql.postgres.listener": f"127.0.0.1:{self.postgres}",
+        }
+        self.lake = Lake(stack, directory, settings)
+
+    def connect(self) -> psycopg.Connection[Any]:
+        return succeed(lambda: psycopg.connect(host="127.0.0.1", port=self.postgres, user="any", autocommit=True))
+
+    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
+        command = [nodes.Ottla.binary(), *words, "--server", self.lake.bootstrap]
+        return subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+
+
+def register(lake: Lake, topic: str, *rules: dict[str, str], schema: object = SCHEMA) -> bytes:
     more = {"ruleSet": {"domainRules": rules}} if rules else {}
-    lake.produce(topic, [{"value": lake.register(f"{topic}-value", SCHEMA, **more) + b"\x06123"}])
+    return bytes(lake.register(f"{topic}-value", schema, **more))
 
 
-def table_job(lake, topic):
+def write(lake: Lake, topic: str, prefix: bytes) -> None:
+    lake.produce(topic, [{"value": prefix + b"\x0csecret\x08Oslo"}])
+
+
+def table_job(lake: Lake, topic: str) -> dict[str, Any]:
     jobs = json.loads(lake.ottla("job", "list", "--format", "json"))
     return next((job for job in jobs if job["name"] == topic), {})
 
 
-def test_a_table_that_exists_has_a_warning_and_a_new_one_is_not_created(directory, stack):
+def test_a_table_has_masked_rows_and_stops_at_a_rule_that_cannot_run(directory: Path, stack: ExitStack) -> None:
     lake = Lake(stack, directory)
-    lake.create("old")
-    write(lake, "old")
-    lake.wait_rows("kafka.old", 1)
-    write(lake, "old", MASK)
-    lake.wait_rows("kafka.old", 2)
-    assert RULE in json.dumps(table_job(lake, "old")["warnings"])
-
-    lake.create("new", {"iceberg.enable": "false"})
-    write(lake, "new", MASK)
-    lake.alter("new", TABLE)
-    until("the table stops", lambda: table_job(lake, "new").get("state") == "failed", 60)
-    assert RULE in table_job(lake, "new")["reason"]
-    with pytest.raises(Exception, match=r"(?i)exist|found"):
-        lake.pyiceberg.table("kafka.new")
-    lake.register("new-value", SCHEMA, ruleSet={"domainRules": [MASK | {"onFailure": "NONE"}]})
-    lake.ottla("table", "resume", "new")
-    lake.wait_rows("kafka.new", 1)
+    lake.create("people", {"iceberg.enable": "false"})
+    write(lake, "people", register(lake, "people"))
+    write(lake, "people", register(lake, "people", MASK))
+    lake.alter("people", TABLE)
+    lake.wait_rows("kafka.people", 2)
+    write(lake, "people", register(lake, "people", UNKNOWN))
+    until("the table stops", lambda: table_job(lake, "people").get("state") == "failed", 60)
+    assert RULE in table_job(lake, "people")["reason"]
+    register(lake, "people", MASK | {"doc": "runs again"})
+    lake.ottla("table", "resume", "people")
+    lake.wait_rows("kafka.people", 3)
+    rows = lake.pyiceberg.table("kafka.people").scan().to_arrow().to_pylist()
+    assert [(row["ssn"], row["city"]) for row in rows] == [("***", "Oslo")] * 3
 
 
-def post(url, body, media_type="application/vnd.kafka.v2+json"):
+def post(url: str, body: object, media_type: str = "application/vnd.kafka.v2+json") -> str:
     request = urllib.request.Request(url, json.dumps(body).encode(), {"Content-Type": media_type})
     with nodes.HTTP.open(request, timeout=TIMEOUT_SECONDS) as response:
-        return response.read().decode()
+        return str(response.read().decode())
 
 
-def rest_consumer(lake, urls):
-    consumer = f"{urls['rest.proxy']}/consumers/g/instances/c"
-    post(f"{urls['rest.proxy']}/consumers/g", {"name": "c", "format": "avro", "auto.offset.reset": "earliest"})
+def rest_consumer(node: Node) -> str:
+    consumer = f"{node.proxy}/consumers/g/instances/c"
+    post(f"{node.proxy}/consumers/g", {"name": "c", "format": "avro", "auto.offset.reset": "earliest"})
     post(f"{consumer}/subscription", {"topics": ["people"]})
 
-    def poll():
+    def poll() -> Any:
         headers = {"Accept": "application/vnd.kafka.avro.v2+json"}
         with nodes.HTTP.open(urllib.request.Request(f"{consumer}/records", None, headers)) as response:
-            return json.load(response) and [response.headers.get("Warning", "")]
+            return json.load(response)
 
-    return until("a record", poll)[0]
-
-
-def record_read(lake, urls):
-    command = [nodes.Ottla.binary(), "record", "read", "people", "--server", lake.bootstrap]
-    done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=TIMEOUT_SECONDS)
-    assert "123" in done.stdout
-    return done.stderr
+    return str(until("a record", poll))
 
 
-def select(lake, urls):
-    notices = []
-    with succeed(lambda: psycopg.connect(host="127.0.0.1", port=urls["postgres"], user="any", autocommit=True)) as sql:
-        sql.add_notice_handler(lambda notice: notices.append(notice.message_primary))
-        assert sql.execute("SELECT ssn FROM people").fetchall() == [("123",)]
-    return " ".join(notices)
+def record_read(node: Node) -> str:
+    return node.run("record", "read", "people").stdout
 
 
-def ksql_query(lake, urls):
+def select(node: Node) -> str:
+    with node.connect() as sql:
+        assert sql.execute("SELECT count(*) FROM people WHERE ssn = 'secret'").fetchall() == [(0,)]
+        return str(sql.execute("SELECT * FROM people").fetchall())
+
+
+def view(node: Node) -> str:
+    with node.connect() as sql:
+        sql.execute("CREATE MATERIALIZED VIEW counts AS SELECT ssn, city, count(*) FROM people GROUP BY 1, 2")
+        sql.execute("REFRESH MATERIALIZED VIEW counts")
+        return str(sql.execute("SELECT * FROM counts").fetchall())
+
+
+def ksql_query(node: Node) -> str:
     stream = "CREATE STREAM s WITH (KAFKA_TOPIC='people', VALUE_FORMAT='AVRO');"
-    succeed(lambda: post(f"{urls['ksql']}/ksql", {"ksql": stream}, "application/json"))
-    return post(f"{urls['ksql']}/query-stream", {"sql": "SELECT * FROM s;"}, "application/json")
+    succeed(lambda: post(f"{node.ksql}/ksql", {"ksql": stream}, "application/json"))
+    return post(f"{node.ksql}/query-stream", {"sql": "SELECT * FROM s;"}, "application/json")
 
 
-@pytest.mark.parametrize("read", [rest_consumer, record_read, select, ksql_query])
-def test_a_reader_warns(directory, stack, read):
-    urls = {name: f"http://127.0.0.1:{nodes.free_port()}" for name in ("rest.proxy", "ksql")}
-    settings = {f"{name}.listeners": url for name, url in urls.items()}
-    urls["postgres"] = nodes.free_port()
-    lake = Lake(stack, directory, settings | {"sql.postgres.listener": f"127.0.0.1:{urls['postgres']}"})
-    lake.create("people", {"iceberg.enable": "false"})
-    write(lake, "people", MASK)
-    assert RULE in read(lake, urls)
+def ksql_print(node: Node) -> str:
+    statement = {"ksql": "PRINT 'people' FROM BEGINNING LIMIT 1;"}
+    return str(succeed(lambda: post(f"{node.ksql}/query", statement, "application/json")))
+
+
+READERS: list[Callable[[Node], str]] = [rest_consumer, record_read, select, view, ksql_query, ksql_print]
+
+
+def test_readers_mask_a_record_that_is_older_than_the_rule(directory: Path, stack: ExitStack) -> None:
+    node = Node(stack, directory)
+    node.lake.create("people", {"iceberg.enable": "false"})
+    write(node.lake, "people", register(node.lake, "people"))
+    register(node.lake, "people", MASK)
+    for read in READERS:
+        output = read(node)
+        assert "***" in output and "Oslo" in output and "secret" not in output, (read.__name__, output)
+    assert "secret" in node.run("record", "read", "people", "--raw").stdout
+
+
+def test_readers_stop_at_a_rule_that_cannot_run(directory: Path, stack: ExitStack) -> None:
+    node = Node(stack, directory)
+    node.lake.create("people", {"iceberg.enable": "false"})
+    write(node.lake, "people", register(node.lake, "people", UNKNOWN))
+    read = node.run("record", "read", "people")
+    assert (read.returncode, read.stdout) == (1, "") and RULE in read.stderr
+    with node.connect() as sql, pytest.raises(psycopg.Error, match=RULE):
+        sql.execute("SELECT * FROM people")
+
+
+def test_an_update_does_not_store_masked_values(directory: Path, stack: ExitStack) -> None:
+    node = Node(stack, directory)
+    with node.connect() as sql:
+        sql.execute("CREATE TABLE staff (id int PRIMARY KEY, ssn text, city text) WITH (format = 'avro')")
+        sql.execute("INSERT INTO staff VALUES (1, 'secret', 'Oslo')")
+        schema = json.loads(node.run("schema", "show", "staff-value").stdout)
+        register(node.lake, "staff", MASK, schema=schema)
+        until("the mask applies", lambda: sql.execute("SELECT ssn FROM staff").fetchall() == [("***",)], 30)
+        for statement in [
+            "UPDATE staff SET city = 'Bergen'",
+            "INSERT INTO staff VALUES (1, '', 'Bergen') ON CONFLICT (id) DO UPDATE SET city = excluded.city",
+        ]:
+            with pytest.raises(psycopg.errors.FeatureNotSupported, match="rule for readers"):
+                sql.execute(statement)
+        assert sql.execute("DELETE FROM staff").rowcount == 1
+
+
+def test_a_registration_stops_at_the_jobs_that_it_breaks(directory: Path, stack: ExitStack) -> None:
+    node = Node(stack, directory)
+    node.lake.create("people")
+    write(node.lake, "people", register(node.lake, "people"))
+    node.lake.wait_rows("kafka.people", 1)
+    with node.connect() as sql:
+        for name, column in [("cities", "city"), ("numbers", "ssn")]:
+            sql.execute(f"CREATE MATERIALIZED VIEW {name} AS SELECT {column}, count(*) FROM people GROUP BY 1")
+            sql.execute(f"REFRESH MATERIALIZED VIEW {name}")
+
+    def run(command: str, field: dict[str, object], *more: str) -> tuple[int, list[str]]:
+        file = directory / "new.avsc"
+        file.write_text(json.dumps(SCHEMA | {"fields": [SSN, field]}))
+        done = node.run("schema", command, "people-value", "--schema", str(file), *more)
+        return done.returncode, [line.strip() for line in (done.stdout + done.stderr).splitlines()]
+
+    town: dict[str, object] = {**CITY, "name": "town"}
+    removed = [f"{job}: the schema removes field city" for job in ("table people", "view cities")]
+    assert run("check", town) == (1, ["breaks jobs", *removed])
+    renamed = "view cities: the schema renames field city to town"
+    assert run("check", town | {"aliases": ["city"]}) == (1, ["breaks jobs", renamed])
+    assert run("check", {**CITY, "doc": "where the person lives"}) == (0, ["compatible"])
+    status, lines = run("create", town)
+    assert (status, lines[:2]) == (1, removed) and "--force" in lines[2]
+    assert len(json.loads(node.run("schema", "list", "people-value", "--format", "json").stdout)) == 1
+    assert run("create", town, "--force")[0] == 0

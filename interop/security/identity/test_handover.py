@@ -2,10 +2,8 @@
 
 import json
 import re
-import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,7 +11,6 @@ from identity_cluster import Cluster, basic
 
 from harness.eventually import eventually
 from harness.local_cluster import ottla
-from harness.nodes import Ottla
 from harness.plugin import kept_after_failure
 
 STRINGS = "org.apache.kafka.connect.storage.StringConverter"
@@ -52,22 +49,6 @@ def create_sink(cluster: Cluster, name: str, topic: str, **more: str) -> int:
     return cluster.http("connect", "/connectors", ROOT, sink(cluster, name, topic, **more))[0]
 
 
-def avro_converter(cluster: Cluster) -> dict[str, str]:
-    """The nodes of this cluster are anonymous, so a converter needs a login of its own."""
-    return {
-        "value.converter": "AvroConverter",
-        "value.converter.schema.registry.url": f"http://127.0.0.1:{cluster.ports[0]['schema.registry']}",
-        "value.converter.basic.auth.credentials.source": "USER_INFO",
-        "value.converter.basic.auth.user.info": "root:secret",
-    }
-
-
-def register_read_rule(cluster: Cluster, topic: str, **more: str) -> None:
-    rule = {"name": "mask", "kind": "TRANSFORM", "type": "CEL", "mode": "READ", "expr": "'***'"}
-    schema = {"schema": '"string"', "ruleSet": {"domainRules": [rule | more]}}
-    assert cluster.http("schema.registry", f"/subjects/{topic}-value/versions", ROOT, schema)[0] == 200
-
-
 def create_view(cluster: Cluster, user: str) -> None:
     """Creates the view `USER.total`, which counts the records of `USER.in`."""
     add_user(cluster, user)
@@ -82,16 +63,6 @@ def create_view(cluster: Cluster, user: str) -> None:
 def disable(cluster: Cluster, user: str) -> None:
     cluster.ottla("user", "disable", user, "--execute")
     eventually("its job stops", lambda: "is disabled" in str(owned(cluster, user)), True, 40)
-
-
-def as_root(cluster: Cluster) -> list[str]:
-    """The options of a command that also logs in at the HTTP services."""
-    login = cluster.folder / "root.properties"
-    login.write_text(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config="
-        'org.apache.kafka.common.security.scram.ScramLoginModule required username="root" password="secret";\n'
-    )
-    return ["--server", cluster.brokers[0].bootstrap, "--config", str(login)]
 
 
 def owned(cluster: Cluster, user: str) -> list[dict[str, Any]]:
@@ -150,36 +121,3 @@ def test_a_queue_is_not_given_to_a_misspelled_or_disabled_user(cluster: Cluster)
         assert "cannot be the new owner" in cluster.ottla("job", "adopt", "--from", "cy", "--owner", name, "--execute")
     cluster.ottla("job", "adopt", "--from", "User:cy", "--owner", "User:dee", "--execute")
     eventually("the next owner has it", lambda: [it["owner"] for it in owned(cluster, "User:dee")], ["User:dee"])
-
-
-def test_a_deleted_sink_comes_back_despite_a_rule_for_readers(cluster: Cluster) -> None:
-    cluster.ottla("topic", "create", "people")
-    converter = avro_converter(cluster)
-    assert create_sink(cluster, "old", "people", **converter) == 201
-    register_read_rule(cluster, "people")
-    assert create_sink(cluster, "new", "people", **converter) == 400
-    ottla("connector", "delete", "old", *as_root(cluster))
-    assert cluster.http("connect", "/connectors/old", ROOT)[0] == 404
-    ottla("undo", "--execute", *as_root(cluster))
-    assert cluster.http("connect", "/connectors/old", ROOT)[0] == 200
-
-
-def test_a_test_foresees_that_a_rule_for_readers_rejects_a_sink(cluster: Cluster, tmp_path: Path) -> None:
-    converter = avro_converter(cluster)
-
-    def run_test(name: str) -> tuple[int, bool]:
-        """Returns the exit code, and whether the output names the way out."""
-        file = tmp_path / "sink.json"
-        file.write_text(json.dumps(sink(cluster, name, "staff", **converter)))
-        command = [Ottla.binary(), "connector", "test", str(file), *as_root(cluster)]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        return done.returncode, '"onFailure": "NONE"' in done.stdout
-
-    cluster.ottla("topic", "create", "staff")
-    assert create_sink(cluster, "running", "staff", **converter) == 201
-    register_read_rule(cluster, "staff")
-    assert run_test("planned") == (1, True)
-    assert run_test("running") == (0, True)
-    register_read_rule(cluster, "staff", onFailure="NONE")
-    assert run_test("planned") == (0, False)
-    assert create_sink(cluster, "planned", "staff", **converter) == 201

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use connector::Settings;
 use convert::{SchemaRequest, SchemaResponse, SchemaType};
 use env::Env;
-use schema_client::{
-    Client, NewSchema, ParsedSchema, Part, ReadRule, RequestError, SchemaRegistry, WriterId,
-};
+use schema_client::{Client, NewSchema, ParsedSchema, RequestError, SchemaRegistry, WriterId};
 
 use crate::settings::{SCHEMA_REGISTRY, WorkerSettings};
 
@@ -18,21 +16,6 @@ pub(crate) struct Registry {
     pub(crate) follows_database: bool,
     /// False for the default address, which only a converter that needs a schema may try.
     pub(crate) is_configured: bool,
-}
-
-/// The rules that go with the response to a converter.
-pub(crate) enum Rules {
-    None,
-    /// A writer must apply the rules of this schema.
-    Write(Arc<ParsedSchema>),
-    /// A reader must say that it does not apply this one.
-    Read(ReadRule),
-}
-
-impl Rules {
-    fn of_writer(schema: Option<Arc<ParsedSchema>>) -> Self {
-        schema.map_or(Self::None, Self::Write)
-    }
 }
 
 impl Registry {
@@ -115,31 +98,24 @@ impl Registry {
         Ok(own.or_else(|| all.first()).map(|(_, version)| *version))
     }
 
-    /// See [`Client::read_rule`].
-    pub(crate) async fn read_rule(
-        &self,
-        topic: &str,
-        part: Part,
-    ) -> Result<Option<ReadRule>, RequestError> {
-        self.client.read_rule(topic, part).await
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
     }
 
-    /// Serves a request of a converter.
+    /// Serves a request of a converter. A writer also gets the schema if it must apply its rules.
     pub(crate) async fn answer(
         &self,
         request: SchemaRequest,
-    ) -> Result<(SchemaResponse, Rules), RequestError> {
+    ) -> Result<(SchemaResponse, Option<Arc<ParsedSchema>>), RequestError> {
         let (found, rules) = match &request {
             SchemaRequest::Schema { id, subject } => {
-                let found = self.client.schema(*id, subject.as_deref()).await?;
-                let rules = found.read_rule().map_or(Rules::None, Rules::Read);
-                (found, rules)
+                (self.client.schema(*id, subject.as_deref()).await?, None)
             }
             SchemaRequest::Latest { subject } => {
                 // Only writers ask for it.
                 let latest = self.client.version(subject, "latest").await?;
                 let rules = Box::pin(self.client.writer_rules(&latest)).await?;
-                (latest, Rules::of_writer(rules))
+                (latest, rules)
             }
             SchemaRequest::Id { subject, schema_type, schema, register, normalize } => {
                 let normalize = Some(*normalize);
@@ -157,7 +133,7 @@ impl Registry {
                 let references = Vec::new();
                 return Ok((
                     SchemaResponse { request, id, schema_type, schema, references },
-                    Rules::of_writer(rules),
+                    rules,
                 ));
             }
         };

@@ -75,8 +75,6 @@ pub struct Status {
     pub may_hide_fractions: bool,
     /// See [`iceberg_rows::Mapper::unapplied_columns`].
     pub unapplied_columns: Option<String>,
-    /// A rule that may mask a field, in a schema of the records that this writer has read.
-    pub read_rule: Option<String>,
     /// What a running table is busy with or waits for.
     pub notice: Option<String>,
     /// The bad records since the last commit that had a good one.
@@ -139,7 +137,7 @@ impl Status {
         let notice = notice.or_else(|| self.may_differ.then(|| MAY_DIFFER.to_owned()));
         let notice =
             notice.or_else(|| self.may_hide_fractions.then(|| HIDDEN_FRACTIONS.to_owned()));
-        let notice = notice.or(self.read_rule).or(self.unapplied_columns);
+        let notice = notice.or(self.unapplied_columns);
         let is_loaded = self.location.is_some();
         let (last_error_ms, last_error) = self.last_error.filter(|_| with_details).unzip();
         TableStatus {

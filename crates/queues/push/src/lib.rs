@@ -6,7 +6,6 @@
 
 mod message;
 mod outcome;
-mod read_rules;
 mod runner;
 mod scheduler;
 mod signature;

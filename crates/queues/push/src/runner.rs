@@ -3,15 +3,17 @@
 //! **Invariant:** a record is accepted only after the target has responded to it with 2xx.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{
-    AcknowledgeType, BoxFuture, Cluster, ConsumerConfig, RecordId, ShareEvent, ShareHandle,
-    ShareStream,
+    AcknowledgeType, BoxFuture, Cluster, ConsumedRecord, ConsumerConfig, RecordId, ShareEvent,
+    ShareHandle, ShareStream,
 };
 use env::{Env, Instant};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use schema_client::{Part, ReadError, ReadRules, schema_header};
 use tls::Connector;
 use tokio::sync::oneshot;
 use web::client::Client;
@@ -39,7 +41,14 @@ pub(crate) struct Runner {
     pub(crate) cluster: Cluster,
     pub(crate) subscription: Subscription,
     pub(crate) tls: Connector,
+    pub(crate) registry: Option<Arc<schema_client::Client>>,
     pub(crate) status: SharedStatus,
+}
+
+/// Why a member leaves the group, and joins again.
+enum Interruption {
+    Consumer(client_core::Error),
+    Rules(ReadError),
 }
 
 struct Sent {
@@ -53,6 +62,7 @@ struct Sent {
 struct Session<'a> {
     runner: &'a Runner,
     handle: ShareHandle,
+    rules: ReadRules,
     window: Window,
     waiting: VecDeque<Message>,
     /// The target was unavailable for these. They stay locked, so an outage uses up no attempts.
@@ -77,8 +87,11 @@ impl Runner {
         // The previous task has ended, but may have crashed with open requests.
         self.status.lock().in_flight = 0;
         while let Err(error) = self.consume(&mut stop).await {
-            let (error, now_ms) =
-                (format!("cannot consume: {error}"), self.env().clock().wall_ms());
+            let error = match error {
+                Interruption::Consumer(error) => format!("cannot consume: {error}"),
+                Interruption::Rules(error) => format!("topic {}: {error}", self.subscription.topic),
+            };
+            let now_ms = self.env().clock().wall_ms();
             self.status.lock().fail(&self.subscription.group, error, now_ms);
             tokio::select! {
                 biased;
@@ -92,8 +105,8 @@ impl Runner {
         self.cluster.env()
     }
 
-    async fn consume(&self, stop: &mut oneshot::Receiver<()>) -> Result<(), client_core::Error> {
-        let Subscription { group, topic, in_flight_max, .. } = &self.subscription;
+    async fn consume(&self, stop: &mut oneshot::Receiver<()>) -> Result<(), Interruption> {
+        let Subscription { group, topic, .. } = &self.subscription;
         let config = ConsumerConfig {
             group_id: Some(group.clone()),
             fetch_bytes_max: FETCH_BYTES_MAX,
@@ -101,21 +114,9 @@ impl Runner {
             may_create_topics: false,
             ..ConsumerConfig::default()
         };
-        let mut stream = ShareStream::open(&self.cluster, config, std::slice::from_ref(topic))?;
-        let mut session = Session {
-            runner: self,
-            handle: stream.handle(),
-            window: Window::new(*in_flight_max),
-            waiting: VecDeque::new(),
-            deferred: VecDeque::new(),
-            accepted: 0,
-            blamed: BTreeSet::new(),
-            unanswered: BTreeSet::new(),
-            is_alone: false,
-            requests: FuturesUnordered::new(),
-            held_bytes: 0,
-            idle: Vec::new(),
-        };
+        let mut stream = ShareStream::open(&self.cluster, config, std::slice::from_ref(topic))
+            .map_err(Interruption::Consumer)?;
+        let mut session = Session::new(self, stream.handle());
         let mut drain_timeout = DRAIN_TIMEOUT;
         let result = loop {
             let now = self.env().now();
@@ -136,8 +137,13 @@ impl Runner {
                 }
                 Some(sent) = session.requests.next() => session.finish(sent),
                 event = stream.next() => match event {
-                    Ok(event) => session.take(event),
-                    Err(error) => break Err(error),
+                    Ok(ShareEvent::Records(records)) => {
+                        if let Err(error) = Box::pin(session.take(records)).await {
+                            break Err(Interruption::Rules(error));
+                        }
+                    }
+                    Ok(ShareEvent::Lost { records, .. }) => session.lose(|id| records.contains(id)),
+                    Err(error) => break Err(Interruption::Consumer(error)),
                 },
                 () = self.env().sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {
                     session.idle.clear();
@@ -147,6 +153,25 @@ impl Runner {
         session.drain(drain_timeout).await;
         stream.close().await;
         result
+    }
+
+    /// Gives a record the key and the value that its schemas allow readers to see.
+    async fn apply_rules(
+        &self,
+        rules: &ReadRules,
+        record: &mut ConsumedRecord,
+    ) -> Result<(), ReadError> {
+        let Some(registry) = &self.registry else { return Ok(()) };
+        for (part, bytes) in [(Part::Key, &mut record.key), (Part::Value, &mut record.value)] {
+            let Some(stored) = bytes else { continue };
+            let header = schema_header(part, &record.headers);
+            if let Some(changed) =
+                rules.apply(registry, &record.topic, part, stored, header).await?
+            {
+                *stored = changed;
+            }
+        }
+        Ok(())
     }
 
     fn client(&self) -> Client {
@@ -171,41 +196,73 @@ impl Runner {
     }
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    fn new(runner: &'a Runner, handle: ShareHandle) -> Self {
+        Session {
+            runner,
+            handle,
+            rules: ReadRules::new(runner.env()),
+            window: Window::new(runner.subscription.in_flight_max),
+            waiting: VecDeque::new(),
+            deferred: VecDeque::new(),
+            accepted: 0,
+            blamed: BTreeSet::new(),
+            unanswered: BTreeSet::new(),
+            is_alone: false,
+            requests: FuturesUnordered::new(),
+            held_bytes: 0,
+            idle: Vec::new(),
+        }
+    }
+
     /// The number of records to hold: twice the window, so that the next ones are at hand.
     fn limit(&self) -> usize {
         let probes = self.deferred.len().min(PROBES_MAX);
         if self.held_bytes < HELD_BYTES_MAX { 2 * self.window.size() + probes } else { 1 }
     }
 
-    fn take(&mut self, event: ShareEvent) {
-        match event {
-            ShareEvent::Records(records) => {
-                for record in records {
-                    let Some(message) = Message::new(&self.runner.subscription, &record) else {
-                        let (partition, offset) = (record.partition, record.offset);
-                        let error = format!(
-                            "offset {offset} of partition {partition} was rejected: its headers \
-                             do not fit into an HTTP request"
-                        );
-                        let now_ms = self.runner.env().clock().wall_ms();
-                        self.runner.status.lock().reject(error, now_ms);
-                        self.acknowledge(record.id(), AcknowledgeType::Reject);
-                        continue;
-                    };
-                    self.held_bytes += message.bytes();
-                    self.waiting.push_back(message);
+    /// Fails if no record can be sent. That uses up no delivery attempt.
+    async fn take(&mut self, records: Vec<ConsumedRecord>) -> Result<(), ReadError> {
+        let runner = self.runner;
+        let mut records = records.into_iter();
+        while let Some(mut record) = records.next() {
+            let message = match runner.apply_rules(&self.rules, &mut record).await {
+                Ok(()) => Message::new(&runner.subscription, &record),
+                Err(ReadError::Record(reason)) => {
+                    self.reject(&record, &reason);
+                    continue;
                 }
-            }
-            ShareEvent::Lost { records, .. } => {
-                for held in [&mut self.waiting, &mut self.deferred] {
-                    held.retain(|message| {
-                        let is_lost = records.contains(&message.record);
-                        self.held_bytes -= if is_lost { message.bytes() } else { 0 };
-                        !is_lost
-                    });
+                Err(error) => {
+                    for record in std::iter::once(record).chain(records) {
+                        self.acknowledge(record.id(), AcknowledgeType::PutBack);
+                    }
+                    return Err(error);
                 }
-            }
+            };
+            let Some(message) = message else {
+                self.reject(&record, "its headers do not fit into an HTTP request");
+                continue;
+            };
+            self.held_bytes += message.bytes();
+            self.waiting.push_back(message);
+        }
+        Ok(())
+    }
+
+    fn reject(&self, record: &ConsumedRecord, reason: &str) {
+        let ConsumedRecord { partition, offset, .. } = record;
+        let error = format!("offset {offset} of partition {partition} was rejected: {reason}");
+        self.runner.status.lock().reject(error, self.runner.env().clock().wall_ms());
+        self.acknowledge(record.id(), AcknowledgeType::Reject);
+    }
+
+    fn lose(&mut self, is_lost: impl Fn(&RecordId) -> bool) {
+        for held in [&mut self.waiting, &mut self.deferred] {
+            held.retain(|message| {
+                let is_lost = is_lost(&message.record);
+                self.held_bytes -= if is_lost { message.bytes() } else { 0 };
+                !is_lost
+            });
         }
     }
 

@@ -12,7 +12,6 @@ use metrics::Text;
 use tls::Connector;
 use tokio::sync::oneshot;
 
-use crate::read_rules;
 use crate::runner::{DRAIN_TIMEOUT, Runner};
 use crate::status::{self, SharedStatus, Status};
 use crate::subscription::{Subscription, URL};
@@ -33,7 +32,7 @@ impl Subscriptions {
         Self { cluster, tls, registry: None }
     }
 
-    /// Sets the registry whose rules for readers the subscriptions warn of.
+    /// Sets the registry whose rules for readers the subscriptions apply.
     #[must_use]
     pub fn with_registry(self, registry: Option<schema_client::Client>) -> Self {
         Self { registry: registry.map(Arc::new), ..self }
@@ -69,17 +68,8 @@ impl jobs::Runner for Subscriptions {
     ) -> BoxFuture<'static, ()> {
         tracing::info!(group = %subscription.group, "pushing to {}", subscription.url);
         let (cluster, tls, status) = (self.cluster.clone(), self.tls.clone(), job.status.clone());
-        let env = cluster.env().clone();
         let registry = self.registry.clone();
-        let topic = subscription.topic.clone();
-        let runner = Runner { cluster, subscription, tls, status: status.clone() };
-        Box::pin(async move {
-            tokio::select! {
-                biased;
-                () = runner.run(stop) => {}
-                never = read_rules::watch(&env, registry.as_deref(), &topic, &status) => match never {},
-            }
-        })
+        Box::pin(Runner { cluster, subscription, tls, registry, status }.run(stop))
     }
 
     fn writes(job: &Definition<'_>) -> Vec<Endpoint> {

@@ -32,8 +32,6 @@ impl SharedStatus {
 pub(crate) struct Status {
     pub(crate) halt: Option<Halt>,
     pub(crate) in_flight: usize,
-    /// A rule of the topic's schema that may mask a field, and is not applied.
-    pub(crate) read_rule: Option<String>,
     /// In the order of [`RESULTS`].
     requests: [u64; 4],
     duration: Duration,
@@ -135,11 +133,6 @@ impl Status {
             state: if is_failing { JobState::Retrying } else { JobState::Running },
             reason: error.map(|it| it.1.clone()),
             is_skipping: self.rejections >= FAILURES_MAX,
-            warnings: self
-                .read_rule
-                .iter()
-                .map(|it| ("read-rule".to_owned(), it.clone()))
-                .collect(),
             ..JobStatus::default()
         }
     }

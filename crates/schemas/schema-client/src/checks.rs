@@ -73,7 +73,7 @@ impl RecordChecks {
         self.0.violations.load(Ordering::Relaxed)
     }
 
-    /// How many keys and values have passed with a condition that cannot be executed.
+    /// How many keys and values have passed without a condition on a field that a transform changes.
     pub fn unchecked(&self) -> u64 {
         self.0.unchecked.load(Ordering::Relaxed)
     }
@@ -132,7 +132,7 @@ impl RecordChecks {
         }
         let (mut verdict, cost) = contract.check(frame);
         // A new version may just have dropped the rule.
-        if matches!(verdict, Err(RuleError::OfLatest(_))) {
+        if matches!(verdict, Err(RuleError::OfLatest(_) | RuleError::NotExecutable(_))) {
             let recent = self.contract(key, NEGATIVE_TTL).await?;
             if !Arc::ptr_eq(&recent, &contract) {
                 verdict = recent.check(frame).0;

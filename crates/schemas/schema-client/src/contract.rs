@@ -43,8 +43,17 @@ impl Contract {
         Ok(Self { schema, latest, unchecked })
     }
 
+    /// A record's own version cannot change, so a later one with rules decides.
+    fn not_executable(&self) -> Option<&String> {
+        let own = self.latest.is_empty().then_some(&self.schema);
+        self.latest.iter().chain(own).find_map(|it| it.rules.as_ref()?.not_executable.as_ref())
+    }
+
     /// Returns the verdict on a record that matches its schema, and what that has cost.
     pub(crate) fn check(&self, frame: &Frame<'_>) -> (Result<Coverage, RuleError>, usize) {
+        if let Some(rule) = self.not_executable() {
+            return (Err(RuleError::NotExecutable(rule.clone())), 0);
+        }
         let (mut verdict, mut cost) = self.schema.check_conditions(frame);
         for latest in &self.latest {
             if let Some(rules) = &latest.rules

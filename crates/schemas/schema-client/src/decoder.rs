@@ -10,7 +10,7 @@ use records::Header;
 use schema::Style;
 use schema::framing::{Frame, Part, SchemaId};
 
-use crate::{Error, ParsedSchema, ReadRule, Registry};
+use crate::{Error, ParsedSchema, Records, Registry};
 
 /// How long a failed lookup is not repeated.
 const FAILURE_TTL: Duration = Duration::from_secs(10);
@@ -26,7 +26,8 @@ pub struct Decoder<'a> {
     style: Style,
     /// By schema and subject; `None` for a failure of the whole registry.
     failures: HashMap<Option<(SchemaId, String)>, (Error, Instant)>,
-    read_rule: Option<Box<ReadRule>>,
+    /// Rules for readers that were fetched before are fetched again.
+    since: Option<Instant>,
 }
 
 /// A key or a value as JSON.
@@ -36,30 +37,58 @@ pub struct Decoded {
     pub schema: Arc<ParsedSchema>,
     /// The full name of the Avro record or Protobuf message, or the title of the JSON Schema.
     pub record_name: Option<String>,
+    /// The bytes that were decoded, if a rule for readers has changed the stored ones.
+    pub changed: Option<Bytes>,
+}
+
+/// The value of the header that names the schema of a key or value.
+pub fn schema_header(part: Part, headers: &[Header]) -> Option<&[u8]> {
+    headers.iter().rfind(|header| header.key == part.header().as_bytes())?.value.as_deref()
 }
 
 /// The name of the schema of a key or value, from the record's headers or from the bytes.
 pub fn frame<'a>(part: Part, bytes: &'a [u8], headers: &'a [Header]) -> Option<Frame<'a>> {
-    let header = headers.iter().rfind(|header| header.key == part.header().as_bytes());
-    let frame = Frame::read(bytes, header.and_then(|header| header.value.as_deref()))?;
+    let frame = Frame::read(bytes, schema_header(part, headers))?;
     // A big-endian number begins with zeros too, but no schema has the ID 0.
     (!matches!(frame.id, SchemaId::Id(..=0))).then_some(frame)
 }
 
 impl<'a> Decoder<'a> {
     pub fn new(registry: &'a Registry, style: Style) -> Self {
-        Self { registry, style, failures: HashMap::new(), read_rule: None }
+        Self { registry, style, failures: HashMap::new(), since: Some(registry.env().now()) }
     }
 
-    /// The first rule that was not applied to what this has decoded.
-    pub fn read_rule(&self) -> Option<&ReadRule> {
-        self.read_rule.as_deref()
+    /// For one of many short requests of a consumer: it gets a new rule as late as a job does.
+    #[must_use]
+    pub fn with_cached_rules(self) -> Self {
+        Self { since: None, ..self }
+    }
+
+    /// Returns the bytes that a reader gets in place of a key or value, if they differ.
+    ///
+    /// # Errors
+    /// The registry is unavailable, or [a rule](Error::is_of_rule) forbids showing them.
+    pub async fn apply_rules(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        headers: &[Header],
+    ) -> Result<Option<Bytes>, Error> {
+        let header = schema_header(part, headers);
+        let records = Records::like(topic, part, bytes, header);
+        if records.id.is_none() {
+            return Ok(None);
+        }
+        let rules = self.registry.read_rules.find(self.registry.client(), records, self.since);
+        Ok(rules.await?.map_or(Ok(None), |it| it.apply(bytes, header))?)
     }
 
     /// Decodes the key or the value of a record of `topic`. `None` if it does not name a schema.
     ///
     /// # Errors
-    /// The schema cannot be fetched, or the bytes do not match it (code 42203).
+    /// The schema cannot be fetched, the bytes do not match it (code 42203), or
+    /// [a rule](Error::is_of_rule) forbids showing them.
     pub async fn decode(
         &mut self,
         topic: &str,
@@ -69,16 +98,16 @@ impl<'a> Decoder<'a> {
     ) -> Result<Option<Decoded>, Error> {
         let Some(frame) = frame(part, bytes, headers) else { return Ok(None) };
         let schema = self.schema(frame.id, part.subject(topic)).await?;
+        let changed = self.apply_rules(topic, part, bytes, headers).await?;
+        let frame = changed.as_ref().and_then(|it| self::frame(part, it, headers)).unwrap_or(frame);
         let json = schema.decode(&frame, self.style).map_err(|what| {
             Error::new(
                 42203,
                 format!("the {} does not match schema {}: {what}", part.name(), frame.id),
             )
         })?;
-        if self.read_rule.is_none() {
-            self.read_rule.clone_from(&schema.read_rule);
-        }
-        Ok(Some(Decoded { json, record_name: schema.record_name_of(&frame), schema }))
+        let record_name = schema.record_name_of(&frame);
+        Ok(Some(Decoded { json, record_name, schema, changed }))
     }
 
     /// For a search: returns the keys of `topic` that begin with a schema ID, and that

@@ -1,6 +1,12 @@
 //! Why a schema cannot be found or applied.
 
 use crate::client::RequestError;
+use crate::rules::ReadError;
+
+/// A rule for readers rejects a record.
+const RULE_FAILED: u32 = 42220;
+/// A rule for readers cannot be applied to any record.
+const RULE_BLOCKED: u32 = 40920;
 
 /// An error with a code of Confluent's REST Proxy. Its first three digits are the HTTP status.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,6 +22,11 @@ impl Error {
         self.code >= 50000
     }
 
+    /// Whether a rule for readers forbids showing the record, also as it is stored.
+    pub fn is_of_rule(&self) -> bool {
+        matches!(self.code, RULE_FAILED | RULE_BLOCKED)
+    }
+
     pub(crate) fn new(code: u32, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
@@ -27,6 +38,18 @@ impl Error {
     /// The data does not match the schema.
     pub(crate) fn payload(message: impl Into<String>) -> Self {
         Self::new(422, message)
+    }
+}
+
+impl From<ReadError> for Error {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Unavailable(reason) => {
+                Self::new(50002, format!("Schema Registry: {reason}"))
+            }
+            ReadError::Blocked(reason) => Self::new(RULE_BLOCKED, reason),
+            ReadError::Record(reason) => Self::new(RULE_FAILED, reason),
+        }
     }
 }
 

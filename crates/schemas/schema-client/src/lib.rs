@@ -2,7 +2,7 @@
 //!
 //! [`Client`] speaks the REST API, [`Registry`] finds and caches schemas, [`Decoder`] turns keys and
 //! values into JSON, [`ParsedSchema`] does the reverse, and [`RecordChecks`] is the broker's schema
-//! validation. [`serdes`] converts Rust values for the libraries.
+//! validation. Every reader applies [`ReadRules`]. [`serdes`] converts Rust values for the libraries.
 
 mod cache;
 mod checks;
@@ -12,6 +12,7 @@ mod decoder;
 mod error;
 mod format;
 mod parsed;
+mod read_rules;
 mod registry;
 mod rules;
 mod select;
@@ -21,12 +22,13 @@ mod subject;
 
 pub use checks::{Expected, RecordChecks, RegistryUnavailable};
 pub use client::{Client, NewSchema, RequestError, Schema, WriterId};
-pub use decoder::{Decoded, Decoder, frame};
+pub use decoder::{Decoded, Decoder, frame, schema_header};
 pub use error::Error;
 pub use format::{Format, compact};
 pub use parsed::ParsedSchema;
+pub use read_rules::{CachedRules, ReadRules, Records};
 pub use registry::Registry;
-pub use rules::{ReadRule, RuleError, Typo, TypoCheck, UnappliedRule};
+pub use rules::{ReadError, RecordRules, RuleError, Typo, TypoCheck, UnappliedRule};
 pub use schema::Style;
 pub use schema::framing::{Frame, Part, SchemaId};
 pub use select::{SchemaSelector, SubjectVersion};

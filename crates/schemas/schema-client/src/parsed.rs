@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use crate::client::Schema;
 use crate::error::Error;
 use crate::rules::{Coverage, Role, RuleError, Rules, Tally};
-use crate::{Format, ReadRule, UnappliedRule, compact};
+use crate::{Format, UnappliedRule, compact};
 
 #[derive(Debug)]
 pub(crate) enum Language {
@@ -25,8 +25,6 @@ pub struct ParsedSchema {
     pub id: i32,
     /// A subject that has it, with its context, and its version there; if the registry says so.
     pub subject: Option<(String, i32)>,
-    /// A reader that passes decoded records on has to report it.
-    pub read_rule: Option<Box<ReadRule>>,
     pub(crate) language: Language,
     pub(crate) rules: Option<Box<Rules>>,
 }
@@ -60,8 +58,7 @@ impl ParsedSchema {
         };
         let subject = found.subject.clone().filter(|_| found.version > 0);
         let subject = subject.map(|subject| (subject, found.version));
-        let read_rule = found.read_rule().map(Box::new);
-        Ok(Self { id, subject, read_rule, language, rules: Rules::of(found, clock).map(Box::new) })
+        Ok(Self { id, subject, language, rules: Rules::of(found, clock).map(Box::new) })
     }
 
     /// Begins a key or value, unless the schema's rules forbid writing it.

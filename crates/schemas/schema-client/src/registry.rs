@@ -10,7 +10,7 @@ use crate::client::{Client, Schema};
 use crate::error::Error;
 use crate::select::Selected;
 use crate::server::SchemaRegistry;
-use crate::{ParsedSchema, SubjectVersion};
+use crate::{ParsedSchema, ReadRules, SubjectVersion};
 
 /// A schema as a record names it, and the subject that tells in which context to look.
 pub(crate) type SchemaKey = (SchemaId, Option<String>);
@@ -21,11 +21,13 @@ pub struct Registry {
     schemas: Cache<SchemaKey, Arc<ParsedSchema>>,
     /// By subject and what was asked for, with the time of the response.
     pub(crate) selections: Cache<(String, Selected), (Arc<SubjectVersion>, Instant)>,
+    pub(crate) read_rules: ReadRules,
 }
 
 impl From<Client> for Registry {
     fn from(client: Client) -> Self {
-        Self { client, schemas: Cache::default(), selections: Cache::default() }
+        let read_rules = ReadRules::new(client.env());
+        Self { client, schemas: Cache::default(), selections: Cache::default(), read_rules }
     }
 }
 
@@ -35,7 +37,7 @@ impl Registry {
         Client::new(env, server.into()).into()
     }
 
-    pub(crate) fn client(&self) -> &Client {
+    pub fn client(&self) -> &Client {
         &self.client
     }
 

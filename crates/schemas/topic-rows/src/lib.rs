@@ -16,8 +16,9 @@ pub enum Error {
     /// The record, or the statement, is at fault.
     #[error("{0}")]
     Invalid(String),
-    /// Schema Registry did not answer. The record may be fine, and must not be skipped.
-    #[error("Schema Registry is unavailable: {0}")]
+    /// Schema Registry did not answer, or has a rule that cannot be applied. The record may be fine,
+    /// and must not be skipped.
+    #[error("{0}")]
     Unavailable(String),
 }
 

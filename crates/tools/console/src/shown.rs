@@ -34,9 +34,6 @@ pub(crate) struct Shown {
     /// Why a schema could not be applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) problem: Option<String>,
-    /// A rule of the schema that may mask a field, and is not applied.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) warning: Option<String>,
     /// Whether the problem is that Schema Registry does not answer.
     #[serde(skip)]
     pub(crate) is_retriable: bool,
@@ -83,19 +80,28 @@ impl<'a> Decoder<'a> {
             Some(bytes) if bytes.len() <= DECODED_BYTES_MAX => {
                 self.0.decode(&record.topic, part, bytes, &record.headers).await
             }
-            _ => Ok(None),
+            Some(bytes) => {
+                match self.0.apply_rules(&record.topic, part, bytes, &record.headers).await {
+                    Ok(Some(changed)) => return without_schema(Some(&changed), bytes_max),
+                    unchanged => unchanged.map(|_| None),
+                }
+            }
+            None => Ok(None),
         };
         match decoded {
-            Ok(Some(Decoded { json, schema, record_name })) => {
+            Ok(Some(Decoded { json, schema, record_name, .. })) => {
                 let (subject, version) = schema.subject.clone().unzip();
                 let (kind, schema_id) = (schema.language(), Some(schema.id));
                 let shown =
                     Shown { kind, text: json, schema_id, subject, version, ..Shown::default() };
                 let message = record_name.filter(|_| schema.format() == Format::Protobuf);
-                let warning = schema.read_rule.as_ref().map(ToString::to_string);
-                Shown { message, warning, ..shown }.cut(bytes.as_ref(), bytes_max)
+                Shown { message, ..shown }.cut(bytes.as_ref(), bytes_max)
             }
             Ok(None) => without_schema(bytes.as_ref(), bytes_max),
+            Err(error) if error.is_of_rule() => {
+                let problem = Some(error.message);
+                Shown { kind: "binary", problem, ..Shown::default() }.cut(bytes.as_ref(), bytes_max)
+            }
             Err(error) => {
                 let shown = without_schema(bytes.as_ref(), bytes_max);
                 // A large 64-bit number looks like the ID of a schema that does not exist.

@@ -6,7 +6,6 @@ mod jobs;
 mod left_slots;
 mod namesakes;
 mod offsets;
-mod read_rules;
 mod reconcile;
 mod slots;
 mod tables;
@@ -154,11 +153,6 @@ impl Herder {
             return Err(ApiError::bad(format!("Connector configuration is invalid: {conflict}")));
         }
         if !known {
-            // A standalone worker gets the connectors of its files anew at each start. They, and a
-            // connector that an undo brings back, are not new, and run with a warning.
-            if depth == Depth::Connect {
-                Box::pin(self.check_read_rules(&settings)).await?;
-            }
             Box::pin(self.check_left_offsets(name, &settings)).await?;
         }
         self.store(name, settings, target).await?;
@@ -238,7 +232,6 @@ impl Herder {
         let samples = std::mem::take(&mut report.samples);
         if validation.error_count == 0 {
             self.transform_samples(&resolved, samples, &mut report);
-            Box::pin(self.test_read_rules(settings, &mut report)).await?;
         }
         Ok(report)
     }

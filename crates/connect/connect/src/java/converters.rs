@@ -338,9 +338,6 @@ impl Session {
             return Ok(self.conversion.write(topic, &data).await?);
         }
         let data = self.conversion.read(topic, bytes, request.schema_id.as_deref()).await?;
-        for (topic, rule) in self.conversion.take_read_rules() {
-            tracing::warn!("a Java sink of topic {topic}: {rule}");
-        }
         if !is_finite(&data.value) {
             return Err(Error::Fatal(
                 "the record has NaN or an infinite number, which a built-in converter cannot pass \

@@ -132,7 +132,7 @@ impl SourceRun<'_> {
         let mut schemas = [None, None];
         for (schema, key) in schemas.iter_mut().zip(keys) {
             let original = Original { key: Some(key), ..Original::default() };
-            let read = self.pipeline.read(topic, (0, -1), &original).await;
+            let read = self.pipeline.read_own(topic, 0, &original).await;
             *schema = read.ok().and_then(|it| it.key.schema);
         }
         let [first, Some(written)] = schemas else { return Ok(()) };

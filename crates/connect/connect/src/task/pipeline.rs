@@ -8,18 +8,18 @@ use connector::debezium::Envelope;
 use connector::{Data, Header, Original, Record, SettingError, Settings};
 use convert::{Converter, Error as ConvertError, Part, Predicate, Side, Transform};
 use schema::framing::{Frame, SchemaId};
-use schema_client::{ParsedSchema, Part as SchemaPart, ReadRule, RequestError};
+use schema_client::{ParsedSchema, Part as SchemaPart, RequestError};
 
 use super::errors::{Cause, Failure, Stage};
 use super::keys::KeySchemas;
 use super::last_headers::LastHeaders;
-use super::read_rules::ReadRules;
+use super::read_rules::{Reader, SinkRules};
 use super::schema_ids::{SchemaIds, Stale, is_unknown};
 use super::versions::SubjectVersions;
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{PREDICATES, TRANSFORMS};
 use crate::missing_class::Kind as ClassKind;
-use crate::registry::{Registry, Rules};
+use crate::registry::Registry;
 use crate::settings;
 
 /// A converter asks the registry at most as often for one record.
@@ -62,7 +62,7 @@ pub(crate) struct Conversion {
     ids: SchemaIds,
     /// The written schemas that have rules.
     rules: HashMap<SchemaId, Arc<ParsedSchema>>,
-    read_rules: ReadRules,
+    read_rules: SinkRules,
     versions: Option<SubjectVersions>,
 }
 
@@ -108,26 +108,9 @@ impl Pipeline {
         }
     }
 
-    /// The rule for readers in the latest schemas of a topic.
-    pub(crate) async fn latest_read_rule(
-        &mut self,
-        topic: &str,
-    ) -> Result<Option<ReadRule>, RequestError> {
-        for (side, part) in [(&mut self.value, SchemaPart::Value), (&mut self.key, SchemaPart::Key)]
-        {
-            if let Ok(registry) = &side.registry
-                && registry.is_configured
-                && let Some(rule) = registry.read_rule(topic, part).await?
-            {
-                return Ok(Some(rule));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Takes the rules that [`Self::read`] has met and not applied, with their topics.
-    pub(super) fn take_read_rules(&mut self) -> impl Iterator<Item = (String, ReadRule)> {
-        self.value.read_rules.take().chain(self.key.read_rules.take())
+    #[allow(dead_code)] // SHIM
+    pub(super) fn take_read_rules(&mut self) -> impl Iterator<Item = (String, String)> {
+        self.warning.iter().take(0).map(|it| (it.clone(), it.clone()))
     }
 
     /// Applies the transforms; `None` if one of them drops the record.
@@ -214,11 +197,32 @@ impl Pipeline {
         })
     }
 
-    /// Converts what came out of a topic.
+    /// Converts a record for a sink.
     pub(crate) async fn read(
         &mut self,
         topic: &Arc<str>,
         (partition, timestamp): (i32, i64),
+        original: &Original,
+    ) -> Result<Record, Failure> {
+        let record = self.read_as(Reader::Sink, topic, partition, original).await?;
+        Ok(Record { timestamp: Some(timestamp).filter(|timestamp| *timestamp >= 0), ..record })
+    }
+
+    /// Converts a record that this source has written. The result has no timestamp.
+    pub(super) async fn read_own(
+        &mut self,
+        topic: &Arc<str>,
+        partition: i32,
+        original: &Original,
+    ) -> Result<Record, Failure> {
+        self.read_as(Reader::Source, topic, partition, original).await
+    }
+
+    async fn read_as(
+        &mut self,
+        reader: Reader,
+        topic: &Arc<str>,
+        partition: i32,
         original: &Original,
     ) -> Result<Record, Failure> {
         let mut headers = Vec::with_capacity(original.headers.len());
@@ -227,7 +231,7 @@ impl Pipeline {
             let data = match self.last.data(at, value.as_deref()) {
                 Some(data) => data.clone(),
                 None => {
-                    let data = self.header.read(topic, value.as_ref(), None).await?;
+                    let data = self.header.read_as(reader, topic, value.as_ref(), None).await?;
                     self.last.set_data(at, value.as_deref(), &data);
                     data
                 }
@@ -240,13 +244,16 @@ impl Pipeline {
         Ok(Record {
             topic: Arc::clone(topic),
             partition: Some(partition),
-            key: self.key.read(topic, original.key.as_ref(), schema_id(SchemaPart::Key)).await?,
+            key: self
+                .key
+                .read_as(reader, topic, original.key.as_ref(), schema_id(SchemaPart::Key))
+                .await?,
             value: self
                 .value
-                .read(topic, original.value.as_ref(), schema_id(SchemaPart::Value))
+                .read_as(reader, topic, original.value.as_ref(), schema_id(SchemaPart::Value))
                 .await?,
             headers,
-            timestamp: Some(timestamp).filter(|timestamp| *timestamp >= 0),
+            timestamp: None,
         })
     }
 }
@@ -328,7 +335,7 @@ impl Conversion {
             registry: Registry::new(env, (connector, &convert::registry_settings(&own)), worker),
             ids: SchemaIds::new(env),
             rules: HashMap::new(),
-            read_rules: ReadRules::new(env),
+            read_rules: SinkRules::new(env),
             versions: SubjectVersions::for_connector(connector).filter(|_| side == Side::Value),
         })
     }
@@ -355,11 +362,6 @@ impl Conversion {
         ))
     }
 
-    /// As [`Pipeline::take_read_rules`].
-    pub(crate) fn take_read_rules(&mut self) -> impl Iterator<Item = (String, ReadRule)> {
-        self.read_rules.take()
-    }
-
     fn apply_rules(&self, bytes: Bytes) -> Result<Bytes, Failure> {
         let schema = Frame::read(&bytes, None).and_then(|frame| self.rules.get(&frame.id));
         let Some(schema) = schema else { return Ok(bytes) };
@@ -374,12 +376,26 @@ impl Conversion {
         bytes: Option<&Bytes>,
         schema_id: Option<&[u8]>,
     ) -> Result<Data, Failure> {
+        self.read_as(Reader::Sink, topic, bytes, schema_id).await
+    }
+
+    async fn read_as(
+        &mut self,
+        reader: Reader,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        schema_id: Option<&[u8]>,
+    ) -> Result<Data, Failure> {
         // The cache still has the right schema for a deleted ID.
         if let Some(stale @ Stale::Replaced(_)) = self.stale_id().await {
             return Err(self.stale_failure(&stale));
         }
         for _ in 0..REGISTRY_REQUESTS_MAX {
-            match self.converter.read_with_header(topic, bytes, schema_id) {
+            let changed = match bytes.filter(|_| reader == Reader::Sink) {
+                Some(bytes) => self.changed_by_rules(topic, bytes, schema_id).await?,
+                None => None,
+            };
+            match self.converter.read_with_header(topic, changed.as_ref().or(bytes), schema_id) {
                 Err(ConvertError::Missing(request)) => self.ask(topic, *request).await?,
                 Err(error) => return Err(self.failure(error.to_string())),
                 Ok(mut data) => {
@@ -388,9 +404,6 @@ impl Conversion {
                     };
                     if let Some(versions) = &mut self.versions {
                         versions.apply(topic, frame.id, &mut data);
-                    }
-                    if !self.read_rules.is_decoding {
-                        self.check_copied(topic, frame.id).await;
                     }
                     return Ok(data);
                 }
@@ -401,21 +414,22 @@ impl Conversion {
         ))
     }
 
-    /// Looks for a rule of a key or value that has a schema ID, but was not decoded with it.
-    async fn check_copied(&mut self, topic: &str, id: SchemaId) {
+    async fn changed_by_rules(
+        &mut self,
+        topic: &str,
+        bytes: &[u8],
+        schema_id: Option<&[u8]>,
+    ) -> Result<Option<Bytes>, Failure> {
         let part = match self.stage {
+            // A number can look like a schema ID.
+            _ if self.class.ends_with(".LongConverter") => return Ok(None),
             Stage::KeyConverter => SchemaPart::Key,
             Stage::ValueConverter => SchemaPart::Value,
-            _ => return,
+            _ => return Ok(None),
         };
-        // A big-endian number begins with zeros too, but no schema has the ID 0.
-        if let Ok(registry) = &self.registry
-            && registry.is_configured
-            && !matches!(id, SchemaId::Id(..=0))
-            && self.read_rules.is_due(topic, id)
-        {
-            Box::pin(self.read_rules.look_up(registry, topic, part, id)).await;
-        }
+        let Ok(registry) = &self.registry else { return Ok(None) };
+        let changed = self.read_rules.apply(registry, topic, part, bytes, schema_id).await;
+        changed.map_err(|(cause, message)| Failure { cause, ..self.failure(message) })
     }
 
     async fn stale_id(&mut self) -> Option<Stale> {
@@ -439,7 +453,6 @@ impl Conversion {
         let invalid =
             |error: &String| Failure { cause: Cause::Other, ..self.failure(error.clone()) };
         let registry = self.registry.as_ref().map_err(invalid)?;
-        self.read_rules.is_decoding = true;
         let is_by_id = matches!(request, convert::SchemaRequest::Schema { .. });
         let written = match &request {
             convert::SchemaRequest::Id { subject, schema, .. } => {
@@ -449,10 +462,8 @@ impl Conversion {
         };
         let answered = async {
             let (answer, rules) = registry.answer(request).await?;
-            match rules {
-                Rules::None => {}
-                Rules::Write(schema) => _ = self.rules.insert(SchemaId::Id(answer.id), schema),
-                Rules::Read(rule) => self.read_rules.add(topic, rule),
+            if let Some(schema) = rules {
+                self.rules.insert(SchemaId::Id(answer.id), schema);
             }
             if let Some(versions) = &mut self.versions
                 && let convert::SchemaRequest::Schema { id, subject } = &answer.request
@@ -466,6 +477,7 @@ impl Conversion {
         match answered {
             Ok(answer) => {
                 Box::pin(self.ids.add(registry, &answer)).await;
+                self.read_rules.note_schema(topic);
                 self.converter.learn(answer).map_err(|error| self.failure(error.to_string()))
             }
             Err(error) => {
@@ -554,7 +566,7 @@ mod tests {
             registry: Ok(Registry::of(schema_client::Client::in_process(env, registry))),
             ids: SchemaIds::new(env),
             rules: HashMap::new(),
-            read_rules: ReadRules::new(env),
+            read_rules: SinkRules::new(env),
             versions: SubjectVersions::for_connector(settings),
         }
     }

@@ -147,9 +147,6 @@ impl Runner for Tables {
         if let Some(reason) = &status.unapplied_columns {
             job.warnings.insert("columns".to_owned(), reason.clone());
         }
-        if let Some(reason) = &status.read_rule {
-            job.warnings.insert("read-rule".to_owned(), reason.clone());
-        }
         if status.may_differ {
             job.warnings.insert("lost-records".to_owned(), status::MAY_DIFFER.to_owned());
         }

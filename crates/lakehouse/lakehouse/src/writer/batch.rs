@@ -8,6 +8,7 @@ use table_admin::Cause;
 
 use super::deleted_keys::DeletedKeys;
 use super::errors_table::ErrorsTable;
+use super::read_rules::{Outcome, Rules};
 use super::target::Target;
 use super::{Job, Retained, registry, tombstones};
 use crate::error::Error;
@@ -29,12 +30,15 @@ enum Detour {
     Truncate,
     /// It has the timestamp of a TRUNCATE in another partition.
     Unordered,
+    /// Its rules for readers cannot be applied.
+    Failed(Error),
 }
 
 pub(super) struct Batch<'a> {
     job: &'a Job,
     pub(super) retained: &'a mut Retained,
     mapper: Mapper,
+    rules: Rules,
     /// `None` until a record or a declaration has given the table its schema.
     pub(super) target: Option<Target>,
     pub(super) errors: Option<ErrorsTable>,
@@ -92,6 +96,7 @@ impl<'a> Batch<'a> {
             job,
             retained,
             mapper,
+            rules: Rules::new(job),
             target,
             errors,
             deleted_keys: DeletedKeys::default(),
@@ -159,6 +164,7 @@ impl<'a> Batch<'a> {
         if fetched.leader_epoch >= 0 {
             self.progress.epochs.insert(partition, fetched.leader_epoch);
         }
+        Box::pin(self.rules.apply(self.job, records)).await;
         let (lake, mut detours) = (self.job.shared.lake(), 0);
         while !records.is_empty() {
             let (count, detour) = self.add_some(partition, records)?;
@@ -244,7 +250,12 @@ impl<'a> Batch<'a> {
     }
 
     fn add_one(&mut self, partition: i32, record: &Record) -> Result<Option<Detour>, Error> {
-        let mapped = self.mapper.map(&view(partition, record));
+        let mapped = match self.rules.outcome(record) {
+            Some(Outcome::Failed(error)) => return Ok(Some(Detour::Failed(error.clone()))),
+            Some(Outcome::Rejected(_, reason)) => Err(Unmapped::Bad(reason.clone())),
+            Some(Outcome::Changed(visible)) => self.mapper.map(&view(partition, visible)),
+            None => self.mapper.map(&view(partition, record)),
+        };
         // A tombstone is skipped until the table has key columns.
         let is_tombstone = record.value.is_none() && self.mapper.is_upsert();
         if (is_tombstone || matches!(mapped, Ok(Change::Delete { .. }))) && self.job.erases() {
@@ -324,6 +335,7 @@ impl<'a> Batch<'a> {
             }
             Detour::Truncate => return self.truncate(origin, record).await.map(|()| true),
             Detour::Unordered => unordered(origin),
+            Detour::Failed(error) => error,
         };
         // The records before this one do not wait for it.
         self.commit().await?;
@@ -337,8 +349,14 @@ impl<'a> Batch<'a> {
         record: &Record,
         may_evolve: bool,
     ) -> Result<Option<Change>, Error> {
+        Box::pin(self.rules.apply(self.job, std::slice::from_ref(record))).await;
+        match self.rules.outcome(record) {
+            Some(Outcome::Failed(error)) => return Err(error.clone()),
+            Some(Outcome::Rejected(..)) => return Ok(None),
+            Some(Outcome::Changed(_)) | None => {}
+        }
         for _ in 0..DETOURS_MAX {
-            let unmapped = match self.mapper.map(&view(partition, record)) {
+            let unmapped = match self.mapper.map(&view(partition, self.rules.visible(record))) {
                 Ok(change) => return Ok(Some(change)),
                 Err(Unmapped::Bad(_) | Unmapped::Stop(_)) => break,
                 Err(Unmapped::Evolve(it)) if !may_evolve || it.type_change.is_some() => break,
@@ -355,6 +373,7 @@ impl<'a> Batch<'a> {
         partition: i32,
         record: &Record,
     ) -> Result<bool, Error> {
+        Box::pin(self.rules.apply(self.job, std::slice::from_ref(record))).await;
         let fits = self.add_one(partition, record)?.is_none();
         // The replay refers to rows of the errors table by their positions.
         self.deleted_keys.clear();
@@ -386,7 +405,7 @@ impl<'a> Batch<'a> {
         };
         self.job.status.lock().last_rejection = Some(reason.to_owned());
         self.deleted_keys.note_rejected(record);
-        errors.push(&view(partition, record), reason).await.map(|()| true)
+        errors.push(&view(partition, self.rules.visible(record)), reason).await.map(|()| true)
     }
 
     async fn evolve(&mut self, evolution: Evolution) -> Result<(), Error> {
@@ -396,7 +415,6 @@ impl<'a> Batch<'a> {
         }
         match &mut self.target {
             None => {
-                Box::pin(registry::check_new_table(self.job)).await?;
                 self.target = Some(
                     Box::pin(Target::create(
                         self.job,

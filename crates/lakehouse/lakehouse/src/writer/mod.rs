@@ -5,6 +5,7 @@ mod adoption;
 mod batch;
 mod deleted_keys;
 mod errors_table;
+mod read_rules;
 mod rebuild;
 mod registry;
 mod replay;

@@ -1,7 +1,7 @@
 //! Looks up the schemas that the mapper asks for.
 
 use iceberg_rows::{SchemaRequest, SchemaResponse, SchemaType};
-use schema_client::{Part, RequestError};
+use schema_client::RequestError;
 
 use super::Job;
 use crate::error::Error;
@@ -32,9 +32,6 @@ pub(super) async fn look_up(
         Err(error) if error.status() == Some(404) => return Ok(None),
         found => found.map_err(failed)?,
     };
-    if let Some(rule) = found.read_rule() {
-        job.status.lock().read_rule = Some(rule.to_string());
-    }
     let references = client.references(&found).await.map_err(failed)?;
     let named = [SchemaType::Json, SchemaType::Protobuf]
         .into_iter()
@@ -47,30 +44,4 @@ pub(super) async fn look_up(
         schema: found.schema,
         references,
     }))
-}
-
-/// Keeps a new table from getting fields that a rule is to mask. The subject's latest version decides,
-/// since the schemas of stored records cannot be changed.
-pub(super) async fn check_new_table(job: &Job) -> Result<(), Error> {
-    let is_affected = {
-        let status = job.status.lock();
-        status.read_rule.is_some() && !status.is_rebuilding
-    };
-    if !is_affected {
-        return Ok(());
-    }
-    let Some(client) = (job.shared.registries)(&job.settings).map_err(Error::Retry)? else {
-        return Ok(());
-    };
-    for part in [Part::Value, Part::Key] {
-        match client.read_rule(&job.settings.topic, part).await {
-            Ok(None) => {}
-            Ok(Some(rule)) => {
-                let advice = "then run `ottla table resume`";
-                return Err(Error::Stop(format!("the table was not created: {rule}; {advice}")));
-            }
-            Err(error) => return Err(Error::Retry(format!("Schema Registry: {error}"))),
-        }
-    }
-    Ok(())
 }

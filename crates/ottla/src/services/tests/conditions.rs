@@ -58,7 +58,7 @@ fn a_condition_with_a_typo_is_rejected_unless_it_is_registered_already() {
 }
 
 #[test]
-fn conditions_bind_older_versions_and_unsupported_ones_are_counted() {
+fn conditions_bind_older_versions_and_an_unsupported_one_rejects_records() {
     let sim = Sim::new(1);
     let env = sim.node("broker").start();
     sim.block_on(async {
@@ -85,13 +85,17 @@ fn conditions_bind_older_versions_and_unsupported_ones_are_counted() {
 
         register(&world, Some("unknown(message.id)")).await;
         world.env.sleep(Duration::from_secs(2)).await;
-        for value in [&b"\0\0\0\0\x03\x02b\x02"[..], b"\0\0\0\0\x01\x02b"] {
+        let values = [&b"\0\0\0\0\x03\x02b\x02"[..], b"\0\0\0\0\x01\x02b"];
+        for value in values {
+            let (code, message, _) = produce(&cluster, value).await;
+            assert!(code == 87 && message.contains("cannot execute rule 'c'"), "{message}");
+        }
+        register(&world, Some("message.count > 0")).await;
+        world.env.sleep(Duration::from_secs(2)).await;
+        for value in values {
             assert_eq!(produce(&cluster, value).await, (0, String::new(), vec![]));
         }
         let (_, page) = world.ask(9404, None, (Method::GET, "/metrics"), "").await;
-        for line in ["ottla_schema_rule_violations_total 2", "ottla_schema_rule_unchecked_total 2"]
-        {
-            assert!(page.lines().any(|it| it == line), "{line}: {page}");
-        }
+        assert!(page.lines().any(|it| it == "ottla_schema_rule_violations_total 4"), "{page}");
     });
 }

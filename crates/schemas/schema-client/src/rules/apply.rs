@@ -119,6 +119,7 @@ impl Rules {
         for rule in self.of_role(role) {
             let hidden_tags = match role {
                 Role::Broker => &self.transformed_tags[rule.later_tags..],
+                Role::Reader if rule.is_condition => &self.transformed_tags[..],
                 _ => &[],
             };
             let mut run = Run { rule, budget, coverage, hidden_tags, now_ms, has_changed: false };

@@ -1,12 +1,14 @@
-//! The rules of a data contract, as Confluent's serializers for Java apply them when they write.
+//! The rules of a data contract, as Confluent's serializers for Java apply them.
 //!
-//! They work on serialized records, so every writer and the broker share them. This file decides
-//! which rules run where; `apply` runs them.
+//! They work on serialized records, so writers, the broker and readers share them. This file decides
+//! which rules writers and the broker run, and `read` decides that for readers; `apply` runs them.
 
 mod apply;
 mod compile;
 mod evaluate;
 mod read;
+#[cfg(test)]
+mod read_tests;
 #[cfg(test)]
 mod tests;
 mod typos;
@@ -20,7 +22,8 @@ use serde::Deserialize;
 
 pub(crate) use self::apply::{Coverage, Tally};
 use self::compile::{Program, Unsupported};
-pub use self::read::ReadRule;
+pub(crate) use self::read::{Origin, has_rules};
+pub use self::read::{ReadError, RecordRules};
 pub use self::typos::{Typo, TypoCheck};
 use crate::{RequestError, Schema};
 
@@ -29,7 +32,7 @@ const COMPILED_BYTES_MAX: usize = 4 << 20;
 
 type Properties = BTreeMap<String, serde_json::Value>;
 
-/// Migration rules are left out, because only readers apply them.
+/// Migration rules are left out: they are for a reader that asks for another version of a record.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RuleSet {
@@ -91,6 +94,11 @@ pub enum RuleError {
     Framing,
     #[error("in the subject's latest version, {0}")]
     OfLatest(Box<RuleError>),
+    #[error(
+        "the broker cannot execute {0}; register a version in which that rule is changed or \
+         disabled, or whose rule set has \"enableAt\": \"CLIENT\""
+    )]
+    NotExecutable(String),
 }
 
 /// Who applies the rules.
@@ -101,6 +109,8 @@ pub(crate) enum Role {
     Verifier,
     /// Checks conditions, after the writer's transforms.
     Broker,
+    /// Has rules of its own: see [`RecordRules`].
+    Reader,
 }
 
 /// The compiled rules of a schema.
@@ -109,9 +119,12 @@ pub(crate) struct Rules {
     rules: Vec<Rule>,
     /// The first rule that a writer must apply, but cannot.
     pub(crate) unapplied: Option<UnappliedRule>,
-    /// Describes the conditions that a broker cannot execute, and leaves to clients.
+    /// Describes the conditions that a broker leaves to writers, whose transforms hide the values.
     pub(crate) unchecked: Vec<String>,
-    /// The tags of all field transforms, in the order of their rules.
+    /// Describes the first condition that a broker must check, but cannot execute.
+    pub(crate) not_executable: Option<String>,
+    /// The tags of all field transforms, in the order of their rules. For a reader, those of the
+    /// encrypted fields.
     transformed_tags: Vec<String>,
     tags_by_pattern: Vec<(String, Vec<String>)>,
     /// The field names that any expression may read.
@@ -133,6 +146,31 @@ struct Rule {
     is_for_brokers: bool,
     /// Where the tags of later rules start in [`Rules::transformed_tags`].
     later_tags: usize,
+}
+
+impl Rule {
+    /// A rule that nobody runs yet, with the default actions.
+    fn new(rule: &Definition, schema: &Schema, program: Program) -> Self {
+        Self {
+            name: rule.name.clone().unwrap_or_default(),
+            program,
+            tags: (rule.r#type.as_deref() == Some("CEL_FIELD")).then(|| rule.tags()),
+            is_condition: rule.is_condition(),
+            ignores_failure: false,
+            rejects_success: false,
+            has_unsigned_values: rule.has_parameter(schema, "cel.unsigned.field.type", "uint"),
+            is_for_writers: false,
+            is_for_brokers: false,
+            later_tags: 0,
+        }
+    }
+}
+
+impl Schema {
+    fn tags_by_pattern(&self) -> Vec<(String, Vec<String>)> {
+        let tags = self.metadata.as_ref().and_then(|it| it.tags.clone()).unwrap_or_default();
+        tags.into_iter().filter_map(|(pattern, tags)| Some((pattern, tags?))).collect()
+    }
 }
 
 impl Definition {
@@ -192,6 +230,24 @@ impl Definition {
 }
 
 impl Rules {
+    fn without_any(schema: &Schema, clock: &Clock) -> Self {
+        Rules {
+            rules: Vec::new(),
+            unapplied: None,
+            unchecked: Vec::new(),
+            not_executable: None,
+            transformed_tags: Vec::new(),
+            tags_by_pattern: schema.tags_by_pattern(),
+            mentioned: HashSet::new(),
+            clock: clock.clone(),
+        }
+    }
+
+    fn push(&mut self, rule: Rule) {
+        self.mentioned.extend(rule.program.names.iter().cloned());
+        self.rules.push(rule);
+    }
+
     /// Returns the first rule that a writer may not skip.
     pub(crate) fn first_required(self, id: i32) -> Option<UnappliedRule> {
         self.unapplied.or_else(|| {
@@ -208,16 +264,7 @@ impl Rules {
         let at = set.enable_at.as_deref();
         let is_for_writers = !matches!(at, Some("GATEWAY" | "SERVER" | "NONE"));
         let is_for_brokers = !matches!(at, Some("GATEWAY" | "CLIENT" | "NONE"));
-        let tags = schema.metadata.as_ref().and_then(|it| it.tags.clone()).unwrap_or_default();
-        let mut rules = Rules {
-            rules: Vec::new(),
-            unapplied: None,
-            unchecked: Vec::new(),
-            transformed_tags: Vec::new(),
-            tags_by_pattern: tags.into_iter().filter_map(|it| Some((it.0, it.1?))).collect(),
-            mentioned: HashSet::new(),
-            clock: clock.clone(),
-        };
+        let mut rules = Rules::without_any(schema, clock);
         // Of the transforms with the same tags, only the first counts.
         let mut seen = HashSet::new();
         let mut active = Vec::new();
@@ -276,27 +323,17 @@ impl Rules {
             self.unapplied = reason.and_then(|reason| rule.unapplied(schema.id, reason));
         }
         match compiled {
-            Ok(program) => {
-                self.mentioned.extend(program.names.iter().cloned());
-                self.rules.push(Rule {
-                    name,
-                    program,
-                    tags: (rule.r#type.as_deref() == Some("CEL_FIELD")).then(|| rule.tags()),
-                    is_condition: rule.is_condition(),
-                    ignores_failure,
-                    rejects_success,
-                    has_unsigned_values: rule.has_parameter(
-                        schema,
-                        "cel.unsigned.field.type",
-                        "uint",
-                    ),
-                    is_for_writers,
-                    is_for_brokers,
-                    later_tags: self.transformed_tags.len(),
-                });
-            }
-            Err(reason) if is_for_brokers && !ignores_failure => {
-                self.unchecked.push(format!("rule {name:?} of schema {} ({reason})", schema.id));
+            Ok(program) => self.push(Rule {
+                ignores_failure,
+                rejects_success,
+                is_for_writers,
+                is_for_brokers,
+                later_tags: self.transformed_tags.len(),
+                ..Rule::new(rule, schema, program)
+            }),
+            Err(reason) if is_for_brokers && !ignores_failure && self.not_executable.is_none() => {
+                let id = schema.id;
+                self.not_executable = Some(format!("rule '{name}' of schema {id} ({reason})"));
             }
             Err(_) => {}
         }
@@ -307,6 +344,7 @@ impl Rules {
             Role::Writer => rule.is_for_writers,
             Role::Verifier => rule.is_for_writers && (rule.is_condition || !rule.ignores_failure),
             Role::Broker => rule.is_for_brokers,
+            Role::Reader => true,
         })
     }
 

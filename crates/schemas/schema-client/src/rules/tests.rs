@@ -48,7 +48,7 @@ fn a_writer_that_applies_no_rules_is_stopped_by_one_that_ottla_can_execute() {
 }
 
 #[test]
-fn readers_and_tombstones_ignore_rules() {
+fn ciphertext_is_decoded_and_a_tombstone_has_no_rules() {
     let (schema, frame) = (parsed(&encrypting()), Frame::read(b"\0\0\0\0\x07\x02a", None));
     assert_eq!(schema.decode(&frame.unwrap(), Style::Standard).unwrap(), "\"a\"");
     assert_eq!(schema.encode("null", Style::Standard, None), Ok(None));
@@ -116,8 +116,9 @@ const JSON: &str = r##"{"type":"object","definitions":{"s":{"type":"string"}},"p
     "ssn":{"oneOf":[{"type":"null"},{"$ref":"#/definitions/s"}],"confluent:tags":["PII"]},
     "age":{"type":"integer"},
     "mails":{"type":"array","items":{"type":"string"},"confluent:tags":["PII"]}}}"##;
-const LANGUAGES: [[&str; 2]; 3] = [["AVRO", AVRO], ["PROTOBUF", PROTOBUF], ["JSON", JSON]];
-const PERSON: &str = r#"{"ssn":"123","age":7,"mails":["a@example.com"]}"#;
+pub(super) const LANGUAGES: [[&str; 2]; 3] =
+    [["AVRO", AVRO], ["PROTOBUF", PROTOBUF], ["JSON", JSON]];
+pub(super) const PERSON: &str = r#"{"ssn":"123","age":7,"mails":["a@example.com"]}"#;
 
 fn contract(language: [&str; 2], rules: &Value) -> ParsedSchema {
     let rules = if rules.is_array() { json!({"domainRules": rules}) } else { rules.clone() };

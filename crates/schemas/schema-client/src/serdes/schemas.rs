@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use env::Env;
 use parking_lot::Mutex;
 
 use super::{SerdeError, invalid};
-use crate::{Client, Error, NewSchema, ParsedSchema, Registry, SchemaId};
+use crate::{
+    CachedRules, Client, Error, NewSchema, ParsedSchema, Part, ReadError, Records, Registry,
+    SchemaId,
+};
 
 /// The properties of [`Schemas::from_properties`], beside those for TLS.
 const PROPERTIES: [&str; 3] =
@@ -88,14 +92,7 @@ impl Schemas {
             Source::Remote { env, clients, .. } => {
                 retrying(env, clients, move |clients| {
                     let subject = subject.clone();
-                    async move {
-                        let is_new = clients.1.cached(id, Some(&subject)).is_none();
-                        let schema = clients.1.by_id(id, Some(&subject)).await?;
-                        if let Some(rule) = schema.read_rule.as_ref().filter(|_| is_new) {
-                            tracing::warn!("subject {subject}: {rule}");
-                        }
-                        Ok(schema)
-                    }
+                    async move { clients.1.by_id(id, Some(&subject)).await }
                 })
                 .await
             }
@@ -103,6 +100,39 @@ impl Schemas {
         found.map_err(|error| match error.code {
             NOT_FOUND => invalid(format!("schema {id}: {error}")),
             _ => failed(&format!("schema {id}"), &error),
+        })
+    }
+
+    /// Returns the bytes that a reader gets in place of a key or value, if they differ.
+    pub(super) async fn apply_rules(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<Option<Bytes>, SerdeError> {
+        let Source::Remote { env, clients, .. } = &self.0 else { return Ok(None) };
+        let records = Records::like(topic, part, bytes, header);
+        let (_, registry) = &**clients;
+        let rules = match registry.read_rules.cached(records, None) {
+            CachedRules::Current(rules) => rules,
+            _ => {
+                let name = Arc::<str>::from(topic);
+                let id = records.id;
+                let found = retrying(env, clients, move |clients| {
+                    let name = Arc::clone(&name);
+                    async move {
+                        let (client, registry) = &*clients;
+                        let records = Records { topic: &name, part, id };
+                        Ok(registry.read_rules.fetch(client, records).await?)
+                    }
+                });
+                found.await.map_err(|error| failed(&format!("topic {topic}"), &error))?
+            }
+        };
+        rules.map_or(Ok(None), |it| it.apply(bytes, header)).map_err(|error| match error {
+            ReadError::Record(reason) => SerdeError::Invalid(reason),
+            other => SerdeError::Refused(other.to_string()),
         })
     }
 

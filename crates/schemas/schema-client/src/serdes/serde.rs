@@ -131,7 +131,8 @@ impl Serde {
             .inspect_err(|_| out.truncate(length))
     }
 
-    /// Reads a value. Waits only for the first record with its schema.
+    /// Reads a value, with its schema's rules for readers. Waits only for the first record with its
+    /// schema, and every 10 seconds to look for new rules.
     pub async fn deserialize<T: DeserializeOwned>(
         &self,
         topic: &str,
@@ -151,6 +152,8 @@ impl Serde {
                 writer
             }
         };
+        let changed = self.registry.apply_rules(topic, self.part, bytes, header).await?;
+        let frame = changed.as_ref().and_then(|it| Frame::read(it, header)).unwrap_or(frame);
         let value = values::read(&writer, &self.schema, self.message.as_deref(), &frame);
         value.map_err(|reason| invalid(format!("schema {}: {reason}", frame.id)))
     }

@@ -230,7 +230,7 @@ async fn read(
             Box::pin(finder.learn_schemas(&records, decoding, &mut consumer, context)).await;
         }
         records.retain(|record| finder.may_select(record));
-        let mut records = decode(decoding.as_mut(), records, context).await;
+        let mut records = decode(decoding.as_mut(), records, context).await?;
         records.retain(|it| finder.has_key(&it.record, &it.decoded));
         records.truncate(left);
         left -= records.len();
@@ -359,7 +359,7 @@ async fn read_in_group(
             consumer.seek(&(unread.topic, unread.partition), unread.offset);
         }
         left -= records.len();
-        let records = decode(decoding.as_mut(), records, context).await;
+        let records = decode(decoding.as_mut(), records, context).await?;
         show(arguments, context, &mut output, &records)?;
         let mut behind = ends.clone();
         behind.retain(|at, end| {
@@ -426,16 +426,16 @@ async fn decode(
     mut decoding: Option<&mut Decoding<'_>>,
     records: Vec<ConsumedRecord>,
     context: &mut Context<'_>,
-) -> Vec<Printable> {
+) -> Result<Vec<Printable>, Error> {
     let mut all = Vec::with_capacity(records.len());
     for mut record in records {
         let decoded = match &mut decoding {
-            Some(decoding) => decoding.apply(&mut record, context).await,
+            Some(decoding) => decoding.apply(&mut record, context).await?,
             None => Vec::new(),
         };
         all.push(Printable { record, decoded });
     }
-    all
+    Ok(all)
 }
 
 struct Output {

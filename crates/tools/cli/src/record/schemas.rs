@@ -131,6 +131,14 @@ pub(super) fn encode(
     schema.encode(json, Style::Readable, None).map_err(|error| refused(error.message))
 }
 
+/// Why a key or value is not printed as JSON.
+enum Undecoded {
+    /// It is printed as it is stored.
+    Stored(String),
+    /// A rule for readers does not allow that either.
+    Forbidden(String),
+}
+
 /// Decodes records. It looks for the registry when the first record names a schema.
 pub(super) struct Decoding<'a> {
     option: &'a RegistryOption,
@@ -138,7 +146,6 @@ pub(super) struct Decoding<'a> {
     decoder: Option<Decoder<'a>>,
     /// The parts for which a failure was reported.
     warned: Vec<Part>,
-    has_reported_rule: bool,
 }
 
 impl<'a> Decoding<'a> {
@@ -147,15 +154,18 @@ impl<'a> Decoding<'a> {
         option: &'a RegistryOption,
         registry: &'a OnceLock<Result<Registry, String>>,
     ) -> Self {
-        Self { option, registry, decoder: None, warned: Vec::new(), has_reported_rule: false }
+        Self { option, registry, decoder: None, warned: Vec::new() }
     }
 
     /// Replaces the key and the value with their JSON, where they name a schema. Returns those parts.
+    ///
+    /// # Errors
+    /// A rule for readers forbids printing the record.
     pub(super) async fn apply(
         &mut self,
         record: &mut ConsumedRecord,
         context: &mut Context<'_>,
-    ) -> Vec<Part> {
+    ) -> Result<Vec<Part>, Error> {
         let mut decoded = Vec::new();
         for part in [Part::Key, Part::Value] {
             match self.json(record, part, context).await {
@@ -165,8 +175,17 @@ impl<'a> Decoding<'a> {
                     *bytes = Some(json.into());
                     decoded.push(part);
                 }
-                Err(_) if self.warned.contains(&part) => {}
-                Err(why) => {
+                Err(Undecoded::Forbidden(why)) => {
+                    return Err(Error::Refused(format!(
+                        "cannot read the {} at partition {}, offset {}: {}",
+                        part.name(),
+                        record.partition,
+                        record.offset,
+                        crate::show::printable(&why)
+                    )));
+                }
+                Err(Undecoded::Stored(_)) if self.warned.contains(&part) => {}
+                Err(Undecoded::Stored(why)) => {
                     self.warned.push(part);
                     context.terminal.print_error(format!(
                         "ottla: {}s that cannot be decoded are printed as they are stored; the \
@@ -178,12 +197,7 @@ impl<'a> Decoding<'a> {
                 }
             }
         }
-        let rule = self.decoder.as_ref().and_then(Decoder::read_rule);
-        if let Some(rule) = rule.filter(|_| !self.has_reported_rule) {
-            context.terminal.print_error(format!("warning: {rule}"));
-            self.has_reported_rule = true;
-        }
-        decoded
+        Ok(decoded)
     }
 
     async fn json(
@@ -191,14 +205,19 @@ impl<'a> Decoding<'a> {
         record: &ConsumedRecord,
         part: Part,
         context: &mut Context<'_>,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, Undecoded> {
         let bytes = if part == Part::Key { &record.key } else { &record.value };
         let is_framed =
             |bytes: &&Bytes| schema_client::frame(part, bytes, &record.headers).is_some();
         let Some(bytes) = bytes.as_ref().filter(is_framed) else { return Ok(None) };
-        let decoder = self.decoder(context).await?;
+        let decoder =
+            self.decoder(context).await.map_err(|why| Undecoded::Stored(why.to_owned()))?;
         let decoded = Box::pin(decoder.decode(&record.topic, part, bytes, &record.headers)).await;
-        Ok(decoded.map_err(|error| error.message)?.map(|it| schema_client::compact(&it.json)))
+        match decoded {
+            Ok(decoded) => Ok(decoded.map(|it| schema_client::compact(&it.json))),
+            Err(error) if error.is_of_rule() => Err(Undecoded::Forbidden(error.message)),
+            Err(error) => Err(Undecoded::Stored(error.message)),
+        }
     }
 
     /// See [`Decoder::key_encodings`]. Without a registry, no key is decoded.

@@ -332,7 +332,7 @@ pub(super) async fn records(call: Call) -> Result<Response, Error> {
                     consumer instance";
         return Err(Error::new(40601, what));
     }
-    let mut decoder = Decoder::new(call.proxy.registry(), Style::Standard);
+    let mut decoder = Decoder::new(call.proxy.registry(), Style::Standard).with_cached_rules();
     let (mut shown, mut bytes) = (Vec::new(), 0);
     for record in instance.poll(&call.proxy, patience).await? {
         let size = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len);
@@ -349,13 +349,7 @@ pub(super) async fn records(call: Call) -> Result<Response, Error> {
     }
     instance.delivered(shown.len());
     let body = format!("[{}]", shown.join(","));
-    let mut response = Response::new(200, media::media_type(format), body);
-    // The body has no place for it. 299 is the code of a persistent warning (RFC 7234).
-    let warning = decoder.read_rule().map(|rule| format!("299 - {:?}", rule.to_string()));
-    if let Some(Ok(value)) = warning.map(web::header::HeaderValue::try_from) {
-        response.headers.insert(web::header::WARNING, value);
-    }
-    Ok(response)
+    Ok(Response::new(200, media::media_type(format), body))
 }
 
 async fn to_json(

@@ -207,7 +207,7 @@ impl<'a, 'r> Sweep<'a, 'r> {
         let written =
             self.run.pipeline.write(&Record { value: Data::NULL, ..self.example.clone() }).await?;
         let original = Original { key: written.key, value: None, headers: named(&written.headers) };
-        let stored = self.run.pipeline.read(&self.example.topic, (0, -1), &original).await?;
+        let stored = self.run.pipeline.read_own(&self.example.topic, 0, &original).await?;
         if stored.key.value.is_null() {
             return Err(SweepError::NoKey);
         }
@@ -237,17 +237,12 @@ impl<'a, 'r> Sweep<'a, 'r> {
     async fn read(&mut self, record: &ConsumedRecord) -> Result<Record, Failure> {
         let (key, value) = (record.key.clone(), record.value.clone());
         let original = Original { key, value, headers: named(&record.headers) };
-        self.run.pipeline.read(&self.example.topic, (record.partition, -1), &original).await
+        self.run.pipeline.read_own(&self.example.topic, record.partition, &original).await
     }
 
     async fn read_key(&mut self, record: &ConsumedRecord) -> Result<Data, Failure> {
         let original = Original { key: record.key.clone(), ..Original::default() };
-        Ok(self
-            .run
-            .pipeline
-            .read(&self.example.topic, (record.partition, -1), &original)
-            .await?
-            .key)
+        Ok(self.run.pipeline.read_own(&self.example.topic, record.partition, &original).await?.key)
     }
 
     /// Deletes the stale keys of the records below `start`.
