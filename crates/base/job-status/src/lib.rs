@@ -79,6 +79,9 @@ pub struct JobStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slot: Option<Slot>,
     pub reads: Vec<Endpoint>,
+    /// By topic, the columns that a query reads. A job without an entry may read every field.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub columns: BTreeMap<String, Vec<String>>,
     pub writes: Vec<Endpoint>,
 }
 

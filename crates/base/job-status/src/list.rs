@@ -98,6 +98,7 @@ fn list_only<'a>(admin: &'a Admin, source: &'a str) -> BoxFuture<'a, Result<JobL
                 kept.add_skipped(part);
                 // A broker of an older release reports none.
                 kept.label = kept.label.take().or_else(|| part.label.take());
+                kept.columns.append(&mut part.columns);
                 kept.repeats = kept.repeats.or(part.repeats);
                 kept.slot = kept.slot.take().or_else(|| part.slot.take());
                 // Only the brokers that run its tasks know the lag of a source.

@@ -88,16 +88,20 @@ pub fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Outcome {
         _ if from == to => value.clone(),
         (Value::String(text), ..) => return parse(text, to),
         (_, _, T::String) => Value::string(to_text(value, from)),
-        (Value::Double(number), _, T::Integer) => Value::Integer(*number as i32),
-        (Value::Double(number), _, T::Bigint) => Value::Bigint(*number as i64),
+        (Value::Double(number), _, T::Integer | T::Bigint) if number.is_nan() => {
+            return Err(EvalError::out_of_range(to));
+        }
+        (Value::Double(number), _, T::Integer | T::Bigint) => integer(*number as i128, to)?,
         (Value::Double(number), _, T::Decimal { precision, scale }) => {
             let number = decimal_of(*number)?;
             let excess = number.precision().saturating_sub(*precision) as i32;
             fit(&number.rounded(number.scale() - excess, Rounding::HalfUp), *precision, *scale)?
         }
-        (Value::Decimal(number), _, T::Integer) => Value::Integer(number.wrapping_i64() as i32),
-        (Value::Decimal(number), _, T::Bigint) => Value::Bigint(number.wrapping_i64()),
-        (_, _, T::Integer) => Value::Integer(value.long() as i32),
+        (Value::Decimal(number), _, T::Integer | T::Bigint) => {
+            let whole = i64::try_from(number.rounded(0, Rounding::Down).unscaled()).ok();
+            integer(whole.ok_or_else(|| EvalError::out_of_range(to))?.into(), to)?
+        }
+        (_, _, T::Integer) => integer(value.long().into(), to)?,
         (_, _, T::Bigint) => Value::Bigint(value.long()),
         (_, _, T::Double) => Value::Double(value.double()),
         (_, _, T::Decimal { precision, scale }) => fit(&value.exact(), *precision, *scale)?,
@@ -121,6 +125,15 @@ pub fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Outcome {
         }
         _ => return Err(EvalError::new(format!("Cast of {from} to {to} is not supported"))),
     })
+}
+
+/// Returns a number as an INTEGER or a BIGINT, unless it is out of range. Java would wrap it.
+pub(crate) fn integer(number: i128, ty: &SqlType) -> Outcome {
+    let value = match ty {
+        SqlType::Integer => i32::try_from(number).map(Value::Integer).ok(),
+        _ => i64::try_from(number).map(Value::Bigint).ok(),
+    };
+    value.ok_or_else(|| EvalError::out_of_range(ty))
 }
 
 pub(crate) fn date(days: i64) -> Outcome {

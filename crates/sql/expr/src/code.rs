@@ -43,11 +43,23 @@ impl<'a> Frame<'a> {
         /// A lambda may fail for each of a million elements.
         const ERRORS_MAX: usize = 1000;
         outcome.unwrap_or_else(|error| {
-            if self.locals.is_empty() || self.errors.len() < ERRORS_MAX {
+            let has_room = self.locals.is_empty() || self.errors.len() < ERRORS_MAX;
+            let has_failed = || self.errors.last().is_some_and(|it| !it.means_null());
+            if has_room || !(error.means_null() || has_failed()) {
                 self.errors.push(error);
             }
             Value::Null
         })
+    }
+
+    /// Evaluates code whose failures, also those inside it, mean NULL.
+    pub(crate) fn tolerating(&mut self, code: &Code) -> Value {
+        let before = self.errors.len();
+        let value = code.eval_or_null(self);
+        for error in &mut self.errors[before..] {
+            *error = error.clone().into_null();
+        }
+        value
     }
 }
 

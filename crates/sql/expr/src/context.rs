@@ -36,31 +36,20 @@ impl Context for FixedContext {
 }
 
 /// The settings that functions read.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Options {
     /// `ksql.functions.collect_list.limit`.
-    pub collect_list_limit: usize,
+    pub collect_list_limit: Option<usize>,
     /// `ksql.functions.collect_set.limit`.
-    pub collect_set_limit: usize,
+    pub collect_set_limit: Option<usize>,
     /// The server's zone, for TIMESTAMP_FORMAT and the deprecated time functions.
     pub time_zone: Zone,
     /// Gives the results that queries of command version 1 have in their state: a failed argument
     /// fails its call, JSON_RECORDS quotes strings, and GEO_DISTANCE is NULL for a NULL unit.
     pub is_legacy: bool,
-    /// Rejects a constant that would fail a comparison or a condition for every row.
+    /// Rejects a constant that would fail a comparison or a condition for every row, and STDDEV_SAMP.
+    /// A stored query is planned without these checks.
     pub checks_constants: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Options {
-            collect_list_limit: 1000,
-            collect_set_limit: 1000,
-            time_zone: Zone::default(),
-            is_legacy: false,
-            checks_constants: false,
-        }
-    }
 }
 
 impl Options {
@@ -76,7 +65,7 @@ impl Options {
         };
         let invalid =
             |_| Error::new(format!("{name} must be a whole number from 0, not '{value}'"));
-        *limit = value.trim().parse().map_err(invalid)?;
+        *limit = Some(value.trim().parse().map_err(invalid)?);
         Ok(true)
     }
 }

@@ -1,6 +1,7 @@
 //! What can be wrong with an expression, and with its value for one row.
 
 use sql_syntax::{Position, nearest};
+use sql_types::SqlType;
 
 /// Why an expression is rejected. The message is ksqlDB's where it has one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -37,12 +38,29 @@ impl Error {
 
 /// Why an expression has no value for a row.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct EvalError(Box<str>);
+#[error("{message}")]
+pub struct EvalError {
+    message: Box<str>,
+    means_null: bool,
+}
 
 impl EvalError {
     pub fn new(message: impl Into<Box<str>>) -> Self {
-        EvalError(message.into())
+        EvalError { message: message.into(), means_null: false }
+    }
+
+    /// Whether NULL is the right result: an operand was NULL, or the query has a fallback for it.
+    /// Any other error fails the record.
+    pub fn means_null(&self) -> bool {
+        self.means_null
+    }
+
+    pub(crate) fn into_null(self) -> Self {
+        EvalError { means_null: true, ..self }
+    }
+
+    pub(crate) fn out_of_range(ty: &SqlType) -> Self {
+        EvalError::new(format!("The value is out of range for {ty}"))
     }
 }
 
@@ -54,6 +72,6 @@ impl From<java_compat::Error> for EvalError {
 
 impl From<EvalError> for Error {
     fn from(error: EvalError) -> Self {
-        Error::new(error.0)
+        Error::new(error.message)
     }
 }

@@ -146,45 +146,7 @@ impl Reader {
         schema_header: Option<&[u8]>,
         row: &mut [Value],
     ) -> Result<bool> {
-        self.read_as(self.strictness, bytes, schema_header, row)
-    }
-
-    /// As [`Self::read`], with the same result. `report` gets the description of what a lenient
-    /// reader has lost, which has no values of the record.
-    ///
-    /// # Errors
-    /// As [`Self::read`].
-    pub fn read_reporting(
-        &self,
-        bytes: &[u8],
-        schema_header: Option<&[u8]>,
-        row: &mut [Value],
-        report: &dyn Fn(&str),
-    ) -> Result<bool> {
-        let strictness = self.strictness.max(Strictness::Lossless);
-        match self.read_as(strictness, bytes, schema_header, row) {
-            // If the record can be read after all, the error was about a loss.
-            Err(Error::Invalid(loss)) if strictness != self.strictness => {
-                for index in &self.wanted {
-                    if let Some(value) = row.get_mut(*index) {
-                        *value = Value::Null;
-                    }
-                }
-                let is_present = self.read(bytes, schema_header, row)?;
-                report(&loss);
-                Ok(is_present)
-            }
-            result => result,
-        }
-    }
-
-    fn read_as(
-        &self,
-        strictness: Strictness,
-        bytes: &[u8],
-        schema_header: Option<&[u8]>,
-        row: &mut [Value],
-    ) -> Result<bool> {
+        let strictness = self.strictness;
         let Reader { layout, wanted, registry, .. } = self;
         let row = row
             .get_mut(..layout.columns.len())

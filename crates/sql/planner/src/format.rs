@@ -45,10 +45,9 @@ pub(crate) struct Encoding {
 #[derive(Clone)]
 pub(crate) struct Reader {
     reader: Arc<sql_format::Reader>,
-    /// Gets the description of each value that is read with a loss.
-    on_loss: Option<LossListener>,
 }
 
+#[allow(dead_code)] // SHIM
 pub(crate) type LossListener = Arc<dyn Fn(&str) + Send + Sync>;
 
 #[derive(Clone)]
@@ -62,7 +61,7 @@ pub(crate) struct NoSchemas;
 
 impl Schemas for NoSchemas {
     fn by_id(&self, _: SchemaId) -> Result<RegistrySchema, sql_format::Error> {
-        Err(sql_format::Error::Unavailable("none is configured".to_owned()))
+        Err(sql_format::Error::Unavailable("no Schema Registry is configured".to_owned()))
     }
 }
 
@@ -290,12 +289,12 @@ impl Encoding {
         schemas: &Arc<dyn Schemas>,
     ) -> Result<Reader> {
         let strictness = match (self.is_guessed, is_whole) {
-            (false, _) => Strictness::Lenient,
+            (false, _) => Strictness::Lossless,
             (true, false) => Strictness::Exact,
             (true, true) => Strictness::Complete,
         };
         let reader = self.layout().reader(wanted, Arc::clone(schemas))?;
-        Ok(Reader { reader: Arc::new(reader.with_strictness(strictness)), on_loss: None })
+        Ok(Reader { reader: Arc::new(reader.with_strictness(strictness)) })
     }
 
     /// For a format without a registry.
@@ -312,10 +311,6 @@ impl Encoding {
 }
 
 impl Reader {
-    pub(crate) fn reporting(self, listener: &LossListener) -> Self {
-        Self { on_loss: Some(Arc::clone(listener)), ..self }
-    }
-
     /// Returns false if the bytes stand for null. `schema_id` is the header that names their schema.
     pub(crate) fn read(
         &self,
@@ -323,10 +318,7 @@ impl Reader {
         schema_id: Option<&[u8]>,
         row: &mut [Value],
     ) -> Result<bool, sql_format::Error> {
-        match &self.on_loss {
-            Some(listener) => self.reader.read_reporting(bytes, schema_id, row, &**listener),
-            None => self.reader.read(bytes, schema_id, row),
-        }
+        self.reader.read(bytes, schema_id, row)
     }
 }
 

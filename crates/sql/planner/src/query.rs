@@ -12,11 +12,10 @@ use crate::logical::{Node, Read, Relation};
 use crate::planner::Context;
 use crate::pull::View;
 use crate::run::{Builder, Clock, Dataflow, Sink};
-use crate::settings::{
-    self, FAIL_ON_DESERIALIZATION, FAIL_ON_PRODUCTION, IDLE_TIMEOUT, OFFSET_RESET,
-};
+use crate::settings::{self, FAIL_ON_DESERIALIZATION, IDLE_TIMEOUT, OFFSET_RESET};
 use crate::standard::Maintenance;
 use crate::state::StateLayout;
+use crate::table::Shape;
 use crate::{Explanation, Hooks, Source, explain};
 
 /// A query that runs until it is terminated, and writes to a topic or materializes a table.
@@ -29,8 +28,6 @@ pub struct PersistentQuery {
     pub sink: Option<Arc<Source>>,
     /// What the statement and its request set, to be layered over the server's Streams properties.
     pub streams_properties: BTreeMap<String, String>,
-    /// Whether a result that cannot be written is skipped. Otherwise it fails the query.
-    pub skips_unwritable_results: bool,
     body: Body,
     pub(crate) layout: StateLayout,
     /// How pull queries read its result, if that is a table.
@@ -81,7 +78,8 @@ impl Options {
         });
         Options {
             reset,
-            fails_on_deserialization: context.settings.is_on(&FAIL_ON_DESERIALIZATION),
+            fails_on_deserialization: context.settings.boolean(&FAIL_ON_DESERIALIZATION)
+                != Some(false),
             dead_letter_topic: None,
             may_repartition,
             idle_timeout_ms: idle.into_iter().min().or(default_idle),
@@ -126,8 +124,6 @@ impl PersistentQuery {
         let query = PersistentQuery {
             view: View::of(&relation, sink.as_ref().map(|sink| &*sink.source)).map(Arc::new),
             reset: if sink.is_some() { options.reset } else { Some(OffsetReset::Earliest) },
-            skips_unwritable_results: options.dead_letter_topic.is_some()
-                || !context.settings.is_on(&FAIL_ON_PRODUCTION),
             streams_properties: options.streams_properties(context),
             sink: sink.as_ref().map(|sink| Arc::clone(&sink.source)),
             body: Body::Ksql { root: Box::new(relation.node), output: sink.map(Box::new), clock },
@@ -176,7 +172,6 @@ impl PersistentQuery {
             sources: dataflow.sources.clone(),
             sink: Some(Arc::clone(&dataflow.sink)),
             streams_properties,
-            skips_unwritable_results: false,
             body: Body::Materialized(Arc::new(dataflow), maintenance),
             layout: StateLayout::default(),
             view: None,
@@ -218,8 +213,37 @@ impl PersistentQuery {
         self.dataflow().map(|dataflow| format!("{group}-{}-changelog", dataflow.stage_store(0)))
     }
 
+    /// Returns, by topic, the names of the columns that it decodes.
+    pub fn read_columns(&self) -> BTreeMap<String, Vec<String>> {
+        let mut all = BTreeMap::new();
+        match &self.body {
+            Body::Ksql { root, .. } => root.walk(&mut |node| {
+                let Node::Read(Read { source, wanted, required, timestamp, .. }) = node else {
+                    return;
+                };
+                let used = required.as_ref().unwrap_or(wanted);
+                let is_used = |at: &usize| {
+                    used[source.first_column() + at]
+                        || timestamp.as_ref().is_some_and(|it| it.column == *at)
+                };
+                let names = (0..source.columns.len())
+                    .filter(is_used)
+                    .map(|at| source.columns[at].name.to_string());
+                all.insert(source.topic.clone(), names.collect());
+            }),
+            Body::Materialized(dataflow, _) => {
+                for (source, input) in dataflow.sources.iter().zip(dataflow.plan.inputs()) {
+                    let shape = Shape::of(source);
+                    let names = input.columns.iter().map(|at| shape.columns[*at].name.to_string());
+                    all.insert(source.topic.clone(), names.collect());
+                }
+            }
+        }
+        all
+    }
+
     /// Returns the topics that a query of version 1 joins in place, although producers can serialize
-    /// their keys in several ways. With more than one partition, it can miss matches.
+    /// their keys in several ways. With more than one partition, it would miss matches.
     pub fn unaligned_topics(&self) -> BTreeSet<String> {
         let mut topics = BTreeSet::new();
         let Body::Ksql { root, .. } = &self.body else { return topics };

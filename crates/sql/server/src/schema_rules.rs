@@ -124,7 +124,8 @@ impl QueryRules {
         &self,
         run: impl FnOnce(&RecordRules) -> Result<T, RuleError>,
     ) -> Result<T, sql_format::Error> {
-        let missing = || sql_format::Error::Unavailable("the rules are not loaded".to_owned());
+        let missing =
+            || sql_format::Error::Unavailable("the schema's rules are not loaded".to_owned());
         run(self.0.get().ok_or_else(missing)?)
             .map_err(|error| sql_format::Error::Invalid(error.to_string()))
     }

@@ -23,7 +23,6 @@ use crate::limits::Limits;
 use crate::peers::{Peers, address_text};
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
-use crate::read_rules::ReadRules;
 use crate::roster::Roster;
 use crate::schema_rules::WritableSchemas;
 use crate::session::Session;
@@ -99,7 +98,7 @@ pub(crate) struct Server {
     pub(crate) check_owner: Option<CheckOwner>,
     pub(crate) topic_list: TopicList,
     pub(crate) writable_schemas: WritableSchemas,
-    pub(crate) read_rules: ReadRules,
+    pub(crate) read_rules: Arc<schema_client::ReadRules>,
     pub(crate) connect: Option<Endpoint>,
     pub(crate) commands: CommandLog,
     /// Held from planning a command until it is applied, so that only other servers can be first.
@@ -301,7 +300,7 @@ impl Server {
             check_owner: options.check_owner,
             topic_list: TopicList::default(),
             writable_schemas: WritableSchemas::default(),
-            read_rules: ReadRules::default(),
+            read_rules: Arc::new(schema_client::ReadRules::for_rows(env)),
             connect: options.connect,
             state_dirs: options.state_dirs,
         })

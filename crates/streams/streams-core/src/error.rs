@@ -130,6 +130,10 @@ pub(crate) fn catch_panic<T>(kind: ErrorKind, run: impl FnOnce() -> Result<T>) -
 
 #[cold]
 fn panicked(kind: ErrorKind, panic: Box<dyn std::any::Any + Send>) -> Error {
+    // A closure of the DSL has no result for an error, so it may unwind with one.
+    if let Some(error) = panic.downcast_ref::<Error>() {
+        return error.clone();
+    }
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
     Error::new(kind, format_args!("panicked: {}", text.unwrap_or("no message")))

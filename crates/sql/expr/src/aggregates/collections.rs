@@ -5,7 +5,10 @@ use sql_types::{Field, SqlType, Value};
 use super::{Accumulator, Definition, Step, field, size};
 use crate::compile::Call;
 use crate::values::{Content, array, structure};
-use crate::{Error, compare};
+use crate::{Error, EvalError, compare};
+
+/// The most values of a list, a set or a histogram, unless a setting says how many to keep.
+const VALUES_MAX: usize = 1000;
 
 pub(super) fn list(call: &Call<'_>) -> Result<Definition, Error> {
     let limit = call.compiler.options.collect_list_limit;
@@ -18,7 +21,8 @@ pub(super) fn set(call: &Call<'_>) -> Result<Definition, Error> {
 }
 
 struct Collect {
-    limit: usize,
+    /// The user has asked to drop the values beyond it.
+    limit: Option<usize>,
     is_set: bool,
 }
 
@@ -26,10 +30,19 @@ impl Collect {
     fn extend(&self, state: &mut Value, values: &[Value]) -> Step {
         let items = state.items();
         let new = values.iter().filter(|value| !self.is_set || !items.contains(value));
-        let new: Vec<&Value> = new.take(self.limit.saturating_sub(items.len())).collect();
-        if !new.is_empty() {
-            *state = array(items.iter().chain(new).cloned());
+        let room = self.limit.map_or(usize::MAX, |limit| limit.saturating_sub(items.len()));
+        let new: Vec<&Value> = new.take(room).collect();
+        if new.is_empty() {
+            return Ok(());
         }
+        if self.limit.is_none() && items.len() + new.len() > VALUES_MAX {
+            let name = if self.is_set { "collect_set" } else { "collect_list" };
+            return Err(EvalError::new(format!(
+                "A group has more than {VALUES_MAX} values. Set ksql.functions.{name}.limit to the \
+                 number of values to keep"
+            )));
+        }
+        *state = array(items.iter().chain(new).cloned());
         Ok(())
     }
 }
@@ -76,11 +89,9 @@ struct Counts {
 
 impl Counts {
     fn change(&self, state: &mut Value, changes: &[(Value, Value)]) -> Step {
-        const HISTOGRAM_MAX: usize = 1000;
         let mut counts = state.entries().to_vec();
         for (value, change) in changes {
-            let is_ignored =
-                self.is_histogram && (value.is_null() || counts.len() >= HISTOGRAM_MAX);
+            let is_ignored = self.is_histogram && value.is_null();
             match counts.iter_mut().find(|(known, _)| known == value) {
                 Some((_, count)) => *count = Value::Bigint(count.long() + change.long()),
                 None if is_ignored => {}
@@ -88,6 +99,11 @@ impl Counts {
             }
         }
         counts.retain(|(_, count)| count.long() > 0);
+        if self.is_histogram && counts.len() > VALUES_MAX {
+            return Err(EvalError::new(format!(
+                "A group has more than {VALUES_MAX} distinct values. Add the value to GROUP BY"
+            )));
+        }
         *state = Value::Map(counts.into());
         Ok(())
     }

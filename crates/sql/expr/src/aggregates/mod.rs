@@ -30,9 +30,9 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
         Define(collections::attribute)),
     ("avg", &["(x PRIMITIVE) -> DOUBLE"], "The mean; 0 for no values. Also on tables.", Define(totals::average)),
     ("collect_list", &["(value T) -> ARRAY<T>"],
-        "The values, NULL included, up to `ksql.functions.collect_list.limit` (1,000). Also on tables.", Define(collections::list)),
+        "The values, NULL included, up to `ksql.functions.collect_list.limit`. Without that setting, more than 1,000 are an error. Also on tables.", Define(collections::list)),
     ("collect_set", &["(value T) -> ARRAY<T>"],
-        "The distinct values, NULL included, up to `ksql.functions.collect_set.limit` (1,000).", Define(collections::set)),
+        "The distinct values, NULL included, up to `ksql.functions.collect_set.limit`. Without that setting, more than 1,000 are an error.", Define(collections::set)),
     ("correlation", &["(x DOUBLE, y DOUBLE) -> DOUBLE"], "Pearson's correlation coefficient. Also on tables.", Define(statistics::correlation)),
     ("count", &["(value ANY?) -> BIGINT"], "The number of values, or with * of rows. Also on tables.", Define(totals::count)),
     ("count_distinct", &["(value ANY) -> BIGINT"],
@@ -41,14 +41,14 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
         "`COUNT(DISTINCT value)`. A group's values are stored in one record. Also on tables. Not in ksqlDB.", Define(collections::distinct)),
     ("earliest_by_offset", BY_OFFSET, "The first value, or the first values, by offset.", Define(|call| offsets::define(call, false))),
     ("histogram", &["(text STRING) -> MAP<STRING, BIGINT>"],
-        "How often each of the first 1,000 distinct values occurs. Also on tables.", Define(collections::histogram)),
+        "How often each value occurs. More than 1,000 distinct ones are an error. Also on tables.", Define(collections::histogram)),
     ("latest_by_offset", BY_OFFSET, "The last value, or the last values, by offset.", Define(|call| offsets::define(call, true))),
     ("max", &["(value SCALAR) -> SCALAR"], "The greatest value.", Define(|call| totals::extreme(call, true))),
     ("min", &["(value SCALAR) -> SCALAR"], "The least value.", Define(|call| totals::extreme(call, false))),
-    ("stddev_samp", STATISTIC, "The sample variance, despite its name, as in ksqlDB. Also on tables.",
+    ("stddev_samp", STATISTIC, "Rejected in new queries, because it is the sample variance in ksqlDB. Use `STDDEV_SAMPLE`.",
         Define(|call| statistics::spread(call, false))),
     ("stddev_sample", STATISTIC, "The sample standard deviation. Also on tables.", Define(|call| statistics::spread(call, true))),
-    ("sum", &["(x NUMBER) -> NUMBER"], "The sum; 0 for no values. A DECIMAL sum keeps the type of its argument; cast that if the sum can outgrow it. Also on tables.",
+    ("sum", &["(x NUMBER) -> NUMBER"], "The sum; 0 for no values. It has the type of its argument, and an overflow is an error, so cast that if the sum can outgrow it. Also on tables.",
         Define(totals::sum)),
     ("sum_list", &["(array ARRAY<PRIMITIVE>) -> PRIMITIVE"], "The sum of all elements. Also on tables.", Define(totals::sum)),
     ("topk", &["(value SCALAR, others ANY..., k INT) -> ARRAY<SCALAR>"],
@@ -258,7 +258,7 @@ impl Aggregate {
     }
 
     /// # Errors
-    /// The result does not fit its type, so it is null. The state is still exact.
+    /// The result does not fit its type.
     pub fn check(&self, state: &Value) -> Step {
         self.definition.accumulator.check(state)
     }

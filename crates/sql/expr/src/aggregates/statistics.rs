@@ -16,6 +16,12 @@ fn state<const N: usize>(numbers: [f64; N]) -> Value {
 }
 
 pub(super) fn spread(call: &Call<'_>, is_root: bool) -> Result<Definition, Error> {
+    if !is_root && call.compiler.options.checks_constants {
+        return Err(Error::new(
+            "ksqlDB's STDDEV_SAMP returns the variance. Use STDDEV_SAMPLE for the standard \
+             deviation, and POWER(STDDEV_SAMPLE(x), 2) for the variance.",
+        ));
+    }
     let state_type = struct_of(["COUNT", "SUM", "M2"].map(|name| (name, SqlType::Double)));
     Ok(Definition::new(call, state_type, Spread { is_root }))
 }

@@ -3,7 +3,7 @@
 use sql_types::{Decimal, SqlType, Value};
 
 use super::{Accumulator, Definition, Step, field, struct_of};
-use crate::cast::fit;
+use crate::cast::{fit, integer};
 use crate::compile::Call;
 use crate::values::{Content, Outcome, structure};
 use crate::{Error, compare};
@@ -63,14 +63,13 @@ impl Sum {
 
     /// Adds a number, or the elements of an array, times a sign.
     fn change(&self, state: &mut Value, value: &Value, sign: i32) -> Step {
-        let whole = || state.long().wrapping_add(value.long().wrapping_mul(sign.into()));
+        let whole = || i128::from(state.long()) + i128::from(value.long()) * i128::from(sign);
         *state = match (value, &self.0) {
             (Value::Null, _) => return Ok(()),
             (Value::Array(items), _) => {
                 return items.iter().try_for_each(|item| self.change(state, item, sign));
             }
-            (_, SqlType::Integer) => Value::Integer(whole() as i32),
-            (_, SqlType::Bigint) => Value::Bigint(whole()),
+            (_, SqlType::Integer | SqlType::Bigint) => integer(whole(), &self.0)?,
             (_, SqlType::Decimal { .. }) => {
                 let (sum, value) = (state.exact(), value.exact());
                 Value::decimal(if sign < 0 { &*sum - &*value } else { &*sum + &*value })

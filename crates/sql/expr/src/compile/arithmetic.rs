@@ -4,7 +4,7 @@ use sql_syntax::{Arithmetic, Expr, ExprKind};
 use sql_types::{Decimal, PRECISION_MAX, SqlType, Value};
 
 use super::Builder;
-use crate::cast::{digits, widest};
+use crate::cast::{digits, integer, widest};
 use crate::code::{Code, Node};
 use crate::values::{Content, Outcome, check_bytes};
 use crate::{Error, EvalError};
@@ -26,8 +26,8 @@ impl Builder<'_> {
         }
         let operand = node.code;
         let code = Code::new(move |frame| match &*operand.get(frame)? {
-            Value::Integer(number) => Ok(Value::Integer(number.wrapping_neg())),
-            Value::Bigint(number) => Ok(Value::Bigint(number.wrapping_neg())),
+            Value::Integer(number) => integer(-i128::from(*number), &SqlType::Integer),
+            Value::Bigint(number) => integer(-i128::from(*number), &SqlType::Bigint),
             Value::Double(number) => Ok(Value::Double(-number)),
             Value::Decimal(number) => Ok(Value::decimal(-&**number)),
             _ => null_operand(frame.allows_null),
@@ -66,16 +66,10 @@ fn build(operator: Arithmetic, left: Node, right: Node) -> Result<Node, String> 
         return Err(format!("Arithmetic on types {a} and {b} are not supported."));
     };
     Ok(match widest(&a, &b) {
-        Some(ty @ SqlType::Integer) => Node::new(
-            ty,
+        Some(ty @ (SqlType::Integer | SqlType::Bigint)) => Node::new(
+            ty.clone(),
             binary(left.code, right.code, move |a, b| {
-                integers(operator, a.long(), b.long()).map(|result| Value::Integer(result as i32))
-            }),
-        ),
-        Some(ty @ SqlType::Bigint) => Node::new(
-            ty,
-            binary(left.code, right.code, move |a, b| {
-                integers(operator, a.long(), b.long()).map(Value::Bigint)
+                integer(integers(operator, a.long().into(), b.long().into())?, &ty)
             }),
         ),
         Some(ty @ SqlType::Double) => {
@@ -128,7 +122,7 @@ fn null_operand(is_allowed: bool) -> Outcome {
     if is_allowed {
         Ok(Value::Null)
     } else {
-        Err(EvalError::new("An operand of arithmetic is null"))
+        Err(EvalError::new("An operand of arithmetic is null").into_null())
     }
 }
 
@@ -136,15 +130,15 @@ fn division_by_zero() -> EvalError {
     EvalError::new("Division by zero")
 }
 
-/// The low 32 bits are also the result for INT operands.
-fn integers(operator: Arithmetic, a: i64, b: i64) -> Result<i64, EvalError> {
+/// The operands have at most 64 bits, so nothing overflows.
+fn integers(operator: Arithmetic, a: i128, b: i128) -> Result<i128, EvalError> {
     Ok(match operator {
-        Arithmetic::Add => a.wrapping_add(b),
-        Arithmetic::Subtract => a.wrapping_sub(b),
-        Arithmetic::Multiply => a.wrapping_mul(b),
+        Arithmetic::Add => a + b,
+        Arithmetic::Subtract => a - b,
+        Arithmetic::Multiply => a * b,
         Arithmetic::Divide | Arithmetic::Modulus if b == 0 => return Err(division_by_zero()),
-        Arithmetic::Divide => a.wrapping_div(b),
-        Arithmetic::Modulus => a.wrapping_rem(b),
+        Arithmetic::Divide => a / b,
+        Arithmetic::Modulus => a % b,
     })
 }
 

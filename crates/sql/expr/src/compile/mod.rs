@@ -286,6 +286,6 @@ fn truth(code: &Code, frame: &mut Frame<'_>) -> Result<bool, EvalError> {
     match *code.get(frame)? {
         Value::Boolean(value) => Ok(value),
         _ if frame.allows_null => Ok(false),
-        _ => Err(EvalError::new("A condition is null")),
+        _ => Err(EvalError::new("A condition is null").into_null()),
     }
 }

@@ -1,9 +1,9 @@
 //! Functions of numbers.
 
-use sql_types::{Decimal, PRECISION_MAX, Rounding, Value};
+use sql_types::{Decimal, PRECISION_MAX, Rounding, SqlType, Value};
 
 use super::keyword;
-use crate::cast::decimal_of;
+use crate::cast::{decimal_of, integer};
 use crate::code::Code;
 use crate::compile::Call;
 use crate::registry::Body::{Build, Lenient, Strict};
@@ -76,8 +76,8 @@ pub(super) fn present(values: &[Value]) -> impl Iterator<Item = &Value> {
 
 fn abs(arguments: &[Value]) -> Outcome {
     Ok(match &arguments[0] {
-        Value::Integer(number) => Value::Integer(number.wrapping_abs()),
-        Value::Bigint(number) => Value::Bigint(number.wrapping_abs()),
+        Value::Integer(number) => integer(i128::from(*number).abs(), &SqlType::Integer)?,
+        Value::Bigint(number) => integer(i128::from(*number).abs(), &SqlType::Bigint)?,
         Value::Double(number) => Value::Double(number.abs()),
         Value::Decimal(number) if number.signum() < 0 => Value::decimal(-&**number),
         other => other.clone(),

@@ -85,6 +85,20 @@ fn merged_sessions_keep_the_order_of_offsets() {
 }
 
 #[test]
+fn an_aggregate_that_cannot_take_a_value_fails() {
+    let sum = aggregate("SUM(I)");
+    let mut state = fold(&sum, 0, &[Some(2_000_000_000)]);
+    assert!(sum.add(&mut state, &row(Some(2_000_000_000)), 1, &mut Vec::new()).is_err());
+    let values = Vec::from_iter((0..1_000).map(Some));
+    for text in ["COLLECT_LIST(I)", "COLLECT_SET(I)", "HISTOGRAM(CAST(I AS STRING))"] {
+        let function = aggregate(text);
+        let mut state = fold(&function, 0, &values);
+        let error = function.add(&mut state, &row(Some(-1)), 0, &mut Vec::new()).unwrap_err();
+        assert!(error.to_string().contains("more than 1000"), "{text}: {error}");
+    }
+}
+
+#[test]
 fn a_decimal_sum_that_overflows_is_an_error() {
     let sum = aggregate("SUM(CAST(I AS DECIMAL(2, 1)))");
     let mut state = fold(&sum, 0, &[Some(9)]);

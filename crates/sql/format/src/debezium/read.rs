@@ -125,8 +125,8 @@ impl Decoder {
 }
 
 pub(super) fn missing_column(column: &Field) -> Error {
-    let reason = "a change event lacks this column, which is read as NULL; it was dropped or \
-                  renamed, or added after the event";
+    let reason = "a change event lacks this column, which was dropped or renamed, or added after \
+                  the event; leave it out, or read the topic with standard SQL";
     Error::invalid(reason).inside(&column.name)
 }
 

@@ -111,7 +111,7 @@ fn from_number(raw: &str, ty: &SqlType, strictness: Strictness) -> Result<Value>
             && !is_integer()
             && parse_decimal(raw).is_some_and(|number| number.with_scale(0).is_none()) =>
         {
-            let loss = || format!("a fraction is cut off for {ty}; declare a DECIMAL or DOUBLE");
+            let loss = || format!("a fraction does not fit {ty}; declare a DECIMAL or DOUBLE");
             Err(if is_exact { mismatch("fraction", ty) } else { Error::Invalid(loss()) })
         }
         _ => {

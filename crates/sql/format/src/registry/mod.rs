@@ -9,13 +9,14 @@ mod write;
 
 use std::collections::HashSet;
 
+use bytes::Bytes;
 use convert::{Payload, SchemaType};
 pub use generate::key_record_name;
 pub(crate) use generate::{generate, generate_protobuf};
 pub use infer::{Inferred, infer};
 pub(crate) use infer::{columns, is_json_union};
 pub(crate) use read::{Conversion, RegistryReader, require_null, scalar};
-use schema::framing::SchemaId;
+use schema::framing::{Part, SchemaId};
 use schema::{Checks, ReferencedSchema};
 use serde::{Deserialize, Serialize};
 use sql_types::Value;
@@ -40,6 +41,21 @@ pub trait Schemas: Send + Sync {
     /// # Errors
     /// [`Error::Invalid`] if the registry has no such schema, else [`Error::Unavailable`].
     fn by_id(&self, id: SchemaId) -> Result<RegistrySchema>;
+
+    /// Applies the rules for readers to a key or value, and returns its replacement if they have
+    /// changed it. `header` is the value of the record's [`Part::header`].
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if a rule rejects the record, else [`Error::Unavailable`].
+    fn apply_rules(
+        &self,
+        _topic: &str,
+        _part: Part,
+        _bytes: &[u8],
+        _header: Option<&[u8]>,
+    ) -> Result<Option<Bytes>> {
+        Ok(None)
+    }
 }
 
 impl RegistrySchema {

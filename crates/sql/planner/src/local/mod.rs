@@ -190,5 +190,5 @@ fn empty_row(query: &Query, root: &Node) -> Option<Row> {
     }
     let state = aggregation.aggregates.iter().map(sql_expr::Aggregate::initial).collect();
     let key = KeyRef { values: &[Value::Integer(1)], window: None };
-    Pipeline::new(steps.to_vec(), Log::NONE).map(key, state)
+    Pipeline::new(steps.to_vec(), Log::NONE).evaluate(key, state).ok()?
 }

@@ -61,9 +61,7 @@ impl LocalPlan {
             outer_join_emit_interval_ms: 1,
             ..TaskConfig::default()
         };
-        // A pull query fails instead: its client would take a partial sum for the whole.
         if !self.bounded {
-            config.processing_handler = Arc::new(hooks.processing_handler());
             config.cache_max_bytes = cache_bytes.min(self.merger.bytes_max / 4);
         }
         let mut driver = Driver::new(&topology, config, now_ms)
@@ -188,6 +186,10 @@ impl LocalQuery {
                     FAIL_ON_DESERIALIZATION.name
                 ))
             }
+            ErrorKind::Deserialization => RunError(format!(
+                "{error}. SET '{}'='false' to skip such records.",
+                FAIL_ON_DESERIALIZATION.name
+            )),
             _ => error.into(),
         }
     }

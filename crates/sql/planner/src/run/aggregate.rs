@@ -121,7 +121,7 @@ impl Builder<'_> {
         let (group_by, wanted, log) =
             (aggregation.group_by.clone(), aggregation.wanted.clone(), self.log.clone());
         let select = move |_: &K, row: &Row| {
-            let key = steps::group_of(&group_by, row, &log)?;
+            let key = steps::or_fail(steps::group_of(&group_by, row, &log))?;
             let mut row = row.clone();
             steps::prune(&mut row, &wanted);
             Some((key, row))

@@ -1,13 +1,15 @@
 //! Updates the state of a group, which is a row with a value for each aggregate function.
 //!
-//! A record of a stream that would overflow the state is rejected. A change of a table cannot be,
-//! since its later retraction would take out what was never added. There the one function is null.
+//! A record of a stream that the state cannot take is rejected, and changes no function. A change of
+//! a table fails the query.
 
 use std::sync::Arc;
 
 use sql_expr::{Aggregate, EvalError, deep_size};
 use sql_types::Value;
+use streams_core::{Error, ErrorKind};
 
+use super::steps::{check, or_fail, or_reject};
 use super::{Log, Row, binary};
 
 #[derive(Clone)]
@@ -20,6 +22,16 @@ pub(super) struct Aggregator {
     pub(super) log: Log,
 }
 
+fn failed(function: &Aggregate, error: &EvalError) -> Error {
+    let name = function.name();
+    let hint = if name.starts_with("SUM") { ". Cast its argument to a wider type" } else { "" };
+    let cause = error.to_string();
+    Error::new(
+        ErrorKind::Processing,
+        format!("{name} failed: {}{hint}", cause.trim_end_matches('.')),
+    )
+}
+
 impl Aggregator {
     pub(super) fn initial(&self) -> Row {
         self.functions.iter().map(Aggregate::initial).collect()
@@ -27,74 +39,59 @@ impl Aggregator {
 
     fn update(
         &self,
-        mut state: Row,
+        state: &mut Row,
         mut update: impl FnMut(usize, &Aggregate, &mut Value) -> Result<(), EvalError>,
-        row: &[Value],
-    ) -> Row {
-        let mut failure = None;
-        for (index, (function, state)) in self.functions.iter().zip(&mut state).enumerate() {
-            if let Err(error) = update(index, function, state) {
-                failure = Some(format!("An aggregate function failed: {error}"));
-            }
+    ) -> Result<(), Error> {
+        for (index, (function, state)) in self.functions.iter().zip(state).enumerate() {
+            update(index, function, state).map_err(|error| failed(function, &error))?;
         }
-        match failure {
-            Some(message) if self.table_bytes_max.is_some() => {
-                self.log.processing("Aggregate", &message, row)
-            }
-            // The serde of the state returns this as the record's error, so nothing is stored.
-            Some(message) => state.push(Value::string(message)),
-            None => {}
-        }
-        state
+        Ok(())
     }
 
-    pub(super) fn add(&self, row: &Row, state: Row) -> Row {
+    fn settle(&self, result: Result<(), Error>) {
+        if self.table_bytes_max.is_some() { or_fail(result) } else { or_reject(result) }
+    }
+
+    pub(super) fn add(&self, row: &Row, mut state: Row) -> Row {
         let sequence =
             if let Some(Value::Bigint(number)) = row.get(self.sequence) { *number } else { 0 };
         let mut errors = Vec::new();
-        let add = |_, function: &Aggregate, state: &mut Value| {
+        let added = self.update(&mut state, |_, function, state| {
             function.add(state, row, sequence, &mut errors).and_then(|()| function.check(state))
-        };
-        let mut state = self.update(state, add, row);
-        self.log.drain("Aggregate", &mut errors, row);
-        if let Some(bytes_max) = self.table_bytes_max {
-            self.shrink(&mut state, bytes_max, row);
-        }
+        });
+        let checked = check("Aggregate", errors, row, &self.log);
+        self.settle(checked.and(added).and_then(|()| self.check_size(&state)));
         state
     }
 
-    /// Errors of its arguments were logged when the row was added.
-    pub(super) fn undo(&self, row: &Row, state: Row) -> Row {
-        let undo = |_, function: &Aggregate, state: &mut Value| {
+    /// Its arguments were checked when the row was added.
+    pub(super) fn undo(&self, row: &Row, mut state: Row) -> Row {
+        self.settle(self.update(&mut state, |_, function, state| {
             function.undo(state, row, &mut Vec::new()).and_then(|()| function.check(state))
-        };
-        self.update(state, undo, row)
+        }));
+        state
     }
 
     /// The record that joins the sessions is added next, which checks the result.
-    pub(super) fn merge(&self, state: Row, other: &Row) -> Row {
-        self.update(state, |index, function, state| function.merge(state, &other[index]), &[])
+    pub(super) fn merge(&self, mut state: Row, other: &Row) -> Row {
+        self.settle(
+            self.update(&mut state, |index, function, state| function.merge(state, &other[index])),
+        );
+        state
     }
 
-    /// Gives up the largest states until the rest can be stored.
-    fn shrink(&self, state: &mut Row, bytes_max: usize, row: &Row) {
-        let stored_bytes = |state: &Row| {
-            let mut bytes = Vec::new();
-            binary::write(state, &mut bytes);
-            bytes.len()
-        };
-        while state.iter().map(deep_size).sum::<usize>() > bytes_max
-            && stored_bytes(state) > bytes_max
-            && let Some(largest) = state
-                .iter_mut()
-                .filter(|it| !Aggregate::is_unknown(it))
-                .max_by_key(|it| deep_size(it))
-        {
-            *largest = Aggregate::unknown();
-            let message = format!(
-                "The state of a group exceeds {bytes_max} bytes. Its largest aggregate is NULL from now on."
-            );
-            self.log.processing("Aggregate", &message, row);
+    /// The changelog would reject a larger state, and a dead letter topic would skip that change.
+    fn check_size(&self, state: &Row) -> Result<(), Error> {
+        let Some(bytes_max) = self.table_bytes_max else { return Ok(()) };
+        if state.iter().map(deep_size).sum::<usize>() <= bytes_max {
+            return Ok(());
         }
+        let mut bytes = Vec::new();
+        binary::write(state, &mut bytes);
+        if bytes.len() <= bytes_max {
+            return Ok(());
+        }
+        let message = format!("The state of a group exceeds {bytes_max} bytes");
+        Err(Error::new(ErrorKind::Processing, message))
     }
 }

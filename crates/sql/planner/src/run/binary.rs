@@ -64,10 +64,6 @@ fn write_row(row: &[Value], out: &mut Vec<u8>) {
 
 impl Serde<Row> for RowSerde {
     fn serialize(&self, _: &str, row: &Row, out: &mut Vec<u8>) -> Result<(), BoxError> {
-        // An aggregator cannot return an error, so it appends the message to its state.
-        if let Some(Value::String(failure)) = row.get(self.width) {
-            return Err(Box::new(Error::new(ErrorKind::Processing, failure)));
-        }
         binary::write_generation(self.migrations.len(), out);
         write_row(row, out);
         Ok(())

@@ -83,7 +83,7 @@ impl Builder<'_> {
                 Flow::Table(left.join_foreign_key_nullable(
                     kind,
                     &right,
-                    move |_: &Key, row: &Row| steps::key_of(&key, row, &log),
+                    move |_: &Key, row: &Row| steps::or_fail(steps::key_of(&key, row, &log)),
                     move |a: &Row, b: Option<&Row>| joiner.join(Some(a), b),
                     TableJoined::default().with_name(name),
                     self.materialized(&join.store, node)?,

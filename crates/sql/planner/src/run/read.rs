@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use schema::framing::Part;
 use smallvec::SmallVec;
-use sql_format::Error as ReadError;
+use sql_format::{Error as ReadError, FormatKind, Schemas};
 use sql_syntax::SourceKind;
 use sql_types::Value;
 use streams_core::{
@@ -52,6 +52,7 @@ struct Decoder {
     scattered: Option<Vec<usize>>,
     /// The wanted header columns: position, and name unless it holds all headers.
     headers: Vec<(usize, Option<String>)>,
+    schemas: Arc<dyn Schemas>,
     log: Log,
 }
 
@@ -64,12 +65,10 @@ impl Decoder {
             |at: usize| read.timestamp.as_ref().is_some_and(|t| first + t.column == at);
         let positions: Vec<_> =
             columns().filter(|(c, _)| c.role == Role::Value).map(|(_, at)| at).collect();
-        let on_loss = hooks.loss_listener(&source.topic);
         let values = |wanted: &[bool]| {
             let wanted: Vec<_> =
                 positions.iter().map(|&at| wanted[at] || is_timestamp(at)).collect();
-            let reader = source.value.reader(&wanted, read.is_whole, &hooks.schemas);
-            reader.map(|it| it.reporting(&on_loss))
+            source.value.reader(&wanted, read.is_whole, &hooks.schemas)
         };
         let header = |(column, at): (&crate::Column, usize)| match &column.role {
             Role::Headers => Some((at, None)),
@@ -77,15 +76,17 @@ impl Decoder {
             Role::Key | Role::Value => None,
         };
         Ok(Decoder {
-            keys: source
-                .key
-                .reader(&vec![true; source.key_count()], read.is_whole, &hooks.schemas)?
-                .reporting(&on_loss),
+            keys: source.key.reader(
+                &vec![true; source.key_count()],
+                read.is_whole,
+                &hooks.schemas,
+            )?,
             values: values(&read.wanted)?,
             required_values: read.required.as_deref().map(values).transpose()?,
             scattered: source.columns.iter().any(crate::Column::is_header).then_some(positions),
             headers: columns().filter(|(_, at)| read.wanted[*at]).filter_map(header).collect(),
             read: read.clone(),
+            schemas: Arc::clone(&hooks.schemas),
             log: Log::new(hooks),
         })
     }
@@ -96,6 +97,10 @@ impl Decoder {
             return Ok(None);
         }
         let (bytes, window) = Suffix(source.window).split(bytes).map_err(ReadError::Invalid)?;
+        // No rule may change a key. A number only looks like a schema ID.
+        if source.key.format.kind != FormatKind::Kafka {
+            self.schemas.apply_rules(&source.topic, Part::Key, bytes, schema_id)?;
+        }
         let mut values = SmallVec::from_iter(std::iter::repeat_n(Value::Null, source.key_count()));
         let is_present =
             self.keys.read(bytes, schema_id, &mut values)? && !matches!(&values[..], [Value::Null]);
@@ -106,6 +111,9 @@ impl Decoder {
     }
 
     fn row(&self, bytes: &[u8], schema_id: Option<&[u8]>) -> Result<Option<Row>, ReadError> {
+        let topic = &self.read.source.topic;
+        let changed = self.schemas.apply_rules(topic, Part::Value, bytes, schema_id)?;
+        let bytes = changed.as_deref().unwrap_or(bytes);
         match (self.row_by(&self.values, bytes, schema_id), &self.required_values) {
             (Err(ReadError::Invalid(_)), Some(required)) => self.row_by(required, bytes, schema_id),
             (row, _) => row,

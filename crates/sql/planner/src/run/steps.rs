@@ -1,9 +1,12 @@
 //! Stateless steps on one row.
 
+use std::panic::resume_unwind;
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+use sql_expr::EvalError;
 use sql_types::Value;
-use streams_core::{BoxError, FixedKeyContext, FixedKeyProcessor};
+use streams_core::{BoxError, Error, ErrorKind, FixedKeyContext, FixedKeyProcessor};
 
 use super::{Key, KeyRef, Log, Row};
 use crate::logical::{Evaluated, Rekey, Step};
@@ -24,8 +27,17 @@ impl Pipeline {
     }
 
     /// Returns the result of steps that have no table function, or `None` if a filter drops it.
+    pub(crate) fn evaluate(&self, key: KeyRef<'_>, mut row: Row) -> Result<Option<Row>, Error> {
+        for step in &*self.steps {
+            let Some(next) = self.apply(step, key, row)? else { return Ok(None) };
+            row = next;
+        }
+        Ok(Some(row))
+    }
+
+    // SHIM
     pub(crate) fn map(&self, key: KeyRef<'_>, row: Row) -> Option<Row> {
-        self.steps.iter().try_fold(row, |row, step| self.apply(step, key, row))
+        self.evaluate(key, row).ok()?
     }
 
     fn run(
@@ -42,7 +54,7 @@ impl Pipeline {
                     .iter()
                     .map(|(function, _)| function.eval(&row, &mut errors).into_iter());
                 let mut results: Vec<_> = results.collect();
-                self.log.drain("FlatMap", &mut errors, &row);
+                check("FlatMap", errors, &row, &self.log)?;
                 for _ in 0..results.iter().map(ExactSizeIterator::len).max().unwrap_or(0) {
                     let added = results.iter_mut().map(|values| values.next().unwrap_or_default());
                     self.run(
@@ -54,18 +66,21 @@ impl Pipeline {
                 }
                 return Ok(());
             }
-            let Some(next) = self.apply(step, key, row) else { return Ok(()) };
+            let Some(next) = self.apply(step, key, row)? else { return Ok(()) };
             row = next;
         }
         emit(row)
     }
 
-    fn apply(&self, step: &Step, key: KeyRef<'_>, mut row: Row) -> Option<Row> {
+    fn apply(&self, step: &Step, key: KeyRef<'_>, mut row: Row) -> Result<Option<Row>, Error> {
         match step {
-            Step::Filter(test) => return passes(test, &row, &self.log).then_some(row),
+            Step::Filter(test) => return Ok(passes(test, &row, &self.log)?.then_some(row)),
             Step::Require(columns) => {
-                let is_null = |column| evaluate(column, &row, "Filter", &self.log).is_null();
-                return (!columns.iter().any(is_null)).then_some(row);
+                for column in columns.iter() {
+                    if evaluate(column, &row, "Filter", &self.log)?.is_null() {
+                        return Ok(None);
+                    }
+                }
             }
             Step::Prune(wanted) => prune(&mut row, wanted),
             Step::AppendKey => row.push(key.column(0)),
@@ -77,20 +92,19 @@ impl Pipeline {
                 results.extend(
                     aggregates.iter().zip(&row).map(|(function, state)| function.result(state)),
                 );
-                return Some(results);
+                return Ok(Some(results));
             }
             Step::Project(columns) => {
-                return Some(
-                    columns
-                        .iter()
-                        .map(|column| evaluate(column, &row, "Project", &self.log))
-                        .collect(),
-                );
+                let mut results = Vec::with_capacity(columns.len());
+                for column in columns.iter() {
+                    results.push(evaluate(column, &row, "Project", &self.log)?);
+                }
+                return Ok(Some(results));
             }
             // Tables have no table functions, and `run` handles those of streams.
-            Step::Explode(_) => return None,
+            Step::Explode(_) => return Ok(None),
         }
-        Some(row)
+        Ok(Some(row))
     }
 }
 
@@ -118,20 +132,48 @@ impl FixedKeyProcessor<Key, Row> for Pipeline {
     }
 }
 
+/// Rejects the record from a closure of the DSL, which cannot return an error. The task catches it.
+pub(super) fn or_reject<T>(result: Result<T, Error>) -> T {
+    result.unwrap_or_else(|error| resume_unwind(Box::new(error)))
+}
+
+/// As [`or_reject`], for a change of a table. That cannot be skipped: the row's next change would
+/// retract what was never added.
+pub(super) fn or_fail<T>(result: Result<T, Error>) -> T {
+    or_reject(result.map_err(|error| unskippable(error.message())))
+}
+
+fn unskippable(message: &str) -> Error {
+    let remedy = "A change of a table cannot be skipped; replace the query with one that can \
+                  compute it";
+    Error::new(ErrorKind::Store, format!("{}. {remedy}", message.trim_end_matches('.')))
+}
+
+/// Takes the errors of evaluating expressions on a row. Those that mean NULL are only logged.
 #[inline]
-pub(super) fn evaluate(expr: &Evaluated, row: &[Value], step: &str, log: &Log) -> Value {
-    let mut errors = Vec::new();
-    let value = expr.compiled.eval(row, &mut errors);
+pub(super) fn check(
+    step: &str,
+    mut errors: Vec<EvalError>,
+    row: &[Value],
+    log: &Log,
+) -> Result<(), Error> {
+    if let Some(error) = errors.iter().find(|it| !it.means_null()) {
+        return Err(Error::new(ErrorKind::Processing, format!("An expression failed: {error}")));
+    }
     log.drain(step, &mut errors, row);
-    value
+    Ok(())
 }
 
 #[inline]
-pub(super) fn passes(test: &Evaluated, row: &[Value], log: &Log) -> bool {
+fn evaluate(expr: &Evaluated, row: &[Value], step: &str, log: &Log) -> Result<Value, Error> {
     let mut errors = Vec::new();
-    let passes = test.compiled.test(row, &mut errors);
-    log.drain("Filter", &mut errors, row);
-    passes
+    let value = expr.compiled.eval(row, &mut errors);
+    check(step, errors, row, log).map(|()| value)
+}
+
+#[inline]
+pub(super) fn passes(test: &Evaluated, row: &[Value], log: &Log) -> Result<bool, Error> {
+    evaluate(test, row, "Filter", log).map(|value| matches!(value, Value::Boolean(true)))
 }
 
 pub(super) fn prune(row: &mut [Value], wanted: &[bool]) {
@@ -141,13 +183,22 @@ pub(super) fn prune(row: &mut [Value], wanted: &[bool]) {
         .for_each(|(value, _)| *value = Value::Null);
 }
 
-pub(super) fn key_of(columns: &[Evaluated], row: &[Value], log: &Log) -> Option<Key> {
-    Key::of(columns.iter().map(|column| evaluate(column, row, "Key", log)))
+pub(super) fn key_of(
+    columns: &[Evaluated],
+    row: &[Value],
+    log: &Log,
+) -> Result<Option<Key>, Error> {
+    let values = columns.iter().map(|column| evaluate(column, row, "Key", log));
+    Ok(Key::of(values.collect::<Result<SmallVec<Value, 2>, _>>()?.into_iter()))
 }
 
 /// Returns the key of a row's group. A row with a null in any grouping expression has none.
-pub(super) fn group_of(columns: &[Evaluated], row: &[Value], log: &Log) -> Option<Key> {
-    let key = key_of(columns, row, log).filter(|key| !key.values.iter().any(Value::is_null));
+pub(super) fn group_of(
+    columns: &[Evaluated],
+    row: &[Value],
+    log: &Log,
+) -> Result<Option<Key>, Error> {
+    let key = key_of(columns, row, log)?.filter(|key| !key.values.iter().any(Value::is_null));
     if key.is_none() {
         log.processing(
             "GroupBy",
@@ -155,7 +206,7 @@ pub(super) fn group_of(columns: &[Evaluated], row: &[Value], log: &Log) -> Optio
             row,
         );
     }
-    key
+    Ok(key)
 }
 
 impl Rekey {
@@ -167,8 +218,8 @@ impl Rekey {
         log: &Log,
     ) -> Option<(Option<Key>, Option<Row>)> {
         let key = match &row {
-            _ if self.drops_nulls => Some(group_of(&self.columns, row.as_ref()?, log)?),
-            Some(row) => key_of(&self.columns, row, log),
+            _ if self.drops_nulls => Some(or_reject(group_of(&self.columns, row.as_ref()?, log))?),
+            Some(row) => or_reject(key_of(&self.columns, row, log)),
             None => self.key_without_value(KeyRef::of(key), log),
         };
         Some((key, row))
@@ -180,7 +231,7 @@ impl Rekey {
         row.extend((0..positions.len()).map(|index| old.column(index)));
         let value = |column: &Evaluated| {
             let is_known = column.compiled.columns().iter().all(|at| positions.contains(at));
-            if is_known { evaluate(column, &row, "Key", log) } else { Value::Null }
+            if is_known { or_reject(evaluate(column, &row, "Key", log)) } else { Value::Null }
         };
         Key::of(self.columns.iter().map(value))
     }

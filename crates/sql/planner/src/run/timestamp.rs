@@ -20,7 +20,7 @@ type Parser = Arc<dyn Fn(&str) -> Result<i64, EvalError> + Send + Sync>;
 #[derive(Clone)]
 pub(crate) struct TimestampReader {
     /// The column's index in [`Source::columns`].
-    pub(super) column: usize,
+    pub(crate) column: usize,
     name: Name,
     parser: Option<Parser>,
     /// If set, a time too far ahead of this clock is invalid.

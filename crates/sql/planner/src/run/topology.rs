@@ -173,11 +173,12 @@ impl<'a> Builder<'a> {
             let log = self.log.clone();
             table = if let [Step::Filter(test)] = group {
                 let test = test.clone();
-                table.filter(move |_: &K, row: &Row| steps::passes(&test, row, &log))
+                table
+                    .filter(move |_: &K, row: &Row| steps::or_fail(steps::passes(&test, row, &log)))
             } else {
                 let pipeline = Pipeline::new(group.to_vec(), log);
                 table.map_values_nullable(
-                    move |key: &K, row: Row| pipeline.map(key.view(), row),
+                    move |key: &K, row: Row| steps::or_fail(pipeline.evaluate(key.view(), row)),
                     None,
                 )
             };

@@ -6,8 +6,8 @@ use schema::framing::Part;
 use smallvec::SmallVec;
 use sql_dataflow::Unreadable;
 use sql_format::debezium::{DEFINITION, DELETES_FOLLOW};
-use sql_format::standard::{Image, Reading, RowReader};
-use sql_format::{Error as ReadError, Schemas};
+use sql_format::standard::{Form, Image, Reading, RowReader};
+use sql_format::{Error as ReadError, FormatKind, Schemas};
 use sql_types::{SqlType, Value};
 
 use super::shape::Place;
@@ -45,6 +45,7 @@ pub struct KeyDecoder {
     shape: Arc<Shape>,
     count: usize,
     reader: PartReader,
+    schemas: Arc<dyn Schemas>,
 }
 
 pub struct Decoder {
@@ -90,7 +91,13 @@ impl KeyDecoder {
             )),
             None => PartReader::Ksql(source.key.reader(&[], false, schemas)?),
         };
-        Ok(KeyDecoder { source: Arc::clone(source), shape, count, reader })
+        Ok(KeyDecoder {
+            source: Arc::clone(source),
+            shape,
+            count,
+            reader,
+            schemas: Arc::clone(schemas),
+        })
     }
 
     /// Returns a text that is equal for relations that read the same keys from the same topic.
@@ -112,6 +119,19 @@ impl KeyDecoder {
         RecordRef::with_input(record, |record| self.decode(record))
     }
 
+    /// Fails if a rule for readers rejects a key, or would change it.
+    fn check_rules(&self, bytes: &[u8], schema_id: Option<&[u8]>) -> Result<(), ReadError> {
+        // A number only looks like a schema ID.
+        let is_primitive = match self.shape.codecs {
+            Some([codec, _]) => matches!(codec.form, Form::Text | Form::Binary),
+            None => self.source.key.format.kind == FormatKind::Kafka,
+        };
+        if !is_primitive {
+            self.schemas.apply_rules(&self.source.topic, Part::Key, bytes, schema_id)?;
+        }
+        Ok(())
+    }
+
     fn decode(&self, record: &RecordRef<'_>) -> Result<Option<Vec<Value>>, ReadError> {
         let Some(bytes) = record.key else { return Ok(None) };
         let (mut key, schema_id) =
@@ -120,12 +140,14 @@ impl KeyDecoder {
             PartReader::Standard(reader) => {
                 let follows_inference = self.shape.follows_inference(record.timestamp);
                 let how = Reading { follows_inference, ..Reading::default() };
+                self.check_rules(bytes, schema_id)?;
                 return Ok(reader.read_as(how, bytes, schema_id, &mut key)?.then_some(key));
             }
             PartReader::Ksql(reader) => reader,
         };
         let (bytes, window) =
             Suffix(self.source.window).split(bytes).map_err(ReadError::Invalid)?;
+        self.check_rules(bytes, schema_id)?;
         key.truncate(self.source.key_count());
         if !reader.read(bytes, schema_id, &mut key)? || matches!(&key[..], [Value::Null]) {
             return Ok(None);
@@ -171,15 +193,8 @@ impl Decoder {
         Ok(Decoder { shape, wanted: wanted.to_vec(), keys, values, value_slots, key_slots })
     }
 
-    /// Tells a listener of each value that is read with a loss. Only the sources of ksqlDB's dialect
-    /// have such values; for the others, the record is unreadable.
-    #[must_use]
-    pub fn reporting(mut self, listener: &Arc<dyn Fn(&str) + Send + Sync>) -> Self {
-        for part in [&mut self.values, &mut self.keys.reader] {
-            if let PartReader::Ksql(reader) = part {
-                *reader = reader.clone().reporting(listener);
-            }
-        }
+    #[must_use] // SHIM
+    pub fn reporting(self, _: &Arc<dyn Fn(&str) + Send + Sync>) -> Self {
         self
     }
 
@@ -317,6 +332,9 @@ impl Decoder {
         record: &RecordRef<'_>,
     ) -> Result<Option<Vec<Value>>, ReadError> {
         let (source, schema_id) = (&self.keys.source, record.header(Part::Value.header()));
+        let changed =
+            self.keys.schemas.apply_rules(&source.topic, Part::Value, bytes, schema_id)?;
+        let bytes = changed.as_deref().unwrap_or(bytes);
         let outside = |at: &usize| match self.shape.columns[*at].place {
             Place::Value | Place::Key => Value::Null,
             Place::Header if self.shape.columns[*at].is_hidden => headers::object(record),

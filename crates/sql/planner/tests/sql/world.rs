@@ -280,10 +280,15 @@ impl World {
         let handler = |continues: bool| {
             Arc::new(if continues { ErrorResponse::Continue } else { ErrorResponse::Fail })
         };
+        let has_dead_letters = property("errors.dead.letter.queue.topic.name").is_some();
         let config = TaskConfig {
             deserialization_handler: handler(skips_unreadable),
-            processing_handler: Arc::new(self.hooks().processing_handler()),
-            production_handler: handler(query.skips_unwritable_results),
+            processing_handler: if has_dead_letters || query.exchange_depth().is_some() {
+                Arc::new(self.hooks().processing_handler())
+            } else {
+                handler(false)
+            },
+            production_handler: handler(has_dead_letters && query.exchange_depth().is_none()),
             late_record_listener: Some(self.hooks().late_record_listener()),
             dead_letter_topic: property("errors.dead.letter.queue.topic.name")
                 .map(|name| name.as_str().into()),

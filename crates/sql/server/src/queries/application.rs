@@ -10,6 +10,7 @@ use ottla_streams::{
 use sql::{Hooks, PersistentQuery};
 use wire::Str;
 
+use super::bad_records::Skipping;
 use super::hooks::hooks;
 use crate::commands::Origin;
 use crate::error::Result;
@@ -28,7 +29,6 @@ const AHEAD_MAX_MS: i64 = 3_600_000;
 const REQUEST_BYTES: usize = 1 << 20;
 /// The part of a changelog record that is left for its key and its batch.
 const OVERHEAD_BYTES: usize = 4 << 10;
-const FAIL_ON_PRODUCTION: &str = "ksql.fail.on.production.error";
 
 /// Returns the first of the properties that is set.
 pub(super) fn property<T: std::str::FromStr>(
@@ -57,14 +57,6 @@ pub(super) async fn limit_event_time(
     hooks.clock =
         limit.is_some_and(|ms| ms <= AHEAD_MAX_MS).then(|| Arc::clone(&server.host.context));
     Ok(())
-}
-
-/// Old commands hold the former default, `true`, so only a value that somebody has set counts.
-fn fails_on_production(server: &Server, origin: &Origin) -> bool {
-    let snapshot = server.commands.snapshot();
-    let of_server = snapshot.settings.list().into_iter().find(|it| it.0 == FAIL_ON_PRODUCTION);
-    let given = origin.properties.get(FAIL_ON_PRODUCTION).map(String::as_str);
-    given.or_else(|| of_server?.1).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 /// Returns what reads the columns of a view's indexes from the newest catalog.
@@ -159,8 +151,11 @@ pub(super) async fn build(
         ("auto.offset.reset", "earliest"),
         ("allow.auto.create.topics", "false"),
     ];
-    config.set_processing_handler(hooks.processing_handler());
-    for (name, value) in defaults.into_iter().chain(given).chain(fixed) {
+    let skipping = Skipping::of(server, query, origin);
+    if skipping.failed {
+        config.set_processing_handler(hooks.processing_handler());
+    }
+    for (name, value) in defaults.into_iter().chain(given).chain(fixed).chain(skipping.handler()) {
         config.set(name, value).map_err(|error| error.to_string())?;
     }
     config.fail_at_deleted_input();
@@ -169,14 +164,15 @@ pub(super) async fn build(
     config.store_warnings(Arc::<QueryLog>::clone(log));
     let listener = hooks.late_record_listener();
     config.set_late_record_listener(move |late| listener(late));
-    // The topic of a materialized view must not differ from its store.
-    let skips = query.exchange_depth().is_none()
-        && (query.skips_unwritable_results || !fails_on_production(server, origin));
     config.set_production_handler(move |error: &ottla_streams::Error| {
         hooks.log_production_error(error);
         // A missing topic is not the record's fault.
         let is_of_topic = error.cause().is_some_and(|it| it.is::<ottla_streams::StreamsError>());
-        if skips && !is_of_topic { ErrorResponse::Continue } else { ErrorResponse::Fail }
+        if skipping.unwritable && !is_of_topic {
+            ErrorResponse::Continue
+        } else {
+            ErrorResponse::Fail
+        }
     });
     let state = if in_memory { LocalState::in_memory() } else { workers.state.clone() };
     let cluster = workers.cluster.clone();

@@ -1,11 +1,14 @@
 //! What the language needs from outside while a query runs: clock, randomness and schemas.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use bytes::Bytes;
 use env::{Env, Instant};
 use parking_lot::Mutex;
+use schema_client::{CachedRules, Part, ReadError, ReadRules, RecordRules, Records};
 use sql::{Hooks, Host};
 use sql_format::{Error, RegistrySchema, SchemaId, Schemas};
 
@@ -41,7 +44,13 @@ pub(super) fn hooks(server: &Server, user: &Arc<User>, log: &Arc<QueryLog>) -> H
 }
 
 pub(crate) fn writer_schemas(server: &Server, user: &Arc<User>) -> Arc<dyn Schemas> {
-    Arc::new(WriterSchemas { env: server.env.clone(), user: Arc::clone(user) })
+    Arc::new(WriterSchemas {
+        env: server.env.clone(),
+        user: Arc::clone(user),
+        own: Arc::clone(&server.own),
+        rules: Arc::clone(&server.read_rules),
+        is_refreshing: Arc::default(),
+    })
 }
 
 /// The schemas that a user has fetched by ID.
@@ -56,6 +65,68 @@ pub(crate) enum Lookup {
 struct WriterSchemas {
     env: Env,
     user: Arc<User>,
+    /// Looks up the rules for readers, so that they also bind a user who may not see them.
+    own: Arc<User>,
+    rules: Arc<ReadRules>,
+    is_refreshing: Arc<AtomicBool>,
+}
+
+impl WriterSchemas {
+    fn wait_for<T: Send + 'static>(
+        &self,
+        id: SchemaId,
+        request: impl Future<Output = Result<T, Error>> + Send + 'static,
+    ) -> Result<T, Error> {
+        let (sender, fetched) = mpsc::sync_channel(1);
+        drop(self.env.spawn("sql schema", async move { _ = sender.send(request.await) }));
+        // A simulation has one thread. There the restarted query finds the schema in the cache.
+        let timeout = if self.env.is_sim() { Duration::ZERO } else { FETCH_TIMEOUT };
+        fetched.recv_timeout(timeout).map_err(|_| unavailable(&format!("schema {id} timed out")))?
+    }
+
+    #[cold]
+    fn fetch_rules(
+        &self,
+        records: Records<'_>,
+        id: SchemaId,
+    ) -> Result<Option<Arc<RecordRules>>, Error> {
+        let Records { part, .. } = records;
+        let topic = records.topic.to_owned();
+        let rules = Arc::clone(&self.rules);
+        let own = Arc::clone(&self.own);
+        let user = Arc::clone(&self.user);
+        let env = self.env.clone();
+        self.wait_for(id, async move {
+            let Some(registry) = &own.registry else { return Ok(None) };
+            let records = Records { topic: &topic, part, id: Some(id) };
+            let found = rules.fetch(registry, records).await.map_err(read_error)?;
+            // The decoder asks for the schema next, and reports an error itself.
+            let is_cached = user.schemas.lock().contains_key(&id);
+            if !is_cached && let Err(error) = fetch(&env, &user, id).await {
+                tracing::debug!("topic {topic}: {error}");
+            }
+            Ok(found)
+        })
+    }
+
+    fn refresh_in_background(&self, records: Records<'_>) {
+        if self.is_refreshing.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let Records { part, id, .. } = records;
+        let topic = records.topic.to_owned();
+        let rules = Arc::clone(&self.rules);
+        let own = Arc::clone(&self.own);
+        let is_refreshing = Arc::clone(&self.is_refreshing);
+        drop(self.env.spawn("sql read rules", async move {
+            if let Some(registry) = &own.registry
+                && let Err(error) = rules.fetch(registry, Records { topic: &topic, part, id }).await
+            {
+                tracing::debug!("topic {topic}: {error}");
+            }
+            is_refreshing.store(false, Ordering::Relaxed);
+        }));
+    }
 }
 
 impl Schemas for WriterSchemas {
@@ -65,16 +136,48 @@ impl Schemas for WriterSchemas {
             Some(Lookup::UnknownUntil(end)) if self.env.now() < *end => return Err(unknown(id)),
             _ => {}
         }
-        let (env, user) = (self.env.clone(), Arc::clone(&self.user));
-        let (sender, fetched) = mpsc::sync_channel(1);
-        let request = async move { _ = sender.send(fetch(&env, &user, id).await) };
-        drop(self.env.spawn("sql schema", request));
-        // A simulation has one thread. There the restarted query finds the schema in the cache.
-        let timeout = if self.env.is_sim() { Duration::ZERO } else { FETCH_TIMEOUT };
-        fetched
-            .recv_timeout(timeout)
-            .map_err(|_| Error::Unavailable(format!("schema {id} timed out")))?
+        let env = self.env.clone();
+        let user = Arc::clone(&self.user);
+        self.wait_for(id, async move { fetch(&env, &user, id).await })
     }
+
+    fn apply_rules(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<Option<Bytes>, Error> {
+        let records = Records::like(topic, part, bytes, header);
+        if self.own.registry.is_none() || (part == Part::Key && records.id.is_none()) {
+            return Ok(None);
+        }
+        let rules = match (self.rules.cached(records, None), records.id) {
+            (CachedRules::Current(rules), _) => rules,
+            (CachedRules::Missing, Some(id)) => self.fetch_rules(records, id)?,
+            (CachedRules::Missing, None) => {
+                self.refresh_in_background(records);
+                None
+            }
+            (CachedRules::Outdated(rules), _) => {
+                self.refresh_in_background(records);
+                rules
+            }
+        };
+        rules.map_or(Ok(None), |it| it.apply(bytes, header)).map_err(read_error)
+    }
+}
+
+fn read_error(error: ReadError) -> Error {
+    match error {
+        ReadError::Unavailable(reason) => unavailable(&reason),
+        ReadError::Blocked(reason) => Error::Unavailable(reason),
+        ReadError::Record(reason) => Error::Invalid(reason),
+    }
+}
+
+fn unavailable(reason: &str) -> Error {
+    Error::Unavailable(format!("Schema Registry is unavailable: {reason}"))
 }
 
 fn unknown(id: SchemaId) -> Error {
@@ -82,10 +185,9 @@ fn unknown(id: SchemaId) -> Error {
 }
 
 async fn fetch(env: &Env, user: &User, id: SchemaId) -> Result<RegistrySchema, Error> {
-    let unavailable = |error: crate::error::ApiError| Error::Unavailable(error.message);
-    let registry = user.registry().map_err(unavailable)?;
+    let registry = user.registry().map_err(|error| unavailable(&error.message))?;
     let found = facts::with_references(registry, registry.schema(id, None).await).await;
-    let found = found.map_err(unavailable)?;
+    let found = found.map_err(|error| unavailable(&error.message))?;
     let mut cache = user.schemas.lock();
     if cache.len() >= CACHED_MAX {
         cache.clear();

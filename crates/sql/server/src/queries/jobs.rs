@@ -39,6 +39,7 @@ impl SqlServer {
             let plan = started.and_then(|_| query.plan().ok());
             job.commit_interval_ms =
                 plan.and_then(|it| it.streams_properties.get("commit.interval.ms")?.parse().ok());
+            job.columns = plan.map(|it| it.read_columns()).unwrap_or_default();
             job.writes = match plan {
                 Some(plan) => written_topics(plan).cloned().map(Endpoint::Topic).collect(),
                 None => query.sink.iter().map(|it| Endpoint::Topic(it.topic.clone())).collect(),

@@ -49,7 +49,7 @@ pub(super) async fn start(
     }
     for name in &plan.sources {
         if let Some(source) = snapshot.catalog.source(name) {
-            Box::pin(session.warn_of_read_rule(&source.topic)).await;
+            Box::pin(server.load_read_rules(&source.topic)).await;
         }
         if let Some(source) = snapshot.catalog.source(name)
             && plan.bounded

@@ -1,6 +1,7 @@
 //! Queries: the persistent ones of the catalog, and those that run while a client reads.
 
 mod application;
+mod bad_records;
 mod chunks;
 mod encrypted;
 mod feed;

@@ -1,6 +1,6 @@
 //! One persistent query on this server: a Streams application, and the task that keeps it running.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use sql::{PersistentQuery, QueryDefinition, RunMode};
 use tokio::sync::watch;
 
 use super::application::{build, follow_indexes, with_sql_remedy};
+use super::bad_records::{check_alignment, describe};
 use super::encrypted;
 use super::placement::{Observed, Seat};
 use super::topics::Dependencies;
@@ -79,7 +80,6 @@ pub(super) struct Status {
     pub(super) placed_on: Option<Vec<Address>>,
     pub(super) is_paused: bool,
     pub(super) has_failed: bool,
-    pub(super) unaligned_topics: BTreeSet<String>,
     /// Set while a view has long been waiting for another.
     pub(super) wait: Option<String>,
     pub(super) errors: VecDeque<QueryError>,
@@ -334,14 +334,17 @@ impl Running {
         Box::pin(seat.wait(|| _ = self.progress.send_replace(Progress::Settled))).await;
         // Only now, because terminating the query needs the application for its internal topics.
         self.author.check(server, query, origin)?;
-        self.status.lock().unaligned_topics = query.unaligned_topics();
         let mut dependencies = Dependencies::new(server, query);
         dependencies.check().await?;
+        Box::pin(check_alignment(server, query)).await?;
         // A server that cannot reach the command topic keeps its queries running.
         if let Err(error) = Box::pin(self.compare_topics(server, query, origin)).await {
             tracing::warn!("query {} cannot compare the IDs of its topics: {error}", self.id);
         }
         Box::pin(rules.load(server, query.schema_ids())).await.map_err(|error| error.message)?;
+        for source in &query.sources {
+            Box::pin(server.load_read_rules(&source.topic)).await;
+        }
         crate::tables::audit(server, query).await.map_err(|error| error.message)?;
         *tasks = Some(server.fit_input_tasks(query).await.map_err(|error| error.message)?);
         let in_memory = encrypted::needs_memory(server, query).await?;
@@ -361,7 +364,7 @@ impl Running {
         let report = |wait: Option<String>| self.status.lock().wait = wait;
         let result = tokio::select! {
             biased;
-            result = running => result.map(|()| End::Stopped).map_err(|error| error.to_string()),
+            result = running => result.map(|()| End::Stopped).map_err(|error| describe(query, &error)),
             () = Box::pin(seat.displaced(&application)) => Ok(End::Moved),
             denial = self.author.denied(server, query, origin) => Err(denial),
             () = follow_indexes(server, query, &application) => Ok(End::Stopped),
@@ -370,7 +373,6 @@ impl Running {
                 *tasks = Some(0);
                 Ok(End::Stopped)
             }
-            never = Box::pin(server.watch_read_rules(query, &self.log)) => match never {},
             problem = dependencies.lost() => Err(problem),
             problem = encrypted::outgrown(server, &application), if in_memory => Err(problem),
             problem = encrypted::erased(server, query), if in_memory => Err(problem),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use client_core::Cluster;
+use client_core::{Cluster, Header};
 use schema_client::{Client, Decoder, Part, Registry, SchemaId, Style};
 use security::Operation;
 use sql::{InputRecord, ResultColumn, ResultRow, WindowInfo, WindowType};
@@ -49,7 +49,6 @@ pub(super) async fn start(
         )));
     }
     user.require(Operation::Read, topic).await?;
-    Box::pin(session.warn_of_read_rule(topic)).await;
     let column = ResultColumn { name: "LINE".into(), sql_type: SqlType::String, is_key: false };
     let registration = session.register((PREFIX, text), vec![column], vec![topic.to_owned()])?;
     let env = server.workers().await?.env.clone();
@@ -95,7 +94,7 @@ async fn run(
             && let Some(record) = feed.pop()
         {
             if seen % interval == 0 {
-                printer.print(&record, &mut lines).await;
+                printer.print(&record, &mut lines).await?;
                 left = left.map(|left| left - 1);
             }
             seen += 1;
@@ -123,12 +122,22 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     /// The format and the text of a key or a value.
-    async fn show(&mut self, topic: &str, part: Part, bytes: &[u8]) -> (&'static str, String) {
-        let Some((decoder, client)) = &mut self.schemas else { return guess(bytes) };
-        let Ok(Some(decoded)) = decoder.decode(topic, part, bytes, &[]).await else {
-            return guess(bytes);
+    async fn show(
+        &mut self,
+        record: &InputRecord,
+        part: Part,
+        bytes: &[u8],
+    ) -> Result<(&'static str, String)> {
+        let Some((decoder, client)) = &mut self.schemas else { return Ok(guess(bytes)) };
+        let named = record.headers.iter().rfind(|(name, _)| name == part.header());
+        let header = named.map(|(_, id)| Header { key: part.header().into(), value: id.clone() });
+        let decoded = match decoder.decode(&record.topic, part, bytes, header.as_slice()).await {
+            Ok(Some(decoded)) => decoded,
+            Err(error) if error.is_of_rule() => return Err(ApiError::statement(error)),
+            Ok(None) | Err(_) => return Ok(guess(bytes)),
         };
-        match decoded.schema.format() {
+        let bytes = decoded.changed.as_deref().unwrap_or(bytes);
+        Ok(match decoded.schema.format() {
             schema_client::Format::Avro => ("AVRO", decoded.json),
             schema_client::Format::Protobuf => {
                 let id = decoded.schema.id;
@@ -137,15 +146,16 @@ impl Printer<'_> {
                     let schema = facts::with_references(client, found).await.ok().flatten();
                     self.protobuf.insert(id, schema.as_ref().and_then(ProtobufText::new));
                 }
-                let text = self.protobuf.get(&id).and_then(|schema| schema.as_ref()?.show(bytes));
+                let known = self.protobuf.get(&id).filter(|_| header.is_none());
+                let text = known.and_then(|schema| schema.as_ref()?.show(bytes));
                 ("PROTOBUF", text.unwrap_or(decoded.json))
             }
             _ => ("JSON_SR", decoded.json),
-        }
+        })
     }
 
     /// Adds the line of a record, after one for each part whose format differs from the last.
-    async fn print(&mut self, record: &InputRecord, lines: &mut Vec<String>) {
+    async fn print(&mut self, record: &InputRecord, lines: &mut Vec<String>) -> Result<()> {
         let mut texts = Vec::new();
         let parts = [("Key", Part::Key, &record.key), ("Value", Part::Value, &record.value)];
         for (index, (title, part, bytes)) in parts.into_iter().enumerate() {
@@ -157,11 +167,11 @@ impl Printer<'_> {
                     }
                     (None, _) => (self.formats[index].clone(), "<null>".to_owned()),
                     (_, Some((kind, key, bounds))) => {
-                        let (format, text) = self.show(&record.topic, part, key).await;
+                        let (format, text) = self.show(record, part, key).await?;
                         (format!("{kind}({format})"), format!("[{text}@{bounds}]"))
                     }
                     (Some(bytes), None) => {
-                        let (format, text) = self.show(&record.topic, part, bytes).await;
+                        let (format, text) = self.show(record, part, bytes).await?;
                         (format.to_owned(), text)
                     }
                 };
@@ -180,6 +190,7 @@ impl Printer<'_> {
             "rowtime: {time}, key: {key}, value: {value}, partition: {}",
             record.partition
         ));
+        Ok(())
     }
 }
 

@@ -196,6 +196,8 @@ impl Pull {
     ) -> Result<Rows> {
         session.user.require(Operation::Read, &plan.topic).await?;
         session.warn_if_stale(&plan.topic, &[]).await;
+        Box::pin(session.server.load_read_rules(&plan.topic)).await;
+        session.server.check_state_is_readable(&plan.topic)?;
         let admission = session.server.limits.admit_pull()?;
         let columns = plan.columns.clone();
         let text = plan.peer_text.clone().unwrap_or(text);

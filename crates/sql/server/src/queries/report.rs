@@ -19,8 +19,6 @@ use crate::visibility::REDACTED;
 
 const MISPLACED_REMEDY: &str =
     "Drop the query, and create it again after SET 'ksql.query.repartition.sources'='always';";
-const UNALIGNED: &str = "is joined without a repartition, because an older release created the query. \
-    The join misses keys that producers serialize differently. Drop the query, and create it again";
 
 /// The persistent queries of one server, by ID.
 pub(crate) type HostReport = BTreeMap<String, QueryReport>;
@@ -148,11 +146,6 @@ impl Running {
         report.result_warnings.extend(server.warnings_of(&self.id).into_values());
         report.waiting.extend(self.step.lock().as_ref().map(|it| it.text.clone()));
         let status = self.status.lock();
-        // Only a topic with a second partition is affected, and only one server reads that.
-        let inputs = report.tasks.iter().filter(|it| !it.is_standby).flat_map(|it| &it.inputs);
-        let unaligned =
-            inputs.filter(|it| it.partition == 1 && status.unaligned_topics.contains(&it.topic));
-        report.warnings.extend(unaligned.map(|it| format!("topic {} {UNALIGNED}", it.topic)));
         let has_failed = status.has_failed || retried.is_some();
         report.errors = status.errors.iter().cloned().chain(retried).collect();
         report.state = match (has_failed, status.is_paused) {

@@ -149,17 +149,6 @@ async fn commit(session: &Session, definition: &Definition) -> Result<Outcome> {
     outcome
 }
 
-/// Fails if a query cannot apply the rules of what it writes, or a new one those of what it reads.
-async fn check_schema_rules(
-    session: &Session,
-    started: Option<&sql::PersistentQuery>,
-    new: &[&sql::PersistentQuery],
-) -> Result<()> {
-    let written = started.map(|query| query.schema_ids()).unwrap_or_default();
-    facts::check_rules(session, written).await?;
-    session.server.check_read_rules(new).await
-}
-
 /// Plans, prepares and appends until no other server is first. `created` gets the new topics, unless
 /// the command may have been accepted.
 async fn append(
@@ -205,7 +194,8 @@ async fn append(
             }
             continue;
         }
-        Box::pin(check_schema_rules(session, started, &new)).await?;
+        let written = started.map(sql::PersistentQuery::schema_ids).unwrap_or_default();
+        Box::pin(facts::check_rules(session, written)).await?;
         create_topics(server, user, &plan, created).await?;
         if !claim_topic(server, &mut plan, created, &mut facts).await? {
             continue;

@@ -264,6 +264,9 @@ impl Write {
             session.number_rows(&self.source, &mut rows, &counts).await?;
         }
         let reads_rows = matches!(on_conflict, Some(OnConflict::Update { .. }));
+        if reads_rows {
+            Box::pin(session.server.load_read_rules(&self.source.topic)).await;
+        }
         let mut changes = self
             .changes(target, &rows, if reads_rows { Content::Records } else { Content::Keys })
             .await?;
@@ -279,6 +282,9 @@ impl Write {
                 on_conflict,
                 &self.plan.decoder(&writer_schemas(&session.server, &session.user))?,
             )?,
+        }
+        if reads_rows || matches!(self.action, Action::Update(_)) {
+            session.server.check_rows_are_as_stored(&self.source.topic)?;
         }
         Ok(changes.effect)
     }

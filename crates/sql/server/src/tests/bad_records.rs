@@ -1,4 +1,4 @@
-//! One record never stops a persistent query.
+//! A record that would make a result wrong fails its query, unless that has a dead letter topic.
 
 use serde_json::json;
 
@@ -39,11 +39,12 @@ fn a_record_that_overflows_a_sum_is_a_dead_letter_and_changes_no_aggregate() {
 }
 
 #[test]
-fn a_list_that_outgrows_its_changelog_and_a_time_in_the_future_are_logged() {
+fn a_list_that_outgrows_its_changelog_and_a_time_in_the_future_are_dead_letters() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         api.execute(&format!(
-            "{INPUT} CREATE TABLE lists AS SELECT k, COLLECT_LIST(text) texts FROM s
+            "{INPUT} CREATE TABLE lists WITH (DEAD_LETTER_TOPIC='rejects') AS
+            SELECT k, COLLECT_LIST(text) texts FROM s
             WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 1 SECOND) GROUP BY k;"
         ))
         .await;
@@ -61,20 +62,84 @@ fn a_list_that_outgrows_its_changelog_and_a_time_in_the_future_are_logged() {
     });
 }
 
+/// The error of the only query, which must have failed.
+async fn failure(api: &Api) -> String {
+    let query = &api.execute("SHOW QUERIES;").await[0]["queries"][0];
+    assert_eq!(query["state"], "ERROR", "{query}");
+    query["error"].as_str().unwrap().to_owned()
+}
+
 #[test]
-fn an_aggregate_of_a_table_is_null_while_it_does_not_fit_and_the_others_stay_right() {
+fn a_query_fails_with_the_cause_and_continues_once_it_has_a_dead_letter_topic() {
+    for (columns, rest, cause) in [
+        ("SUM(CAST(t AS INT) * 1000000000) x", "GROUP BY k", "out of range for INTEGER"),
+        ("SUM(v) x", "GROUP BY k", "SUM failed: Numeric field overflow"),
+        ("MAX(6 / (t - 2)) x", "GROUP BY k", "Division by zero"),
+        ("COUNT(*) x", "WHERE 6 / (t - 2) < 0 GROUP BY k", "Division by zero"),
+    ] {
+        simulate(async |world| {
+            let api = world.start("a", &[]);
+            let query = format!("AS SELECT k, COUNT(*) n, {columns} FROM s {rest};");
+            api.execute(&format!("{INPUT} CREATE TABLE result {query}")).await;
+            insert(&api, &[("a", 60, 1), ("a", 60, 2), ("a", 1, 0)], "").await;
+            world.settle().await;
+            let error = failure(&api).await;
+            assert!(error.contains(cause) && error.contains("DEAD_LETTER_TOPIC"), "{error}");
+            let with = "WITH (DEAD_LETTER_TOPIC='rejects')";
+            api.execute(&format!("CREATE OR REPLACE TABLE result {with} {query}")).await;
+            world.sleep(60).await;
+            assert_eq!(api.rows("SELECT n FROM result;").await, json!([[2]]), "{columns}");
+            assert_eq!(api.rows("SELECT t FROM rejects;").await, json!([[2]]), "{columns}");
+        });
+    }
+}
+
+#[test]
+fn a_change_of_a_table_is_never_skipped() {
+    let large = "x".repeat(400_000);
+    for (query, text, cause) in [
+        ("SELECT t, SUM(v) x FROM latest GROUP BY t", "", "Numeric field overflow"),
+        ("SELECT t, COLLECT_LIST(text) x FROM latest GROUP BY t", &*large, "a group exceeds"),
+        ("SELECT k, 1 / (t - 1) x FROM latest", "", "Division by zero"),
+    ] {
+        simulate(async |world| {
+            let api = world.start("a", &[]);
+            api.execute(&format!(
+                "{INPUT} CREATE TABLE latest (k STRING PRIMARY KEY, v DECIMAL(4, 2), t BIGINT, text STRING)
+                  WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON');
+                CREATE TABLE result WITH (DEAD_LETTER_TOPIC='rejects') AS {query};"
+            ))
+            .await;
+            insert(&api, &[("a", 40, 1), ("b", 40, 1), ("c", 40, 1)], text).await;
+            world.settle().await;
+            let error = failure(&api).await;
+            assert!(error.contains(cause) && error.contains("cannot be skipped"), "{error}");
+        });
+    }
+}
+
+#[test]
+fn a_read_fails_with_its_expression_unless_that_has_a_fallback() {
     simulate(async |world| {
         let api = world.start("a", &[]);
-        api.execute(&format!("{INPUT}
-            CREATE TABLE latest (k STRING PRIMARY KEY, v DECIMAL(4, 2), t BIGINT, text STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON');
-            CREATE TABLE sums AS SELECT t, COUNT(*) n, SUM(v) total, COLLECT_LIST(text) texts FROM latest GROUP BY t;")).await;
-        let read = "SELECT n, CAST(total AS INT), texts FROM sums WHERE t = 1;";
-        insert(&api, &[("a", 40, 1), ("b", 40, 1), ("c", 40, 1)], &"x".repeat(400_000)).await;
+        let table = "CREATE TABLE counts AS SELECT k, COUNT(*) n FROM s GROUP BY k;";
+        api.execute(&format!("{INPUT} {table}")).await;
+        insert(&api, &[("a", 1, 1)], "").await;
         world.settle().await;
-        assert_eq!(api.rows(read).await, json!([[3, null, null]]));
-        insert(&api, &[("c", 40, 2)], "").await;
-        world.settle().await;
-        assert_eq!(api.rows(read).await, json!([[2, 80, null]]));
+        for (failing, from) in [
+            ("1 / (t - 1)", "s"),
+            ("1 / (n - 1)", "counts"),
+            ("1 / (n - 1)", "counts WHERE k = 'a'"),
+        ] {
+            let body = json!({"sql": format!("SELECT {failing} FROM {from};")}).to_string();
+            let (_, text) = api.text("/query-stream", "*/*", body).await;
+            assert!(text.contains("Division by zero"), "{from}: {text}");
+            let handled = format!("SELECT COALESCE({failing}, 7) FROM {from};");
+            assert_eq!(api.rows(&handled).await, json!([[7]]));
+        }
+        let variance =
+            json!({"ksql": "CREATE TABLE x AS SELECT k, STDDEV_SAMP(t) FROM s GROUP BY k;"});
+        assert!(api.refusal("/ksql", variance).await.1.contains("Use STDDEV_SAMPLE"));
     });
 }
 

@@ -18,7 +18,7 @@ async fn explained(api: &Api, created: &Json) -> String {
 }
 
 #[test]
-fn a_fraction_is_cut_off_as_in_ksqldb_and_counted() {
+fn a_fraction_for_an_integer_column_fails_the_query() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         let created = api
@@ -27,27 +27,18 @@ fn a_fraction_is_cut_off_as_in_ksqldb_and_counted() {
                  CREATE STREAM copied AS SELECT n FROM s;",
             )
             .await;
-        world.append("s", &records(&[json!({"n": 1}), json!({"n": 2.0}), json!({"n": "x"})])).await;
+        world.append("s", &records(&[json!({"n": 1}), json!({"n": 2.0})])).await;
         world.sleep(10).await;
-        assert!(!explained(&api, &created).await.contains("cut off"));
-
-        world.append("s", &records(&[json!({"n": 3.7}), json!({"n": -4.2})])).await;
+        world.append("s", &records(&[json!({"n": 3.7}), json!({"n": 4})])).await;
         world.sleep(10).await;
-        assert_eq!(api.rows("SELECT n FROM copied;").await, json!([[1], [2], [3], [-4]]));
+        assert_eq!(api.rows("SELECT n FROM copied;").await, json!([[1], [2]]));
         let status = explained(&api, &created).await;
-        assert!(status.contains("2 on this server"), "{status}");
-        api.node.kill();
-        let api = world.start("b", &[]);
-        world.sleep(60).await;
-        let status = explained(&api, &created).await;
-        assert!(status.contains("topic s: N: a fraction is cut off"), "{status}");
-        let standard = "WITH r AS (SELECT n FROM s WHERE _offset > 2) SELECT count(n) FROM r;";
-        assert!(api.warnings(standard).await.contains("a fraction is cut off"));
+        assert!(status.contains("N: a fraction does not fit INTEGER"), "{status}");
     });
 }
 
 #[test]
-fn a_dropped_column_of_a_change_event_is_null_and_counted() {
+fn a_dropped_column_of_a_change_event_fails_the_query() {
     let plain = |row: Json| json!({"before": null, "after": row, "source": {}, "op": "c"});
     let described = |row: Json| {
         let column = |name: &String| json!({"field": name, "type": "string", "optional": true});
@@ -75,7 +66,7 @@ fn a_dropped_column_of_a_change_event_is_null_and_counted() {
 
             world.append("t", &records(&[event(json!({"b": "y"}))])).await;
             world.sleep(10).await;
-            assert_eq!(api.rows("SELECT a, b FROM copied;").await, json!([[null, "y"]]));
+            assert!(api.state().await.starts_with("ERROR"));
             let status = explained(&api, &created).await;
             assert!(status.contains("A: a change event lacks this column"), "{status}");
         });

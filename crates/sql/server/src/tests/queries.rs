@@ -112,9 +112,9 @@ fn inserts_are_acknowledged_up_to_the_first_bad_row() {
 }
 
 #[test]
-fn an_unreadable_record_is_logged_and_skipped() {
+fn an_unreadable_record_is_logged_and_skipped_on_request() {
     simulate(async |world| {
-        let api = world.start("a", &[]);
+        let api = world.start("a", &[("ksql.fail.on.deserialization.error", "false")]);
         api.execute(VISITS).await;
         let topic = StateTopic::new(&world.cluster, "visits".into());
         topic.append("home".into(), Some("{oops".into()), super::TIMEOUT).await.unwrap();
@@ -130,7 +130,7 @@ fn an_unreadable_record_is_logged_and_skipped() {
 #[test]
 fn a_failed_query_shows_its_error_and_restarts() {
     simulate(async |world| {
-        let api = world.start("a", &[("ksql.fail.on.deserialization.error", "true")]);
+        let api = world.start("a", &[]);
         api.execute(VISITS).await;
         let topic = StateTopic::new(&world.cluster, "visits".into());
         topic.append("home".into(), Some("{oops".into()), super::TIMEOUT).await.unwrap();
@@ -206,16 +206,15 @@ fn late_records_are_counted_and_logged() {
 }
 
 #[test]
-fn a_result_that_is_too_large_for_its_sink_is_logged_and_fails_the_query_only_on_request() {
+fn a_result_that_is_too_large_for_its_sink_fails_the_query_unless_it_may_be_skipped() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         for sink in ["FAILS", "SKIPS"] {
             world.create(sink, 1, &[("max.message.bytes", "1000")]).await;
         }
         api.execute("CREATE STREAM sizes (n INT) WITH (KAFKA_TOPIC='sizes', PARTITIONS=1, VALUE_FORMAT='JSON');
-            SET 'ksql.fail.on.production.error'='true';
             CREATE STREAM fails AS SELECT LPAD('', n, 'x') AS pad FROM sizes;
-            UNSET 'ksql.fail.on.production.error';
+            SET 'ksql.fail.on.production.error'='false';
             CREATE STREAM skips AS SELECT LPAD('', n, 'x') AS pad FROM sizes;
             INSERT INTO sizes VALUES (5000); INSERT INTO sizes VALUES (2);").await;
         world.settle().await;
