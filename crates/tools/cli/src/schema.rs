@@ -3,6 +3,7 @@
 use clap::Subcommand;
 use kafka_tools::error::Error;
 use schema_client::Client;
+use schema_impact::Break;
 use serde_json::{Value, json};
 use web::Method;
 use web::url::encode;
@@ -44,8 +45,15 @@ enum SchemaCommand {
     },
     /// Registers a schema, and prints its ID.
     #[command(visible_alias = "register")]
-    Create(SchemaFile),
-    /// Checks a schema against its subject, and exits with 1 if it is incompatible.
+    Create {
+        #[command(flatten)]
+        file: SchemaFile,
+        /// Registers it even if it takes a field from a view, a query, a sink or a table.
+        #[arg(long)]
+        force: bool,
+    },
+    /// Checks a schema against its subject and its topic's jobs. Exits with 1 if it is incompatible,
+    /// or breaks a job.
     #[command(visible_alias = "check-compatibility")]
     Check {
         #[command(flatten)]
@@ -168,12 +176,7 @@ pub(super) async fn run(
             let text = found["schema"].as_str().filter(|_| context.format == Format::Table);
             Ok(context.terminal.print(text.map_or_else(|| format!("{found:#}"), str::to_owned))?)
         }
-        SchemaCommand::Create(file) => {
-            let (path, body) = (versions(&file.subject, None), file.body(context.env.files())?);
-            let created = call(client, Method::POST, &path, Some(body)).await?;
-            let row = vec![Cell::Text(file.subject), number(created["id"].as_i64())];
-            table(context, &["subject", "id"], vec![row])
-        }
+        SchemaCommand::Create { file, force } => create(client, file, force, context).await,
         SchemaCommand::Check { file, schema_version } => {
             check(client, &file, schema_version.as_deref(), context).await
         }
@@ -238,24 +241,80 @@ async fn list(
     outcomes.finish()
 }
 
+async fn create(
+    client: &Client,
+    file: SchemaFile,
+    force: bool,
+    context: &mut Context<'_>,
+) -> Result<(), Error> {
+    let body = file.body(context.env.files())?;
+    if !force {
+        let refused = |reason: String| {
+            Error::Refused(format!("nothing was registered: {reason}; --force registers it anyway"))
+        };
+        let found = breaks(client, &file.subject, &body, context).await;
+        let found = found.map_err(|error| match error {
+            schema_impact::Error::Jobs { .. } => refused(printable(&error.to_string())),
+            _ => Error::Refused(printable(&error.to_string())),
+        })?;
+        for one in &found {
+            context.terminal.print_error(printable(&one.to_string()));
+        }
+        if !found.is_empty() {
+            return Err(refused(
+                "change or delete these jobs first, or keep their fields".to_owned(),
+            ));
+        }
+    }
+    let created = call(client, Method::POST, &versions(&file.subject, None), Some(body)).await?;
+    let row = vec![Cell::Text(file.subject), number(created["id"].as_i64())];
+    table(context, &["subject", "id"], vec![row])
+}
+
+async fn breaks(
+    client: &Client,
+    subject: &str,
+    body: &Value,
+    context: &mut Context<'_>,
+) -> Result<Vec<Break>, schema_impact::Error> {
+    Box::pin(schema_impact::check(client, &context.admin, subject, body)).await
+}
+
 async fn check(
     client: &Client,
     file: &SchemaFile,
     version: Option<&str>,
     context: &mut Context<'_>,
 ) -> Result<(), Error> {
+    let body = file.body(context.env.files())?;
     let path = format!("/compatibility{}?verbose=true", versions(&file.subject, version));
-    let found = call(client, Method::POST, &path, Some(file.body(context.env.files())?)).await?;
+    let mut found = call(client, Method::POST, &path, Some(body.clone())).await?;
     let is_compatible = found["is_compatible"].as_bool() == Some(true);
+    let broken = match breaks(client, &file.subject, &body, context).await {
+        Ok(broken) => broken,
+        // The verdict does not depend on the jobs.
+        Err(_) if !is_compatible => Vec::new(),
+        Err(error) => return Err(Error::Refused(printable(&error.to_string()))),
+    };
     if context.format == Format::Json {
+        if let Some(members) = found.as_object_mut() {
+            members.insert("breaks".to_owned(), json!(broken));
+        }
         context.terminal.print(format!("{found:#}"))?;
     } else {
-        context.terminal.print(if is_compatible { "compatible" } else { "incompatible" })?;
+        context.terminal.print(match (is_compatible, broken.is_empty()) {
+            (true, true) => "compatible",
+            (true, false) => "breaks jobs",
+            (false, _) => "incompatible",
+        })?;
         for message in items(&found["messages"]).iter().filter_map(Value::as_str) {
             context.terminal.print(format!("  {}", printable(message)))?;
         }
+        for one in &broken {
+            context.terminal.print(format!("  {}", printable(&one.to_string())))?;
+        }
     }
-    if is_compatible { Ok(()) } else { Err(Error::Ended(1)) }
+    if is_compatible && broken.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
 }
 
 async fn delete(

@@ -307,6 +307,20 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
     Ok(Response::empty())
 }
 
+pub(crate) async fn schema_impact(mut call: Call) -> Result<Response, Error> {
+    let mut body: serde_json::Map<String, serde_json::Value> = call.json().await?;
+    let subject = body.remove("subject").unwrap_or_default();
+    let subject = subject.as_str().ok_or_else(|| Error::bad_request("subject must be a string"))?;
+    let admin = call.admin();
+    let registry = call.console.registry().client();
+    match Box::pin(schema_impact::check(registry, &admin, subject, &body.into())).await {
+        Ok(breaks) => answer(&json!({"breaks": breaks})),
+        Err(schema_impact::Error::Registry(error)) => Err(schema_client::Error::from(error).into()),
+        Err(error @ schema_impact::Error::Body(_)) => Err(Error::bad_request(error.to_string())),
+        Err(error) => answer(&json!({"breaks": [], "unknown": error.to_string()})),
+    }
+}
+
 pub(crate) async fn dependents(call: Call) -> Result<Response, Error> {
     let topics: Vec<Str> =
         call.query.get("topics").unwrap_or_default().split(',').map(Str::copy_from).collect();

@@ -166,6 +166,9 @@ fn resource_schemas() -> Value {
         "RecordList": object(&["records"], json!({"records": positions()})),
         "SqlScript": object(&["sql"], json!({"sql": text, "dialect": text, "from_beginning": {"type": "boolean"}})),
         "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
+        "SchemaImpact": object(&["subject", "schema"], json!({
+            "subject": text, "schema": text, "schemaType": text, "references": {"type": "array", "items": {"type": "object"}},
+        })),
         "QueueChange": object(&[], json!({"preview": flag, "dead_letters": flag, "only": positions()})),
         "TableResume": object(&[], json!({
             "skip": flag, "only": text, "take_over": flag, "rebuild": flag,

@@ -45,7 +45,13 @@ pub(crate) fn only_reads(method: &str, path: &[String]) -> bool {
     matches!(
         (method, path.as_slice()),
         ("GET" | "HEAD", _)
-            | ("POST", ["topics", _, "export"] | ["sql", "stream"] | ["assistants", "chat"])
+            | (
+                "POST",
+                ["topics", _, "export"]
+                    | ["schema-impact"]
+                    | ["sql", "stream"]
+                    | ["assistants", "chat"]
+            )
     )
 }
 

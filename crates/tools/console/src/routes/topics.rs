@@ -38,6 +38,13 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "List the jobs and groups that depend on topics",
         &[text("topics", "their names, separated by commas")],
     ),
+    change(
+        ("POST", "/api/schema-impact"),
+        |call| Box::pin(topics::schema_impact(call)),
+        "List the jobs that a new version of a topic's schema would break; this changes nothing",
+        Some("SchemaImpact"),
+        "Response",
+    ),
     erasable(change(
         ("DELETE", TOPIC),
         |call| Box::pin(topics::delete(call)),
