@@ -65,6 +65,8 @@ pub(crate) struct Context<'a> {
     pub(crate) is_definition: Cell<bool>,
     /// Whether captured tables without a key are read as append-only, even if they have updates.
     pub(crate) reads_only_inserts: Cell<bool>,
+    /// See [`sql_binder::Resolver::marks_collations`].
+    pub(crate) marks_collations: Cell<bool>,
     /// Whether relations have the column `_headers`.
     pub(crate) reads_headers: Cell<bool>,
     /// Whether values without a schema ID get the columns of their topic's subject.
@@ -102,6 +104,7 @@ impl<'a> Context<'a> {
             reads_unframed: Cell::new(false),
             shapes: RefCell::default(),
             reads_only_inserts: Cell::new(false),
+            marks_collations: Cell::new(false),
             catalog,
             settings,
             facts: FactReader::new(facts),

@@ -220,3 +220,39 @@ fn the_expressions_of_a_plan_share_a_limit_on_folding() {
     });
     assert_eq!(folded.count(), 68);
 }
+
+fn collation_key(collation: &str, text: &str) -> String {
+    Collation::find(collation).unwrap().key(text).unwrap()
+}
+
+#[test]
+fn collation_keys_have_the_order_of_the_databases() {
+    for (collation, ascending) in [
+        ("iso14651", "1-1|11|2 A|2a|ab|a c|apple|Apple|Äpple|Banana|zebra|Ωμέγα|яблоко|中"),
+        ("und-x-icu", "1-1|11|2 A|2a|a c|ab|apple|Apple|Äpple|Banana|zebra|Ωμέγα|яблоко|中"),
+        ("utf8mb4_general_ci", "a\n|a \n|A|a b|Äb|B|_"),
+        ("utf8mb4_0900_ai_ci", "_|A|a\n|a |a b|Äb|B"),
+        ("utf8mb4_bin", "B|a\n|a|a b"),
+    ] {
+        let keys: Vec<_> = ascending.split('|').map(|it| collation_key(collation, it)).collect();
+        assert!(keys.is_sorted_by(|a, b| a < b), "{collation}");
+    }
+}
+
+#[test]
+fn texts_that_a_collation_calls_equal_have_one_key() {
+    for (collation, one, other) in [
+        ("utf8mb4_general_ci", "São Paulo ", "SAO PAULO"),
+        ("utf8mb4_uca1400_ai_ci", "Straße ", "STRASSE"),
+        ("latin1_swedish_ci", "Müller", "MYLLER"),
+        ("utf8mb3_bin", "a  ", "a"),
+    ] {
+        assert_eq!(collation_key(collation, one), collation_key(collation, other), "{collation}");
+    }
+}
+
+#[test]
+fn no_collation_or_weight_is_guessed() {
+    assert_eq!(Collation::find("utf8mb4_turkish_ci"), None);
+    assert_eq!(Collation::find("iso14651").unwrap().key("e\u{301}"), None);
+}

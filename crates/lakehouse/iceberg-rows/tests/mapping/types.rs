@@ -48,7 +48,7 @@ fn a_new_column_holds_all_sampled_values() {
         (["1", "18446744073709551616"], "string"),
     ] {
         let [first, other] = values.map(|it| Bytes::from(format!(r#"{{"n":{it}}}"#)));
-        let mut lake = Lake { neighbors: vec![other.clone()], ..Lake::default() };
+        let mut lake = Lake { neighbors: vec![first.clone(), other.clone()], ..Lake::default() };
         starts(lake.show(b"", &first), "n=");
         starts(lake.show(b"", &other), "n=");
         assert_eq!(lake.type_of("n"), expected, "{values:?}");

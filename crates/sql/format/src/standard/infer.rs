@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use connector::definition::Definition;
-use connector::fidelity::enum_labels;
+use connector::fidelity::{COLLATION, enum_labels};
 use connector::{Kind, Schema};
 use schema::framing::{Frame, Part};
 use sql_scalar::{Field, Type};
@@ -13,7 +13,10 @@ pub use topic_rows::detect::is_mostly_framed;
 use topic_rows::detect::{Detected, LookUp, Sample, detect, is_text, newest_frame};
 use topic_rows::infer::{self, Found, JsonType, Members};
 
-use super::{Codec, Convention, Form, SourceColumn, folded, logical, standard_type};
+use super::collation::has_other_values;
+use super::{
+    Codec, ColumnCollation, Convention, Form, SourceColumn, folded, logical, standard_type,
+};
 use crate::registry::infer::PARTS_MAX;
 use crate::{Error, FormatKind, RegistrySchema, Result};
 
@@ -40,6 +43,10 @@ pub struct SourceTable {
     pub columns: Vec<SourceColumn>,
     /// Likewise.
     pub not_null: Vec<bool>,
+    /// Likewise.
+    pub collations: Vec<Option<ColumnCollation>>,
+    /// That of the database, unless it is the order of code points.
+    pub default_collation: Option<String>,
 }
 
 impl SourceTable {
@@ -53,19 +60,27 @@ impl SourceTable {
         let orders_enums = definition.is_some() && !is_mysql;
         let mut columns = Vec::new();
         for (source, field) in row.fields().iter().zip(fields) {
-            // A mask leaves the schema of an enum with other values.
-            let is_changed = |name: &&str| source.schema.parameters.contains_key(*name);
             if orders_enums
                 && let Some(labels) = enum_labels(&source.schema)
                 && !labels.is_empty()
-                && !["masked", "truncateLength"].iter().any(is_changed)
+                && !has_other_values(&source.schema)
             {
                 field.ty = Type::Enum(labels.into_iter().map(Into::into).collect());
             }
             columns.push(SourceColumn::new(source, field, definition.as_ref()));
         }
         let not_null = row.fields().iter().map(|it| !it.schema.optional).collect();
-        SourceTable { definition, columns, not_null }
+        let is_mysql_copy = definition.is_some() && is_mysql;
+        let collations =
+            row.fields().iter().map(|it| ColumnCollation::of(&it.schema, is_mysql_copy));
+        let default_collation = row.parameters.get(COLLATION).cloned();
+        SourceTable {
+            definition,
+            columns,
+            not_null,
+            collations: collations.collect(),
+            default_collation,
+        }
     }
 }
 
@@ -184,8 +199,7 @@ impl Inference {
     fn guessed(members: Members, form: Form, convention: Convention) -> Self {
         let fields = members.into_iter().map(|(name, tally)| match tally.widest() {
             JsonType::Boolean => Field::new(&*name, Type::Bool),
-            JsonType::Integer => Field::new(&*name, Type::Int8),
-            JsonType::Number => Field::new(&*name, Type::NUMERIC),
+            JsonType::Integer | JsonType::Number => Field::new(&*name, Type::NUMERIC),
             JsonType::Null | JsonType::Text => Field::new(&*name, Type::Text),
             JsonType::Nested => Field::new(&*name, Type::Jsonb),
         });

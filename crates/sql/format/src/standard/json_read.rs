@@ -12,7 +12,7 @@ use crate::number::{BASE64, parse_decimal, unread, unscaled_decimal};
 use crate::{Error, Result, debezium};
 
 const NOT_BIGINT: &str = "the value is not valid for type bigint; declare the column as numeric, \
-                          or cast it to numeric if the topic is not declared";
+                          or if its type was inferred, create the view again";
 
 /// The fields of a record, and where their values go.
 #[derive(Clone, Copy)]

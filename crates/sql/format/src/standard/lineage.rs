@@ -6,7 +6,6 @@
 
 use connector::Schema;
 use connector::definition::{Definition, Identity, Source};
-use connector::fidelity::COLLATION;
 use serde::{Deserialize, Serialize};
 use sql_scalar::{Field, Type};
 use sql_types::Value;
@@ -35,9 +34,6 @@ pub struct SourceColumn {
     /// Its type in the events, if the relation declares one of its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     ty: Option<String>,
-    /// Whether the database compares it without regard to letter case.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub ignores_case: bool,
 }
 
 /// Where the rows of one schema have a column.
@@ -62,7 +58,6 @@ impl SourceColumn {
         column: &Field,
         of_row: Option<&Definition>,
     ) -> Self {
-        let parameter = |name: &str| field.schema.parameters.get(name).map_or("", String::as_str);
         let own_part = |whole: &Definition| {
             let lineage = whole.columns.get_key_value(&*field.name);
             let columns =
@@ -77,8 +72,6 @@ impl SourceColumn {
             definition: of_row.map(own_part),
             fill: fill.filter(|it| !it.is_null()).map(|it| text::show(&it, &column.ty)),
             ty: None,
-            ignores_case: parameter("__debezium.source.column.type") == "CITEXT"
-                || parameter(COLLATION).ends_with("_ci"),
         }
     }
 

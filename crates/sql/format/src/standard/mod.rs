@@ -4,6 +4,7 @@
 //! [`Codec`]. A reader takes each record by its own schema, so a topic may change its serializer.
 
 mod avro;
+mod collation;
 mod connect;
 mod epoch;
 mod evolution;
@@ -14,6 +15,7 @@ mod key;
 mod ksql;
 mod lineage;
 mod logical;
+mod other_members;
 mod reader;
 mod schema_read;
 mod schema_write;
@@ -25,12 +27,14 @@ mod writer;
 use serde::{Deserialize, Serialize};
 
 pub use self::avro::avro_schema;
+pub use self::collation::ColumnCollation;
 pub use self::connect::ConnectRows;
 pub use self::epoch::EpochUnit;
 pub use self::infer::{Inference, SourceTable, is_mostly_framed, primitive};
 pub use self::key::canonical;
 pub use self::ksql::{from_standard, ksql_type, sql_error, standard_type, to_ksql, to_standard};
 pub use self::lineage::{SourceColumn, is_not_loaded, is_schema_change};
+pub use self::other_members::{OtherMembers, REST};
 pub use self::reader::{Image, Reading, RowReader};
 pub use self::writer::RowWriter;
 use crate::FormatKind;

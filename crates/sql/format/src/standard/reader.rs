@@ -17,7 +17,7 @@ use topic_rows::detect::is_unframed;
 use super::json_read::{self, Target};
 use super::lineage::{self, SourceColumn};
 use super::schema_read::{Conversion, Members};
-use super::{Codec, Convention, EpochUnit, Form, evolution, text};
+use super::{Codec, Convention, EpochUnit, Form, OtherMembers, evolution, text};
 use crate::debezium::{self, Event};
 use crate::{Error, RegistrySchema, Result, Schemas, json};
 
@@ -35,6 +35,7 @@ pub struct RowReader {
     required: Vec<(usize, i64)>,
     /// As `fields`.
     columns: Vec<SourceColumn>,
+    others: OtherMembers,
     schemas: Arc<dyn Schemas>,
     /// An application's JSON Schema has no decoder: it says nothing that reading needs.
     decoders: Decoders<RegistrySchema, Option<Decoder>>,
@@ -92,6 +93,7 @@ impl RowReader {
             fields,
             slots,
             required: Vec::new(),
+            others: OtherMembers::default(),
             schemas,
             decoders,
         }
@@ -111,6 +113,11 @@ impl RowReader {
         let required =
             wanted.filter_map(|at| Some((at, *after_ms.get(&*self.fields[at].name)?))).collect();
         RowReader { required, ..self }
+    }
+
+    /// Sets what becomes of the members of JSON that have no column.
+    pub fn with_other_members(self, others: OtherMembers) -> Self {
+        RowReader { others, ..self }
     }
 
     /// Sets what the numbers of JSON mean as timestamps.
@@ -236,6 +243,7 @@ impl RowReader {
             return Err(Error::invalid("the record has no schema ID, and is not a JSON object"));
         }
         let found = json_read::object(text, self.target(), convention, row)?;
+        self.others.read(text, self.target(), row)?;
         if self.required.iter().any(|it| how.timestamp > it.1)
             && how.image != Image::Before
             && found < self.slots.iter().flatten().flatten().count()

@@ -81,12 +81,12 @@ pub(super) fn plan(
     }
     let id = new_id(context, &new.name)?;
     defined.source.query_id = Some(id.clone());
+    defined.collate(&scope.resolved.collations);
     let mut outcome = match &old {
         Some(old) => old.begin(new, &defined, "create")?,
         None => created(context, new, &defined)?,
     };
     outcome.message = format!("Created query with ID {id}");
-    outcome.notices.extend(table::case_warnings(&plan.rel, &[], scope.sources()));
     let source_of = |_: usize, it: &Input| scope.input(it.scan.relation.id, it.has_versions);
     let mut maintenance = maintenance(context, scope, &plan, &id);
     if maintenance.plan.is_none() {

@@ -4,6 +4,7 @@
 //! [`Planner::plan_command`] plans a change of the catalog.
 
 mod alter;
+mod collate;
 mod create;
 mod describe;
 mod drop;
@@ -19,6 +20,7 @@ mod replace;
 mod resolver;
 mod routines;
 mod stored;
+mod upgrade;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

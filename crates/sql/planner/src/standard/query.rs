@@ -14,7 +14,7 @@ use super::resolver::Resolved;
 use crate::error::{Result, fail};
 use crate::planner::Context;
 use crate::settings::{FAIL_ON_DESERIALIZATION, PULL_QUERIES, STREAM_PULL_QUERIES, TABLE_SCAN};
-use crate::table::{RecordFilter, Shape, case_warnings, ordered_enums, record_keys};
+use crate::table::{RecordFilter, Shape, ordered_enums, record_keys};
 use crate::{Catalog, PullPlan, Setting, Settings, Source};
 
 /// What the names of a statement stand for.
@@ -244,8 +244,8 @@ impl Scope {
         Ok(QueryPlan {
             inputs: inputs.collect::<Result<_>>()?,
             ordered_enums: ordered_enums(&query.rel, &query.order),
-            warnings: case_warnings(&query.rel, &query.order, self.sources()),
             query,
+            warnings: Vec::new(),
             is_subscription: false,
             options: SubscribeOptions::default(),
             skips_unreadable: self.settings.is_overridden(&FAIL_ON_DESERIALIZATION)

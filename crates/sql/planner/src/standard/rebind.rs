@@ -1,20 +1,22 @@
 //! Binds a statement again where the columns of its relations depend on how it uses them.
 
-use sql_algebra::Rel;
+use sql_algebra::Query;
 use sql_binder::Statement;
-use sql_scalar::{Kind, Scalar, Type, code};
+use sql_scalar::{Type, code};
 
+use super::collate::{collate, has_collations};
 use super::{Bound, Request, bind_once};
 use crate::command::PLAN_VERSION;
 use crate::error::{Error, Result};
 use crate::planner::Context;
-use crate::table::{self, HEADERS, Shape};
+use crate::table::{self, Attribute, HEADERS, Shape};
 
-/// The most columns of one statement that are tried as `numeric`. Each takes one binding.
+/// The most topics of one statement that are tried with another member. Each takes one binding.
 const TRIALS_MAX: usize = 16;
 
 pub(super) fn bind(context: &Context<'_>, request: &Request<'_>) -> Result<Bound> {
     context.shapes.borrow_mut().clear();
+    context.marks_collations.set(false);
     let bound = loop {
         let error = match bind_once(context, request) {
             Err(Error::Sql(error)) if error.code == code::UNDEFINED_COLUMN => error,
@@ -27,9 +29,37 @@ pub(super) fn bind(context: &Context<'_>, request: &Request<'_>) -> Result<Bound
         }
     };
     if context.command.is_some() {
+        return collated(context, request, bound);
+    }
+    let bound = without_unused_subjects(context, request, bound)?;
+    collated(context, request, with_all_members(context, request, bound)?)
+}
+
+/// Returns the query that a statement runs.
+fn query(statement: &mut Statement) -> Option<&mut Query> {
+    Some(match statement {
+        Statement::Explain(inner)
+        | Statement::CopyTo(inner, _)
+        | Statement::Declare { statement: inner, .. } => return query(inner),
+        Statement::Query(query) | Statement::Subscribe(query, _) => query,
+        Statement::CreateMaterializedView(create) => &mut create.query,
+        Statement::CreateTableAs(create) => &mut create.query,
+        Statement::Insert(insert) => &mut insert.rows,
+        Statement::Update(modify) | Statement::Delete(modify) => &mut modify.rows,
+        _ => return None,
+    })
+}
+
+fn collated(context: &Context<'_>, request: &Request<'_>, mut bound: Bound) -> Result<Bound> {
+    if query(&mut bound.statement).is_none() || !has_collations(bound.scope.sources()) {
         return Ok(bound);
     }
-    widened(context, request, without_unused_subjects(context, request, bound)?)
+    context.marks_collations.set(true);
+    let mut bound = bind_once(context, request)?;
+    if let Some(query) = query(&mut bound.statement) {
+        bound.scope.resolved.collations = collate(query, bound.scope.sources())?;
+    }
+    Ok(bound)
 }
 
 /// A column that one topic has only by its subject must not change what `*` means for the others.
@@ -87,85 +117,51 @@ fn has_word(text: &str, word: &str) -> bool {
     })
 }
 
-/// A member of JSON that is whole in a sample may have fractions elsewhere. So it is read as
-/// `numeric`, unless that would change the result for whole numbers.
-fn widened(context: &Context<'_>, request: &Request<'_>, bound: Bound) -> Result<Bound> {
-    let columns = whole_columns(context, request, &bound);
-    if columns.is_empty() {
+/// Notes the topics of plain JSON of which the statement would read any further member, as `*` does.
+fn with_all_members(
+    context: &Context<'_>,
+    request: &Request<'_>,
+    mut bound: Bound,
+) -> Result<Bound> {
+    let guessed = bound
+        .scope
+        .sources()
+        .iter()
+        .filter(|it| it.shape.as_ref().and_then(|it| it.rest_column()).is_some());
+    let topics: Vec<_> = guessed.map(|it| it.topic.clone()).collect();
+    if topics.is_empty() || query(&mut bound.statement).is_none() {
         return Ok(bound);
     }
-    let Some(expected) = typing(&bound.statement) else { return Ok(bound) };
-    for (topic, at) in columns.into_iter().take(TRIALS_MAX) {
+    for (count, topic) in topics.into_iter().enumerate() {
         let Some(source) = table::topic(context, &topic)? else { continue };
-        let narrow = Shape::clone(&Shape::of(&source));
-        let mut wide = narrow.clone();
-        wide.columns[at].ty = Type::NUMERIC;
-        context.shapes.borrow_mut().insert(topic.clone(), wide);
-        let is_same = bind_once(context, request).is_ok_and(|it| {
-            it.parameters == bound.parameters && typing(&it.statement).as_ref() == Some(&expected)
-        });
-        if !is_same {
-            context.shapes.borrow_mut().insert(topic, narrow);
-        }
+        let mut shape = Shape::clone(&Shape::of(&source));
+        shape.observed.wants_all_members =
+            count >= TRIALS_MAX || reads_further_member(context, request, &topic, shape.clone());
+        context.shapes.borrow_mut().insert(topic, shape);
     }
     // A command stores the columns of the last binding.
     bind_once(context, request)
 }
 
-/// Returns the guessed `bigint` columns that the statement or its views may name, with their topics.
-fn whole_columns(
+fn reads_further_member(
     context: &Context<'_>,
     request: &Request<'_>,
-    bound: &Bound,
-) -> Vec<(String, usize)> {
-    let mut columns = Vec::new();
-    for source in bound.scope.sources() {
-        let Some(shape) = &source.shape else { continue };
-        let Some(guessed) = shape.guessed_columns() else { continue };
-        let text = text_with_views(context, request, bound);
-        for at in guessed {
-            let column = &shape.columns[at];
-            if column.ty == Type::Int8 && text.contains(&column.name.to_lowercase()) {
-                columns.push((source.topic.clone(), at));
-            }
-        }
-    }
-    columns
-}
-
-/// Lists the types that must stay: of the result, of calls such as `/`, and of keys, which are
-/// faster as integers. Returns `None` for a statement without a query that runs.
-fn typing(statement: &Statement) -> Option<Vec<String>> {
-    let query = match statement {
-        Statement::Explain(inner) => return typing(inner),
-        Statement::Query(query) | Statement::Subscribe(query, _) => query,
-        Statement::CreateMaterializedView(create) => &create.query,
-        Statement::CreateTableAs(create) => &create.query,
-        Statement::Insert(insert) => &insert.rows,
-        _ => return None,
-    };
-    let mut types: Vec<_> = query.types().iter().map(Type::to_string).collect();
-    for operator in query.rel.operators() {
-        if let Rel::Aggregate { group, .. } = operator {
-            types.extend(group.iter().map(|key| key.ty.to_string()));
-        }
-        for scalar in operator.scalars() {
-            scalar.walk(&mut |node| types.extend(fixed_type(node)));
-        }
-    }
-    Some(types)
-}
-
-fn fixed_type(node: &Scalar) -> Option<String> {
-    match &node.kind {
-        // It would round a fraction silently, as in an INSERT into a column of integers.
-        Kind::Call { function, args } if function.name() == "::" && node.ty.is_integer() => {
-            args.iter().find(|it| it.ty == Type::NUMERIC).map(|it| it.ty.to_string())
-        }
-        Kind::Call { function, .. } if matches!(function.name(), "::" | "+" | "-" | "*") => None,
-        Kind::Call { .. } => Some(node.ty.to_string()),
-        // The result of `pg_typeof`.
-        Kind::Constant(value) if node.ty == Type::Regtype => Some(format!("{value:?}")),
-        _ => node.as_equality().map(|(left, ..)| left.ty.to_string()),
-    }
+    topic: &str,
+    mut shape: Shape,
+) -> bool {
+    // No statement can spell this name.
+    const FURTHER: &str = "\0";
+    shape.columns.push(Attribute::new(FURTHER, Type::Text));
+    context.shapes.borrow_mut().insert(topic.to_owned(), shape);
+    // With one more column, a `UNION` or an `INSERT` of `*` is invalid.
+    let Ok(mut bound) = bind_once(context, request) else { return true };
+    let Some(query) = query(&mut bound.statement) else { return false };
+    // An error is the statement's own, which its planning reports.
+    sql_algebra::optimize(query.clone(), request.env).is_ok_and(|query| {
+        query
+            .rel
+            .scans()
+            .into_iter()
+            .any(|scan| scan.columns.iter().any(|at| scan.relation.column_names[*at] == FURTHER))
+    })
 }

@@ -12,7 +12,7 @@ use crate::command::PLAN_VERSION;
 use crate::error::{Error, Result, fail};
 use crate::names::{self, local_name, to_standard};
 use crate::planner::Context;
-use crate::table::{self, Shape};
+use crate::table::{self, Collations, Shape};
 use crate::{Need, Source};
 
 /// All that a statement reads or writes, also through views.
@@ -23,6 +23,8 @@ pub(super) struct Resolved {
     /// The catalog's names of sources and views.
     pub(super) declared: BTreeSet<String>,
     pub(super) undeclared: BTreeSet<String>,
+    /// Of the result of the statement's query.
+    pub(super) collations: Collations,
 }
 
 pub(super) struct Resolver<'a> {
@@ -150,6 +152,10 @@ impl sql_binder::Resolver for Resolver<'_> {
             return Ok(());
         }
         super::functions::check_constants(&self.context.compiler, name, args)
+    }
+
+    fn marks_collations(&self) -> bool {
+        self.context.marks_collations.get()
     }
 
     fn keeps_old_results(&self) -> bool {

@@ -121,6 +121,9 @@ pub(crate) fn load(
     let sources: Vec<_> = query.sources.iter().map(StoredSource::load).collect();
     let sink = Source { statement: statement.to_owned(), ..Arc::unwrap_or_clone(sink.load()) };
     let (plan, sink) = (plan.load(context)?, table::finish(context, sink, None)?);
-    let query = plan.assemble(context, &|at, _| nth(&sources, at), sink, maintenance.clone())?;
+    let source_of = |at: usize, input: &Input| {
+        nth(&sources, at).map(|it| super::upgrade::input(it, &input.columns, statement))
+    };
+    let query = plan.assemble(context, &source_of, sink, maintenance.clone())?;
     Ok(Some(Outcome { changes: vec![Change::Start(Arc::new(query))], ..Outcome::default() }))
 }

@@ -122,6 +122,11 @@ pub(super) fn sampled_until_ms(context: &Context<'_>, topic: &str) -> Result<i64
     Ok(context.facts.sample(topic)?.iter().map(|it| it.timestamp).max().unwrap_or(0))
 }
 
+fn position(found: &Inference, name: &str) -> Option<usize> {
+    let exact = found.fields.iter().position(|it| it.name == name);
+    exact.or_else(|| found.fields.iter().position(|it| it.name.eq_ignore_ascii_case(name)))
+}
+
 impl Shape {
     /// Notes what change events tell of the columns that were inferred from them.
     pub(super) fn observe_columns(&mut self, found: &Inference) {
@@ -131,17 +136,26 @@ impl Shape {
             if *source != SourceColumn::default() {
                 self.observed.source_columns.insert(column.name.clone(), source.clone());
             }
+            let collation = table.collations[at].clone();
+            self.observed.collations.columns.extend(collation.map(|it| (column.name.clone(), it)));
         }
+        self.observed.collations.default.clone_from(&table.default_collation);
     }
 
     /// The same for a declared column.
     fn observe_declared(&mut self, name: &str, found: &Inference) {
-        let exact = found.fields.iter().position(|it| it.name == name);
-        let at =
-            exact.or_else(|| found.fields.iter().position(|it| it.name.eq_ignore_ascii_case(name)));
-        if let Some((at, table)) = at.zip(found.table.as_ref()) {
+        if let Some((at, table)) = position(found, name).zip(found.table.as_ref()) {
             let source = table.columns[at].declared(&found.fields[at]);
             self.observed.source_columns.insert(name.to_owned(), source);
+        }
+        self.observe_collation(name, found);
+    }
+
+    fn observe_collation(&mut self, name: &str, found: &Inference) {
+        if let Some((at, table)) = position(found, name).zip(found.table.as_ref()) {
+            let collations = &mut self.observed.collations;
+            collations.columns.extend(table.collations[at].clone().map(|it| (name.to_owned(), it)));
+            collations.default.clone_from(&table.default_collation);
         }
     }
 
@@ -173,6 +187,12 @@ impl Defined {
         };
         if present.is_none() && newest(context, topic, codec, true)?.is_some() {
             return Ok(Vec::new());
+        }
+        if let Some(found) = described.as_ref().filter(|_| added.is_none()) {
+            for at in shape.record_key() {
+                let name = shape.columns[at].name.clone();
+                shape.observe_collation(&name, found);
+            }
         }
         let (after_ms, mut notices) = (sampled_until_ms(context, topic)?, Vec::new());
         for name in shape.value_names().into_iter().filter(|it| added.is_none_or(|new| new == it)) {

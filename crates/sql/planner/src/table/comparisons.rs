@@ -1,6 +1,5 @@
-//! Where a query could compare a captured column otherwise than its database does.
+//! Where a query depends on the order of an enum's labels.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use sql_algebra::{AggregateCall, Rel, SortKey, WindowFunction};
@@ -8,113 +7,6 @@ use sql_scalar::{AggregateClass, Kind, Scalar, Type, Value};
 
 use super::Shape;
 use crate::Source;
-
-/// The operators of patterns that respect letter case.
-const PATTERN_OPERATORS: [&str; 4] = ["~~", "!~~", "~", "!~"];
-
-/// A column of a scanned relation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Origin {
-    relation: u64,
-    column: usize,
-}
-
-/// Returns a warning for each column that a plan compares, and whose database ignores its letter case.
-/// `sources` are by their relations' ids, and `order` is that of the plan's result.
-pub(crate) fn case_warnings(rel: &Rel, order: &[SortKey], sources: &[Arc<Source>]) -> Vec<String> {
-    let shapes = || sources.iter().filter_map(|it| it.shape.as_ref());
-    if !shapes().flat_map(|it| it.observed.source_columns.values()).any(|it| it.ignores_case) {
-        return Vec::new();
-    }
-    let mut compared = BTreeSet::new();
-    let row = trace(rel, &mut compared);
-    compared.extend(order.iter().filter_map(|key| origin(&key.value, &row)));
-    let warning = |Origin { relation, column }| {
-        let shape = sources.get(relation as usize)?.shape.as_ref()?;
-        let name = &shape.columns.get(column)?.name;
-        shape.observed.source_columns.get(name).filter(|it| it.ignores_case)?;
-        Some(format!(
-            "the result may differ from the database: column \"{name}\" is compared exactly here, \
-             but there its type or collation ignores letter case; compare lower(\"{name}\")"
-        ))
-    };
-    compared.into_iter().filter_map(warning).collect()
-}
-
-fn origin(scalar: &Scalar, row: &[Option<Origin>]) -> Option<Origin> {
-    match &scalar.uncast().kind {
-        Kind::Column(at) => *row.get(*at)?,
-        Kind::Call { function, args } if function.name() == "::" && scalar.ty.is_string() => {
-            origin(args.first()?, row)
-        }
-        _ => None,
-    }
-}
-
-/// Returns the origin of each column of an operator, and adds those that it or its inputs compare.
-fn trace(rel: &Rel, compared: &mut BTreeSet<Origin>) -> Vec<Option<Origin>> {
-    let inputs: Vec<_> = rel.inputs().into_iter().map(|it| trace(it, compared)).collect();
-    let mut row = inputs.concat();
-    let mut scalars = rel.scalars();
-    if let Rel::Join(join) | Rel::TemporalJoin { join, .. } = rel {
-        // Each side of a key reads its own input.
-        for key in &join.keys {
-            compared.extend(origin(&key.left, &inputs[0]));
-            compared.extend(origin(&key.right, &inputs[1]));
-        }
-        scalars = join.residual.iter().collect();
-    }
-    for scalar in scalars {
-        scalar.walk(&mut |node| {
-            compared.extend(operands(node).iter().filter_map(|it| origin(it, &row)))
-        });
-    }
-    let keys = grouping_keys(rel).into_iter().chain(ordering_keys(rel));
-    compared.extend(keys.filter_map(|it| origin(it, &row)));
-    let width = rel.types().len();
-    match rel {
-        Rel::Scan(scan) => {
-            let own = |column: &usize| Some(Origin { relation: scan.relation.id, column: *column });
-            row = scan.columns.iter().map(own).collect();
-        }
-        Rel::Project { columns, .. } | Rel::Aggregate { group: columns, .. } => {
-            row = columns.iter().map(|it| origin(it, &row)).collect();
-        }
-        Rel::Union(_) => {
-            row = (0..width).map(|at| inputs.iter().find_map(|it| *it.get(at)?)).collect();
-        }
-        _ => {}
-    }
-    row.resize(width, None);
-    row
-}
-
-/// The values that an expression compares.
-fn operands(node: &Scalar) -> Vec<&Scalar> {
-    match &node.kind {
-        Kind::Compare { .. } | Kind::InList { .. } | Kind::Quantified { .. } => node.children(),
-        Kind::Case { operand: Some(operand), .. } => vec![&**operand],
-        Kind::Call { function, .. } if PATTERN_OPERATORS.contains(&function.name()) => {
-            node.children()
-        }
-        _ => Vec::new(),
-    }
-}
-
-/// The values that an operator tests for equality.
-fn grouping_keys(rel: &Rel) -> Vec<&Scalar> {
-    match rel {
-        Rel::Aggregate { group, calls, .. } => {
-            let distinct = calls.iter().filter(|it| it.distinct).flat_map(|it| &it.args);
-            group.iter().chain(distinct).collect()
-        }
-        Rel::TopN { top, .. } => top.partition.iter().collect(),
-        Rel::Window { partition, .. } | Rel::Session { partition, .. } => {
-            partition.iter().collect()
-        }
-        _ => Vec::new(),
-    }
-}
 
 /// The values that an operator sorts by.
 fn ordering_keys(rel: &Rel) -> Vec<&Scalar> {

@@ -1,6 +1,7 @@
 //! Topics as relations of standard SQL: their columns, and their records as rows.
 
 mod captured;
+mod collations;
 mod comparisons;
 mod decode;
 mod define;
@@ -20,8 +21,9 @@ mod watermark;
 
 pub use sql_format::standard::{ksql_type, standard_type, to_ksql, to_standard};
 
+pub(crate) use self::collations::Collations;
 pub use self::comparisons::LabelCheck;
-pub(crate) use self::comparisons::{case_warnings, ordered_enums};
+pub(crate) use self::comparisons::ordered_enums;
 pub use self::decode::{Decoded, Decoder, KeyDecoder, RecordRef};
 pub(crate) use self::define::{
     Defined, Definition, add_column, define, finish, has_same_records, inherit_options,

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sql_format::FormatKind;
-use sql_format::standard::{Codec, Convention, EpochUnit, Form, SourceColumn};
+use sql_format::standard::{Codec, Convention, EpochUnit, Form, OtherMembers, SourceColumn};
 use sql_scalar::{Field, Type};
 
+use super::Collations;
 use crate::Source;
 
 /// Commands store this.
@@ -54,6 +55,11 @@ pub struct Observed {
     /// field that is read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) schema_id: Option<i32>,
+    #[serde(skip_serializing_if = "Collations::is_empty")]
+    pub(crate) collations: Collations,
+    /// Its columns are those of a sample of plain JSON, and the statement takes them with `*`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) wants_all_members: bool,
 }
 
 impl Observed {
@@ -159,9 +165,23 @@ impl Shape {
     pub(crate) fn guessed_columns(&self) -> Option<Vec<usize>> {
         let plain =
             Codec { kind: FormatKind::Json, form: Form::Record, convention: Convention::Plain };
+        let visible = self.columns_in(Place::Value).into_iter();
+        let visible = visible.filter(|at| !self.columns[*at].is_hidden);
         // A declared table has no ROWTIME.
         (self.codecs?[1] == plain && !self.columns_in(Place::TimestampMillis).is_empty())
-            .then(|| self.columns_in(Place::Value))
+            .then(|| visible.collect())
+    }
+
+    /// Returns the hidden column with the members that are not among [`Self::guessed_columns`].
+    pub(crate) fn rest_column(&self) -> Option<usize> {
+        self.guessed_columns()?;
+        self.columns.iter().position(|it| it.place == Place::Value && it.is_hidden)
+    }
+
+    pub fn other_members(&self) -> OtherMembers {
+        let rest = self.rest_column();
+        let field = self.columns_in(Place::Value).iter().position(|at| Some(*at) == rest);
+        OtherMembers { field, are_wanted: self.observed.wants_all_members }
     }
 
     /// Appends a hidden column. Its name gets more underscores while another column has it.

@@ -1,7 +1,7 @@
 //! A topic as a relation without a declaration.
 
 use schema::framing::{Part, SchemaId};
-use sql_format::standard::{Codec, Convention, Form, Inference, is_mostly_framed};
+use sql_format::standard::{Codec, Convention, Form, Inference, REST, is_mostly_framed};
 use sql_scalar::{Type, code};
 
 use super::shape::Place;
@@ -87,6 +87,9 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
     shape.codecs = Some([key, value.codec]);
     shape.add_metadata();
     shape.add_pseudocolumns(true);
+    if shape.guessed_columns().is_some() {
+        shape.add_hidden(REST, Type::Jsonb, Place::Value);
+    }
     Ok(shape)
 }
 

@@ -4,6 +4,7 @@ mod ad_hoc;
 mod bad_records;
 mod captured;
 mod cluster;
+mod collations;
 mod deletions;
 mod dialect;
 mod encrypted;

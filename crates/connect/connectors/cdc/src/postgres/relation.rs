@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use connector::definition::Definition;
 use connector::fidelity::{COLLATION, PgType, pg_collation};
-use connector::{Decimal, Value};
+use connector::{Decimal, Schema, Value};
 
 use super::capture::CapturedTable;
 use super::catalog::{self, CatalogColumn, CatalogKey, ReplicaIdentity, Types};
@@ -196,14 +196,21 @@ impl Describer<'_> {
         Ok(name.filter(|it| it != pg_collation::C))
     }
 
-    /// Returns the collation of a copy's column, if that has its own.
-    async fn own_collation(&mut self, column: &CatalogColumn) -> Result<Option<String>, PgError> {
+    /// Names the collation of a copy's column, if that has its own.
+    async fn with_collation(
+        &mut self,
+        schema: Schema,
+        column: &CatalogColumn,
+    ) -> Result<Schema, PgError> {
         if !self.config.options.is_copy || matches!(column.collation, 0 | collations::DEFAULT) {
-            return Ok(None);
+            return Ok(schema);
         }
         let name = self.types.collations.name(self.connection, column.collation).await?;
         let has_default = self.default_collation().await?.is_some();
-        Ok(name.filter(|it| has_default || it != pg_collation::C))
+        Ok(match name.filter(|it| has_default || it != pg_collation::C) {
+            Some(name) => schema.parameter(COLLATION, name),
+            None => schema,
+        })
     }
 
     async fn map(
@@ -242,9 +249,7 @@ impl Describer<'_> {
                 schema = native::with_type(schema, &declared);
                 growing.extend(native::can_grow(&declared).then_some((mapped.len(), declared)));
             }
-            if let Some(name) = self.own_collation(&column).await? {
-                schema = schema.parameter(COLLATION, name);
-            }
+            schema = self.with_collation(schema, &column).await?;
             let default = column.default.as_deref();
             // In Debezium's key schema, a column that the value excludes is plainly optional.
             let is_in_value = options.columns.is_in_value(&path.join("."), &column.name)?;

@@ -11,7 +11,7 @@ use streams_core::{
 use super::Dataflow;
 use crate::error::Result;
 use crate::run::{Hooks, Log};
-use crate::table::{Decoded, Decoder, LabelCheck, MemberCheck, RecordRef, Shape};
+use crate::table::{Decoded, Decoder, LabelCheck, RecordRef, Shape};
 
 const REMEDY: &str = "the view has stopped at its last true result. Run CREATE OR REPLACE \
     MATERIALIZED VIEW, which keeps its sinks and the views above it";
@@ -50,17 +50,12 @@ pub(super) fn streams(
         let decoder = Decoder::new(source, &read.columns, &hooks.schemas)?
             .reporting(&hooks.loss_listener(&source.topic));
         let (log, has_versions) = (Log::new(hooks), read.has_versions);
-        let members = MemberCheck::new(source, &read.columns);
         let labels = LabelCheck::new(source, &read.columns, &view.ordered_enums);
         let shape = Shape::of(source);
         let is_inferred = shape.is_inferred() || source.read_only && !shape.is_captured();
         let remedy = if is_inferred { REMEDY } else { DECLARED_REMEDY };
         let skips = view.plan.skips_failures() || hooks.skips_unreadable;
         let options = consumed(input).with_decoder(move |raw, at| {
-            if let Some(warning) = members.as_ref().and_then(|it| it.warning(raw.value.as_deref()))
-            {
-                log.processing("Source", &warning, &[]);
-            }
             let arrival = decode(&decoder, input, has_versions, raw, at, remedy)?;
             if let Some(flaw) = arrival.as_ref().and_then(|it| it.flaw.as_ref())
                 && flaw.is_bad

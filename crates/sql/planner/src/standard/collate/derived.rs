@@ -1,0 +1,187 @@
+//! The collation of an expression, which follows from those of its operands as in PostgreSQL.
+
+use std::sync::Arc;
+
+use sql_format::standard::ColumnCollation;
+use sql_scalar::{CastContext, Collation, Error, Kind, Result, Scalar, Type, Value, call, code};
+
+const CODE_POINTS: &str = "C";
+const HINT: &str = "To compare by code point, add COLLATE \"C\" to it. To ignore letter case too, \
+                    write lower(...) COLLATE \"C\".";
+
+/// Where a collation comes from. Of two operands, the stronger one decides.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Strength {
+    Literal,
+    /// A text that is made of other types.
+    Computed,
+    /// A column of no database.
+    Local,
+    /// A column with the default of its database.
+    Database,
+    Column,
+    Explicit,
+}
+
+/// What a comparison depends on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    Equality,
+    Order,
+}
+
+#[derive(Clone)]
+pub(super) struct Derived {
+    pub(super) strength: Strength,
+    pub(super) name: Arc<str>,
+    pub(super) is_citext: bool,
+    /// As in [`ColumnCollation`].
+    pub(super) labels: Option<Arc<[String]>>,
+    /// For messages: a column that the text is made of.
+    pub(super) column: Option<Arc<str>>,
+}
+
+/// An enum of PostgreSQL has its own order, and a `name` that of code points.
+pub(super) fn has_text(ty: &Type) -> bool {
+    matches!(ty, Type::Text | Type::Varchar(_) | Type::Bpchar(_))
+        || ty.element().is_some_and(has_text)
+        || ty.fields().iter().any(|it| has_text(&it.ty))
+}
+
+impl Derived {
+    /// Without a name, it is the order of code points.
+    pub(super) fn new(strength: Strength, name: Option<&str>) -> Self {
+        let name = name.unwrap_or(CODE_POINTS).into();
+        Derived { strength, name, is_citext: false, labels: None, column: None }
+    }
+
+    /// For a text that a function has made of this one.
+    pub(super) fn plain(self) -> Self {
+        let strength = self.strength.max(Strength::Computed);
+        Derived { strength, is_citext: false, labels: None, ..self }
+    }
+
+    /// The collation in which this is compared with another text.
+    pub(super) fn with(self, other: Self) -> Self {
+        // PostgreSQL compares a `citext` with any other text as `text`.
+        let allows = |it: &Self| it.is_citext || it.strength == Strength::Literal;
+        let is_citext = (self.is_citext || other.is_citext) && allows(&self) && allows(&other);
+        let is_same = self.name == other.name
+            || self.collation().is_some_and(|it| Some(it) == other.collation());
+        let mut merged = if self.strength == other.strength && !is_same {
+            let both = format!("{} together with {}", self.name, other.name);
+            let is_deterministic = self.is_deterministic() && other.is_deterministic();
+            Derived { name: ColumnCollation::unknown(&both, is_deterministic).into(), ..self }
+        } else if other.strength > self.strength {
+            other
+        } else {
+            self
+        };
+        merged.is_citext = is_citext && merged.strength != Strength::Explicit;
+        merged.labels = None;
+        merged
+    }
+
+    pub(super) fn collation(&self) -> Option<Collation> {
+        Collation::find(&self.name)
+    }
+
+    pub(super) fn is_deterministic(&self) -> bool {
+        let known = self.collation().map(Collation::is_deterministic);
+        known.unwrap_or_else(|| ColumnCollation::is_deterministic(&self.name))
+    }
+
+    /// Whether different characters may be equal.
+    pub(super) fn folds(&self) -> bool {
+        self.is_citext
+            || self.collation().map_or_else(|| !self.is_deterministic(), Collation::folds)
+    }
+
+    /// Whether values of this type compare otherwise than by code point.
+    pub(super) fn changes(&self, ty: &Type, need: Need) -> bool {
+        let is_plain = match need {
+            Need::Equality => self.is_deterministic(),
+            Need::Order => self.collation() == Some(Collation::CodePoints),
+        };
+        has_text(ty) && (self.is_citext || !is_plain)
+    }
+
+    /// Returns what to compare in place of a value.
+    pub(super) fn key(&self, value: Scalar, need: Need) -> Result<Scalar> {
+        if !self.changes(&value.ty, need) {
+            return Ok(value);
+        }
+        if let Some(element) = value.ty.element() {
+            let element = Box::new(self.key(Scalar::column(0, element.clone()), need)?);
+            let ty = Type::array(element.ty.clone());
+            return Ok(Scalar { ty, kind: Kind::MapArray { array: Box::new(value), element } });
+        }
+        if !value.ty.is_string() {
+            return Err(self.rejection("a comparison of whole rows is not supported"));
+        }
+        let is_exact = need == Need::Equality && self.is_deterministic();
+        let name = if is_exact { CODE_POINTS } else { self.known_name()? };
+        call("collation_key", vec![value, Scalar::text(name), Scalar::boolean(self.is_citext)])
+    }
+
+    /// As [`Self::key`], for `ORDER BY`.
+    pub(super) fn sort_key(&self, value: Scalar) -> Result<Scalar> {
+        let Some(labels) = self.labels.as_ref().filter(|_| value.ty.is_string()) else {
+            return self.key(value, Need::Order);
+        };
+        if labels.is_empty() {
+            return Err(self.rejection("the order of a SET is not supported"));
+        }
+        let labels = Value::Array(labels.iter().map(|it| Value::string(it.as_str())).collect());
+        call("enum_position", vec![value, Scalar::constant(labels, Type::array(Type::Text))])
+    }
+
+    /// Returns a text that sorts like the value, and from which [`text_of_entry`] takes it.
+    pub(super) fn entry(&self, value: Scalar) -> Result<Scalar> {
+        if !value.ty.is_string() {
+            return Err(self.rejection("the least or greatest array or row is not supported"));
+        }
+        let key = self.key(value.clone(), Need::Order)?;
+        // As a cast to `text` would, this must not trim a `char(n)`.
+        let text = Scalar { ty: Type::Text, kind: Kind::Cast(Box::new(value)) };
+        call("collation_entry", vec![key, text])
+    }
+
+    /// Returns what `LIKE` matches in place of a text or a pattern.
+    pub(super) fn folded(&self, value: Scalar) -> Result<Scalar> {
+        if self.is_citext {
+            return call("lower", vec![value]);
+        }
+        call("collation_fold", vec![value, Scalar::text(self.known_name()?)])
+    }
+
+    fn known_name(&self) -> Result<&str> {
+        let unknown = || self.rejection(&ColumnCollation::explain(&self.name));
+        self.collation().map(|_| &*self.name).ok_or_else(unknown)
+    }
+
+    pub(super) fn rejection(&self, reason: &str) -> Error {
+        let what = self
+            .column
+            .as_ref()
+            .map_or_else(|| "a text".to_owned(), |it| format!("column \"{it}\""));
+        let message = format!("cannot compare {what} as its database does: {reason}");
+        Error::new(code::INDETERMINATE_COLLATION, message).with_hint(HINT)
+    }
+
+    /// Describes it for a column of a view whose database has the `default`.
+    pub(super) fn stored(&self, default: Option<&str>) -> Option<ColumnCollation> {
+        let is_default = *self.name == *default.unwrap_or(CODE_POINTS);
+        let found = ColumnCollation {
+            name: (!is_default || self.strength == Strength::Explicit && default.is_some())
+                .then(|| self.name.to_string()),
+            is_citext: self.is_citext,
+            labels: self.labels.as_deref().map(<[String]>::to_vec),
+        };
+        (found != ColumnCollation::default()).then_some(found)
+    }
+}
+
+pub(super) fn text_of_entry(entry: Scalar, ty: &Type) -> Result<Scalar> {
+    sql_scalar::cast(call("collation_text", vec![entry])?, ty, CastContext::Assignment)
+}
