@@ -48,7 +48,6 @@ function PartView({ part, shown, api, view }: { part: Part; shown: Shown; api: s
         <a class="button plain small square" href={`/api/${api}/${part}`} download aria-label={`Download ${part}`} title="Download the raw bytes"><Icon name="download" size={14} /></a>
       </div>
       {shown.problem && <Notice tone="warn">{shown.problem}</Notice>}
-      {shown.warning && <Notice tone="warn">{shown.warning}</Notice>}
       {json && layout === "text" ? <Json text={shown.text} /> : (
         <div class="code tree" tabIndex={0}>
           {json ? <Tree value={json} path={part} depth={0} isInArray={false} view={view} /> : (

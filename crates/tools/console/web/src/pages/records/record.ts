@@ -13,8 +13,6 @@ export interface Shown {
   /** The name of a Protobuf message. */
   message?: string;
   is_cut?: boolean;
-  /** A rule of the schema that may mask a field, and is not applied. */
-  warning?: string;
   problem?: string;
 }
 

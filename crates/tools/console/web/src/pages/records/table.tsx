@@ -15,10 +15,9 @@ function Preview({ shown }: { shown: Shown }): JSX.Element {
   if (shown.kind === "null" || shown.text === "") return <span class="quiet">{shown.kind === "null" ? "null" : "empty"}</span>;
   const json = jsonOf(shown);
   const text = (json && !shown.is_cut ? inline(json) : shown.text).slice(0, PREVIEW_CHARS);
-  const warning = shown.problem ?? shown.warning;
   return (
     <span class={shown.kind === "binary" ? "quiet" : undefined}>
-      {warning && <span class="warn" title={warning}><Icon name="alert" size={13} /> </span>}
+      {shown.problem && <span class="warn" title={shown.problem}><Icon name="alert" size={13} /> </span>}
       {json ? highlight(text, "json") : withoutColors(text)}
     </span>
   );

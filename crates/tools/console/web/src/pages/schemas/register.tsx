@@ -20,6 +20,26 @@ interface Verdict {
   messages?: string[];
 }
 
+/** The jobs that would lose a field. `unknown` says why they cannot be listed. */
+interface Impact {
+  breaks: { kind: string; name: string; change: string }[];
+  unknown?: string;
+}
+
+const isHarmless = (impact: Impact): boolean => impact.breaks.length === 0 && impact.unknown === undefined;
+
+function Breaks({ impact }: { impact: Impact }): JSX.Element {
+  return (
+    <Notice tone="bad">
+      <b>{impact.unknown === undefined ? "This version breaks jobs that read the topic" : "This version may break jobs that read the topic"}</b>
+      <ul class="reasons">
+        {impact.unknown !== undefined && <li>{impact.unknown}</li>}
+        {impact.breaks.map(({ kind, name, change }, at) => <li key={at}>{kind} {name}: the schema {change}</li>)}
+      </ul>
+    </Notice>
+  );
+}
+
 function ReferenceRows({ type, references, onChange }: { type: SchemaType; references: Reference[]; onChange: (references: Reference[]) => void }): JSX.Element {
   const { subjects = [] } = useSubjects();
   return (
@@ -54,14 +74,25 @@ export function Register({ subject, base, onClose, onDone }: RegisterProps): JSX
   const [draft, setDraft] = useState({ schemaType: base?.schemaType ?? "AVRO", schema: base ? textOf(base) : TEMPLATES.AVRO, references: base?.references ?? [] });
   const [showsDiff, setShowsDiff] = useState(false);
   const [verdict, setVerdict] = useState<Verdict>();
+  const [impact, setImpact] = useState<Impact>();
   const { run, isBusy, problem } = useAction();
   const { schemaType, schema, references } = draft;
   const change = (changed: Partial<typeof draft>): void => {
     setDraft((before) => ({ ...before, ...changed }));
     setVerdict(undefined);
+    setImpact(undefined);
   };
   // Against all versions that the subject's compatibility level covers.
   const check = (): Promise<Verdict> => send<Verdict>("POST", `registry/compatibility/subjects/${encodeURIComponent(name)}/versions?verbose=true`, draft);
+  const spares = async (): Promise<boolean> => {
+    const found = await send<Impact>("POST", "schema-impact", { subject: name, ...draft });
+    setImpact(isHarmless(found) ? undefined : found);
+    return isHarmless(found);
+  };
+  const review = async (): Promise<void> => {
+    const found = await check();
+    setVerdict(found.is_compatible && !(await spares()) ? undefined : found);
+  };
   const register = async (): Promise<void> => {
     try {
       const { id } = await send<{ id: number }>("POST", `${subjectApi(name)}/versions`, draft);
@@ -77,7 +108,14 @@ export function Register({ subject, base, onClose, onDone }: RegisterProps): JSX
   const submit = (event: Event): void => {
     event.preventDefault();
     setVerdict(undefined);
-    void run(register);
+    void run(async () => {
+      if (await spares()) await register();
+      else {
+        // The registry would reject it anyway, which matters more.
+        const found = await check();
+        if (!found.is_compatible) setVerdict(found);
+      }
+    });
   };
   return (
     <Dialog large title={base ? `New version of ${subject}` : "Register schema"} onClose={onClose}>
@@ -85,7 +123,7 @@ export function Register({ subject, base, onClose, onDone }: RegisterProps): JSX
         {!base && (
           <div class="field">
             <label for="subject">Subject</label>
-            <input id="subject" required autofocus={subject === ""} value={name} placeholder="orders-value" onInput={(event) => setName(event.currentTarget.value)} />
+            <input id="subject" required autofocus={subject === ""} value={name} placeholder="orders-value" onInput={(event) => { setName(event.currentTarget.value); change({}); }} />
             <small>By default, serializers look for TOPIC-value and TOPIC-key.</small>
           </div>
         )}
@@ -101,10 +139,12 @@ export function Register({ subject, base, onClose, onDone }: RegisterProps): JSX
         {showsDiff && base && <div class="card"><Diff before={textOf(base)} after={textOf(draft)} language={languageOf(schemaType)} /></div>}
         {references.length > 0 && <fieldset><legend>References</legend><ReferenceRows type={schemaType} references={references} onChange={(changed) => change({ references: changed })} /></fieldset>}
         {verdict && (verdict.is_compatible ? <Notice tone="good">The schema is compatible.</Notice> : <Incompatible messages={verdict.messages ?? []} />)}
+        {impact && !verdict && <Breaks impact={impact} />}
         {problem && <Notice tone="bad">{problem}</Notice>}
         <div class="buttons">
           <Button submit variant="main" disabled={isBusy}>Register</Button>
-          {base && <Button disabled={isBusy} onClick={() => void run(async () => setVerdict(await check()))}>Check compatibility</Button>}
+          {base && <Button disabled={isBusy} onClick={() => void run(review)}>Check compatibility</Button>}
+          {impact && !verdict && <Button variant="danger" disabled={isBusy} onClick={() => void run(register)}>Register anyway</Button>}
           <Button onClick={onClose}>Cancel</Button>
         </div>
       </form>
