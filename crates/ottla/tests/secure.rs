@@ -350,7 +350,7 @@ fn commands_find_the_services_with_their_ca_and_login() {
 
         let create =
             "CREATE STREAM s (v INT) WITH (kafka_topic='s', partitions=1, value_format='AVRO');";
-        let (is_fine, output) = ottla(home, &["sql", "-e", create]);
+        let (is_fine, output) = ottla(home, &["sql", "--dialect", "ksql", "-e", create]);
         assert!(is_fine, "{scheme}: {output}");
         accepted(home, "connector list");
         let write = r#"record write s --value-schema {"V":7}"#;

@@ -22,6 +22,10 @@ fn shell(node: &Process, words: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), text)
 }
 
+fn ksql(node: &Process, script: &str) -> (Option<i32>, String) {
+    shell(node, &["--dialect", "ksql", "-e", script])
+}
+
 fn get(node: &Process, target: &str) -> Value {
     let mut socket = TcpStream::connect(("127.0.0.1", node.console_port)).expect("the console");
     write!(socket, "GET /api/{target} HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("sent");
@@ -53,29 +57,54 @@ fn the_shell_runs_scripts_and_the_console_shows_what_they_made() {
     let (file, text) = (node.folder.join("script.sql"), SCRIPT.replace('\n', "\r\n"));
     let utf16 = "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes);
     std::fs::write(&file, utf16.collect::<Vec<_>>()).expect("written");
-    let (status, output) = shell(&node, &["-f", &file.to_string_lossy()]);
+    let (status, output) = shell(&node, &["--dialect", "ksql", "-f", &file.to_string_lossy()]);
     assert_eq!(status, Some(0), "{output}");
-    let (_, rows) = shell(&node, &["-e", "SELECT * FROM sales"]);
+    let (_, rows) = ksql(&node, "SELECT * FROM sales");
     assert!(rows.contains("|fig ") && rows.contains("|\\u{1b}[2J "), "{rows}");
     let (status, output) =
-        shell(&node, &["-e", "SHOW STREAMS;\nSELECT itme FROM sales; DROP TABLE per_item;"]);
+        ksql(&node, "SHOW STREAMS;\nSELECT itme FROM sales; DROP TABLE per_item;");
     assert!(status == Some(1) && output.contains("Line: 2, Col: 8"), "{output}");
 
-    let standard = ["--dialect", "postgres", "--output", "json", "-e", "SELECT 2 ^ 3 > 7 AS more"];
+    let standard = ["--output", "json", "-e", "SELECT 2 ^ 3 > 7 AS more"];
     assert_eq!(shell(&node, &standard).1.trim(), r#"{"more":true}"#);
 
     let query = |sql: &str| get(&node, &format!("sql/query?limit=1&sql={}", web::url::encode(sql)));
-    let first = json!([{"columns": ["ITEM"]}, {"row": {"columns": ["fig"]}}]);
+    let first = json!([{"columns": ["item"]}, {"row": {"columns": ["fig"]}}]);
     assert_eq!(
         query("SELECT * FROM sales"),
         json!({"output": first, "end": "stopped at the limit of 1 rows"})
     );
+    let message = query("SELECT * FROM sales EMIT CHANGES")["message"].to_string();
+    assert!(message.contains("set dialect to ksql"), "{message}");
+    let message = query("SELECT 1;\nSELECT nope")["message"].to_string();
+    assert!(message.contains("Statement 2, at line 2: column"), "{message}");
     assert_eq!(query("SHOW TABLES; /**/ drop table per_item")["error_code"], 400);
     let running = &get(&node, "sql")["queries"][0];
     assert_eq!(
         (&running["source_topics"], &running["sink_topics"]),
         (&json!(["sales"]), &json!(["PER_ITEM"]))
     );
+}
+
+#[test]
+fn a_script_is_standard_sql_and_changes_nothing_if_it_is_for_ksqldb_or_its_block_fails() {
+    let node = Process::start_with("sql-clients-standard", "ksql.listeners=http://127.0.0.1:0\n");
+    let script = "CREATE TABLE menu (item text PRIMARY KEY, cents int);
+        BEGIN; INSERT INTO menu VALUES ('tea', 120), ('fig', NULL); COMMIT; TABLE menu ORDER BY 1";
+    let printed = "CREATE TABLE\nBEGIN\nINSERT 0 2\nCOMMIT\n item | cents \n------+-------\n \
+                   fig  |      \n tea  |   120\n(2 rows)\n\n";
+    assert_eq!(shell(&node, &["-e", script]), (Some(0), printed.to_owned()));
+    for (script, cause) in [
+        ("DELETE FROM menu;\nPRINT menu;", "line 2: this statement is in ksqlDB's language"),
+        ("DELETE FROM menu; CREATE STREAM s WITH (KAFKA_TOPIC='menu');", "--dialect ksql"),
+        ("BEGIN; DELETE FROM menu; INSERT INTO menu VALUES (NULL, 1); COMMIT;", "not-null"),
+        ("BEGIN; DELETE FROM menu;", "rolled back"),
+    ] {
+        let (status, output) = shell(&node, &["-e", script]);
+        assert!(status == Some(1) && output.contains(cause), "{script}: {output}");
+        let (_, count) = shell(&node, &["--format", "json", "-e", "SELECT count(*) FROM menu"]);
+        assert_eq!(count, "{\"count\":2}\n", "{script}");
+    }
 }
 
 fn node_with_rules(name: &str, rules: &Value) -> Process {
@@ -112,13 +141,13 @@ fn statements_queries_and_commands_apply_conditions_and_transforms() {
         INSERT INTO s VALUES ('one'); SELECT * FROM t EMIT CHANGES LIMIT 1;";
     let tables = "CREATE TABLE people (id int PRIMARY KEY, a text) WITH (format = 'avro'); \
         INSERT INTO people VALUES (1, 'two') ON CONFLICT DO NOTHING; SELECT a FROM people;";
-    for (script, expected) in [
-        (streams, "one!!"),
-        (tables, "two!"),
-        ("INSERT INTO s VALUES ('bad');", "rule 'good' failed"),
-        ("UPDATE people SET a = 'bad';", "rule 'good' failed"),
+    for (dialect, script, expected) in [
+        ("ksql", streams, "one!!"),
+        ("postgres", tables, "two!"),
+        ("ksql", "INSERT INTO s VALUES ('bad');", "rule 'good' failed"),
+        ("postgres", "UPDATE people SET a = 'bad';", "rule 'good' failed"),
     ] {
-        let (_, output) = shell(&node, &["-e", script]);
+        let (_, output) = shell(&node, &["--dialect", dialect, "-e", script]);
         assert!(output.contains(expected), "{script}: {output}");
     }
     let rejected = write_record(&node, r#"{"A":"bad"}"#);
@@ -126,7 +155,7 @@ fn statements_queries_and_commands_apply_conditions_and_transforms() {
     assert!(!rejected.status.success() && error.contains("rule 'good' failed"), "{error}");
     let written = write_record(&node, r#"{"A":"three"}"#);
     assert!(written.status.success(), "{written:?}");
-    let (_, output) = shell(&node, &["-e", "SELECT * FROM s;"]);
+    let (_, output) = ksql(&node, "SELECT * FROM s;");
     assert!(output.contains("three!") && !output.contains("bad"), "{output}");
 }
 
@@ -136,7 +165,7 @@ fn no_statement_or_command_skips_the_rule_of_a_schema() {
     let node = node_with_rules("sql-clients-rules", &rules);
     let reads = "CREATE STREAM s (a STRING) WITH (kafka_topic='s', partitions=1, \
                  value_format='AVRO'); SELECT * FROM s;";
-    let (status, output) = shell(&node, &["-e", reads]);
+    let (status, output) = ksql(&node, reads);
     assert_eq!(status, Some(0), "{output}");
     let table = "CREATE TABLE people (id int PRIMARY KEY, a text) WITH (format = 'avro'); \
                  DELETE FROM people;";
@@ -145,14 +174,17 @@ fn no_statement_or_command_skips_the_rule_of_a_schema() {
     let written = write_record(&node, r#"{"A":null}"#);
     let error = String::from_utf8_lossy(&written.stderr);
     assert!(!written.status.success() && error.contains("'pii'"), "{error}");
-    for writes in [
-        "INSERT INTO s VALUES ('secret');",
-        "CREATE STREAM t AS SELECT * FROM s;",
-        "INSERT INTO people VALUES (1, 'secret') ON CONFLICT DO NOTHING;",
-        "CREATE MATERIALIZED VIEW m WITH (format = 'avro') AS \
-         SELECT a, count(*) AS n FROM people GROUP BY a;",
+    for (dialect, writes) in [
+        ("ksql", "INSERT INTO s VALUES ('secret');"),
+        ("ksql", "CREATE STREAM t AS SELECT * FROM s;"),
+        ("postgres", "INSERT INTO people VALUES (1, 'secret') ON CONFLICT DO NOTHING;"),
+        (
+            "postgres",
+            "CREATE MATERIALIZED VIEW m WITH (format = 'avro') AS \
+             SELECT a, count(*) AS n FROM people GROUP BY a;",
+        ),
     ] {
-        let (status, output) = shell(&node, &["-e", writes]);
+        let (status, output) = shell(&node, &["--dialect", dialect, "-e", writes]);
         assert!(status == Some(1) && output.contains("'pii'"), "{output}");
     }
 }

@@ -6,7 +6,7 @@ mod session;
 
 pub use rows::{Event, Row, Rows};
 use serde_json::Value;
-pub use server::Server;
+pub use server::{Server, Upgraded};
 pub use session::{Reply, Session};
 
 #[derive(Debug, thiserror::Error)]
@@ -14,6 +14,9 @@ pub enum Error {
     /// The server's own message, or a syntax error in a statement that the client runs itself.
     #[error("{0}")]
     Rejected(String),
+    /// A script was to run as standard SQL. None of it has run.
+    #[error("line {line}: {reason}")]
+    Ksql { line: u32, reason: String },
     /// The user lacks a permission.
     #[error("{0}")]
     Denied(String),

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use env::Env;
+use bytes::BytesMut;
+use env::{Env, SocketReader, SocketWriter};
 use serde_json::Value;
 use web::client::{Client, ClientRequest, StreamedResponse, Target, Unreachable};
 use web::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
@@ -15,6 +16,18 @@ const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// Of a whole response, or of one row.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
+const HEAD_BYTES_MAX: usize = 64 << 10;
+const HEAD_END: &[u8] = b"\r\n\r\n";
+const TUNNEL_PATH: &str = "/postgresql";
+
+/// A connection that speaks PostgreSQL's protocol, and is past its startup messages.
+pub struct Upgraded {
+    pub reader: SocketReader,
+    pub writer: SocketWriter,
+    /// What has been read, but not decoded.
+    pub input: BytesMut,
+}
 
 pub struct Server {
     /// Whether an AI agent sends the statements. The server then keeps secret topics from it.
@@ -95,6 +108,38 @@ impl Server {
         }
     }
 
+    /// Opens a session of standard SQL.
+    ///
+    /// # Errors
+    /// The server cannot be reached, or rejects the request.
+    pub async fn upgrade(&mut self) -> Result<Upgraded, Error> {
+        let address = self.address();
+        let connecting = Box::pin(self.client.connect_for_upgrade()).await;
+        let (reader, writer) = connecting.map_err(|error| unreachable(address.clone(), &error))?;
+        let mut connection = Upgraded { reader, writer, input: BytesMut::new() };
+        let mut head = format!(
+            "GET {}{TUNNEL_PATH} HTTP/1.1\r\nHost: {address}\r\nConnection: Upgrade\r\n\
+             Upgrade: postgresql",
+            self.base_path
+        )
+        .into_bytes();
+        if let Some(login) = &self.credentials {
+            head.extend_from_slice(b"\r\nAuthorization: ");
+            head.extend_from_slice(login.header().as_bytes());
+        }
+        head.extend_from_slice(HEAD_END);
+        let status = connection.exchange(&head).await.map_err(|error| Error::Unreachable {
+            address: address.clone(),
+            reason: error.to_string(),
+        })?;
+        match status {
+            Some(101) => Ok(connection),
+            Some(401) => Err(Error::Unauthorized),
+            // The server checks the upgrade last, so an ordinary request gets the same error.
+            _ => self.call(TUNNEL_PATH, None).await.and(Err(Error::NotSqlServer(address))),
+        }
+    }
+
     async fn read_all(&mut self, mut response: StreamedResponse) -> Result<Vec<u8>, Error> {
         let mut bytes = Vec::new();
         while let Some(chunk) =
@@ -106,6 +151,24 @@ impl Server {
             }
         }
         Ok(bytes)
+    }
+}
+
+impl Upgraded {
+    /// Sends the head of a request, and returns the status of the response if that is HTTP.
+    async fn exchange(&mut self, request: &[u8]) -> std::io::Result<Option<u16>> {
+        self.writer.write_all(request).await?;
+        loop {
+            if let Some(end) = self.input.windows(HEAD_END.len()).position(|it| it == HEAD_END) {
+                let head = self.input.split_to(end + HEAD_END.len());
+                let head = String::from_utf8_lossy(&head);
+                return Ok(head.split_whitespace().nth(1).and_then(|status| status.parse().ok()));
+            }
+            self.input.reserve(1024);
+            if self.input.len() > HEAD_BYTES_MAX || self.reader.read(&mut self.input).await? == 0 {
+                return Ok(None);
+            }
+        }
     }
 }
 

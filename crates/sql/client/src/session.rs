@@ -11,6 +11,10 @@ use sql_syntax::{
 
 use crate::{Error, Rows, Server, items};
 
+/// The bounds of one request of [`Session::reject_ksql`], which stay below the server's.
+const CHECKED_STATEMENTS_MAX: usize = 1_000;
+const CHECKED_BYTES_MAX: usize = 512 << 10;
+
 pub struct Session {
     pub server: Server,
     pub properties: BTreeMap<String, String>,
@@ -19,8 +23,6 @@ pub struct Session {
     pub sequence_number: Option<i64>,
     /// Whether statements are in PostgreSQL's dialect, instead of ksqlDB's language.
     pub is_postgres: bool,
-    /// With `is_postgres`, whether the server also takes the statements that only ksqlDB has.
-    pub accepts_ksql: bool,
 }
 
 /// What a statement gives.
@@ -40,8 +42,52 @@ impl Session {
             variables: BTreeMap::new(),
             sequence_number: None,
             is_postgres: false,
-            accepts_ksql: false,
         }
+    }
+
+    /// Checks that no statement is meant in ksqlDB's language. It runs none.
+    ///
+    /// # Errors
+    /// [`Error::Ksql`], or the request fails.
+    pub async fn reject_ksql(&mut self, statements: &[StatementText<'_>]) -> Result<(), Error> {
+        let mut rest = statements.to_vec();
+        // Only a long list of rows is larger, which ksqlDB's language lacks.
+        rest.retain(|it| it.text.len() <= CHECKED_BYTES_MAX);
+        while !rest.is_empty() {
+            let mut bytes = 0;
+            let fits = |it: &&StatementText<'_>| {
+                bytes += it.text.len();
+                bytes <= CHECKED_BYTES_MAX
+            };
+            let count = rest.iter().take(CHECKED_STATEMENTS_MAX).take_while(fits).count();
+            let batch = Vec::from_iter(rest.drain(..count));
+            let mut texts = Vec::new();
+            for StatementText { text, .. } in &batch {
+                // A value that is not valid fails the statement when it runs.
+                texts.push(self.substitute(text).unwrap_or_else(|_| (*text).to_owned()));
+            }
+            let found = self.server.call("/find-ksql", Some(&json!({"statements": texts}))).await?;
+            if let Some(statement) = found["index"].as_u64().and_then(|at| batch.get(at as usize)) {
+                let reason = found["reason"].as_str().unwrap_or_default().to_owned();
+                return Err(Error::Ksql { line: statement.position.line, reason });
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces the variables in a statement.
+    ///
+    /// # Errors
+    /// A value would add tokens to the statement.
+    pub fn substitute(&self, text: &str) -> Result<String, Error> {
+        if self.variables.is_empty() {
+            return Ok(text.to_owned());
+        }
+        let variable = |name: &str| {
+            let found = self.variables.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+            found.map(|(_, value)| value.as_str())
+        };
+        substitute(text, &variable).map_err(|error| Error::Rejected(error.to_string()))
     }
 
     /// Runs a statement, whose semicolon is optional.
@@ -56,7 +102,7 @@ impl Session {
         let mut request = self.request(statement);
         // These two exist only in ksqlDB's language, and serve both.
         if self.is_postgres && !matches!(first.as_deref(), Some("SET" | "PRINT")) {
-            request["dialect"] = if self.accepts_ksql { "auto" } else { "postgres" }.into();
+            request["dialect"] = "postgres".into();
         }
         match first.as_deref().unwrap_or_default() {
             "SET" | "UNSET" | "DEFINE" | "UNDEFINE" | "RUN" => {
@@ -87,12 +133,8 @@ impl Session {
         statement: StatementText<'_>,
         request: &Value,
     ) -> Result<Reply, Error> {
-        let variable = |name: &str| {
-            let found = self.variables.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
-            found.map(|(_, value)| value.as_str())
-        };
-        let parsed = substitute(statement.text, &variable)
-            .and_then(|text| parse_statement(&text, statement.position, &|_| None));
+        let text = self.substitute(statement.text)?;
+        let parsed = parse_statement(&text, statement.position, &|_| None);
         match parsed.map_err(|error| Error::Rejected(error.to_string()))? {
             Statement::Set { name, value } => {
                 // The server rejects an unknown name or a wrong value now, not with every later statement.

@@ -29,16 +29,13 @@ impl Access {
         let usage = |error: &dyn std::fmt::Display| Error::Usage(error.to_string());
         let mut options = arguments.cluster.clone();
         // As in ksqlDB's CLI, a password without a user is not an error.
-        let password = options.login_password.or_else(|| std::env::var("OTTLA_SQL_PASSWORD").ok());
-        options.login_password = password.filter(|_| options.login_user.is_some());
+        options.login_password = options.login_password.filter(|_| options.login_user.is_some());
         let given = options.login().map_err(|error| usage(&error))?;
         let file = options.resolved().config.map(PathBuf::from);
         let own = Service::by_default(env, arguments.url.as_deref(), &options, &system_topics::SQL);
         if let Some(own) = own.map_err(|error| usage(&error))? {
             let is_saved = file.is_none() && given.is_none();
-            // Scripts rely on `--user` reaching the server of a profile or a variable without TLS.
-            let credentials =
-                if options.server.is_some() { own.login_with(given) } else { given.or(own.login) };
+            let credentials = own.login_with(given);
             return Ok(Access { properties: own.properties, credentials, is_saved, url: own.url });
         }
         let url = arguments.url.as_deref().unwrap_or(LOCAL_URL);

@@ -10,9 +10,9 @@ pub(crate) const LOCAL_URL: &str = "http://localhost:8088";
 
 /// Queries topics, tables and views in standard SQL, at a prompt or from a script.
 ///
-/// It also runs the language of ksqlDB, and under the name `ksql` it starts in that.
+/// The language of ksqlDB needs `--dialect ksql`, which is the default under the name `ksql`.
 ///
-/// Example: ottla sql --dialect postgres -e "SHOW TABLES"
+/// Example: ottla sql -e "SHOW TABLES"
 #[derive(Debug, Parser)]
 // The short flags are those of ksqlDB's CLI.
 #[command(mut_arg("login_user", |it| it.short('u')), mut_arg("login_password", |it| it.short('p')))]
@@ -20,8 +20,8 @@ pub struct Arguments {
     /// The URL of the SQL server. The default is that of the cluster, or port 8088 of localhost.
     #[arg(value_name = "URL", env = "OTTLA_SQL_URL")]
     pub(crate) url: Option<String>,
-    /// The language of the statements. The default is auto at the prompt, and ksql for -e, files and
-    /// pipes; use postgres for new scripts.
+    /// The language of the statements. Without it they are standard SQL, and a script for ksqlDB
+    /// fails before it begins.
     #[arg(long, value_enum, env = "OTTLA_SQL_DIALECT")]
     pub(crate) dialect: Option<Dialect>,
     /// Runs these statements and exits.
@@ -49,8 +49,6 @@ pub(crate) enum Dialect {
     Postgres,
     /// The language of ksqlDB.
     Ksql,
-    /// Standard SQL, and the statements that only ksqlDB has.
-    Auto,
 }
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {

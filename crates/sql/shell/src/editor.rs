@@ -11,19 +11,15 @@ use serde_json::{Value, json};
 use sql_syntax::{KEYWORDS, Position, quote_name, tokenize, tokenize_in};
 
 use crate::Error;
-use crate::arguments::Dialect;
 use crate::session::Session;
 
 const HISTORY_MAX: usize = 1_000;
-const INTRODUCTION: &str = "This is standard SQL, as in PostgreSQL; ksqlDB's statements work too. \
-                            \\d lists what you can query.";
+const INTRODUCTION: &str = "This is standard SQL, as in PostgreSQL. \\d lists what you can query.";
 
 /// Reads and runs statements until `exit` or Ctrl-D.
-pub(crate) fn run(session: &mut Session, dialect: Option<Dialect>) -> Result<(), Error> {
-    let has_auto = session.show_version()?;
-    session.is_dialect_default = dialect.is_none();
-    if session.is_dialect_default && has_auto {
-        session.set_dialect(Dialect::Auto);
+pub(crate) fn run(session: &mut Session) -> Result<(), Error> {
+    session.show_version()?;
+    if session.client.is_postgres {
         session.output.lines(INTRODUCTION)?;
     }
     session.output.lines("Type help for help, and exit or Ctrl-D to leave.\n")?;
@@ -40,9 +36,7 @@ pub(crate) fn run(session: &mut Session, dialect: Option<Dialect>) -> Result<(),
     editor.set_helper(Some(Names::fetch(session)));
     let mut text = String::new();
     while !session.has_exited {
-        let name = if session.client.is_postgres { "postgres" } else { "ksql" };
-        let prompt = format!("{:1$}> ", if text.is_empty() { name } else { "" }, name.len());
-        match editor.readline(&prompt) {
+        match editor.readline(&prompt(session, text.is_empty())) {
             Ok(line) if !text.is_empty() && line.trim() == "exit" => {
                 eprintln!("The statement above has no semicolon; it was not run.");
                 break;
@@ -55,7 +49,10 @@ pub(crate) fn run(session: &mut Session, dialect: Option<Dialect>) -> Result<(),
         match run_input(session, &mut editor, &text) {
             Ok(false) => continue,
             Err(Error::OutputClosed) => break,
-            Err(error) => error.report(),
+            Err(error) => {
+                session.standard.abort_input(&text);
+                error.report();
+            }
             Ok(true) => {}
         }
         // A connector's settings hold passwords.
@@ -78,6 +75,20 @@ pub(crate) fn run(session: &mut Session, dialect: Option<Dialect>) -> Result<(),
     Ok(())
 }
 
+/// That of standard SQL shows the state of the transaction, as psql's does.
+fn prompt(session: &Session, is_first_line: bool) -> String {
+    if !session.client.is_postgres {
+        return if is_first_line { "ksql> " } else { "    > " }.to_owned();
+    }
+    let line = if is_first_line { '=' } else { '-' };
+    let block = match &session.standard {
+        standard if standard.has_failed() => "!",
+        standard if standard.is_in_block() => "*",
+        _ => "",
+    };
+    format!("ottla{line}{block}> ")
+}
+
 /// Runs the input if it is complete. Returns whether it was.
 fn run_input(
     session: &mut Session,
@@ -91,7 +102,7 @@ fn run_input(
             editor.history().iter().try_for_each(|entry| session.output.lines(entry))?
         }
         "history" => {}
-        _ if session.run_command(text)? => {}
+        _ if text.trim().lines().count() == 1 && session.run_command(text)? => {}
         _ if last.is_some_and(|it| !it.is(";")) => return Ok(false),
         _ => session.run_script(text)?,
     }

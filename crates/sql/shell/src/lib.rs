@@ -1,5 +1,5 @@
-//! The SQL shell, `ottla sql`: a client of the SQL server's REST API, which also takes the flags of
-//! ksqlDB's CLI.
+//! The SQL shell, `ottla sql`. It runs `standard` SQL in a session, as psql does, and ksqlDB's
+//! language through the REST API. It also takes the flags of ksqlDB's CLI.
 
 mod access;
 mod arguments;
@@ -11,6 +11,7 @@ mod output;
 mod relations;
 mod rows;
 mod session;
+mod standard;
 
 use std::io::{IsTerminal, Read};
 use std::process::ExitCode;
@@ -47,16 +48,21 @@ fn run_session(arguments: &Arguments) -> Result<(), Error> {
     let env = Env::os(&OsOptions::default()).map_err(|error| Error::Usage(error.to_string()))?;
     let mut session = Session::new(&env, arguments)?;
     if let Some(text) = &arguments.execute {
-        session.run_script(text)
+        session.run_script(text)?;
     } else if let Some(path) = &arguments.file {
-        session.run_file(path)
+        session.run_file(path)?;
     } else if std::io::stdin().is_terminal() {
-        editor::run(&mut session, arguments.dialect)
+        editor::run(&mut session)?;
     } else {
         let mut bytes = Vec::new();
         std::io::stdin()
             .read_to_end(&mut bytes)
             .map_err(|error| Error::file("standard input", &error))?;
-        session.run_script(&session::decode(bytes, "standard input")?)
+        session.run_script(&session::decode(bytes, "standard input")?)?;
     }
+    if session.standard.is_in_block() {
+        let message = "the input ends in a transaction block, which is rolled back; add COMMIT";
+        return Err(Error::Usage(message.to_owned()));
+    }
+    Ok(())
 }

@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 use sql_client::items;
 
 use crate::Error;
+use crate::arguments::OutputFormat;
 use crate::session::Session;
+use crate::standard::Table;
 
 /// Each command, and the statements whose rows it lists.
 const LISTINGS: [(&str, &[&str]); 4] = [
@@ -27,7 +29,7 @@ pub(crate) fn run(session: &mut Session, line: &str) -> Result<(), Error> {
         let needs_quotes = argument.contains('-') && !argument.contains('"');
         let name = if needs_quotes { format!("\"{argument}\"") } else { argument.to_owned() };
         let entity = ask(session, &format!("DESCRIBE {name}"))?;
-        return session.show_entity(&entity);
+        return show(session, &entity);
     }
     let mut rows = Vec::new();
     for statement in *statements {
@@ -35,7 +37,17 @@ pub(crate) fn run(session: &mut Session, line: &str) -> Result<(), Error> {
         let is_wanted = |row: &&Value| row[0].as_str().is_some_and(|it| is_match(argument, it));
         rows.extend(items(&entity["rows"]).filter(is_wanted).cloned());
     }
-    session.show_entity(&json!({"@type": "rows", "columns": ["name", "type"], "rows": rows}))
+    show(session, &json!({"@type": "rows", "columns": ["name", "type"], "rows": rows}))
+}
+
+fn show(session: &mut Session, entity: &Value) -> Result<(), Error> {
+    if session.output.format == OutputFormat::Json {
+        return session.show_entity(entity);
+    }
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let mut table = Table::new(items(&entity["columns"]).map(|name| (text(name), false)));
+    let rows: String = items(&entity["rows"]).map(|row| table.add(items(row).map(text))).collect();
+    session.output.write(&(rows + &table.end()))
 }
 
 fn ask(session: &mut Session, statement: &str) -> Result<Value, Error> {

@@ -4,16 +4,16 @@ use std::future::pending;
 use std::path::Path;
 use std::time::Duration;
 
-use clap::ValueEnum as _;
 use env::Env;
 use serde_json::Value;
-use sql_client::{Reply, items};
-use sql_syntax::{Position, StatementText};
+use sql_client::Reply;
+use sql_syntax::{Position, Statement, StatementText, parse_statement, tokenize};
 
 use crate::access::Access;
 use crate::arguments::{Dialect, OutputFormat};
 use crate::entities::render;
 use crate::output::Output;
+use crate::standard::{self, Standard};
 use crate::{Arguments, Error, relations, rows};
 
 /// How deep RUN SCRIPT may nest.
@@ -30,11 +30,10 @@ const HELP: &str = r#"A statement ends with a semicolon. Ctrl-C stops a query, a
 Commands of the shell:
   \d  \dt  \dv  \dm                        list all, tables and topics, views, materialized views
   \d NAME                                  show the columns
-  dialect POSTGRES | KSQL | AUTO           choose standard SQL, ksqlDB's language, or standard SQL
-                                           with ksqlDB's statements such as CREATE STREAM
+  dialect POSTGRES | KSQL                  choose standard SQL or ksqlDB's language
   RUN SCRIPT 'FILE'                        run the statements in a file
   SPOOL FILE | OFF                         copy the output to a file
-  SET CLI WRAP ON | OFF                    wrap or cut long values
+  SET CLI WRAP ON | OFF                    wrap or cut long values, in ksqlDB's language
   SET CLI COLUMN-WIDTH N                   0 fits the columns to their values
   output TABULAR | JSON                    change the output format
   server [URL]                             show or change the server
@@ -46,12 +45,13 @@ pub(crate) struct Session {
     /// Whether Ctrl-C stops the statement instead of the process.
     pub(crate) is_interactive: bool,
     pub(crate) has_exited: bool,
-    /// Whether the shell has chosen the prompt's dialect. A script is then still in ksqlDB's.
-    pub(crate) is_dialect_default: bool,
+    pub(crate) standard: Standard,
     pub(crate) env: Env,
+    pub(crate) row_limit: Option<u64>,
+    pub(crate) timeout: Option<Duration>,
+    /// Otherwise a script may be meant for ksqlDB.
+    is_dialect_chosen: bool,
     access: Access,
-    row_limit: Option<u64>,
-    timeout: Option<Duration>,
     scripts: usize,
 }
 
@@ -60,55 +60,94 @@ impl Session {
         let access = Access::new(env, arguments)?;
         let mut client = sql_client::Session::new(access.server(env, &access.url)?);
         client.variables.extend(arguments.define.iter().cloned());
-        let mut session = Session {
+        client.is_postgres = arguments.dialect != Some(Dialect::Ksql);
+        Ok(Session {
             client,
             output: Output::new(env, arguments.cluster.format),
             is_interactive: false,
             has_exited: false,
-            is_dialect_default: false,
+            standard: Standard::default(),
+            is_dialect_chosen: arguments.dialect.is_some(),
             env: env.clone(),
             access,
             row_limit: arguments.query_row_limit,
             timeout: arguments.query_timeout.map(Duration::from_millis),
             scripts: 0,
-        };
-        session.set_dialect(arguments.dialect.unwrap_or(Dialect::Ksql));
-        Ok(session)
-    }
-
-    pub(crate) fn set_dialect(&mut self, dialect: Dialect) {
-        self.client.is_postgres = dialect != Dialect::Ksql;
-        self.client.accepts_ksql = dialect == Dialect::Auto;
+        })
     }
 
     pub(crate) fn run_file(&mut self, path: &Path) -> Result<(), Error> {
+        self.with_file(path, Self::run_script)
+    }
+
+    fn with_file(
+        &mut self,
+        path: &Path,
+        work: fn(&mut Self, &str) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         if self.scripts == SCRIPTS_MAX {
             return Err(Error::Usage(format!("scripts are nested more than {SCRIPTS_MAX} deep")));
         }
         let bytes =
             self.env.files().read(path).map_err(|error| Error::file(path.display(), &error))?;
         let text = decode(bytes, &path.display().to_string())?;
-        let has_own_dialect = self.is_dialect_default && self.client.accepts_ksql;
-        if has_own_dialect {
-            self.set_dialect(Dialect::Ksql);
-        }
         self.scripts += 1;
-        let ended = self.run_script(&text);
+        let ended = work(self, &text);
         self.scripts -= 1;
-        // Unless the script has chosen one, which outlasts it.
-        if has_own_dialect && self.is_dialect_default {
-            self.set_dialect(Dialect::Auto);
-        }
         ended
     }
 
     /// Runs statements until one fails. The last needs no semicolon.
     pub(crate) fn run_script(&mut self, text: &str) -> Result<(), Error> {
+        self.reject_ksql(text)?;
         let mut rest = StatementText { text, position: Position::START };
         // A command may change the dialect of the rest.
-        while let Some((statement, _)) = rest.take_first(self.client.is_postgres) {
-            if !self.has_exited && !self.run_command(statement.text)? {
-                self.run_statement(statement)?;
+        while !self.has_exited
+            && let Some(statement) = take_first(&mut rest, self.client.is_postgres)
+        {
+            let ran = match self.run_command(statement.text) {
+                Ok(false) => self.run_statement(statement),
+                other => other.map(drop),
+            };
+            match ran {
+                Ok(()) => {}
+                Err(error) if self.is_interactive && self.standard.is_in_block() => {
+                    return self.skip_block(&error, rest);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// After an error in a pasted block, runs only the statement that ends it, as a rollback.
+    fn skip_block(&mut self, error: &Error, mut rest: StatementText<'_>) -> Result<(), Error> {
+        self.standard.abort_block();
+        error.report();
+        let mut statements = std::iter::from_fn(|| take_first(&mut rest, true));
+        let end = statements.find(|statement| standard::ends_block(statement.text));
+        end.map_or(Ok(()), |statement| self.run_statement(statement))
+    }
+
+    /// Fails if a script, or one that it runs, is meant for ksqlDB while nobody has said so.
+    fn reject_ksql(&mut self, text: &str) -> Result<(), Error> {
+        if self.is_dialect_chosen {
+            return Ok(());
+        }
+        let mut rest = StatementText { text, position: Position::START };
+        let statements: Vec<_> = std::iter::from_fn(|| take_first(&mut rest, true))
+            .take_while(|it| !starts_with(it.text, &["DIALECT", "SERVER", "EXIT", "QUIT"]))
+            .collect();
+        let checked = self.env.block_on(self.client.reject_ksql(&statements));
+        checked.map_err(standard::explained)?;
+        for statement in statements.iter().filter(|it| starts_with(it.text, &["RUN"])) {
+            let text = self.client.substitute(statement.text)?;
+            // The script itself may define a variable in the path, or write the file.
+            if let Ok(Statement::RunScript(path)) =
+                parse_statement(&text, Position::START, &|_| None)
+                && self.env.files().exists(Path::new(&path)).unwrap_or(false)
+            {
+                self.with_file(Path::new(&path), Self::reject_ksql)?;
             }
         }
         Ok(())
@@ -123,19 +162,20 @@ impl Session {
             ["exit" | "quit" | "\\q"] => self.has_exited = true,
             ["help" | "\\?" | "\\h"] => self.output.lines(HELP)?,
             [command, ..] if command.starts_with('\\') => relations::run(self, line)?,
-            ["version"] => _ = self.show_version()?,
+            ["version"] => self.show_version()?,
             ["server"] => self.output.lines(&self.client.server.address())?,
+            ["server" | "dialect", _] if self.standard.is_in_block() => {
+                return Err(Error::Usage("end the transaction block first".to_owned()));
+            }
             ["server", _] => {
                 self.client.server = self.access.server(&self.env, last)?;
                 self.client.sequence_number = None;
-                let has_auto = self.show_version()?;
-                if self.is_dialect_default {
-                    self.set_dialect(if has_auto { Dialect::Auto } else { Dialect::Ksql });
-                }
+                self.standard = Standard::default();
+                self.show_version()?;
             }
-            ["dialect", name @ ("postgres" | "ksql" | "auto")] => {
-                self.set_dialect(Dialect::from_str(name, true).map_err(Error::Usage)?);
-                self.is_dialect_default = false;
+            ["dialect", name @ ("postgres" | "ksql")] => {
+                self.client.is_postgres = name == "postgres";
+                self.is_dialect_chosen = true;
             }
             ["output", "json"] => self.output.format = OutputFormat::Json,
             ["output", "tabular"] => self.output.format = OutputFormat::Table,
@@ -153,20 +193,20 @@ impl Session {
         Ok(true)
     }
 
-    /// Returns whether the server has the dialect `auto`, which ksqlDB and older releases lack.
-    pub(crate) fn show_version(&mut self) -> Result<bool, Error> {
+    pub(crate) fn show_version(&mut self) -> Result<(), Error> {
         let address = self.client.server.address();
         let info = self.env.block_on(self.client.server.call("/info", None))?;
         let version = info["KsqlServerInfo"]["version"].as_str();
         let version = version.ok_or_else(|| sql_client::Error::NotSqlServer(address.clone()))?;
         let own = env!("CARGO_PKG_VERSION");
-        self.output.lines(&format!(
-            "Ottla SQL shell {own}; the server at {address} has version {version}"
-        ))?;
-        Ok(items(&info["KsqlServerInfo"]["dialects"]).any(|dialect| dialect == "auto"))
+        self.output
+            .lines(&format!("Ottla SQL shell {own}; the server at {address} has version {version}"))
     }
 
     fn run_statement(&mut self, statement: StatementText<'_>) -> Result<(), Error> {
+        if self.client.is_postgres && !starts_with(statement.text, &["DEFINE", "UNDEFINE", "RUN"]) {
+            return self.env.clone().block_on(standard::run(self, statement));
+        }
         let (env, is_interactive) = (self.env.clone(), self.is_interactive);
         let interrupted =
             async { if is_interactive { tokio::signal::ctrl_c().await } else { pending().await } };
@@ -208,6 +248,21 @@ impl Session {
         let is_json = self.output.format == OutputFormat::Json;
         self.output.write(&if is_json { format!("{entity}\n") } else { render(entity) })
     }
+}
+
+pub(crate) fn starts_with(text: &str, words: &[&str]) -> bool {
+    tokenize(text).next().is_some_and(|first| words.iter().any(|word| first.is(word)))
+}
+
+/// Removes the first statement of a script. As in psql, a backslash command ends with its line.
+fn take_first<'a>(rest: &mut StatementText<'a>, is_postgres: bool) -> Option<StatementText<'a>> {
+    let before = rest.text;
+    let (statement, _) = rest.take_first(is_postgres)?;
+    let command = statement.text.split_once('\n').filter(|_| statement.text.starts_with('\\'));
+    let Some((line, after)) = command else { return Some(statement) };
+    rest.text = &before[before.len() - rest.text.len() - after.len()..];
+    rest.position = Position { line: statement.position.line + 1, column: 1 };
+    Some(StatementText { text: line, ..statement })
 }
 
 /// Returns the text of a script in UTF-8, or in UTF-16 with a byte order mark.

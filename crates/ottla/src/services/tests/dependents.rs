@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use client_core::{Admin, ConfigChange, GroupOffset, TOPIC_RESOURCE};
-use serde_json::json;
 use wire::Str;
 
 use super::permissions::super_user;
-use super::tenant_services::{expect, sink, with_tenants};
+use super::tenant_services::{expect, sink, standard_sql, with_tenants};
 
 const NODE: &str = "node:of node";
 
@@ -15,7 +14,7 @@ const NODE: &str = "node:of node";
 fn the_sink_and_the_group_of_a_view_are_named() {
     with_tenants(async |world| {
         let sql = async |text: &str, expected| {
-            expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), expected).await;
+            standard_sql(&world, NODE, text, expected).await;
         };
         sql("CREATE TABLE s (a int PRIMARY KEY);", (200, "")).await;
         sql("CREATE MATERIALIZED VIEW t AS SELECT a FROM s;", (200, "")).await;

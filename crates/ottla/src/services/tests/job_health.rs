@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::job_list::append;
 use super::permissions::super_user;
-use super::tenant_services::{expect, with_tenants};
+use super::tenant_services::{expect, standard_sql, with_tenants};
 use super::tenants::jobs_of;
 use super::{OF_USERS, allow, start};
 
@@ -171,9 +171,10 @@ fn a_read_of_a_view_names_the_source_only_to_those_who_may_see_it() {
         let world = Box::pin(start(sim.node("broker").start(), &settings, None)).await;
         let text =
             "CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON');
-            CREATE STREAM t AS SELECT * FROM s;
-            CREATE MATERIALIZED VIEW v WITH (topic = 'v') AS SELECT max(a) FROM t;";
+            CREATE STREAM t AS SELECT * FROM s;";
         expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), (200, "")).await;
+        let view = "CREATE MATERIALIZED VIEW v WITH (topic = 'v') AS SELECT max(a) FROM t";
+        standard_sql(&world, NODE, view, (200, "")).await;
         world.env.files().write_atomically("/in", b"").unwrap();
         let source = json!({"connector.class": "FileStreamSource", "file": "/in", "topic": "s"});
         expect(&world, (NODE, "PUT /connectors/feed/config"), source, (201, "")).await;
@@ -181,7 +182,7 @@ fn a_read_of_a_view_names_the_source_only_to_those_who_may_see_it() {
         allow(&cluster, "bob", 3, "v").await;
         let read = async |user: &str| {
             world.env.sleep(SETTLE).await;
-            let request = r#"POST /query-stream {"sql": "SELECT * FROM v;"}"#;
+            let request = r#"POST /query-stream {"sql": "TABLE v", "dialect": "postgres"}"#;
             let (status, text) = Box::pin(world.send("sql", user, request)).await;
             assert_eq!(status, 200, "{text}");
             text

@@ -10,7 +10,7 @@ use mirror::{LinkOptions, Links, Source};
 use serde_json::{Value, json};
 
 use super::permissions::super_user;
-use super::tenant_services::{ACME, expect, sink, with_tenants};
+use super::tenant_services::{ACME, expect, sink, standard_sql, with_tenants};
 use super::tenants::jobs_of;
 use super::{LIMIT, OF_USERS, PLAINTEXT, allow, start, start_node};
 
@@ -128,9 +128,11 @@ fn a_query_has_its_lag_and_skipped_records_and_needs_all_its_topics() {
             world.env.sleep(SETTLE).await;
         };
         sql("CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON');
-            CREATE STREAM t AS SELECT * FROM s;
-            CREATE MATERIALIZED VIEW v AS SELECT max(a) FROM t;")
+            CREATE STREAM t AS SELECT * FROM s;")
         .await;
+        let view = "CREATE MATERIALIZED VIEW v AS SELECT max(a) FROM t";
+        standard_sql(&world, NODE, view, (200, "")).await;
+        world.env.sleep(SETTLE).await;
         append(&cluster, "s", "not JSON").await;
         append(&cluster, "s", "{}").await;
         world.env.sleep(2 * SETTLE).await;

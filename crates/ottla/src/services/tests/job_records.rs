@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::job_list::append;
 use super::permissions::super_user;
-use super::tenant_services::{expect, with_tenants};
+use super::tenant_services::{expect, standard_sql, with_tenants};
 use super::tenants::jobs_of;
 use super::{World, allow};
 
@@ -159,7 +159,7 @@ fn a_task_that_is_gone_leaves_its_warnings_to_the_first() {
 fn only_those_who_may_pause_a_query_dismiss_its_warnings() {
     with_tenants(async |world| {
         let text = format!("{QUERY} {ROW_OF_THE_FUTURE}");
-        expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), (200, "")).await;
+        standard_sql(&world, NODE, &text, (200, "")).await;
         world.env.sleep(SETTLE).await;
         let dismiss = json!({"ksql": "DISMISS WARNINGS ALL;"});
         for (operation, status, is_shown) in [(3, 403, true), (4, 200, false)] {
@@ -221,10 +221,9 @@ fn a_sink_commits_no_offset_past_a_loss_that_it_cannot_store() {
 fn a_query_commits_no_offset_past_a_warning_that_it_cannot_store() {
     with_tenants(async |world| {
         let commands = "_confluent-ksql-default__command_topic";
-        expect(&world, (NODE, "POST /ksql"), json!({"ksql": QUERY}), (200, "")).await;
+        standard_sql(&world, NODE, QUERY, (200, "")).await;
         assert_eq!(committed_with(&world, commands, false).await, 0);
-        let insert = json!({"ksql": ROW_OF_THE_FUTURE});
-        expect(&world, (NODE, "POST /ksql"), insert, (200, "")).await;
+        standard_sql(&world, NODE, ROW_OF_THE_FUTURE, (200, "")).await;
         assert_eq!(committed_with(&world, commands, false).await, 0);
         assert!(warnings(&world).await.contains("a day ahead"));
         assert_eq!(committed_with(&world, commands, true).await, 1);

@@ -61,8 +61,16 @@ impl Site {
         self.world.env.sleep(5 * SECOND).await;
     }
 
+    async fn create_view(&self, text: &str, properties: serde_json::Value) {
+        let body = json!({"sql": text, "dialect": "postgres", "properties": properties});
+        self.post("/ksql", body.to_string()).await;
+        self.world.env.sleep(5 * SECOND).await;
+    }
+
     async fn assert_count(&self, table: &str, count: usize) {
-        let query = json!({"sql": format!("SELECT c FROM {table};")}).to_string();
+        let dialect = if table == "v" { "postgres" } else { "ksql" };
+        let query =
+            json!({"sql": format!("SELECT c FROM {table};"), "dialect": dialect}).to_string();
         let text = self.post("/query-stream", query).await;
         assert!(text.contains(&format!("[{count}]")), "{table} is not {count}: {text}");
     }
@@ -156,7 +164,7 @@ fn queries_go_back_to_the_cut_and_other_producers_lose_nothing() {
             CREATE TABLE once {COUNT} CREATE STREAM copied AS SELECT * FROM ev;"
         ))
         .await;
-        old.execute("CREATE MATERIALIZED VIEW below AS SELECT count(*) AS c FROM copied;").await;
+        old.create_view(&VIEW.replace("FROM ev", "FROM copied"), json!({})).await;
         old.feed(5).await;
         old.back_up().await;
         old.execute(&format!("SET 'auto.offset.reset'='latest'; CREATE TABLE young {COUNT}")).await;
@@ -173,7 +181,7 @@ fn queries_go_back_to_the_cut_and_other_producers_lose_nothing() {
         assert!(warnings.contains("go back") && !warnings.contains("may repeat"), "{warnings}");
         new.feed(1).await;
         new.moment().await;
-        for (table, count) in [("plain", 9), ("once", 9), ("young", 4), ("below", 10)] {
+        for (table, count) in [("plain", 9), ("once", 9), ("young", 4), ("v", 10)] {
             new.assert_count(table, count).await;
         }
     });
@@ -194,7 +202,7 @@ fn busy_at_least_once_queries_are_exact_after_a_restore() {
 #[test]
 fn busy_queries_are_exact_after_a_failover() {
     simulate(async |old, new| {
-        old.execute(VIEW).await;
+        old.create_view(VIEW, json!({})).await;
         old.run_busy_queries().await;
         ottla(&new.world.env, "mirror create dr --from old:9092 --server new:9092").await;
         new.world.env.sleep(20 * SECOND).await;
@@ -283,7 +291,7 @@ fn a_barrier_that_is_not_lifted_expires() {
 #[test]
 fn the_records_after_the_cut_can_be_replayed() {
     simulate(async |old, new| {
-        old.execute(VIEW).await;
+        old.create_view(VIEW, json!({})).await;
         old.feed(2).await;
         old.back_up().await;
         old.feed(3).await;
@@ -300,7 +308,7 @@ fn the_records_after_the_cut_can_be_replayed() {
 #[test]
 fn a_view_fails_if_its_input_is_deleted_before_it_is_read() {
     simulate(async |site, _| {
-        site.execute(&format!("SET 'buffered.records.per.partition'='1'; {VIEW}")).await;
+        site.create_view(VIEW, json!({"buffered.records.per.partition": "1"})).await;
         site.execute("PAUSE ALL;").await;
         site.feed(20).await;
         site.expire(19).await;

@@ -17,7 +17,7 @@ use web::{Handler, HeaderMap, Method, Route};
 use wire::{Str, Uuid};
 
 use super::permissions::super_user;
-use super::tenant_services::expect;
+use super::tenant_services::{expect, standard_sql};
 use super::{LIMIT, OF_USERS, World, allow, start};
 
 const NODE: &str = "node:of node";
@@ -77,9 +77,13 @@ fn an_administrators_agent_reads_no_secret_topic() {
         for (tool, arguments) in [
             ("read_records", json!({"topic": ALERTS})),
             ("read_records", json!({"topic": "pipelines"})),
-            ("query_sql", json!({"sql": format!("PRINT '{ALERTS}' FROM BEGINNING;")})),
-            ("query_sql", json!({"sql": format!("SELECT * FROM `{ALERTS}`;")})),
-            ("query_sql", json!({"sql": "SELECT * FROM receivers;"})),
+            (
+                "query_sql",
+                json!({"sql": format!("PRINT '{ALERTS}' FROM BEGINNING;"), "dialect": "ksql"}),
+            ),
+            ("query_sql", json!({"sql": format!("SELECT * FROM `{ALERTS}`;"), "dialect": "ksql"})),
+            ("query_sql", json!({"sql": format!("SELECT * FROM \"{ALERTS}\";")})),
+            ("query_sql", json!({"sql": "SELECT * FROM receivers;", "dialect": "ksql"})),
             ("query_sql", json!({"sql": "SELECT * FROM receivers ORDER BY word;"})),
             ("query_sql", json!({"sql": "SELECT MAX(word) FROM receivers;"})),
         ] {
@@ -107,7 +111,8 @@ fn a_name_needs_the_permissions_of_the_topic_that_it_hides() {
             );
             sql(&world, ALICE, &text, expected).await;
         }
-        sql(&world, ALICE, "CREATE VIEW v AS SELECT 1 AS one;", (403, "quote the name")).await;
+        standard_sql(&world, ALICE, "CREATE VIEW v AS SELECT 1 AS one;", (403, "quote the name"))
+            .await;
         for text in ["INSERT INTO early (id) VALUES (1);", "CREATE STREAM c AS SELECT * FROM soon;"]
         {
             let name = if text.contains("early") { "early" } else { "soon" };
@@ -142,7 +147,7 @@ fn a_denied_statement_changes_nothing() {
             )
         };
         sql(&world, NODE, &table("t"), (200, "")).await;
-        sql(&world, ALICE, "TRUNCATE t;", (403, "denied to Read")).await;
+        standard_sql(&world, ALICE, "TRUNCATE t;", (403, "denied to Read")).await;
         sql(&world, ALICE, "DROP TABLE t DELETE TOPIC;", (403, "denied to Delete")).await;
         sql(&world, NODE, "DESCRIBE t;", (200, "")).await;
         sql(&world, ALICE, &table("fresh"), (403, "denied to Read")).await;

@@ -64,6 +64,14 @@ pub(super) async fn expect(
     assert!(status == expected.0 && text.contains(expected.1), "{user} {request}: {status} {text}");
 }
 
+/// Sends each statement of a script in standard SQL.
+pub(super) async fn standard_sql(world: &World, user: &str, script: &str, expected: (u16, &str)) {
+    for text in script.split_terminator(';') {
+        let body = json!({"sql": text, "dialect": "postgres"});
+        expect(world, (user, "POST /ksql"), body, expected).await;
+    }
+}
+
 pub(super) fn sink(more: &[(&str, &str)]) -> Value {
     let mut config = json!({
         "connector.class": "io.aiven.kafka.connect.http.HttpSinkConnector",

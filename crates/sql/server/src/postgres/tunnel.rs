@@ -24,13 +24,13 @@ const HEAD_BYTES: usize = 5;
 const QUEUED_PIECES: usize = 16;
 
 pub(crate) fn upgrade(session: Session, request: Request) -> Result<Response> {
+    let permit = session.server.limits.admit_tunnel()?;
     if request.header("upgrade") != Some(PROTOCOL) {
         return Err(ApiError::request(
             "The request must upgrade its connection to postgresql. A proxy has to pass on the \
              headers Upgrade and Connection, as for WebSocket",
         ));
     }
-    let permit = session.server.limits.admit_tunnel()?;
     let identity = sql_system::Session {
         user: session.user.name().unwrap_or(DATABASE).to_owned(),
         database: DATABASE.to_owned(),

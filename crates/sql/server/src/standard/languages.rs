@@ -94,9 +94,10 @@ impl Session {
             return false;
         }
         match statement {
-            None if !sql_syntax::is_query(source.text) => {
-                sql_binder::parse(source.text, Dialect::Postgres).is_ok()
-            }
+            // Also with ksqlDB's back quotes and types, which earlier releases took.
+            None if !sql_syntax::is_query(source.text) => [Dialect::Postgres, Dialect::Ksql]
+                .into_iter()
+                .any(|spelling| sql_binder::parse(source.text, spelling).is_ok()),
             Some(Statement::CreateSource(create)) => {
                 create.kind == SourceKind::Table
                     && sql_binder::parse(source.text, Dialect::Postgres).is_ok()

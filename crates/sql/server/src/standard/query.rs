@@ -9,7 +9,7 @@ use sql::ResultColumn;
 use sql::standard::{QueryPlan, Scope};
 use sql::table::{Shape, ksql_type};
 use sql_algebra::Query;
-use sql_binder::{Dialect, Statement as S};
+use sql_binder::Statement as S;
 use sql_scalar::{Env, Error, Type, Value, code};
 
 use super::reads::{self, OnCompaction, Origin, Purpose, Timeline};
@@ -21,11 +21,12 @@ use crate::queries::{Feed, PREFIX, Rows, RowsKind, Start, Transient};
 use crate::session::Session;
 
 impl Session {
-    /// Starts a query or a subscription. In ksqlDB's dialect or API its rows have ksqlDB's types.
+    /// Starts a query or a subscription.
     pub(crate) fn open(&self, planned: Box<Planned>) -> BoxFuture<'_, Result<Rows>> {
         Box::pin(async move {
             let Planned { call, bound, .. } = *planned;
-            let columns = result_columns(&columns(&bound.statement).unwrap_or_default());
+            let typed = columns(&bound.statement).unwrap_or_default();
+            let columns = result_columns(&typed);
             let plan = match bound.statement {
                 S::Query(query) => bound.scope.query(query, &call.env)?,
                 S::Subscribe(query, options) => {
@@ -39,8 +40,9 @@ impl Session {
                 self.server.limits.admit_pull()?
             };
             let listed = self.transient((PREFIX, call.parsed.text()), columns, names(&plan));
-            let types = if self.is_http { Dialect::Ksql } else { call.parsed.dialect() };
-            self.start(plan, (listed, admission), types, Purpose::Read).await
+            let mut rows = self.start(plan, (listed, admission), Purpose::Read).await?;
+            rows.standard_types = Some(typed.into_iter().map(|(_, ty)| ty).collect());
+            Ok(rows)
         })
     }
 
@@ -54,9 +56,7 @@ impl Session {
         let plan = scope.query(query, env)?;
         let (mut room, mut all) = (plan.bytes_max, Vec::new());
         let listed = self.transient((PREFIX, "(the query of a write)"), Vec::new(), names(&plan));
-        let mut rows = self
-            .start(plan, (listed, Admission::default()), Dialect::Postgres, Purpose::Write)
-            .await?;
+        let mut rows = self.start(plan, (listed, Admission::default()), Purpose::Write).await?;
         while let Some(batch) = rows.next().await? {
             for row in batch {
                 let message = "the statement's rows exceed ksql.query.transient.state.max.bytes";
@@ -72,7 +72,6 @@ impl Session {
         &self,
         mut plan: QueryPlan,
         (listed, admission): (Transient, Admission),
-        dialect: Dialect,
         purpose: Purpose,
     ) -> BoxFuture<'_, Result<Rows>> {
         Box::pin(async move {
@@ -101,8 +100,7 @@ impl Session {
             } else {
                 Box::pin(self.inputs(&env, &mut plan, purpose)).await?
             };
-            let runner =
-                Runner::new(self, &plan, dialect)?.spilling(&workers.spill, plan.bytes_max);
+            let runner = Runner::new(self, &plan)?.spilling(&workers.spill, plan.bytes_max);
             // A join need not keep the rows of the input that comes last.
             readers.shared_sort_by_key(Reader::size);
             let kind = if plan.is_subscription { RowsKind::Push } else { RowsKind::Stream };
@@ -176,7 +174,7 @@ impl Session {
 }
 
 /// The columns in ksqlDB's types.
-pub(crate) fn result_columns(columns: &[(String, Type)]) -> Vec<ResultColumn> {
+fn result_columns(columns: &[(String, Type)]) -> Vec<ResultColumn> {
     let column = |(name, ty): &(String, Type)| ResultColumn {
         name: name.clone(),
         sql_type: ksql_type(ty),

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use env::Instant;
 use sql::standard::QueryPlan;
-use sql::table::{Decoded, Decoder, LabelCheck, MemberCheck, RecordFilter, to_ksql};
+use sql::table::{Decoded, Decoder, LabelCheck, MemberCheck, RecordFilter};
 use sql::{InputRecord, ResultRow, Source};
-use sql_binder::Dialect;
 use sql_dataflow::{Executor, Mode, Moment, Status, Unreadable, Upsert};
 use sql_format::standard::is_schema_change;
 use sql_scalar::{Error, Type, Value, code};
@@ -74,8 +73,6 @@ pub(super) struct Runner {
     is_live: bool,
     /// Whether the result is complete, or nobody reads it.
     is_done: bool,
-    /// Present if the rows are sent in ksqlDB's types.
-    conversion: Option<Vec<Type>>,
     has_late_rows: bool,
     has_future_rows: bool,
     has_split_key: bool,
@@ -87,7 +84,7 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn new(session: &Session, plan: &QueryPlan, dialect: Dialect) -> Result<Self> {
+    pub(super) fn new(session: &Session, plan: &QueryPlan) -> Result<Self> {
         let mode = if plan.is_subscription { Mode::Changes } else { Mode::Once };
         let executor =
             Box::new(Executor::new(&plan.query, mode, plan.env.clone(), plan.bytes_max)?);
@@ -127,7 +124,6 @@ impl Runner {
                 && plan.query.limit.is_none()
                 && plan.query.rel.is_append_only(),
             is_done: false,
-            conversion: (dialect == Dialect::Ksql).then(|| plan.query.types()),
             has_late_rows: false,
             has_future_rows: false,
             has_split_key: false,
@@ -426,8 +422,8 @@ impl Runner {
             }
             let rows: Vec<_> = changes
                 .into_iter()
-                .filter_map(|change| self.result(change).transpose())
-                .collect::<Result<_>>()?;
+                .filter_map(|(values, weight)| self.result(values, weight))
+                .collect();
             let is_unread = !rows.is_empty() && out.send(rows).await.is_err();
             self.is_done = is_unread || matches!(status, Status::Done);
             if !matches!(status, Status::Busy) {
@@ -438,13 +434,10 @@ impl Runner {
         Ok(())
     }
 
-    fn result(&mut self, (mut values, weight): (Vec<Value>, i64)) -> Result<Option<ResultRow>> {
-        for (value, ty) in values.iter_mut().zip(self.conversion.iter().flatten()) {
-            *value = to_ksql(std::mem::replace(value, Value::Null), ty)?;
-        }
+    fn result(&mut self, values: Vec<Value>, weight: i64) -> Option<ResultRow> {
         let values =
             if self.is_subscription { self.stamps.row(values, weight) } else { Some(values) };
-        Ok(values.map(|values| ResultRow { values, tombstone: false }))
+        values.map(|values| ResultRow { values, tombstone: false })
     }
 
     /// Warns once of each view that has stopped, and of each parked table, since silence would look

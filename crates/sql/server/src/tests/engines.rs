@@ -34,16 +34,12 @@ fn sorting_paging_and_distinct_keep_ksqldbs_null_logic() {
 }
 
 #[test]
-fn neither_engine_accepts_an_invalid_pattern_in_a_condition() {
+fn an_invalid_pattern_in_a_condition_is_rejected() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         api.execute(PAY).await;
-        let call = "REGEXP_EXTRACT('(a', note)";
-        for select in ["id", "COUNT(*)"] {
-            let sql = format!("SELECT {select} FROM pay WHERE {call} = 'a';");
-            let (_, error) = api.refusal("/query-stream", json!({"sql": sql})).await;
-            assert!(error.contains("not a valid regular expression"), "{error}");
-        }
-        assert_eq!(api.rows(&format!("SELECT COUNT({call}) FROM pay;")).await, json!([[0]]));
+        let sql = "SELECT id FROM pay WHERE REGEXP_EXTRACT('(a', note) = 'a';";
+        let (_, error) = api.refusal("/query-stream", json!({"sql": sql})).await;
+        assert!(error.contains("not a valid regular expression"), "{error}");
     });
 }

@@ -64,7 +64,7 @@ fn a_captured_transaction_is_applied_whole_and_a_wait_for_it_is_reported() {
         }
         api.execute(
             "CREATE MATERIALIZED VIEW total AS
-               SELECT sum(balance)::int AS total, max(balance) AS most FROM `bank.public.accounts`;
+               SELECT sum(balance)::int AS total, max(balance) AS most FROM bank.public.accounts;
              REFRESH MATERIALIZED VIEW total;",
         )
         .await;

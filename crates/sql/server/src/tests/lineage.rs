@@ -109,7 +109,7 @@ fn a_column_that_is_loading_is_never_null() {
         let loading = version(1, fields, json!({"n": {"id": 3, "loading": true}}));
         world.put(&loading, 2, json!({"a": "x", "n": 2})).await;
         assert_eq!(rows(&api, "SELECT count(a) FROM t").await, json!([[2]]));
-        let query = json!({"sql": "WITH r AS (SELECT n FROM t) SELECT sum(n) FROM r;"});
+        let query = json!({"sql": "SELECT sum(n) FROM t", "dialect": "postgres"});
         let (_, text) = api.text("/query-stream", "application/json", query.to_string()).await;
         assert!(text.contains("unknown until the copy has read the table again"), "{text}");
         run(&api, "CREATE MATERIALIZED VIEW v AS SELECT sum(n) AS total FROM t").await;

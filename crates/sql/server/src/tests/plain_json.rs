@@ -42,12 +42,12 @@ async fn first_row(api: &Api, sql: &str) -> Json {
 }
 
 #[test]
-fn a_sort_in_ksqldbs_dialect_keeps_current_rows_and_the_order_of_intervals() {
+fn a_sort_of_current_rows_or_of_intervals_is_left_to_standard_sql() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         world.create("events", 1, &[("cleanup.policy", "compact")]).await;
         produce(world, &[r#"{"n":1}"#, r#"{"n":2}"#]).await;
-        assert_eq!(api.rows("SELECT n FROM `events` ORDER BY n;").await, json!([[2]]));
+        assert_eq!(api.rows("SELECT n FROM \"events\" ORDER BY n;").await, json!([[2]]));
         run(&api, "/ksql", "CREATE TABLE t (n int, spent interval)").await;
         run(&api, "/ksql", "INSERT INTO t VALUES (10, '10 days'), (9, '9 days')").await;
         assert_eq!(api.rows("SELECT n FROM t ORDER BY spent;").await, json!([[9], [10]]));

@@ -157,7 +157,8 @@ fn a_topic_that_somebody_creates_during_create_table_is_never_deleted() {
         let (api, admin) = (world.start("a", &[]), client_core::Admin::new(&world.cluster));
         api.execute("CREATE VIEW one AS SELECT 1;").await;
         let began = world.env.now();
-        api.execute("CREATE TABLE timed (id int PRIMARY KEY);").await;
+        let body = |sql: &str| json!({"sql": sql, "dialect": "postgres"});
+        assert_eq!(api.post("/ksql", body("CREATE TABLE timed (id int PRIMARY KEY)")).await.0, 200);
         let (took, mut foreign) = (world.env.now().saturating_duration_since(began), Vec::new());
         for step in 0..60 {
             let name = format!("t{step}");
@@ -168,8 +169,7 @@ fn a_topic_that_somebody_creates_during_create_table_is_never_deleted() {
                     client_core::NewTopic { name: name.clone().into(), ..Default::default() };
                 admin.create_topics(vec![topic]).await.unwrap()[0].1.is_ok()
             };
-            let ((status, _), is_foreign) =
-                tokio::join!(api.post("/ksql", json!({"ksql": create})), rival);
+            let ((status, _), is_foreign) = tokio::join!(api.post("/ksql", body(&create)), rival);
             assert_ne!(status == 200, is_foreign, "{name}");
             foreign.extend(is_foreign.then_some(name));
         }

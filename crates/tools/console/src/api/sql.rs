@@ -93,6 +93,10 @@ pub(super) fn session(console: &Console) -> Result<Session, Error> {
 impl From<sql_client::Error> for Error {
     fn from(error: sql_client::Error) -> Self {
         let status = match error {
+            sql_client::Error::Ksql { .. } => {
+                let way_out = "Nothing has run. For ksqlDB's language, set dialect to ksql.";
+                return Error::bad_request(format!("{error}\n{way_out}"));
+            }
             sql_client::Error::Rejected(_) => 400,
             sql_client::Error::Unauthorized | sql_client::Error::Denied(_) => 403,
             _ => 503,
@@ -259,15 +263,18 @@ struct Script {
     sql: String,
     #[serde(default)]
     from_beginning: bool,
-    #[serde(default)]
-    dialect: Dialect,
+    /// Without one it is standard SQL, and a script for ksqlDB fails before it begins.
+    dialect: Option<Dialect>,
 }
 
 impl Script {
     fn statements(&self) -> Vec<StatementText<'_>> {
         let mut rest = StatementText { text: &self.sql, position: Position::START };
-        let is_postgres = self.dialect == Dialect::Postgres;
-        std::iter::from_fn(|| rest.take_first(is_postgres)).map(|it| it.0).collect()
+        std::iter::from_fn(|| rest.take_first(self.is_postgres())).map(|it| it.0).collect()
+    }
+
+    fn is_postgres(&self) -> bool {
+        self.dialect != Some(Dialect::Ksql)
     }
 
     fn only_reads(&self) -> bool {
@@ -277,11 +284,10 @@ impl Script {
     }
 }
 
-#[derive(Default, Deserialize, PartialEq, Eq)]
+#[derive(Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
 enum Dialect {
     Postgres,
-    #[default]
     Ksql,
 }
 
@@ -296,23 +302,57 @@ enum Output {
 /// A script that runs as far as its output is read.
 struct Run<'a> {
     session: Session,
-    statements: std::vec::IntoIter<StatementText<'a>>,
+    statements: Vec<StatementText<'a>>,
+    /// How many of them have begun.
+    begun: usize,
+    may_be_ksql: bool,
     entities: VecDeque<Value>,
     rows: Option<Box<Rows>>,
 }
 
 impl<'a> Run<'a> {
     fn new(mut session: Session, script: &'a Script) -> Self {
-        session.is_postgres = script.dialect == Dialect::Postgres;
+        session.is_postgres = script.is_postgres();
         if script.from_beginning {
             session.properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
         }
-        let statements = script.statements().into_iter();
-        Self { session, statements, entities: VecDeque::new(), rows: None }
+        Self {
+            session,
+            statements: script.statements(),
+            begun: 0,
+            may_be_ksql: script.dialect.is_none(),
+            entities: VecDeque::new(),
+            rows: None,
+        }
+    }
+
+    fn current(&self) -> Option<&StatementText<'a>> {
+        self.statements.get(self.begun.checked_sub(1)?)
+    }
+
+    /// Whether the current statement sends rows until it is stopped.
+    fn is_live(&self) -> bool {
+        let tokens = Vec::from_iter(self.current().into_iter().flat_map(|it| tokenize(it.text)));
+        tokens.first().is_some_and(|first| first.is("SUBSCRIBE"))
+            || !self.session.is_postgres && tokens.iter().any(|token| token.is("EMIT"))
     }
 
     /// Returns `None` after the last statement.
     async fn next(&mut self) -> Result<Option<Output>, Error> {
+        if std::mem::take(&mut self.may_be_ksql) {
+            Box::pin(self.session.reject_ksql(&self.statements)).await?;
+        }
+        let mut output = Box::pin(self.advance()).await;
+        if let (Err(error), Some(statement)) = (&mut output, self.current())
+            && self.statements.len() > 1
+        {
+            let line = statement.position.line;
+            error.message = format!("Statement {}, at line {line}: {}", self.begun, error.message);
+        }
+        output
+    }
+
+    async fn advance(&mut self) -> Result<Option<Output>, Error> {
         loop {
             if let Some(result) = self.entities.pop_front() {
                 return Ok(Some(Output::Entity { result }));
@@ -323,7 +363,8 @@ impl<'a> Run<'a> {
                 return Ok(Some(Output::Event(event)));
             }
             self.rows = None;
-            let Some(statement) = self.statements.next() else { return Ok(None) };
+            let Some(&statement) = self.statements.get(self.begun) else { return Ok(None) };
+            self.begun += 1;
             match self.session.run(statement).await? {
                 Reply::Entities(entities) => self.entities = entities.into(),
                 Reply::Rows(rows) => self.rows = Some(rows),
@@ -347,7 +388,12 @@ pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
         let mut run = Run::new(session, &script);
         let end = loop {
             match run.next().await {
-                Ok(Some(output)) => send(serde_json::to_string(&output).unwrap_or_default()).await,
+                Ok(Some(output)) => {
+                    send(serde_json::to_string(&output).unwrap_or_default()).await;
+                    if matches!(output, Output::Event(Event::Columns(_))) && run.is_live() {
+                        send(json!({"live": true}).to_string()).await;
+                    }
+                }
                 Ok(None) => break json!({"end": true}),
                 Err(error) => break json!({"error": error.message}),
             }
@@ -360,9 +406,8 @@ pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
 /// Runs statements that change nothing, and responds with what they give within a time and a limit.
 pub(crate) async fn query(call: Call) -> Result<Response, Error> {
     let sql = call.query.get("sql").unwrap_or_default();
-    let dialect: Dialect =
-        serde_json::from_value(call.query.get("dialect").unwrap_or("ksql").into())
-            .map_err(|_| Error::bad_request("the dialect must be postgres or ksql"))?;
+    let dialect: Option<Dialect> = serde_json::from_value(call.query.get("dialect").into())
+        .map_err(|_| Error::bad_request("the dialect must be postgres or ksql"))?;
     let script = Script { sql: sql.to_owned(), from_beginning: true, dialect };
     if !script.only_reads() {
         return Err(Error::bad_request(format!(
@@ -424,7 +469,8 @@ mod tests {
             ("SELECT $$a;b$$; SELECT 1", Dialect::Ksql, 3, false),
             ("SELECT $$it's$$; DROP TABLE t", Dialect::Postgres, 2, false),
         ] {
-            let script = Script { sql: sql.to_owned(), from_beginning: false, dialect };
+            let script =
+                Script { sql: sql.to_owned(), from_beginning: false, dialect: Some(dialect) };
             assert_eq!((script.statements().len(), script.only_reads()), (count, only_reads));
         }
     }

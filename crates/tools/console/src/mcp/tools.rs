@@ -252,8 +252,8 @@ const READS: &[Tool] = &[
     ),
     reads(
         "query_sql",
-        "Run read-only SQL: SELECT, SHOW, DESCRIBE, EXPLAIN. SELECT also reads any topic, from its \
-         first record. Prefer the dialect postgres, in which SHOW TABLES lists what can be queried.",
+        "Run read-only SQL, in PostgreSQL's dialect: SELECT, SHOW, DESCRIBE, EXPLAIN. SELECT also \
+         reads any topic, from its first record. SHOW TABLES lists what can be queried.",
         "/api/sql/query?agent=true",
         &[
             needed("sql", Location::Query, "The statements"),
@@ -264,7 +264,7 @@ const READS: &[Tool] = &[
     ),
 ];
 
-const DIALECT: &str = "postgres for standard SQL; the default is ksql, the language of ksqlDB";
+const DIALECT: &str = "ksql for the language of ksqlDB; omit it for standard SQL";
 
 const fn changes(
     name: &'static str,
@@ -279,8 +279,7 @@ const fn changes(
 const CHANGES: &[Tool] = &[
     changes(
         "execute_sql",
-        "Run SQL statements that create, change or drop tables, views, streams and queries. Prefer \
-         the dialect postgres.",
+        "Run SQL statements, in PostgreSQL's dialect, that create, change or drop tables and views",
         ("POST", "/api/sql/statements?agent=true"),
         &[
             needed("sql", Location::Body, "The statements"),
@@ -288,7 +287,7 @@ const CHANGES: &[Tool] = &[
                 "from_beginning",
                 "boolean",
                 Location::Body,
-                "Whether new queries start at the first record",
+                "Whether new queries of ksqlDB start at the first record",
             ),
             free("dialect", "string", Location::Body, DIALECT),
         ],

@@ -28,7 +28,7 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "Run read-only SQL statements, for at most 15 seconds",
         &[
             text("sql", "the statements"),
-            text("dialect", "postgres for standard SQL; the default is ksql"),
+            text("dialect", "ksql for ksqlDB's language; the default is standard SQL"),
             number("limit", "stop after this many rows; the default is 100"),
         ],
     ),

@@ -26,6 +26,13 @@ pub(super) async fn look(
             "Remove it after the upgrade, which writes those defaults into the connectors' configs.",
         );
     }
+    let second_port = local.and_then(|it| it.static_config().get("ksql.postgres.listener"));
+    if second_port.is_some_and(|address| !address.trim().is_empty()) {
+        findings.warning(
+            "the SQL server no longer starts with ksql.postgres.listener",
+            "Move its clients to standard SQL on sql.postgres.listener, and remove the setting.",
+        );
+    }
     if let Err(reason) = list(admin, properties, &mut findings).await {
         findings.warning(
             format!("cannot check which connectors an upgrade stops: {reason}"),

@@ -7,7 +7,7 @@ export interface Example {
   sql: string;
 }
 
-export const follow = (source: Source, { quote, dialect }: Vocabulary): string => (source.definition || dialect === "postgres" ? `SUBSCRIBE ${quote(source.name)};` : `SELECT * FROM ${quote(source.name)} EMIT CHANGES;`);
+export const follow = (source: Source, { quote, dialect }: Vocabulary): string => (dialect === "postgres" ? `SUBSCRIBE ${quote(source.name)};` : `SELECT * FROM ${quote(source.name)} EMIT CHANGES;`);
 
 function counts(source: Source, { quote }: Vocabulary): Example[] {
   const column = source.columns?.find(({ type, is_key }) => !is_key && (type === "STRING" || type === "BOOLEAN"));
@@ -30,7 +30,7 @@ function standardCounts(source: Source, { quote }: Vocabulary): Example[] {
 export function examples(source: Source | undefined, vocabulary: Vocabulary): Example[] {
   if (!source) return [{ title: "List topics", sql: "SHOW TOPICS;" }, { title: "List functions", sql: "SHOW FUNCTIONS;" }];
   const isStandard = vocabulary.dialect === "postgres";
-  const canPull = isStandard || source.type !== "TABLE" || source.is_materialized;
+  const canPull = isStandard || (!source.definition && (source.type !== "TABLE" || source.is_materialized));
   return [
     ...(canPull ? [{ title: "Ten rows", sql: `SELECT * FROM ${vocabulary.quote(source.name)} LIMIT 10;` }] : []),
     { title: "Follow live", sql: follow(source, vocabulary) },

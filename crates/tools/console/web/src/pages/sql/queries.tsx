@@ -56,7 +56,7 @@ export function Queries({ queries, isHealthUnknown, onChange }: { queries: Query
   const [ending, setEnding] = useState<string>();
   const wanted = useAddress().query.get("query");
   const selected = queries.find(({ id }) => id === wanted) ?? queries.find(({ view }) => view !== null && view === wanted);
-  const control = (verb: string, id: string): Promise<void> => send("POST", "sql/statements", { sql: `${verb} ${quoted(id)};` }).then(onChange);
+  const control = (verb: string, id: string): Promise<void> => send("POST", "sql/statements", { sql: `${verb} ${quoted(id)};`, dialect: "ksql" }).then(onChange);
   const actions = ({ id, view, state, result_warnings }: Query): MenuItem[] => [
     { label: state === "PAUSED" ? "Resume" : "Pause", icon: state === "PAUSED" ? "play" : "pause", onSelect: () => void control(state === "PAUSED" ? "RESUME" : "PAUSE", id).catch((failure: Error) => toast(failure.message, "bad")) },
     ...(result_warnings.length > 0 ? [{ label: "Dismiss warnings", icon: "check" as const, onSelect: () => void control("DISMISS WARNINGS", id).catch((failure: Error) => toast(failure.message, "bad")) }] : []),

@@ -7,15 +7,22 @@ import type { Dialect } from "./sources";
 
 export interface Row {
   id: number;
-  cells: string[];
+  values: JsonValue[];
+  isTombstone?: boolean;
 }
 
 /** What one statement gave: a table, or text. */
 export interface Result {
   columns?: string[];
   rows: Row[];
-  /** How many rows have arrived; only the last ROWS_MAX are kept. */
+  /** How many rows have arrived, which may be more than are kept. */
   total: number;
+  /** The characters of the rows that are kept. */
+  size?: number;
+  /** It runs until it is stopped, so its last rows are kept instead of its first. */
+  isLive?: boolean;
+  /** The server has said that no row follows. */
+  isWhole?: boolean;
   text?: string;
 }
 
@@ -26,23 +33,29 @@ export interface Run {
   error?: string;
 }
 
+/** The rows that are shown. */
 export const ROWS_MAX = 1000;
+/** Further rows of a result that ends are kept for its export, up to this many characters. */
+const SIZE_MAX = 20_000_000;
 /** A fast query must not redraw the page for every chunk. */
 const REDRAW_MS = 100;
 
-const cell = (value: JsonValue): string => (value.kind === "string" ? value.text : inline(value));
+export const cell = (value: JsonValue): string => (value.kind === "string" ? value.text : inline(value));
 const itemsOf = (value: JsonValue | undefined): JsonValue[] => (value?.kind === "array" ? value.items : []);
 
-function addRow(result: Result, cells: string[]): void {
-  result.rows.push({ id: result.total++, cells });
-  if (result.rows.length > 2 * ROWS_MAX) result.rows = result.rows.slice(-ROWS_MAX);
+function addRow(result: Result, row: Omit<Row, "id">, size: number): void {
+  const id = result.total++;
+  if (!result.isLive && id >= ROWS_MAX && (result.size ?? 0) > SIZE_MAX) return;
+  result.size = (result.size ?? 0) + size;
+  result.rows.push({ id, ...row });
+  if (result.isLive && result.rows.length > 2 * ROWS_MAX) result.rows = result.rows.slice(-ROWS_MAX);
 }
 
 /** An entity is shown as its message, or else as the table of its first list or as JSON. */
 function ofEntity(entity: JsonValue): Result {
   const heading = member(entity, "columns");
   if (heading) {
-    const rows = itemsOf(member(entity, "rows")).map((row, id) => ({ id, cells: itemsOf(row).map(cell) }));
+    const rows = itemsOf(member(entity, "rows")).map((row, id) => ({ id, values: itemsOf(row) }));
     return { columns: itemsOf(heading).map(cell), rows, total: rows.length };
   }
   const message = member(member(entity, "commandStatus") ?? entity, "message");
@@ -51,10 +64,10 @@ function ofEntity(entity: JsonValue): Result {
   const [only] = members;
   const list = members.length === 1 && only?.[1].kind === "array" ? only[1].items : undefined;
   const entries = only?.[1].kind === "object" && members.length === 1 ? only[1].entries : members;
-  if (!list) return { columns: ["Property", "Value"], rows: entries.map(([name, value], id) => ({ id, cells: [name, cell(value)] })), total: entries.length };
+  if (!list) return { columns: ["Property", "Value"], rows: entries.map(([name, value], id) => ({ id, values: [{ kind: "string", text: name }, value] })), total: entries.length };
   const [first] = list;
   const columns = first?.kind === "object" ? first.entries.map(([name]) => name) : [only?.[0] ?? ""];
-  return { columns, rows: list.map((item, id) => ({ id, cells: columns.map((name) => cell(member(item, name) ?? item)) })), total: list.length };
+  return { columns, rows: list.map((item, id) => ({ id, values: columns.map((name) => member(item, name) ?? item) })), total: list.length };
 }
 
 /** Adds a line of the response to the run. Numbers keep their digits. */
@@ -63,11 +76,13 @@ function take(run: Run, text: string): void {
   const [kind, value] = (line?.kind === "object" ? line.entries[0] : undefined) ?? [];
   const last = run.results.at(-1);
   if (!value) return;
-  if (kind === "result") run.results.push(ofEntity(value));
+  if (kind === "result") run.results.push({ ...ofEntity(value), isWhole: true });
   else if (kind === "columns") run.results.push({ columns: itemsOf(value).map(cell), rows: [], total: 0 });
-  else if (kind === "row" && last) addRow(last, itemsOf(member(value, "columns")).map((item) => (member(value, "tombstone") && cell(item) === "null" ? "<TOMBSTONE>" : cell(item))));
-  else if (kind === "line" && last?.columns?.[0] === "Record") addRow(last, [cell(value)]);
-  else if (kind === "line") run.results.push({ columns: ["Record"], rows: [{ id: 0, cells: [cell(value)] }], total: 1 });
+  else if (kind === "live" && last) last.isLive = true;
+  else if (kind === "row" && last) addRow(last, { values: itemsOf(member(value, "columns")), isTombstone: member(value, "tombstone") !== undefined }, text.length);
+  else if (kind === "line" && last?.columns?.[0] === "Record") addRow(last, { values: [value] }, text.length);
+  else if (kind === "line") run.results.push({ columns: ["Record"], rows: [{ id: 0, values: [value] }], total: 1, isLive: true });
+  else if ((kind === "message" || kind === "end") && last) last.isWhole = true;
   else if (kind === "warning") run.warnings.push(cell(value));
   else if (kind === "error") run.error = cell(value);
   if (kind === "error" || kind === "end") run.isRunning = false;
@@ -83,7 +98,7 @@ export function useRun(dialect: Dialect, onEnd: () => void): { run: Run | undefi
     running.current = controller;
     const next: Run = { results: [], warnings: [], isRunning: true };
     const draw = (): void => {
-      if (running.current === controller) setRun({ ...next, results: next.results.map((result) => ({ ...result, rows: result.rows.slice(-ROWS_MAX) })) });
+      if (running.current === controller) setRun({ ...next, results: next.results.map((result) => ({ ...result })) });
     };
     const timer = setInterval(draw, REDRAW_MS);
     const end = (problem: string): void => {

@@ -100,7 +100,7 @@ export function useVocabulary(catalog: Source[] | undefined, names: Names | unde
   const describe = useMemo(() => cachedDescribe(dialect), [catalog?.length, dialect]);
   return useMemo(() => {
     const isStandard = dialect === "postgres";
-    const declared = isStandard ? catalog?.map(inStandardSql) : catalog;
+    const declared = isStandard ? catalog?.map(inStandardSql) : catalog?.filter(({ type }) => type !== "VIEW");
     const isPlain = (name: string): boolean => (isStandard ? /^[a-z_][a-z0-9_]*$/.test(name) && !RESERVED.test(name) : /^[A-Z_][A-Z0-9_]*$/.test(name));
     // In FROM, a stream or table hides the topic of its name.
     const taken = new Set(declared?.map(({ name }) => name));
