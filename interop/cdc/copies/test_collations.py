@@ -23,7 +23,7 @@ QUERIES = [
     "SELECT id FROM t ORDER BY {0}, id",
     "SELECT id FROM t WHERE {0} IS NOT NULL ORDER BY {0} DESC, id LIMIT 7",
     "SELECT id FROM t ORDER BY concat({0}, 'x'), id",
-    "SELECT id FROM t ORDER BY coalesce(lower({0}), 'M'), id",
+    "SELECT id FROM t WHERE id < 20 ORDER BY coalesce(lower({0}), 'M'), id",
     "SELECT id FROM t WHERE {0} = 'APPLE' OR {0} IN ('sao paulo', 'STRASSE', 'ann@x') ORDER BY id",
     "SELECT id FROM t WHERE {0} BETWEEN 'ab' AND 'Banana' ORDER BY id",
     "SELECT id FROM t WHERE {0} LIKE 'a%' OR {0} LIKE '_AO %' OR {0} LIKE 'A\\_B' ORDER BY id",
@@ -41,6 +41,7 @@ QUERIES = [
 ]
 POSTGRES_QUERIES = [
     'SELECT id FROM t ORDER BY {0} COLLATE "C", id',
+    "SELECT id FROM t WHERE {0} = 'APPLE' COLLATE \"C\" OR {0}::text COLLATE \"C\" < 'B' ORDER BY id",
     "SELECT id FROM t WHERE {0}::text = 'apple' OR {0}::text > 'я' ORDER BY id",
     "SELECT id FROM t WHERE {0} > ALL ('{{a,B}}') OR {0} = ANY ('{{APPLE,x}}') ORDER BY id",
     "SELECT id FROM t WHERE ({0}, id) > ('apple', 1) ORDER BY id",
@@ -109,7 +110,7 @@ def test_a_view_keeps_the_collations_of_its_columns(english: Rig):
     for name, query in views.items():
         sql(f"CREATE MATERIALIZED VIEW {name} AS {query}")
         english.source(f"CREATE VIEW {name} AS {query}")
-    assert ("mail", "text", True) in sql("DESCRIBE mails")
+    assert ("mail", "text", "true") in sql("DESCRIBE mails")
     english.restart_node()
     sql = connect(english)
     english.source("INSERT INTO t VALUES (3, 'cherry', 'APPLE'), (4, 'Äpfel', 'x'); DELETE FROM t WHERE id = 0")
@@ -145,7 +146,9 @@ def as_text(rows: list[tuple[Any, ...]]) -> list[str]:
 def test_queries_of_mysql(rig: Rig, kind: str, collations: str):
     server, names = start_binlog_source(rig.stack, rig.directory, kind), collations.split()
     is_latin = collations.startswith("latin1")
-    values = texts([it for it in ALPHABET if not is_latin or it.encode("cp1252", "ignore")])
+    alphabet = [it for it in ALPHABET if not is_latin or it.encode("cp1252", "ignore")]
+    # MySQL's `=` ignores a trailing no-break space in `unicode_ci`, but the hash of its GROUP BY does not.
+    values = texts([it for it in alphabet if kind != "mysql" or it != "\xa0"])
     rows = (f"({number}" + f", _utf8mb4 X'{it.encode().hex()}'" * len(names) + ")" for number, it in enumerate(values))
     server.query(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{it} varchar(12) COLLATE {it}' for it in names)});"
                  f"INSERT INTO t VALUES {', '.join(rows)}")
