@@ -22,6 +22,8 @@ pub enum Need {
     SchemaId(i32),
     /// Some of the newest records of a topic, to infer its columns.
     Sample(String),
+    /// Whether the persistent query with this ID has failed.
+    Failure(String),
 }
 
 impl fmt::Display for Need {
@@ -31,6 +33,7 @@ impl fmt::Display for Need {
             Need::Subject(name) => write!(f, "the latest schema of subject '{name}'"),
             Need::SchemaId(id) => write!(f, "the schema with id {id}"),
             Need::Sample(name) => write!(f, "sample records of topic '{name}'"),
+            Need::Failure(id) => write!(f, "the state of query {id}"),
         }
     }
 }
@@ -54,6 +57,9 @@ pub struct Facts {
     /// The sampled topics whose first records were deleted.
     #[serde(skip)]
     pub trimmed: BTreeSet<String>,
+    /// By ID, whether a persistent query has failed.
+    #[serde(skip)]
+    pub failures: BTreeMap<String, bool>,
     /// What planning concluded from samples, which a command stores in their place.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub findings: BTreeMap<String, String>,
@@ -118,6 +124,11 @@ impl<'a> FactReader<'a> {
 
     pub(crate) fn is_compacted(&self, topic: &str) -> Result<bool> {
         self.sample(topic).map(|_| self.facts.compacted.contains(topic))
+    }
+
+    pub(crate) fn has_failed(&self, query_id: &str) -> Result<bool> {
+        let found = self.facts.failures.get(query_id).copied();
+        found.ok_or_else(|| Error::Needs(Need::Failure(query_id.to_owned())))
     }
 
     /// Returns the stored finding of that name, or else what `find` concludes.

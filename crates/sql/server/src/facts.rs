@@ -46,6 +46,10 @@ pub(crate) async fn fetch(session: &Session, need: Need, facts: &mut Facts) -> R
             let found = registry.schema(SchemaId::Id(id), None).await;
             facts.schemas.insert(id, with_references(registry, found).await?);
         }
+        Need::Failure(id) => {
+            let has_failed = Box::pin(session.has_failed(&id)).await;
+            facts.failures.insert(id, has_failed);
+        }
         Need::Sample(topic) => {
             user.check_secrets(&topic)?;
             // A script is checked before its topics are created.

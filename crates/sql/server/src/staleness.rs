@@ -367,7 +367,15 @@ impl Session {
             // The catalog is newer than the list.
             let (id, snapshot) = (report.jobs[*index].name.as_str(), server.commands.snapshot());
             let is_resumed = *fault == Fault::Paused && !snapshot.catalog.is_paused(id);
-            if is_resumed || snapshot.catalog.query(id).is_none() || reported.contains(&id) {
+            // A view's failing row may have been corrected, which the read has checked itself.
+            let is_corrected = *fault == Fault::Failed
+                && report.jobs[*index].kind == "view"
+                && Box::pin(self.failure(id)).await.is_none();
+            if is_resumed
+                || is_corrected
+                || snapshot.catalog.query(id).is_none()
+                || reported.contains(&id)
+            {
                 return;
             }
         }

@@ -99,6 +99,18 @@ impl Declaration {
         self.query.as_ref().map_or(&[], |query| &query.columns)
     }
 
+    /// Whether two views have the same text over the same relations, and the same columns.
+    pub(crate) fn has_query_of(&self, other: &Self) -> bool {
+        let Some((own, theirs)) = self.query.as_ref().zip(other.query.as_ref()) else {
+            return false;
+        };
+        own.text == theirs.text
+            && own.dialect == theirs.dialect
+            && own.columns == theirs.columns
+            && self.uses == other.uses
+            && self.topics == other.topics
+    }
+
     /// Returns its query for a statement in the dialect `reader`.
     pub(crate) fn view(&self, reader: Dialect) -> Option<View> {
         let ViewQuery { text, dialect, names, columns, inputs, identities, revision } =

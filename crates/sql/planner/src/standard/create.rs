@@ -254,6 +254,9 @@ pub(super) fn view(
             new.comments =
                 context.catalog.view(&found).map(|it| it.comments.clone()).unwrap_or_default();
             new.name = found;
+            if context.command.is_none() && is_unchanged(context, &new) {
+                return Ok(super::replace::unchanged(&new));
+            }
             check_replacement(context, scope, &new)?;
         }
         None => {
@@ -266,6 +269,13 @@ pub(super) fn view(
         super::replace::check_new_view(context, &new)?;
     }
     Ok(declared(new, "create"))
+}
+
+/// Whether a plain view already has this query, with the same meaning of `*` and of each column name.
+fn is_unchanged(context: &Context<'_>, new: &Declaration) -> bool {
+    let old = context.catalog.view(&new.name).filter(|it| it.has_query_of(new));
+    let queries = old.and_then(|it| it.query.as_ref()).zip(new.query.as_ref());
+    queries.is_some_and(|(old, new)| old.inputs == new.inputs && old.identities == new.identities)
 }
 
 /// As in PostgreSQL, a view can only gain columns at its end.

@@ -1,15 +1,15 @@
-//! The statements that begin or cancel the [replacement](crate::Phase) of a materialized view.
+//! The statements that change a materialized view, most by a [replacement](crate::Phase).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use sql_algebra::Rel;
 use sql_binder::{Call, Dialect, Name, Options};
 use sql_dataflow::Output;
 use sql_scalar::{Datum as _, Env, Scalar, Type, code};
 
 use super::materialized::{new_id, parallelism, take};
 use super::resolver::Resolver;
-use super::stored::nth;
+use super::stored::{Sources, ViewPlan, nth};
 use crate::catalog::{Change, Declaration, Kind, Phase, Replacement};
 use crate::command::PLAN_VERSION;
 use crate::error::{Result, fail, list};
@@ -35,6 +35,12 @@ pub(super) struct Replaced<'a> {
 pub(super) fn ignores_expired(options: &mut Options) -> Result<bool> {
     let Some(text) = take(options, IGNORE_EXPIRED) else { return Ok(false) };
     Ok(sql_scalar::from_text(&text, &Type::Bool, &Env::default())?.bool())
+}
+
+/// Returns the outcome of a `CREATE OR REPLACE` that would change nothing.
+pub(super) fn unchanged(view: &Declaration) -> Outcome {
+    let Declaration { kind, standard_name, .. } = view;
+    Outcome::unchanged(format!("{kind} \"{standard_name}\" already has this definition, skipping"))
 }
 
 /// Returns the outcome that ends a view's replacement, if it has one.
@@ -68,13 +74,6 @@ impl<'a> Replaced<'a> {
             let setting = CREATE_OR_REPLACE.name;
             fail!(code::INSUFFICIENT_PRIVILEGE, "the statement is disabled by {setting}=false");
         }
-        if Shape::of(source).key.is_none() {
-            fail!(
-                code::FEATURE_NOT_SUPPORTED,
-                "cannot replace \"{name}\", because its append-only topic cannot retract rows";
-                "{REMEDY}"
-            );
-        }
         let is_foreign = view.origin.as_ref().is_some_and(|it| it.is_replaced);
         if is_foreign || context.facts.topic(topic)?.is_none() {
             fail!(
@@ -86,8 +85,55 @@ impl<'a> Replaced<'a> {
         Ok(Self { context, view, source, ignores_expired })
     }
 
+    /// Returns the view's output if the new plan computes the same from the same columns. A view that
+    /// has failed is built again even then, since that repairs it.
+    #[expect(dead_code)]
+    pub(super) fn unchanged_output(
+        &self,
+        new: &Declaration,
+        plan: &ViewPlan,
+        source_of: Sources<'_>,
+    ) -> Result<Option<Output>> {
+        let context = self.context;
+        let is_settled = context.command.is_none() && self.view.replacement.is_none();
+        let query = context.catalog.creator(self.source).filter(|_| is_settled);
+        let Some(query) = query.and_then(|it| it.plan().ok()) else { return Ok(None) };
+        let stored = query.maintenance().and_then(|it| it.plan.as_ref());
+        let Some((stored, dataflow)) = stored.zip(query.dataflow()) else { return Ok(None) };
+        let old = stored.load(context)?;
+        // The plan of the same text changes with the optimizer, and with columns that it does not read.
+        let is_same = (old.rel == plan.rel || self.view.has_query_of(new))
+            && self.view.columns() == new.columns()
+            && old.options == plan.options
+            && (old.output == Output::Closed) == (plan.output == Output::Closed);
+        if !is_same {
+            return Ok(None);
+        }
+        let mut inputs = BTreeSet::new();
+        for (at, input) in plan.lower()?.inputs().iter().enumerate() {
+            inputs.insert(source_of(at, input)?.signature(&input.columns));
+        }
+        let old_inputs = dataflow.sources.iter().zip(dataflow.plan.inputs());
+        let old_inputs: BTreeSet<_> =
+            old_inputs.map(|(source, input)| source.signature(&input.columns)).collect();
+        Ok((inputs == old_inputs && !context.facts.has_failed(&query.id)?).then_some(old.output))
+    }
+
+    fn check_keyed(&self) -> Result<()> {
+        if Shape::of(self.source).key.is_none() {
+            fail!(
+                code::FEATURE_NOT_SUPPORTED,
+                "cannot replace \"{}\", because its append-only topic cannot retract rows",
+                self.view.standard_name;
+                "{REMEDY}"
+            );
+        }
+        Ok(())
+    }
+
     /// Returns the old key among the new columns.
-    pub(super) fn output(&self, rel: &Rel, new: &Declaration) -> Result<Output> {
+    pub(super) fn output(&self, rel: &sql_algebra::Rel, new: &Declaration) -> Result<Output> {
+        self.check_keyed()?;
         let shape = Shape::of(self.source);
         let key: Vec<_> = shape.key.iter().flatten().map(|at| &shape.columns[*at]).collect();
         if key.iter().any(|it| it.is_hidden) {
@@ -109,6 +155,7 @@ impl<'a> Replaced<'a> {
 
     /// Returns the outcome that begins the replacement, still without its query.
     pub(super) fn begin(&self, new: Declaration, sink: &Defined, action: &str) -> Result<Outcome> {
+        self.check_keyed()?;
         if !table::has_same_records(self.source, &sink.source) {
             fail!(
                 code::INVALID_TABLE_DEFINITION,
@@ -166,32 +213,52 @@ impl<'a> Replaced<'a> {
         Ok(())
     }
 
-    /// Replaces the view by its own plan with another parallelism.
+    /// Runs the view's own plan with another option. Another parallelism needs a replacement, and
+    /// with a dead letter topic the query keeps its state.
     pub(super) fn set(&self, mut options: Options) -> Result<Outcome> {
         let context = self.context;
-        if !matches!(options.as_slice(), [(name, _)] if name == "parallelism") {
-            fail!(
-                code::INVALID_PARAMETER_VALUE, "SET changes only the parallelism of a view";
+        let name = match options.as_slice() {
+            [(name, _)] if name == "parallelism" || name == "dead_letter_topic" => name.clone(),
+            _ => fail!(
+                code::INVALID_PARAMETER_VALUE,
+                "SET changes only the parallelism or the dead_letter_topic of a view, one at a time";
                 "Use CREATE OR REPLACE MATERIALIZED VIEW."
-            );
-        }
+            ),
+        };
         super::alter::check_settled(self.view)?;
         let Some(old) = context.catalog.creator(self.source) else {
             fail!(code::INTERNAL_ERROR, "the view has no query");
         };
         let Some(mut maintenance) = old.plan()?.maintenance().cloned() else { return too_large() };
         let Some(stored) = &maintenance.plan else { return too_large() };
-        let (mut plan, count) = (stored.load(context)?, parallelism(&mut options)?);
-        if std::mem::replace(&mut plan.options.parallelism, count) == count {
-            return Ok(Outcome::unchanged(format!("the parallelism is already {count}, skipping")));
+        let mut plan = stored.load(context)?;
+        let before = plan.options.clone();
+        let is_replacement = name == "parallelism";
+        let value = if is_replacement {
+            plan.options.parallelism = parallelism(&mut options)?;
+            plan.options.parallelism.to_string()
+        } else {
+            plan.options.dead_letter_topic = take(&mut options, "dead_letter_topic");
+            plan.options.dead_letter_topic.clone().unwrap_or_default()
+        };
+        if plan.options == before {
+            return Ok(Outcome::unchanged(format!("the {name} is already {value}, skipping")));
         }
         maintenance.plan = plan.store(context);
-        let query_id = Some(new_id(context, &self.view.name)?);
-        let sink = table::finish(context, Source { query_id, ..self.source.clone() }, None)?;
-        let mut outcome = self.begin(self.view.clone(), &sink, "alter")?;
+        let id = if is_replacement { new_id(context, &self.view.name)? } else { old.id.clone() };
+        let sink = Source { query_id: Some(id), ..self.source.clone() };
+        let sink = table::finish(context, sink, None)?;
+        let mut outcome = if is_replacement {
+            self.begin(self.view.clone(), &sink, "alter")?
+        } else {
+            let register = sink.register.clone();
+            Outcome { register, ..self.view.kind.outcome(&self.view.name, "alter") }
+        };
         let sources: &[Arc<Source>] = &old.sources;
         let query = plan.assemble(context, &|at, _| nth(sources, at), sink, maintenance)?;
-        self.check(&query)?;
+        if is_replacement {
+            self.check(&query)?;
+        }
         add_query(context, query, plan.options.dead_letter_topic, &mut outcome)?;
         Ok(outcome)
     }

@@ -179,6 +179,9 @@ impl World {
                 Err(Error::Needs(Need::SchemaId(id))) => {
                     drop(facts.schemas.insert(id, self.registry.schema(id)))
                 }
+                Err(Error::Needs(Need::Failure(id))) => {
+                    facts.failures.insert(id, false);
+                }
                 Err(Error::Needs(Need::Sample(name))) => {
                     let records = self.topics[&name]
                         .records

@@ -78,7 +78,7 @@ impl Alarms {
             }
             let pause = ((now_ms - *epoch) / 10).clamp(PAUSE_MIN_MS, PAUSE_MAX_MS);
             *alarm = match answer.ok() {
-                Some(it) if it.done < *epoch => Alarm::Ask(now_ms + pause),
+                Some(it) if it.ended() < *epoch => Alarm::Ask(now_ms + pause),
                 Some(it) if it.due == 0 => Alarm::Never,
                 // The epoch has not proven a partition idle.
                 Some(it) if it.due <= *epoch => Alarm::Ring((*epoch + RETRY_MS).max(now_ms + 1)),

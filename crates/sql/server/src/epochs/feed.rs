@@ -34,8 +34,17 @@ pub(crate) struct Progress {
     pub(crate) done: i64,
     /// It has skipped none after this one.
     pub(crate) exact_since: i64,
+    /// The last, if it holds its results back for failing rows.
+    pub(crate) stalled: i64,
     /// When it needs another even without input; zero if never.
     pub(crate) due: i64,
+}
+
+impl Progress {
+    /// Returns the last epoch that it has computed, whether or not its topic has that.
+    pub(crate) fn ended(&self) -> i64 {
+        self.done.max(self.stalled)
+    }
 }
 
 pub(crate) async fn progress(server: &Server, query_id: &str) -> Result<Progress> {
@@ -45,7 +54,14 @@ pub(crate) async fn progress(server: &Server, query_id: &str) -> Result<Progress
     let entries = Cuts::commit_entries(&mut committed.values().map(|it| &*it.metadata));
     let entry = |name: &str| entries.get(name).copied().unwrap_or(0).max(0);
     let [done, exact_since] = EPOCH_ENTRIES.map(entry);
-    Ok(Progress { begun: entry(Cuts::BEGUN), done, exact_since, due: entry(sql::DUE_ENTRY) })
+    let stalled = entry(sql::STALLED_ENTRY);
+    Ok(Progress {
+        begun: entry(Cuts::BEGUN),
+        done,
+        exact_since,
+        stalled,
+        due: entry(sql::DUE_ENTRY),
+    })
 }
 
 /// Returns a topic's high watermarks. A commit's markers may reach it after they have reached the

@@ -18,6 +18,7 @@ use crate::peers::address_text;
 use crate::processing_log::QueryLog;
 use crate::schema_rules::QueryRules;
 use crate::server::Server;
+use crate::standard::{skip_hint, skips_unreadable};
 
 /// ksqlDB's default, which differs from that of Streams.
 pub(super) const CACHE_BYTES: usize = 10_000_000;
@@ -124,6 +125,8 @@ pub(super) async fn build(
     let of_server = server.config.settings.streams_properties();
     let mut hooks = Hooks { is_muted, ..hooks(server, &server.own, log) };
     hooks.rules = (query.schema_ids() != [None; 2]).then(|| Arc::clone(rules) as _);
+    hooks.skips_unreadable = skips_unreadable(server, query, origin);
+    hooks.skip_hint = skip_hint(&server.commands.snapshot().catalog, &query.id).into();
     hooks.indexes = Arc::new(indexed_columns(server, query));
     let has_event_time =
         query.sources.iter().chain(&query.sink).any(|it| it.timestamp_column().is_some());

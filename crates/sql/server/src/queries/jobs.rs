@@ -9,6 +9,7 @@ use sql::QueryDefinition;
 use super::{Running, written_topics};
 use crate::epochs;
 use crate::server::{Server, SqlServer};
+use crate::standard::{CORRECTION_HINT, skip_hint};
 
 impl SqlServer {
     /// This server's part of the queries that `SHOW QUERIES` would show to the viewer.
@@ -95,6 +96,12 @@ fn part(server: &Server, running: &Running, query: &QueryDefinition) -> JobStatu
         return JobStatus { state, reason, skipped: Some(skipped), ..JobStatus::default() };
     }
     let mut job = health(running);
+    let failure = running.log.failures.lock().values().next().cloned();
+    if let Some(error) = failure.filter(|_| job.state == JobState::Running) {
+        let hint = skip_hint(&server.commands.snapshot().catalog, &query.id);
+        job.state = JobState::Failed;
+        job.reason = Some(format!("A row fails: {error}. {CORRECTION_HINT} {hint}"));
+    }
     if job.state == JobState::Running {
         job.state = if obstacle.is_some() { JobState::Retrying } else { job.state };
         job.reason = obstacle.or_else(|| running.status.lock().wait.clone());
@@ -112,8 +119,8 @@ fn health(running: &Running) -> JobStatus {
         _ if application.is_some() => (JobState::Running, None),
         _ => (JobState::Starting, None),
     };
-    // A view's failed rows are logged as errors too, but outlast a restart.
-    let failed = log.errors.get().max(log.failed_rows.load(Ordering::Relaxed).unsigned_abs());
+    // The rows that a view skips are logged as errors too, but outlast a restart.
+    let failed = log.errors.get().max(log.skipped_rows.load(Ordering::Relaxed).unsigned_abs());
     let late = log.late_records.get().max(log.late_rows.load(Ordering::Relaxed).unsigned_abs());
     let skipped = Some(failed + late);
     // Late records are dropped because the query says so.

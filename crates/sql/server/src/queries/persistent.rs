@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use metrics::Counter;
@@ -91,7 +91,7 @@ pub(crate) struct Running {
     pub(super) created: i64,
     pub(crate) log: Arc<QueryLog>,
     pub(crate) restarts: Counter,
-    /// Whether this server has once seen it at the end of its input.
+    /// Whether this server has seen it at the end of its input since it last failed.
     pub(crate) has_caught_up: AtomicBool,
     /// Set while it is replacing a view.
     pub(crate) step: Mutex<Option<Step>>,
@@ -192,7 +192,7 @@ impl Running {
         _ = self.progress.subscribe().wait_for(|progress| *progress != Progress::Changing).await;
     }
 
-    pub(super) fn last_error(&self) -> Option<String> {
+    pub(crate) fn last_error(&self) -> Option<String> {
         self.status.lock().errors.back().map(|error| error.error_message.clone())
     }
 
@@ -305,6 +305,8 @@ impl Running {
     fn fail(&self, server: &Server, message: String) {
         tracing::error!("query {} failed: {message}", self.id);
         self.log.failed(&message);
+        // While it restarts, a read must wait to see whether it gets past the error.
+        self.has_caught_up.store(false, Ordering::Relaxed);
         {
             let mut status = self.status.lock();
             status.has_failed = true;

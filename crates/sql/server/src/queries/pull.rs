@@ -24,6 +24,7 @@ use crate::peers::Address;
 use crate::server::Server;
 use crate::session::Session;
 use crate::standard::Severity;
+use crate::visibility::REDACTED;
 
 /// The pause before a partition without an available copy is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -40,8 +41,9 @@ pub(crate) enum Subject {
     /// The rows of a materialized view: all, or those with these keys. An older server ignores
     /// the index, and scans.
     View { keys: Option<Vec<Vec<Json>>>, index: Option<IndexLookup> },
-    /// How many rows a query has left out. It feeds the view `under`, which the user reads.
-    FailedRows { under: String },
+    /// How many rows of a query fail, or their errors in one stage. The query feeds the view `under`,
+    /// which the user reads, or is replacing it.
+    FailedRows { under: String, stage: Option<usize> },
 }
 
 impl Subject {
@@ -78,11 +80,18 @@ impl Subject {
                 let plan = catalog.pull_view(query_id, keys.as_deref(), &settings);
                 (view, plan.map(|plan| plan.with_index(index.clone())))
             }
-            Self::FailedRows { under } => {
-                let view = catalog.source(under);
-                let view =
-                    view.filter(|it| catalog.upstream(it).iter().any(|it| it.id == query_id));
-                (view, catalog.pull_failures(query_id, &snapshot.settings))
+            Self::FailedRows { under, stage } => {
+                // An error can quote records.
+                if let Some(query) = catalog.query(query_id).filter(|_| stage.is_some())
+                    && !Box::pin(user.may_read_sources(query)).await
+                {
+                    return Err(ApiError::statement(REDACTED));
+                }
+                let view = catalog.source(under).filter(|it| {
+                    catalog.replacement_of(under) == Some(query_id)
+                        || catalog.upstream(it).iter().any(|it| it.id == query_id)
+                });
+                (view, catalog.pull_errors(query_id, *stage, &snapshot.settings))
             }
         };
         let view = view.ok_or_else(changed)?;

@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use security::Operation;
 use sql::{Catalog, QueryDefinition, Source};
-use sql_scalar::{Datum as _, Error, code};
+use sql_scalar::{Error, code};
 
 use super::Severity;
 use super::captured::LOAD_WAIT;
-use super::reads::unless_closed;
 use crate::error::{Code, Result};
-use crate::queries::{Pull, Subject};
 use crate::session::Session;
 use crate::visibility::REDACTED;
 
@@ -61,13 +59,18 @@ impl Session {
             if let Some(running) = self.server.queries.get(&query.id) {
                 running.has_caught_up.store(true, Ordering::Relaxed);
             }
+            match Box::pin(self.check_rows(view, &query)).await {
+                // The brokers have shown that it has caught up, which needs no server to answer.
+                Err(error) if error.code == Code::NotReady => {}
+                result => result?,
+            }
         }
         self.writes.lock().reflected.insert(view.topic.clone(), count);
         Ok(())
     }
 
     /// Waits for the session's own writes, and for a view that may still be reading its history.
-    /// Fails if the view has failed, and warns if its rows are stale or incomplete for another reason.
+    /// Fails if it or a query under it has failed, or has a failing row. Warns if its rows are stale.
     pub(crate) async fn prepare_view(&self, view: &Source) -> Result<()> {
         let snapshot = self.server.commands.snapshot();
         let upstream = snapshot.catalog.upstream(view);
@@ -77,9 +80,13 @@ impl Session {
         let (mut reported, mut is_new) = (Vec::new(), false);
         for query in &upstream {
             let running = self.server.queries.get(&query.id);
-            is_new |= !running.is_some_and(|it| it.has_caught_up.load(Ordering::Relaxed));
+            is_new |= !running.as_ref().is_some_and(|it| it.has_caught_up.load(Ordering::Relaxed));
             let Some(reason) = self.stoppage(query).await else { continue };
-            if is_own(query) && !snapshot.catalog.is_paused(&query.id) {
+            if !snapshot.catalog.is_paused(&query.id) {
+                // It may have failed on another server, where it is about to restart.
+                if let Some(running) = running {
+                    running.has_caught_up.store(false, Ordering::Relaxed);
+                }
                 return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, reason).into());
             }
             self.notices.push(Severity::Warning, format!("the result may be stale: {reason}"));
@@ -109,7 +116,7 @@ impl Session {
                 self.notices.push(Severity::Warning, message);
                 reported.push(query.id.as_str());
             }
-            match Box::pin(self.warn_of_failed_rows(view, query)).await {
+            match Box::pin(self.check_rows(view, query)).await {
                 Err(error) if error.code == Code::NotReady && !is_own(query) => {
                     let name = self.name_of(query).await;
                     let message = format!("the result may be stale: no server answers for {name}");
@@ -188,44 +195,17 @@ impl Session {
     }
 
     pub(super) async fn name_of(&self, query: &QueryDefinition) -> String {
-        let topics = query.result().map(|it| it.topic.clone()).into_iter().collect();
-        match Box::pin(self.user.hidden(topics)).await {
-            Ok(hidden) if hidden.is_empty() => {
-                match self.server.commands.snapshot().catalog.view_name(query) {
-                    Some(name) => format!("view {name}"),
-                    None => format!("query {}", query.id),
-                }
-            }
-            _ => "a query that feeds the view".to_owned(),
+        if !self.may_name(query).await {
+            return "a query that feeds the view".to_owned();
+        }
+        match self.server.commands.snapshot().catalog.view_name(query) {
+            Some(name) => format!("view {name}"),
+            None => format!("query {}", query.id),
         }
     }
 
-    async fn warn_of_failed_rows(&self, view: &Source, query: &QueryDefinition) -> Result<()> {
-        let warn = |message| self.notices.push(Severity::Warning, message);
-        let is_running = self.server.queries.get(&query.id).is_some()
-            && Box::pin(self.failure(&query.id)).await.is_none();
-        if !is_running || !query.sink.as_ref().is_some_and(|it| it.is_materialized_view()) {
-            return Ok(());
-        }
-        let snapshot = self.server.commands.snapshot();
-        if !self.server.has_store(&query.id) {
-            return Ok(());
-        }
-        let plan = snapshot.catalog.pull_failures(&query.id, &snapshot.settings)?;
-        let subject = Subject::FailedRows { under: view.name.to_string() };
-        let (mut pull, mut count) = (Pull::new(&snapshot, subject, plan), 0);
-        while let Some(rows) =
-            unless_closed(self, &query.id, &mut pull).await.transpose()?.flatten()
-        {
-            count += rows.iter().flat_map(|row| &row.values).map(|it| it.int()).sum::<i64>();
-        }
-        if count > 0 {
-            let (name, s) = (self.name_of(query).await, if count == 1 { "" } else { "s" });
-            warn(format!(
-                "the result is incomplete: {name} has left out {count} failed row{s}; the \
-                 processing log has the errors"
-            ));
-        }
-        Ok(())
+    pub(super) async fn may_name(&self, query: &QueryDefinition) -> bool {
+        let topics = query.result().map(|it| it.topic.clone()).into_iter().collect();
+        Box::pin(self.user.hidden(topics)).await.is_ok_and(|hidden| hidden.is_empty())
     }
 }

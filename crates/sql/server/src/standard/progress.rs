@@ -163,7 +163,7 @@ impl Wait<'_> {
         let mut goal = None;
         loop {
             let progress = crate::epochs::progress(&self.session.server, &self.query.id).await?;
-            if progress.done >= *goal.get_or_insert_with(|| progress.begun.max(1)) {
+            if progress.ended() >= *goal.get_or_insert_with(|| progress.begun.max(1)) {
                 return Ok(());
             }
             self.pause("it has not applied all of a commit yet").await?;
@@ -179,6 +179,9 @@ impl Wait<'_> {
             return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
         }
         if self.pace.is_notice_due(session) {
+            for source in &self.query.sources {
+                Box::pin(session.check_not_stalled(source)).await?;
+            }
             let mut message =
                 format!("waiting for {}: {reason}", session.name_of(self.query).await);
             if let Some(error) = session.retried(self.query).await {

@@ -124,7 +124,10 @@ impl Driver<'_> {
         }
         if phase != Phase::Writing {
             // While building, this second round leaves little for the time when the view stands still.
-            return Box::pin(session.catch_up(query)).await;
+            Box::pin(session.catch_up(query)).await?;
+            // With a failing row, the new state lacks all that has followed it.
+            let Some(view) = &query.sink else { return Ok(()) };
+            return Box::pin(session.check_rows(view, query)).await;
         }
         self.await_closed(&query.id).await?;
         self.report("writing the difference to the view's topic");
@@ -233,7 +236,13 @@ impl Session {
             server.check_running()?;
             let (snapshot, running) = (server.commands.snapshot(), server.queries.get(id));
             let Some((query, running)) = snapshot.catalog.query(id).zip(running) else { continue };
-            if let Some(reason) = self.stoppage(query).await {
+            let mut reason = self.stoppage(query).await;
+            // Until it has caught up, a row may fail that a later record corrects.
+            let is_retrying = running.step.lock().as_ref().is_some_and(|it| it.is_retrying);
+            if let Some(view) = query.sink.as_ref().filter(|_| is_retrying && reason.is_none()) {
+                reason = Box::pin(self.row_failure(view, query)).await;
+            }
+            if let Some(reason) = reason {
                 return Err(stopped(format!(
                     "{reason}. The replacement is still pending; {CANCEL}"
                 )));

@@ -52,6 +52,7 @@ impl<'a> Wait<'a> {
             }
         }
         if self.pace.is_notice_due(session) {
+            Box::pin(session.check_not_stalled(view)).await?;
             let message = format!("waiting for the view in topic {}: {reason}", view.topic);
             self.pace.tell(session, message)?;
         }
