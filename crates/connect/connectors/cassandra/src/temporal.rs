@@ -3,7 +3,8 @@
 //! Each function returns `None` for a value that is not of its kind, or is out of range.
 
 use connector::{Schema, Value, logical};
-use jiff::{Span, Timestamp, civil, tz};
+use connector_io::IsoTime;
+use jiff::{Span, civil};
 use scylla::frame::response::result::{ColumnType, NativeType};
 use scylla::value::{CqlDate, CqlDuration, CqlTime, CqlTimestamp};
 
@@ -41,7 +42,7 @@ pub(crate) fn epoch_micros(number: i64, schema: Option<&Schema>) -> Option<i64> 
 /// Counts `unit`s since 1970. An integer without a logical type is in that unit already.
 fn since_epoch(value: &Value, schema: Option<&Schema>, unit: i128) -> Option<i64> {
     let nanos = match (value.as_text(), counts(schema)) {
-        (Some(text), _) => parse_instant(text.trim())?.as_nanosecond(),
+        (Some(text), _) => parse_nanos(text)?,
         (None, Some(Counts::SinceEpoch(unit))) => i128::from(value.as_integer()?) * unit,
         (None, Some(Counts::Elapsed(_))) => return None,
         (None, None) => return value.as_integer(),
@@ -57,7 +58,7 @@ pub(crate) fn is_cut_off(column: &ColumnType<'_>, value: &Value, schema: Option<
         _ => return false,
     };
     let nanos = match (value.as_text(), counts(schema)) {
-        (Some(text), _) => parse_instant(text.trim()).map(Timestamp::as_nanosecond),
+        (Some(text), _) => parse_nanos(text),
         (None, Some(Counts::SinceEpoch(own))) => value.as_integer().map(|it| i128::from(it) * own),
         (None, _) => None,
     };
@@ -65,11 +66,8 @@ pub(crate) fn is_cut_off(column: &ColumnType<'_>, value: &Value, schema: Option<
 }
 
 /// A text without a time zone is in UTC, as in the Java connector.
-fn parse_instant(text: &str) -> Option<Timestamp> {
-    text.parse().ok().or_else(|| {
-        let local: civil::DateTime = text.trim_end_matches('Z').parse().ok()?;
-        tz::Offset::UTC.to_timestamp(local).ok()
-    })
+fn parse_nanos(text: &str) -> Option<i128> {
+    IsoTime::parse(text.trim().trim_end_matches('Z')).map(|it| it.nanos)
 }
 
 pub(crate) fn timestamp(value: &Value, schema: Option<&Schema>) -> Option<CqlTimestamp> {

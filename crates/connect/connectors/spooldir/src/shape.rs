@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use connector::{Decimal, Kind, Schema, Value, logical};
+use connector_io::IsoTime;
 use convert::DateFormat;
-use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use serde_json::Value as Json;
 
@@ -178,7 +178,8 @@ impl TimeParser {
         if self.zone == TimeZone::UTC {
             return Some(local);
         }
-        let civil = TimeZone::UTC.to_datetime(jiff::Timestamp::from_millisecond(local).ok()?);
+        let epoch = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+        let civil = epoch.checked_add(jiff::SignedDuration::from_millis(local)).ok()?;
         match self.zone.to_ambiguous_timestamp(civil).offset() {
             AmbiguousOffset::Unambiguous { offset }
             | AmbiguousOffset::Fold { after: offset, .. } => {
@@ -191,14 +192,10 @@ impl TimeParser {
     /// The local time in milliseconds since 1970, and the UTC offset in minutes if the text has one.
     fn local(&self, text: &str) -> Option<(i64, Option<i64>)> {
         self.formats.iter().find_map(|format| format.read_strictly(text)).or_else(|| {
-            let since_1970 =
-                |time: DateTime| time.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0));
-            match text.parse::<jiff::Timestamp>() {
-                Ok(time) => Some((time.as_millisecond(), Some(0))),
-                // Without hyphens, 20260102 might as well be a day, a month and a year.
-                Err(_) if text.as_bytes().get(4) != Some(&b'-') => None,
-                Err(_) => Some((since_1970(text.parse().ok()?).as_millis().try_into().ok()?, None)),
-            }
+            let time = IsoTime::parse(text)?;
+            // Without hyphens, 20260102 might as well be a day, a month and a year.
+            let is_clear = time.has_offset || text.as_bytes().get(4) == Some(&b'-');
+            is_clear.then(|| (time.millis(), time.has_offset.then_some(0)))
         })
     }
 }

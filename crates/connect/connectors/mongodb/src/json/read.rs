@@ -6,6 +6,7 @@ use base64::prelude::BASE64_STANDARD;
 use bson::oid::ObjectId;
 use bson::spec::BinarySubtype;
 use bson::{Binary, Bson, DateTime, Document, JavaScriptCodeWithScope, Regex, Timestamp};
+use connector_io::IsoTime;
 
 /// MongoDB stores at most 180 levels.
 pub(crate) const DEPTH_MAX: usize = 180;
@@ -269,14 +270,10 @@ fn integer(value: &Bson) -> Option<i64> {
 
 fn date(value: &Bson) -> Option<Bson> {
     let ms = match value {
-        Bson::String(text) if text.len() == "2020-01-02".len() => {
-            format!("{text}T00:00:00Z").parse::<jiff::Timestamp>().ok()?.as_millisecond()
+        Bson::String(text) => {
+            let is_date = text.len() == "2020-01-02".len();
+            IsoTime::parse(text).filter(|it| it.has_offset || is_date)?.millis()
         }
-        // The last day of the year 9999 is beyond the range of `jiff`.
-        Bson::String(text) => match DateTime::parse_rfc3339_str(text) {
-            Ok(at) => at.timestamp_millis(),
-            Err(_) => text.parse::<jiff::Timestamp>().ok()?.as_millisecond(),
-        },
         number => integer(number)?,
     };
     Some(Bson::DateTime(DateTime::from_millis(ms)))

@@ -105,6 +105,5 @@ impl TimeSeries {
 
 /// ISO 8601; a time without an offset is UTC.
 fn parse_time(text: &str) -> Option<i64> {
-    let in_utc = || jiff::tz::Offset::UTC.to_timestamp(text.parse().ok()?).ok();
-    Some(text.parse::<jiff::Timestamp>().ok().or_else(in_utc)?.as_millisecond())
+    connector_io::IsoTime::parse(text).map(connector_io::IsoTime::millis)
 }
