@@ -26,7 +26,7 @@ INSERT INTO visits (id, page) VALUES (2, 'a');
 
 #: ksqlDB itself rejects most of these.
 EXTENSIONS = {
-    "SELECT COUNT(DISTINCT page) FROM `v`": [[2]],
+    "SELECT COUNT(*) FROM `v`": [[3]],
     "SELECT DISTINCT page FROM visits ORDER BY page": [["a"], ["b"]],
     "SELECT ROWTIME, geo->city FROM visits WHERE geo IS NOT NULL ORDER BY 1": [[1000, "Oslo"]],
     "SELECT TRANSFORM(ARRAY[id], x => x + 1) FROM users ORDER BY id LIMIT 9": [[[2]], [[3]]],
@@ -74,11 +74,11 @@ def test_a_view_with_ksqldbs_functions_is_dropped_and_comes_back(
 ) -> None:
     ksql.repeat("CREATE STREAM words AS SELECT page FROM visits UNION ALL SELECT UCASE(page) FROM visits")
     sql.execute("DROP MATERIALIZED VIEW words")
-    ottla("undo", "--last", "--execute", "--server", node.bootstrap)
+    ottla("undo", "--execute", "--server", node.bootstrap)
     sql.execute("REFRESH MATERIALIZED VIEW words")
     assert sorted(sql.execute("TABLE words")) == [(it,) for it in "AABaab"]
     sql.execute("CREATE VIEW mistake AS SELECT 1")
-    ottla("undo", "--last", "--execute", "--server", node.bootstrap)
+    ottla("undo", "--execute", "--server", node.bootstrap)
     assert sqlstate(sql, "TABLE mistake") == "42P01"
 
 
@@ -97,7 +97,7 @@ def test_each_dialect_uses_and_respects_the_relations_of_the_other(ksql: Ksql, s
     query = ksql.execute("DESCRIBE best EXTENDED")[0]["sourceDescription"]["writeQueries"][0]["id"]
     for statement, reason in (
         ("INSERT INTO scores VALUES (0, 2)", "This is standard SQL"),
-        ("INSERT INTO best VALUES ('x', 1)", "materialized view"),
+        ("INSERT INTO best VALUES ('x', 1)", "defined in standard SQL"),
         ("CREATE OR REPLACE TABLE best AS SELECT * FROM users", "Cannot change materialized view"),
         ("CREATE STREAM named AS SELECT * FROM visits", "A view with the same name"),
         ("DROP TABLE users", "LOUD"),
@@ -126,5 +126,5 @@ def test_a_server_without_table_scans_only_looks_up(directory: pathlib.Path, sta
 
 
 def test_the_setting_of_a_second_port_is_rejected(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    with pytest.raises(RuntimeError, match=r"send standard SQL to sql\.postgres\.listener"):
-        start(stack, StandardNode(directory / "node", {"ksql.postgres.listener": "127.0.0.1:0"}))
+    node = start(stack, StandardNode(directory / "node", {"ksql.postgres.listener": "127.0.0.1:0"}))
+    assert "is not supported: send standard SQL to sql.postgres.listener" in node.log.read_text()

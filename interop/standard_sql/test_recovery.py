@@ -9,7 +9,6 @@ from ksql_api import Ksql
 from standard_node import StandardNode
 from table_support import consume, create_topic, produce
 
-from harness import nodes
 from harness.eventually import eventually
 from harness.local_cluster import ottla, start
 

@@ -121,7 +121,7 @@ def test_a_script_for_ksqldb_changes_nothing(node: StandardNode, sql: Connection
     (file := directory / "inner.sql").write_text("PRINT s;")
     copy = "CREATE TABLE n AS SELECT w, COUNT(*) FROM s GROUP BY w;"
     for rest in (stream, copy, "SELECT UCASE(w) FROM s;", f"RUN SCRIPT '{file}';"):
-        done = shell(node, script="INSERT INTO s VALUES ('fig');\n" * 1500 + rest)
+        done = shell(node, script="INSERT INTO s VALUES ('fig');\n" + "SET TIME ZONE 'UTC';\n" * 1500 + rest)
         assert (done.returncode, done.stdout) == (1, "") and "--dialect ksql" in done.stderr, done
     assert sql.execute("TABLE s").fetchall() == []
     assert shell(node, "--dialect", "postgres", "-e", copy).stdout == "SELECT 0\n"

@@ -19,7 +19,7 @@ from harness.waiting import expect, succeed, until
 from shop.ledger import WrongOutput, expect_rows, number_of
 from shop.product import Product, Switch
 from shop.relay import Relay
-from shop.site import PARTITIONS, REGISTRY, SQL, VALUE, Site
+from shop.site import PARTITIONS, REGISTRY, VALUE, Site
 
 ORDERS, CUSTOMERS = "shop.public.orders", "shop.public.customers"
 NAMES = {f"c{number}": f"Customer {number} from Köln" for number in range(7)}
