@@ -48,12 +48,12 @@ settings! {
     WRAP_SINGLE_VALUES "ksql.persistence.wrap.single.values" Values::Boolean, None,
         "Default of WRAP_SINGLE_VALUE, for formats that support both forms.";
     COLLECT_LIST_LIMIT "ksql.functions.collect_list.limit" Values::Count, None,
-        "Maximum number of elements that COLLECT_LIST keeps.";
+        "Maximum number of elements that COLLECT_LIST keeps. By default, more than 1,000 are an error.";
     COLLECT_SET_LIMIT "ksql.functions.collect_set.limit" Values::Count, None,
-        "Maximum number of elements that COLLECT_SET keeps.";
-    FAIL_ON_DESERIALIZATION "ksql.fail.on.deserialization.error" Values::Boolean, Some("false"),
-        "Whether a record that cannot be deserialized fails the query, instead of being logged and skipped.";
-    FAIL_ON_PRODUCTION "ksql.fail.on.production.error" Values::Boolean, Some("false"),
+        "Maximum number of elements that COLLECT_SET keeps. By default, more than 1,000 are an error.";
+    FAIL_ON_DESERIALIZATION "ksql.fail.on.deserialization.error" Values::Boolean, None,
+        "Whether a record that cannot be deserialized fails the query, as it does by default. With false, it is logged and skipped.";
+    _FAIL_ON_PRODUCTION "ksql.fail.on.production.error" Values::Boolean, Some("true"),
         "Whether a result that cannot be serialized or produced fails the query, instead of being logged and skipped.";
     CREATE_OR_REPLACE "ksql.create.or.replace.enabled" Values::Boolean, Some("true"),
         "Whether CREATE OR REPLACE is allowed.";

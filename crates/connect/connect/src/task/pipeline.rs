@@ -108,11 +108,6 @@ impl Pipeline {
         }
     }
 
-    #[allow(dead_code)] // SHIM
-    pub(super) fn take_read_rules(&mut self) -> impl Iterator<Item = (String, String)> {
-        self.warning.iter().take(0).map(|it| (it.clone(), it.clone()))
-    }
-
     /// Applies the transforms; `None` if one of them drops the record.
     pub(crate) fn transform(
         &mut self,

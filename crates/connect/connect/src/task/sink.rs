@@ -463,13 +463,6 @@ impl<'a> SinkRun<'a> {
         {
             tracing::warn!("task {}: {text}", self.context.id);
         }
-        for (topic, rule) in self.pipeline.take_read_rules() {
-            // The target keeps the fields, so the warning outlasts the task.
-            let text = format!("topic {topic}: {rule}");
-            if warnings.set_lasting(&format!("read-rule:{topic}"), &text) {
-                tracing::warn!("task {}: {text}", self.context.id);
-            }
-        }
     }
 
     /// Puts records until the sink has taken them, or others have their partitions. Returns false

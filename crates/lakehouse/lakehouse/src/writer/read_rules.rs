@@ -24,7 +24,8 @@ pub(super) enum Outcome {
 }
 
 pub(super) struct Rules {
-    registry: Result<Option<Client>, String>,
+    /// Without one, the mapper stops at a record that needs a schema.
+    registry: Option<Client>,
     known: ReadRules,
     /// By offset, for the records of the last [`Rules::apply`] that are not mapped as stored.
     outcomes: BTreeMap<i64, Outcome>,
@@ -33,7 +34,7 @@ pub(super) struct Rules {
 impl Rules {
     pub(super) fn new(job: &Job) -> Self {
         Self {
-            registry: (job.shared.registries)(&job.settings),
+            registry: (job.shared.registries)(&job.settings).ok().flatten(),
             known: ReadRules::for_rows(&job.shared.env),
             outcomes: BTreeMap::new(),
         }
@@ -54,8 +55,7 @@ impl Rules {
     /// Takes the next records of one partition.
     pub(super) async fn apply(&mut self, job: &Job, records: &[Record]) {
         self.outcomes.clear();
-        // Without a registry, the mapper stops at a record that needs a schema.
-        let Ok(Some(client)) = &self.registry else { return };
+        let Some(client) = &self.registry else { return };
         for record in records {
             let outcome = match self.changed(client, &job.settings.topic, record).await {
                 Ok(None) => continue,

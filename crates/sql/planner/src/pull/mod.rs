@@ -173,12 +173,19 @@ impl PullPlan {
             };
             match &self.reading {
                 Reading::Table(view, pipeline) => {
+                    let mut result = Ok(());
                     view.look_up(store, &key.lookup, &mut |key, row| {
                         let mut checked = self.checked_key.clone().zip(key.values);
-                        if checked.all(|(position, value)| row.get(position) == Some(value)) {
-                            keep(pipeline.map(key, row));
+                        let mapped = row.and_then(|row| {
+                            let has_key = checked.all(|(at, value)| row.get(at) == Some(value));
+                            if has_key { pipeline.evaluate(key, row) } else { Ok(None) }
+                        });
+                        match mapped {
+                            Ok(row) => keep(row),
+                            Err(error) => result = Err(error),
                         }
                     })?;
+                    result?;
                 }
                 Reading::Rows(dataflow, _) => {
                     keep(dataflow.look_up(store, &key.lookup.key.values)?)
@@ -227,11 +234,14 @@ impl PullPlan {
         };
         let (mut rows, bytes) = (Vec::new(), Cell::new(0));
         let is_full = || bytes.get() > CHUNK_BYTES.min(self.merger.bytes_max);
-        let is_at_end = view.scan(store, position, &is_full, &mut |key, row| {
-            rows.extend(
-                pipeline.map(key, row).inspect(|row| bytes.set(bytes.get() + row_bytes(row))),
-            );
+        let mut result = Ok(());
+        let is_at_end = view.scan(store, position, &is_full, &mut |key, row| match row
+            .and_then(|row| pipeline.evaluate(key, row))
+        {
+            Ok(row) => rows.extend(row.inspect(|row| bytes.set(bytes.get() + row_bytes(row)))),
+            Err(error) => result = Err(error),
         })?;
+        result?;
         self.merger.cut(&mut rows);
         position.found += rows.len();
         out.append(&mut rows);

@@ -71,7 +71,7 @@ impl ScanPosition {
     }
 }
 
-type Emit<'a> = &'a mut dyn FnMut(KeyRef<'_>, Row);
+type Emit<'a> = &'a mut dyn FnMut(KeyRef<'_>, Result<Row, streams_core::Error>);
 
 impl View {
     pub(crate) fn of(relation: &Relation, sink: Option<&Source>) -> Option<Self> {
@@ -199,8 +199,12 @@ impl View {
     /// Emits a stored row in the layout of the table's rows.
     fn emit(&self, key: &Key, window: Option<Window>, found: Timestamped<Row>, emit: Emit<'_>) {
         let key = KeyRef { values: &key.values, window };
-        let Some(nulls) = &self.nulls else { return emit(key, found.value) };
-        let Some(values) = self.pipeline.map(key, found.value) else { return };
+        let Some(nulls) = &self.nulls else { return emit(key, Ok(found.value)) };
+        let values = match self.pipeline.evaluate(key, found.value) {
+            Ok(Some(values)) => values,
+            Ok(None) => return,
+            Err(error) => return emit(key, Err(error)),
+        };
         let mut row = Vec::with_capacity(5 + key.values.len() + values.len());
         row.extend([Value::Bigint(found.timestamp), Value::Null, Value::Null]);
         row.extend(key.bounds().into_iter().filter(|_| window.is_some()));
@@ -211,7 +215,7 @@ impl View {
                 .zip(nulls)
                 .map(|(value, null)| if value.is_null() { null.clone() } else { value }),
         );
-        emit(key, row);
+        emit(key, Ok(row));
     }
 }
 

@@ -35,11 +35,6 @@ impl Pipeline {
         Ok(Some(row))
     }
 
-    // SHIM
-    pub(crate) fn map(&self, key: KeyRef<'_>, row: Row) -> Option<Row> {
-        self.evaluate(key, row).ok()?
-    }
-
     fn run(
         &self,
         steps: &[Step],

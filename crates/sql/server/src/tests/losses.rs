@@ -84,7 +84,7 @@ async fn count_while_compacted(
     let changes = changes.map(|(name, value)| (name.into(), ConfigChange::Set(value.into())));
     let admin = Admin::new(&world.cluster);
     admin.alter_configs(TOPIC_RESOURCE, &Str::from_static("t"), changes.into()).await.unwrap();
-    let row = |id: i32| [json!({"id": id}).to_string(), json!({"id": id, "n": 1}).to_string()];
+    let row = |id: i32| [id.to_string(), json!({"id": id, "n": 1}).to_string()];
     let all = Vec::from_iter((1..=5).map(row));
     world.append("t", &all).await;
     let query = "VALUES ((SELECT count(*)::int FROM t));";

@@ -4,6 +4,14 @@ use serde_json::{Value, json};
 
 use crate::operations;
 
+fn new_version() -> Value {
+    let text = json!({"type": "string"});
+    let references = json!({"type": "array", "items": {"type": "object"}});
+    let members =
+        json!({"subject": text, "schema": text, "schemaType": text, "references": references});
+    json!({"type": "object", "required": ["subject", "schema"], "properties": members})
+}
+
 /// Who gets alerts.
 fn receiver() -> Value {
     let text = json!({"type": "string"});
@@ -101,6 +109,7 @@ pub(crate) fn schemas() -> Value {
         "partitions": {"type": "integer"}, "partitioner": {"enum": ["murmur2", "crc32", "fnv1a", null]},
         "order_by_timestamp": flag, "without_undo": flag,
     }});
+    all["SchemaImpact"] = new_version();
     for (name, schema) in operations::schemas() {
         all[name] = schema;
     }
@@ -138,9 +147,7 @@ fn resource_schemas() -> Value {
             &["principal", "role"],
             json!({"principal": text, "role": text, "scope": {"type": ["string", "null"]}}),
         ),
-        "Quotas": object(&["entity", "values"], json!({
-            "entity": {"type": "object"}, "values": {"type": "object"},
-        })),
+        "Quotas": object(&["entity", "values"], json!({"entity": {"type": "object"}, "values": {"type": "object"}})),
         "Reassignment": object(&["aim"], json!({
             "aim": {
                 "description": "one of these",
@@ -166,9 +173,6 @@ fn resource_schemas() -> Value {
         "RecordList": object(&["records"], json!({"records": positions()})),
         "SqlScript": object(&["sql"], json!({"sql": text, "dialect": text, "from_beginning": {"type": "boolean"}})),
         "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
-        "SchemaImpact": object(&["subject", "schema"], json!({
-            "subject": text, "schema": text, "schemaType": text, "references": {"type": "array", "items": {"type": "object"}},
-        })),
         "QueueChange": object(&[], json!({"preview": flag, "dead_letters": flag, "only": positions()})),
         "TableResume": object(&[], json!({
             "skip": flag, "only": text, "take_over": flag, "rebuild": flag,
