@@ -58,21 +58,24 @@ pub(super) fn plan(
     let types = create.query.types();
     let mut plan = optimized(create, &mut options, request.zone)?;
     // An older server knows neither watermarks nor the clock.
-    if plan.output == Output::Closed
-        || plan.rel.operators().any(Rel::reads_clock)
-        || plan.rel.scans().iter().any(|it| it.relation.watermark.is_some())
-    {
+    if knows_time(&plan) {
         context.uses_version(PLAN_VERSION);
     }
+    let source_of = |_: usize, it: &Input| scope.input(it.scan.relation.id, it.has_versions);
+    let mut is_same = false;
     if let Some(old) = &old {
-        if plan.output == Output::Closed {
-            fail!(code::FEATURE_NOT_SUPPORTED, "a replacement cannot have EMIT ON WINDOW CLOSE");
-        }
-        (new.name, plan.output) = (old.source.name.to_string(), old.output(&plan.rel, &new)?);
+        let kept = old.unchanged_output(&new, &plan, &source_of)?;
+        is_same = kept.is_some();
+        plan.output = kept.map_or_else(|| old.output(&plan, &new), Ok)?;
+        new.name = old.source.name.to_string();
         table::inherit_options(old.source, &mut options);
     }
     let definition = sink(context, &new, types, plan.output.clone(), options)?;
     let mut defined = table::define(context, definition)?;
+    if is_same && old.as_ref().is_some_and(|it| table::has_same_records(it.source, &defined.source))
+    {
+        return Ok(replace::unchanged(&new));
+    }
     if defined.topic.is_none() && old.is_none() {
         fail!(
             code::DUPLICATE_OBJECT, "topic \"{}\" already exists", defined.source.topic;
@@ -87,7 +90,6 @@ pub(super) fn plan(
         None => created(context, new, &defined)?,
     };
     outcome.message = format!("Created query with ID {id}");
-    let source_of = |_: usize, it: &Input| scope.input(it.scan.relation.id, it.has_versions);
     let mut maintenance = maintenance(context, scope, &plan, &id);
     if maintenance.plan.is_none() {
         let notice = "the view's plan is too large or complex to be stored, so each start plans \
@@ -103,11 +105,17 @@ pub(super) fn plan(
     Ok(outcome)
 }
 
+fn knows_time(plan: &ViewPlan) -> bool {
+    plan.output == Output::Closed
+        || plan.rel.operators().any(Rel::reads_clock)
+        || plan.rel.scans().iter().any(|it| it.relation.watermark.is_some())
+}
+
 fn only_inserts_notice(input: &Source) -> Option<String> {
     input.shape.as_ref().filter(|it| it.is_captured() && it.is_append_only())?;
     Some(format!(
         "the view reads only the inserts of topic \"{}\", whose table has no key; an update or a \
-         delete is a failed row. To follow them, set message.key.columns in the connector",
+         delete stops it. To follow them, set message.key.columns in the connector",
         input.topic
     ))
 }
@@ -150,12 +158,17 @@ pub(super) fn parallelism(options: &mut Options) -> Result<u32> {
     Ok(parallelism)
 }
 
-/// Takes the options that do not concern the view's topic.
-fn optimized(create: CreateView, options: &mut Options, zone: &str) -> Result<ViewPlan> {
-    let dead_letter_topic = take(options, "dead_letter_topic");
-    if let Some(topic) = dead_letter_topic.as_ref().filter(|topic| !is_valid_topic(topic)) {
+pub(super) fn dead_letter_topic(options: &mut Options) -> Result<Option<String>> {
+    let found = take(options, "dead_letter_topic");
+    if let Some(topic) = found.as_ref().filter(|topic| !is_valid_topic(topic)) {
         fail!(code::INVALID_PARAMETER_VALUE, "\"{topic}\" is not a valid topic name");
     }
+    Ok(found)
+}
+
+/// Takes the options that do not concern the view's topic.
+fn optimized(create: CreateView, options: &mut Options, zone: &str) -> Result<ViewPlan> {
+    let dead_letter_topic = dead_letter_topic(options)?;
     let options =
         RunOptions { parallelism: parallelism(options)?, zone: zone.to_owned(), dead_letter_topic };
     let rel = create.query.into_rel();

@@ -7,7 +7,7 @@ use sql_binder::{Call, Dialect, Name, Options};
 use sql_dataflow::Output;
 use sql_scalar::{Datum as _, Env, Scalar, Type, code};
 
-use super::materialized::{new_id, parallelism, take};
+use super::materialized::{dead_letter_topic, new_id, parallelism, take};
 use super::resolver::Resolver;
 use super::stored::{Sources, ViewPlan, nth};
 use crate::catalog::{Change, Declaration, Kind, Phase, Replacement};
@@ -87,7 +87,6 @@ impl<'a> Replaced<'a> {
 
     /// Returns the view's output if the new plan computes the same from the same columns. A view that
     /// has failed is built again even then, since that repairs it.
-    #[expect(dead_code)]
     pub(super) fn unchanged_output(
         &self,
         new: &Declaration,
@@ -132,8 +131,11 @@ impl<'a> Replaced<'a> {
     }
 
     /// Returns the old key among the new columns.
-    pub(super) fn output(&self, rel: &sql_algebra::Rel, new: &Declaration) -> Result<Output> {
+    pub(super) fn output(&self, plan: &ViewPlan, new: &Declaration) -> Result<Output> {
         self.check_keyed()?;
+        if plan.output == Output::Closed {
+            fail!(code::FEATURE_NOT_SUPPORTED, "a replacement cannot have EMIT ON WINDOW CLOSE");
+        }
         let shape = Shape::of(self.source);
         let key: Vec<_> = shape.key.iter().flatten().map(|at| &shape.columns[*at]).collect();
         if key.iter().any(|it| it.is_hidden) {
@@ -144,7 +146,7 @@ impl<'a> Replaced<'a> {
             new.columns().iter().position(|it| *it == wanted)
         };
         match key.iter().map(find).collect::<Option<Vec<_>>>() {
-            Some(columns) if rel.is_unique_in(&columns) => Ok(Output::Keyed(columns)),
+            Some(columns) if plan.rel.is_unique_in(&columns) => Ok(Output::Keyed(columns)),
             _ => fail!(
                 code::INVALID_TABLE_DEFINITION, "cannot change the key ({}) of \"{}\"",
                 list(key.iter().map(|it| format!("{} {}", it.name, it.ty))), self.view.standard_name;
@@ -238,7 +240,7 @@ impl<'a> Replaced<'a> {
             plan.options.parallelism = parallelism(&mut options)?;
             plan.options.parallelism.to_string()
         } else {
-            plan.options.dead_letter_topic = take(&mut options, "dead_letter_topic");
+            plan.options.dead_letter_topic = dead_letter_topic(&mut options)?;
             plan.options.dead_letter_topic.clone().unwrap_or_default()
         };
         if plan.options == before {

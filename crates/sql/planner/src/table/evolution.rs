@@ -35,18 +35,24 @@ pub(super) fn newest_schema(
 }
 
 impl Source {
-    /// Returns a text that is equal for two relations if these columns get the same values in both.
+    /// Returns a text that is equal for two relations if these columns get the same values in both,
+    /// and compare alike.
     pub fn signature(&self, columns: &[usize]) -> String {
         let shape = Shape::of(self);
         let describe = |at: &usize| {
             let column = &shape.columns[*at];
             let lineage = shape.observed.source_columns.get(&column.name);
             let identity = lineage.and_then(|it| it.identity(&column.name));
-            format!("{:?} {:#} {:?} {identity:?}", column.name, column.ty, column.place)
+            let collation = shape.observed.collations.columns.get(&column.name);
+            format!(
+                "{:?} {:#} {:?} {identity:?} {collation:?}",
+                column.name, column.ty, column.place
+            )
         };
         let read: Vec<_> = columns.iter().map(describe).collect();
         let key: Vec<_> = shape.key.iter().flatten().map(describe).collect();
         let is_append_only = shape.is_append_only();
-        format!("{} {:?} {is_append_only} {key:?} {read:?}", self.topic, shape.codecs)
+        let collation = &shape.observed.collations.default;
+        format!("{} {:?} {is_append_only} {collation:?} {key:?} {read:?}", self.topic, shape.codecs)
     }
 }

@@ -112,6 +112,12 @@ fn configure_view(config: &mut StreamsConfig, query: &PersistentQuery, in_memory
     }
 }
 
+fn add_view_hooks(hooks: &mut Hooks, server: &Server, query: &PersistentQuery, origin: &Origin) {
+    hooks.skips_unreadable = skips_unreadable(server, query, origin);
+    hooks.skip_hint = skip_hint(&server.commands.snapshot().catalog, &query.id).into();
+    hooks.indexes = Arc::new(indexed_columns(server, query));
+}
+
 pub(super) async fn build(
     server: &Server,
     (query, origin): (&PersistentQuery, &Origin),
@@ -125,9 +131,7 @@ pub(super) async fn build(
     let of_server = server.config.settings.streams_properties();
     let mut hooks = Hooks { is_muted, ..hooks(server, &server.own, log) };
     hooks.rules = (query.schema_ids() != [None; 2]).then(|| Arc::clone(rules) as _);
-    hooks.skips_unreadable = skips_unreadable(server, query, origin);
-    hooks.skip_hint = skip_hint(&server.commands.snapshot().catalog, &query.id).into();
-    hooks.indexes = Arc::new(indexed_columns(server, query));
+    add_view_hooks(&mut hooks, server, query, origin);
     let has_event_time =
         query.sources.iter().chain(&query.sink).any(|it| it.timestamp_column().is_some());
     if let Some(result) = query.sink.iter().chain(&query.sources).next().filter(|_| has_event_time)

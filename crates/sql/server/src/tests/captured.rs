@@ -82,7 +82,11 @@ fn an_unchanged_value_is_kept_and_a_lost_value_or_column_is_reported() {
         }
         world.change(Some(1), "a", "d", [Some("x  "), None]).await;
         world.change(Some(1), "a", "c", [None, Some(UNAVAILABLE)]).await;
-        assert!(api.warnings(READ).await.contains("left out 1 failed row"));
+        assert!(
+            api.query_error(READ)
+                .await
+                .contains("a failing row: an update lacks an unchanged value")
+        );
         world.change(Some(2), "renamed", "c", [None, Some("x  ")]).await;
         assert!(has_lost_column(&api).await);
     });
@@ -123,7 +127,7 @@ fn a_table_without_a_key_follows_updates_and_deletes() {
             assert_eq!(api.rows(query).await, json!([[rows]]), "{query}");
         }
         world.change(None, "a", "d", [Some("never inserted"), None]).await;
-        assert!(api.warnings(READ).await.contains("left out 1 failed row"));
+        assert!(api.query_error(READ).await.contains("has a failing row"));
     });
 }
 
@@ -163,7 +167,6 @@ fn a_truncation_whose_deletes_follow_is_not_a_failed_row() {
         world.change(Some(1), "a", "d", [Some("x"), None]).await;
         for query in [READ, &count("true")] {
             assert_eq!(api.rows(query).await, json!([[0]]), "{query}");
-            assert!(!api.warnings(query).await.contains("failed row"));
         }
     });
 }
@@ -241,14 +244,14 @@ fn events_without_a_schema_show_a_lost_column_unless_they_leave_out_nulls() {
 }
 
 #[test]
-fn a_view_of_only_the_inserts_says_so_and_reports_each_update() {
+fn a_view_of_only_the_inserts_says_so_and_stops_at_an_update() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         world.create("t", 1, &[]).await;
         world.change(None, "a", "c", [None, Some("x")]).await;
         assert!(run(&api, VIEW).await.contains("reads only the inserts"));
         world.change(None, "a", "u", [Some("x"), Some("y")]).await;
-        assert!(api.warnings(READ).await.contains("left out 1 failed row"));
+        assert!(api.query_error(READ).await.contains("has stopped at its last true result"));
         run(&api, "DROP MATERIALIZED VIEW v").await;
         world.settle().await;
         assert!(!run(&api, VIEW).await.contains("reads only the inserts"));

@@ -255,19 +255,20 @@ fn queries_spread_and_an_bystander_fills_a_vacancy() {
 }
 
 #[test]
-fn a_view_warns_of_its_failed_rows_after_a_crash() {
+fn the_job_of_a_view_has_its_failing_row_after_a_crash() {
     simulate(async |world| {
         let mut fleet = Fleet::new(world, 1);
         let script = "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (format = 'json');
              CREATE MATERIALIZED VIEW shares AS SELECT id, 100 / n AS part FROM t;
              INSERT INTO t VALUES (1, 0), (2, 50);";
         fleet.any().api.execute(script).await;
-        assert!(fleet.any().api.warnings("SELECT * FROM shares;").await.contains("1 failed row;"));
+        assert!(fleet.any().api.query_error("SELECT * FROM shares;").await.contains("failing row"));
         fleet.kill(0);
         fleet.start(0);
         world.sleep(60).await;
         let jobs = SqlServer(Arc::clone(&fleet.any().session.server)).jobs(&Everything);
-        assert!(jobs[0].warnings.contains_key("failed-rows"), "{:?}", jobs[0].warnings);
+        let reason = jobs[0].reason.clone().unwrap_or_default();
+        assert!(reason.starts_with("A row fails: division by zero"), "{reason}");
     });
 }
 

@@ -18,7 +18,7 @@ impl Api {
         result[0]["warnings"].to_string()
     }
 
-    async fn query_error(&self, sql: &str) -> String {
+    pub(super) async fn query_error(&self, sql: &str) -> String {
         self.refusal("/query-stream", json!({"sql": sql})).await.1
     }
 }
@@ -78,14 +78,14 @@ fn a_paused_or_failed_view_says_so() {
         world.delete(described[0]["sourceDescription"]["topic"].as_str().unwrap()).await;
         world.sleep(30).await;
         assert!(api.query_error("SELECT * FROM totals;").await.contains("has failed"));
-        assert!(api.warnings("SELECT * FROM best;").await.contains("has failed"));
+        assert!(api.query_error("SELECT * FROM best;").await.contains("has failed"));
     });
 }
 
 #[test]
-fn failed_rows_are_reported_downstream_until_they_are_corrected() {
+fn a_failing_row_fails_the_views_above_on_every_server_until_it_is_corrected() {
     simulate(async |world| {
-        let api = world.start("a", &[]);
+        let (api, other) = (world.start("a", &[]), world.start("b", &[]));
         api.execute(
             "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (format = 'json');
              CREATE MATERIALIZED VIEW shares AS SELECT id, 100 / n AS part FROM t;
@@ -93,10 +93,36 @@ fn failed_rows_are_reported_downstream_until_they_are_corrected() {
              INSERT INTO t VALUES (1, 0), (2, 50);",
         )
         .await;
-        assert!(api.warnings("SELECT * FROM whole;").await.contains("1 failed row;"));
+        for server in [&api, &other] {
+            let error = server.query_error("SELECT * FROM whole;").await;
+            assert!(error.contains("view shares has a failing row: division by zero"), "{error}");
+        }
+        assert!(crate::queries::sample(&world.cluster, "shares").await.unwrap().is_empty());
         api.execute("UPDATE t SET n = 10 WHERE id = 1;").await;
         assert_eq!(api.warnings("SELECT * FROM whole;").await, "null");
         assert_eq!(api.rows("SELECT * FROM whole;").await, json!([[12]]));
+    });
+}
+
+#[test]
+fn a_view_stops_at_a_row_that_cannot_be_corrected_until_it_skips_that() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        let view = "CREATE OR REPLACE MATERIALIZED VIEW shares AS SELECT 100 / n AS part FROM t;";
+        api.execute(&format!("CREATE TABLE t (n int) APPEND ONLY; {view}")).await;
+        // An append-only view cannot be replaced, so this succeeds only by doing nothing.
+        api.execute(&format!("{view} INSERT INTO t VALUES (0), (50);")).await;
+        let skip = "ALTER MATERIALIZED VIEW shares SET (dead_letter_topic = 'shares_dead_letters')";
+        // Each restart of the query must fail again before a read is answered.
+        for _ in 0..40 {
+            let error = api.query_error("SELECT * FROM shares;").await;
+            assert!(error.contains("division by zero") && error.contains(skip), "{error}");
+            world.sleep(1).await;
+        }
+        api.execute(&format!("{skip};")).await;
+        assert_eq!(api.rows("SELECT * FROM shares;").await, json!([[2]]));
+        let letters = crate::queries::sample(&world.cluster, "shares_dead_letters").await.unwrap();
+        assert!(matches!(&letters[..], [only] if only.value.is_some()));
     });
 }
 

@@ -1,4 +1,4 @@
-//! Lists the connectors of a cluster of 0.3.0 that the upgrade will stop, each with its step.
+//! Lists the connectors and views of a cluster of 0.3.0 that the upgrade will stop, each with its step.
 
 mod rules;
 
@@ -49,6 +49,14 @@ async fn list(
 ) -> Result<(), Error> {
     let env = admin.cluster().env();
     let mut jobs = job_status::list(admin).await?.jobs;
+    // Only 0.3.0 gives this warning.
+    for job in jobs.iter().filter(|job| job.warnings.contains_key("failed-rows")) {
+        let name = job.label.as_ref().unwrap_or(&job.name);
+        findings.warning(
+            format!("after the upgrade, view {name} stops if it still leaves out failed rows"),
+            "Correct them, or afterwards run ALTER MATERIALIZED VIEW ... SET (dead_letter_topic = '...').",
+        );
+    }
     jobs.retain(|job| job.tenant.is_none() && matches!(&*job.kind, "source" | "sink"));
     // A request would start a worker that has not run yet.
     if jobs.is_empty() {
