@@ -13,32 +13,24 @@ from harness.servers import started
 
 
 def read(sql, view):
-    """The rows of an up-to-date view, and whether it has left any out."""
-    notices = []
-
-    def note(notice):
-        notices.append(notice.message_primary)
-
+    """The rows of an up-to-date view."""
     sql.execute(f"REFRESH MATERIALIZED VIEW {view}")
-    sql.add_notice_handler(note)
-    rows = sorted(sql.execute(f"TABLE {view}"))
-    sql.remove_notice_handler(note)
-    return rows, any("left out" in it for it in notices)
+    return sorted(sql.execute(f"TABLE {view}"))
 
 
 def test_an_unreadable_record_counts_until_it_is_replaced(node, sql):
     sql.execute("""CREATE TABLE t (id int PRIMARY KEY, n int) WITH (partitions = 3);
                    CREATE MATERIALIZED VIEW v WITH (parallelism = 2) AS TABLE t""")
     produce(node, "t", [("1", '{"n": 1}'), ("2", '{"n": 2}'), ("1", "{"), ("x", "{}")])
-    assert read(sql, "v") == ([(2, 2)], True)
+    assert sqlstate(sql, "REFRESH MATERIALIZED VIEW v") == sqlstate(sql, "TABLE v") == "22000"
     node.stop()
     node.start().wait_ready()
     with node.connect() as again:
         produce(node, "t", [("1", '{"n": 3}')])
-        assert read(again, "v") == ([(1, 3), (2, 2)], True)
+        assert sqlstate(again, "REFRESH MATERIALIZED VIEW v") == "22000"
         assert sqlstate(again, "TABLE t") == sqlstate(again, "SUBSCRIBE t") == "22000"
         produce(node, "t", [("x", None)])
-        assert read(again, "v") == ([(1, 3), (2, 2)], False)
+        assert read(again, "v") == [(1, 3), (2, 2)]
         again.execute("BEGIN; DECLARE c CURSOR FOR SUBSCRIBE (SELECT sum(n) FROM t)")
         assert again.execute("FETCH 1 FROM c").fetchall() == [(5, 1)]
 
@@ -72,8 +64,8 @@ def test_views_follow_added_partitions(node, sql):
     for topic in ("t", "log"):
         ottla("kafka-topics", "--bootstrap-server", node.bootstrap, "--alter", "--topic", topic, "--partitions", 4)
         produce(node, topic, [(str(key), '{"n": 2}') for key in range(1, 13)])
-    assert read(sql, "total") == ([(12, 24)], False)
-    assert read(sql, "copied") == ([(0,)] + [(2,)] * 12, False)
+    assert read(sql, "total") == [(12, 24)]
+    assert read(sql, "copied") == [(0,)] + [(2,)] * 12
 
 
 def test_a_view_does_not_serve_the_rows_of_a_deleted_input(node, sql):
@@ -86,7 +78,7 @@ def test_a_view_does_not_serve_the_rows_of_a_deleted_input(node, sql):
     node.stop()
     node.start().wait_ready()
     with node.connect() as again:
-        assert read(again, "unharmed") == ([(0,)], False)
+        assert read(again, "unharmed") == [(0,)]
         eventually("the view fails", lambda: sqlstate(again, "TABLE stale"), "55000", 30)
         (query,) = (it[0] for it in again.execute("SHOW QUERIES") if "STALE" in it[0])
     # In a cluster, a server that has not noticed the deletion yet commits the new topic's start.

@@ -3,6 +3,7 @@
 import json
 
 import httpx
+import psycopg
 import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -69,19 +70,21 @@ def test_replayed_input_is_skipped(node, sql):
         assert read(again, "constant") == ([(1,), (1,)], [])
 
 
-def test_rows_that_are_left_out_are_reported(node, sql):
+def test_failing_rows_are_counted(node, sql):
     sql.execute("CREATE TABLE sizes (id int PRIMARY KEY, size int)")
     sql.execute("CREATE MATERIALIZED VIEW texts WITH (parallelism = 2) AS "
                 "SELECT DISTINCT id, repeat('x', size), 10 / size AS tenth FROM sizes")
     sql.execute("INSERT INTO sizes VALUES (1, 1), (2, 0), (3, 3000000)")
-    rows, [warning] = read(sql, "texts")
-    assert rows == [(1, "x", 10)] and " 2 " in f" {warning}"
+    with pytest.raises(psycopg.Error, match="view texts has 2 failing rows"):
+        read(sql, "texts")
     assert failed_rows(node) == [2]
-    sql.execute("UPDATE sizes SET size = 2 WHERE id IN (2, 3)")
+    sql.execute("UPDATE sizes SET size = 2 WHERE id = 2")
+    assert sqlstate(sql, "TABLE texts") == "54000"
+    sql.execute("UPDATE sizes SET size = 2 WHERE id = 3")
     assert read(sql, "texts") == ([(1, "x", 10), (2, "xx", 5), (3, "xx", 5)], [])
     produce(node, "sizes", [(b"4", b"not JSON")])
-    rows, [warning] = read(sql, "texts")
-    assert len(rows) == 3 and " 1 " in f" {warning}"
+    with pytest.raises(psycopg.Error, match=r"a failing row: cannot read the record at offset \d+ of partition 0"):
+        read(sql, "texts")
     assert failed_rows(node) == [1]
 
 

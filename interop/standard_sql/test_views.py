@@ -223,3 +223,14 @@ def test_a_plain_view_grants_and_shows_nothing(directory, stack):
     shown = str(bob.execute(listed).fetchall())
     assert "bob_total" in shown
     assert not re.search("salaries|amount|bob_plain", shown)
+
+    # An error can quote a value, whether the view waits for a correction or has stopped.
+    for table, key in (("notes", "PRIMARY KEY"), ("log", "")):
+        owner.execute(f"CREATE TABLE {table} (id int {key}, body text)")
+        owner.execute(f"CREATE MATERIALIZED VIEW bob_{table} AS SELECT sum(body::int) FROM {table}")
+        owner.execute(f"INSERT INTO {table} VALUES (1, 'confidential')")
+        with pytest.raises(psycopg.Error, match="confidential"):
+            owner.execute(f"TABLE bob_{table}")
+        with pytest.raises(psycopg.Error, match="need the Read permission") as hidden:
+            bob.execute(f"TABLE bob_{table}")
+        assert "confidential" not in str(hidden.value)
