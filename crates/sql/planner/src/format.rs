@@ -47,9 +47,6 @@ pub(crate) struct Reader {
     reader: Arc<sql_format::Reader>,
 }
 
-#[allow(dead_code)] // SHIM
-pub(crate) type LossListener = Arc<dyn Fn(&str) + Send + Sync>;
-
 #[derive(Clone)]
 pub(crate) struct Writer {
     writer: Arc<sql_format::Writer>,

@@ -28,8 +28,6 @@ use crate::error::{ApiError, Result};
 const QUEUE_BYTES_MAX: usize = 16 << 20;
 /// A longer message or record is cut off.
 const TEXT_BYTES_MAX: usize = 64 << 10;
-/// Raising a warning costs a request, so one that recurs with every record waits this long.
-const RAISE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a commit waits for the warnings before it. This is below a transaction's timeout.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -148,12 +146,6 @@ impl LogWriter {
     }
 }
 
-struct Occurrences {
-    count: u64,
-    /// The warning is raised again from then on, since it may have been dismissed.
-    raise_at: env::Instant,
-}
-
 /// The log of one query.
 pub(crate) struct QueryLog {
     query_id: String,
@@ -169,8 +161,6 @@ pub(crate) struct QueryLog {
     pub(crate) failures: Mutex<BTreeMap<(usize, i32), String>>,
     /// The late rows of those tasks. Unlike `late_records`, they outlast a restart.
     pub(crate) late_rows: AtomicI64,
-    /// By the key of a warning that is counted.
-    occurrences: Mutex<BTreeMap<&'static str, Occurrences>>,
     /// The warnings that are not in the command topic yet.
     pub(crate) unstored: Warnings,
     /// How many warnings were raised, and how many of the first of them are stored.
@@ -195,20 +185,10 @@ impl QueryLog {
             skipped_rows: AtomicI64::new(0),
             failures: Mutex::default(),
             late_rows: AtomicI64::new(0),
-            occurrences: Mutex::default(),
             unstored: Warnings::default(),
             raised: watch::Sender::new(0),
             stored: watch::Sender::new(0),
         })
-    }
-
-    /// Appends this server's counts to the texts of the query's warnings.
-    pub(crate) fn add_counts(&self, warnings: &mut BTreeMap<String, String>) {
-        for (key, Occurrences { count, .. }) in &*self.occurrences.lock() {
-            if let Some(text) = warnings.get_mut(*key) {
-                *text += &format!(" (occurrences: {count} on this server since its start)");
-            }
-        }
     }
 
     fn raise(&self, key: &str, text: &str) {
@@ -261,17 +241,6 @@ impl ProcessingLog for QueryLog {
 
     fn warn(&self, key: &'static str, message: &str) {
         self.raise(key, message);
-    }
-
-    fn count(&self, key: &'static str, message: &str) {
-        let now = self.writer.topic.cluster().env().now();
-        let mut all = self.occurrences.lock();
-        let own = all.entry(key).or_insert(Occurrences { count: 0, raise_at: now });
-        own.count += 1;
-        if now >= own.raise_at {
-            own.raise_at = now + RAISE_INTERVAL;
-            self.raise(key, message);
-        }
     }
 
     fn log(&self, error: RecordError) {

@@ -59,11 +59,6 @@ pub trait ProcessingLog: Send + Sync {
 
     /// Sets the warning with this key in the query's status, for what is not the error of a record.
     fn warn(&self, _key: &'static str, _message: &str) {}
-
-    /// As [`Self::warn`], and counts one occurrence.
-    fn count(&self, key: &'static str, message: &str) {
-        self.warn(key, message);
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -118,8 +113,8 @@ impl Hooks {
         }
     }
 
-    /// Returns the handler that logs and skips a record which an operator rejects. A panic is not
-    /// the record's fault, and fails the query.
+    /// Returns the handler that logs and skips a record which an operator rejects, for a query that
+    /// keeps a copy of it. A panic is not the record's fault, and fails the query.
     pub fn processing_handler(&self) -> impl ErrorHandler + use<> {
         let log = Arc::clone(&self.log);
         move |error: &streams_core::Error| {
@@ -145,13 +140,6 @@ impl Hooks {
             let step = error.node().unwrap_or("Sink");
             self.log.log(RecordError::without_record(step, RecordErrorKind::Production, error));
         }
-    }
-
-    /// Returns what counts the values of a topic that are read with a loss, as ksqlDB reads them.
-    pub(crate) fn loss_listener(&self, topic: &str) -> crate::format::LossListener {
-        let log = Arc::clone(&self.log);
-        let topic = topic.to_owned();
-        Arc::new(move |loss: &str| log.count("lossy-reads", &format!("topic {topic}: {loss}")))
     }
 
     /// For topologies that are only checked or described.

@@ -14,15 +14,10 @@ impl Server {
     /// The stored warnings of a query by key, and those that this server has yet to store.
     pub(super) fn warnings_of(&self, id: &str) -> BTreeMap<String, String> {
         let mut record = self.commands.record_of(id);
-        let running = self.queries.get(id);
-        if let Some(running) = &running {
+        if let Some(running) = self.queries.get(id) {
             record.add_warnings(&running.log.unstored.record());
         }
-        let mut shown = record.shown(&format!("DISMISS WARNINGS {};", sql_syntax::quote_name(id)));
-        if let Some(running) = running {
-            running.log.add_counts(&mut shown);
-        }
-        shown
+        record.shown(&format!("DISMISS WARNINGS {};", sql_syntax::quote_name(id)))
     }
 }
 

@@ -125,9 +125,9 @@ fn a_statement_whose_effect_exceeds_a_record_is_stored_without_it() {
 }
 
 #[test]
-fn an_old_join_on_json_keys_in_several_partitions_has_a_warning_until_it_is_created_again() {
+fn an_old_join_on_json_keys_in_several_partitions_stops_until_it_is_created_again() {
     const JOIN: &str = "CREATE STREAM j AS SELECT * FROM s JOIN t ON s.k = t.k;";
-    for (partitions, warnings) in [(1, "0"), (2, "2")] {
+    for (partitions, expected) in [(1, "RUNNING"), (2, "is joined without a repartition")] {
         simulate(async |world| {
             let topic =
                 StateTopic::new(&world.cluster, "_confluent-ksql-default__command_topic".into());
@@ -161,10 +161,11 @@ fn an_old_join_on_json_keys_in_several_partitions_has_a_warning_until_it_is_crea
             }
             let api = world.start("a", &[]);
             world.sleep(20).await;
-            assert_eq!(api.metric("ottla_sql_query_key_warnings").await, warnings);
+            let state = api.state().await;
+            assert!(state.contains(expected), "{state}");
             api.execute(&format!("DROP STREAM j; {JOIN}")).await;
             world.sleep(20).await;
-            assert_eq!(api.metric("ottla_sql_query_key_warnings").await, "0");
+            assert_eq!(api.state().await, "RUNNING");
         });
     }
 }
@@ -181,38 +182,4 @@ fn an_old_query_fails_at_an_unreadable_record_although_its_command_has_the_forme
         world.sleep(60).await;
         assert_eq!(states(&api).await["CTAS_USES_5"], "RUNNING");
     });
-}
-
-#[test]
-fn an_old_join_that_would_miss_matches_stops() {
-    let statements = [
-        "CREATE STREAM l (k STRING KEY, x INT) WITH (KAFKA_TOPIC='l', FORMAT='JSON');",
-        "CREATE TABLE r (k STRING PRIMARY KEY, y INT) WITH (KAFKA_TOPIC='r', FORMAT='JSON');",
-        "CREATE STREAM j AS SELECT l.k, x, y FROM l JOIN r ON l.k = r.k;",
-    ];
-    for (partitions, expected) in [(1, "RUNNING"), (2, "joined without a repartition")] {
-        simulate(async |world| {
-            let name = "_confluent-ksql-default__command_topic";
-            world.create(name, 1, &[]).await;
-            for topic in ["l", "r", "J"] {
-                world.create(topic, partitions, &[]).await;
-            }
-            let layout = json!({"partitions": partitions, "replicas": 1, "retention_ms": -1});
-            let mut record: Json =
-                serde_json::from_str(OLD_RECORDS.lines().next().unwrap()).unwrap();
-            for (number, text) in statements.into_iter().enumerate() {
-                record["base"] = number.into();
-                record["nonce"] = number.into();
-                let command = &mut record["action"]["statement"];
-                command["sequence"] = number.into();
-                command["statement"] = text.into();
-                command["facts"]["topics"] = json!({"l": layout, "r": layout, "J": layout});
-                world.append(name, &[["\"id\"".to_owned(), record.to_string()]]).await;
-            }
-            let api = world.start("b", &[]);
-            world.sleep(10).await;
-            let state = api.state().await;
-            assert!(state.contains(expected), "{state}");
-        });
-    }
 }

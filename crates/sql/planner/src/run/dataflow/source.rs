@@ -47,8 +47,7 @@ pub(super) fn streams(
     };
     let mut streams = Vec::new();
     for (input, (source, read)) in view.sources.iter().zip(view.plan.inputs()).enumerate() {
-        let decoder = Decoder::new(source, &read.columns, &hooks.schemas)?
-            .reporting(&hooks.loss_listener(&source.topic));
+        let decoder = Decoder::new(source, &read.columns, &hooks.schemas)?;
         let (log, has_versions) = (Log::new(hooks), read.has_versions);
         let labels = LabelCheck::new(source, &read.columns, &view.ordered_enums);
         let shape = Shape::of(source);
