@@ -43,9 +43,7 @@ impl InsertPlan {
         };
         check_enabled(context)?;
         if source.shape.is_some() {
-            reject!(
-                "{name} was defined in standard SQL, so only an INSERT statement can write to it."
-            );
+            reject!("{name} was defined in standard SQL, so only that can write to it.");
         }
         Self::of_source(context, source)
     }

@@ -86,12 +86,12 @@ impl Analyzer<'_> {
     }
 
     fn check_distinct(&self, query: &Query, calls: &[&Expr]) -> Result<()> {
-        // Each row would copy the state of its group. Standard SQL takes the query instead.
+        // Each row would copy the state of its group.
         if self.mode == Mode::AdHoc
             && query.window.is_none()
             && let Some(call) = calls.iter().find(|call| call_name(call) == COUNT_DISTINCT_EXACT)
         {
-            reject!(at call.position, "A pull query with COUNT(DISTINCT) must be valid standard SQL.");
+            reject!(at call.position, "A pull query with COUNT(DISTINCT) needs standard SQL.");
         }
         Ok(())
     }
