@@ -18,6 +18,9 @@ const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The appended rows in one entry of the store.
 const CHUNK_ROWS: usize = 64;
 
+/// Keys of the store, with their results.
+type Part = Vec<(Vec<u8>, Vec<Change>)>;
+
 #[derive(Default)]
 pub(super) struct Held {
     /// Of a view without a key.
@@ -125,29 +128,44 @@ impl Task {
         self.write_results(true, host)?;
         let appended = std::mem::take(&mut self.epochs.held.appended);
         self.write_appended(appended, host)?;
-        let (prefix, mut rows, mut bytes) = (self.held_key(&[]), 0, 0);
-        let mut cursor = Cursor::starting(&prefix, &self.epochs.held.written_to);
-        while self.epochs.held.spills > 0
-            && let Some((key, stored)) = cursor.next(&mut self.graph.state(host))?
-        {
-            let (suffix, changes) = (&key[prefix.len()..], decode(&stored));
-            if rows >= WRITTEN_ROWS_MAX || bytes >= WRITTEN_BYTES_MAX {
-                self.epochs.held.written_to = suffix.to_vec();
-                return Ok(());
-            }
-            bytes += row_bytes(&stored);
+        let prefix = self.held_key(&[]);
+        let (part, next) = self.read_part(&prefix, host)?;
+        if next.is_some() && self.plan.has_epochs {
+            host.continue_epoch();
+        }
+        for (key, changes) in part {
             self.graph.state(host).delete(&key)?;
             if self.plan.is_keyed() {
-                rows += 1;
-                self.write_result(&[keys::RESULTS, suffix].concat(), changes, host)?;
+                self.write_result(&[keys::RESULTS, &key[prefix.len()..]].concat(), changes, host)?;
             } else {
-                rows += changes.len();
                 self.write_appended(changes, host)?;
             }
+        }
+        if let Some(next) = next {
+            self.epochs.held.written_to = next;
+            return Ok(());
         }
         self.epochs.done = std::mem::take(&mut self.epochs.writing);
         self.epochs.held = Held::default();
         Ok(())
+    }
+
+    /// Returns the stored results of the next transaction, and the suffix of the first key after them.
+    fn read_part(&mut self, prefix: &[u8], host: &mut dyn Host) -> Result<(Part, Option<Vec<u8>>)> {
+        let (mut part, mut rows, mut bytes) = (Part::new(), 0, 0);
+        let mut cursor = Cursor::starting(prefix, &self.epochs.held.written_to);
+        while self.epochs.held.spills > 0
+            && let Some((key, stored)) = cursor.next(&mut self.graph.state(host))?
+        {
+            if rows >= WRITTEN_ROWS_MAX || bytes >= WRITTEN_BYTES_MAX {
+                return Ok((part, Some(key[prefix.len()..].to_vec())));
+            }
+            let changes = decode(&stored);
+            bytes += row_bytes(&stored);
+            rows += if self.plan.is_keyed() { 1 } else { changes.len() };
+            part.push((key[..].into(), changes));
+        }
+        Ok((part, None))
     }
 
     /// Publishes rows of a view without a key.

@@ -69,6 +69,9 @@ pub trait Host: Store {
     /// Sets the epoch of the rows that are published from now on.
     fn set_epoch(&mut self, _time: i64) {}
 
+    /// Marks the rows until the next [`Self::set_epoch`] as those of an epoch with a later transaction.
+    fn continue_epoch(&mut self) {}
+
     /// Returns the timestamp of the queued input records, or -1.
     fn timestamp(&self) -> i64 {
         -1

@@ -31,6 +31,8 @@ const INDEXING_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The header with the epoch of a view's record, in decimal milliseconds.
 pub const EPOCH_HEADER: &str = "ottla.epoch";
+/// Tells a sink that a later transaction has more records of the epoch.
+const CONTINUED_HEADER: &str = "ottla.epoch.continued";
 /// The entries in which the task that writes a view's topic commits [`Task::epochs`].
 pub const EPOCH_ENTRIES: [&str; 2] = ["#epoch", "#exact-since"];
 /// The entry with the last of [`Task::epochs`]: the epoch that is held back for failing rows, or zero.
@@ -483,6 +485,10 @@ impl Host for Runtime<'_, '_> {
     fn set_epoch(&mut self, time: i64) {
         self.headers = Headers::default();
         self.headers.push(EPOCH_HEADER, Some(time.to_string().into()));
+    }
+
+    fn continue_epoch(&mut self) {
+        self.headers.push(CONTINUED_HEADER, Some("true".into()));
     }
 
     fn timestamp(&self) -> i64 {
