@@ -31,6 +31,9 @@ pub(crate) async fn fetch(session: &Session, need: Need, facts: &mut Facts) -> R
     if facts.topics.len() + facts.subjects.len() + facts.schemas.len() > FACTS_MAX {
         return Err(ApiError::statement(format!("More than {FACTS_MAX} topics and schemas")));
     }
+    if session.pending.as_ref().is_some_and(|it| it.lock().draft.supply(&need, facts)) {
+        return Ok(());
+    }
     match need {
         Need::Topic(name) => {
             let found = topic(user, &name).await?;

@@ -16,6 +16,8 @@ use crate::error::{ApiError, Code, Result};
 const WINDOW: Duration = Duration::from_hours(1);
 const STEP: Duration = Duration::from_mins(1);
 
+const LARGE_MESSAGES_BYTES: usize = 64 << 20;
+
 pub(crate) struct Limits {
     env: Env,
     pull_permits: Arc<Semaphore>,
@@ -24,6 +26,8 @@ pub(crate) struct Limits {
     pull_bandwidth: Option<Arc<Bandwidth>>,
     push_bandwidth: Option<Arc<Bandwidth>>,
     command_rate: Option<TokenBucket>,
+    /// Has a permit for each byte of the large messages that PostgreSQL's clients are sending.
+    pub(crate) large_messages: Arc<Semaphore>,
     pub(crate) throttled: Counter,
 }
 
@@ -59,6 +63,7 @@ impl Limits {
             pull_bandwidth: config.pull_mib_max.map(bandwidth),
             push_bandwidth: config.push_mib_max.map(bandwidth),
             command_rate: config.command_rate_max.map(bucket),
+            large_messages: Arc::new(Semaphore::new(LARGE_MESSAGES_BYTES)),
             throttled: Counter::new(),
         }
     }

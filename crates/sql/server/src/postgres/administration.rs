@@ -1,6 +1,7 @@
 //! The statements that PostgreSQL has no grammar for: those about queries, topics and connectors.
 
 use serde_json::Value as Json;
+use sql_scalar::{Error, code};
 use sql_syntax::tokenize;
 
 use super::columns::Columns;
@@ -53,15 +54,15 @@ pub(super) async fn start(state: &mut State, text: &str, portal: &mut Portal) ->
 /// `tag` is the statement's first word.
 async fn change(state: &mut State, text: &str, tag: &str) -> Result<()> {
     check_writable(state, tag)?;
-    let entity = execute(&mut state.session, text).await?;
-    if !entity.is_null() && tag != "ASSERT" {
-        state.changes += 1;
-        if state.transaction.is_some() && state.changes == 1 {
-            let message =
-                "this statement takes effect at once, even if the transaction is not committed";
-            state.session.notices.push(Severity::Warning, message.to_owned());
-        }
+    // It acts on other systems or on running queries, which no rollback could undo.
+    if state.session.pending.is_some() && tag != "ASSERT" {
+        let words: Vec<_> = tokenize(text).take(2).map(|it| it.text.to_ascii_uppercase()).collect();
+        let name = if matches!(tag, "CREATE" | "DROP") { words.join(" ") } else { tag.to_owned() };
+        let message = format!("{name} cannot run inside a transaction block");
+        let error = Error::new(code::ACTIVE_SQL_TRANSACTION, message);
+        return Err(error.with_hint("Send it in a message of its own, with autocommit.").into());
     }
+    let entity = execute(&mut state.session, text).await?;
     if let Some(message) = entities::message(&entity) {
         state.session.notices.push(Severity::Notice, message);
     }

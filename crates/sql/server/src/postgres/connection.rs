@@ -18,7 +18,7 @@ use super::client::Client;
 use super::columns::{Columns, Formats};
 use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result, c_string};
 use super::portal::{Portal, Work};
-use super::socket::Wire;
+use super::socket::{Incoming, Wire, too_large};
 use super::state::State;
 use super::{Frontend, administration, execution, startup};
 use crate::session::Session;
@@ -52,17 +52,18 @@ pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket, client: IpAdd
 pub(super) async fn converse(wire: &mut Wire, state: State, cancelled: &Notify) -> Result<()> {
     let server = Arc::clone(&state.session.server);
     let user = Arc::clone(&state.session.user);
+    wire.accept_large(&server.limits.large_messages);
     let error = {
         let client = Client::new(wire, cancelled, &state.session);
         let mut connection = Connection { client, state, reported: BTreeMap::new() };
-        tokio::select! {
+        let ended = tokio::select! {
             biased;
-            ended = Box::pin(connection.run()) => match ended {
-                Ok(()) => return Ok(()),
-                Err(error) => error,
-            },
-            error = server.session_ended(&user) => error.into(),
-        }
+            ended = Box::pin(connection.run()) => ended,
+            error = server.session_ended(&user) => Err(error.into()),
+        };
+        Box::pin(connection.state.abandon()).await;
+        let Err(error) = ended else { return Ok(()) };
+        error
     };
     end(wire, &server.env, error).await
 }
@@ -101,19 +102,30 @@ impl Connection<'_> {
         // After an error in the extended protocol, messages are skipped up to the next Sync.
         let mut is_skipping = false;
         loop {
-            let message = self.client.wire.read().await?;
-            let ends_exchange = matches!(message, In::Query(_) | In::Sync(_));
-            let result = match message {
-                In::Terminate(_) => return Ok(()),
-                In::Sync(_) => Ok(()),
+            let message = self.client.wire.read_or_discard().await?;
+            let ends_exchange = matches!(
+                message,
+                Incoming::Message(In::Query(_) | In::Sync(_)) | Incoming::Discarded(b'Q')
+            );
+            let mut result = match message {
+                Incoming::Message(In::Terminate(_)) => return Ok(()),
+                Incoming::Message(In::Sync(_)) => Ok(()),
                 _ if is_skipping => continue,
-                message => self.answer(message).await,
+                Incoming::Message(message) => self.answer(message).await,
+                // The rest of a COPY that has failed.
+                Incoming::Discarded(b'd') => continue,
+                Incoming::Discarded(_) => Err(too_large()),
             };
+            let is_implicit = self.state.transaction.is_some() && !self.state.is_in_block();
+            if ends_exchange && is_implicit && result.is_ok() {
+                result = Box::pin(self.state.commit(&mut self.client)).await;
+                self.client.send_notices()?;
+            }
             if let Err(error) = result {
                 if error.is_fatal {
                     return Err(error);
                 }
-                self.state.fail();
+                Box::pin(self.state.fail()).await;
                 self.client.send_notices()?;
                 self.client.wire.send(&error.response())?;
                 self.client.wire.flush().await?;
@@ -183,6 +195,10 @@ impl Connection<'_> {
                 let name = it.name.unwrap_or_default();
                 let limit = if it.max_rows > 0 { it.max_rows as u64 } else { u64::MAX };
                 let mut portal = state.take_portal(&name)?;
+                if portal.work.may_change() {
+                    let is_last = !state.is_in_block() && client.wire.is_sync_next().await?;
+                    state.begin_statement(is_last);
+                }
                 execution::execute(client, state, &mut portal, limit).await?;
                 state.portals.insert(name, portal);
                 Ok(())
@@ -208,7 +224,9 @@ impl Connection<'_> {
         if texts.is_empty() {
             return client.wire.send(&EmptyQueryResponse::new());
         }
-        for text in texts {
+        let count = texts.len();
+        for (index, text) in texts.into_iter().enumerate() {
+            state.begin_statement(index + 1 == count);
             client.begin_statement(&state.settings);
             let mut portal = client.wait(Box::pin(state.without_parameters(text))).await?;
             execution::start(client, state, &mut portal).await?;

@@ -62,6 +62,12 @@ impl PgError {
         Self::new(sql_scalar::code::STATEMENT_COMPLETION_UNKNOWN, message)
     }
 
+    /// The error of a wait that follows a commit.
+    pub(super) fn after_commit(mut self) -> Self {
+        self.report.message = format!("the transaction is committed, but: {}", self.report.message);
+        self
+    }
+
     pub(super) fn response(&self) -> ErrorResponse {
         self.with_severity("ERROR")
     }

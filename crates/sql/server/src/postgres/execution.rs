@@ -18,7 +18,6 @@ use super::settings::{ISOLATION, READ_ONLY, REPEATABLE_READ};
 use super::state::State;
 use super::{administration, copy, show};
 use crate::standard::{self, Planned};
-use crate::tables;
 
 /// Runs the statement, or starts the query, at the first call.
 pub(super) async fn start(
@@ -47,24 +46,14 @@ pub(super) async fn start(
         fetch @ Work::Command(C::Fetch { is_move, .. }) => {
             (portal.work, portal.tag) = (fetch, if is_move { "MOVE " } else { "FETCH " }.into());
         }
-        Work::Command(C::Commit) => portal.tag = Box::pin(commit(client, state)).await?.into(),
-        Work::Command(command) => portal.tag = state.apply(&command)?.into(),
-    }
-    client.send_notices()
-}
-
-/// Ends the transaction block, even if its rows cannot be written.
-async fn commit(client: &mut Client<'_>, state: &mut State) -> Result<&'static str> {
-    if let Some(block) = state.transaction.as_ref().filter(|it| !it.has_failed) {
-        let pending = std::mem::take(&mut *block.pending.lock());
-        let committing = tables::commit(&state.session, pending);
-        let result = client.wait(Box::pin(async { Ok(committing.await?) })).await;
-        if let Err(error) = result {
-            _ = state.apply(&C::Rollback);
-            return Err(error.of_commit());
+        Work::Command(command) => {
+            portal.tag = match Box::pin(state.control_transaction(client, &command)).await? {
+                Some(tag) => tag.into(),
+                None => state.apply(&command)?.into(),
+            };
         }
     }
-    state.apply(&C::Commit)
+    client.send_notices()
 }
 
 async fn start_standard(
@@ -77,6 +66,12 @@ async fn start_standard(
     portal.system = Some(Arc::clone(&planned.call.system));
     if state.session.pending.is_some() && state.settings.get(ISOLATION) == REPEATABLE_READ {
         state.session.snapshot.get_or_insert_default();
+    }
+    let reads_view = matches!(planned.bound.statement, S::Refresh(_))
+        || !standard::is_definition(&planned.bound.statement)
+            && planned.bound.scope.sources().iter().any(|it| it.is_materialized_view());
+    if reads_view && state.session.pending.is_some() && !state.is_in_block() {
+        client.wait(Box::pin(async { Ok(state.session.write_to_creations().await?) })).await?;
     }
     match planned.bound.statement {
         S::Query(_) | S::Subscribe(..) => portal.query = open(client, state, planned).await?.query,
@@ -149,11 +144,7 @@ async fn run(
     portal: &mut Portal,
 ) -> Result<()> {
     let (statement, mut copied) = (&planned.bound.statement, Vec::new());
-    let is_change = standard::is_change(statement);
-    let is_pending = state.session.pending.is_some()
-        && !sql::standard::is_command(statement)
-        && !matches!(statement, S::CreateTableAs(_));
-    if is_change {
+    if standard::is_change(statement) {
         check_writable(state, &portal.tag)?;
         check_isolation(state, statement)?;
     }
@@ -169,13 +160,7 @@ async fn run(
         copied = Box::pin(copy::receive(client, &state.session, &planned, copy)).await?;
     }
     let running = state.session.execute(planned, copied);
-    let result = client.wait(Box::pin(async { Ok(running.await?) })).await;
-    let may_have_effect = match &result {
-        Ok(done) => done.count > 0 || done.accepted.is_some() || portal.tag == "TRUNCATE TABLE",
-        Err(error) => error.leaves_outcome_open(),
-    };
-    state.changes += u64::from(is_change && !is_pending && may_have_effect);
-    let done = result?;
+    let done = client.wait(Box::pin(async { Ok(running.await?) })).await?;
     if portal.tag.ends_with(' ') {
         portal.tag += &done.count.to_string();
     }

@@ -12,7 +12,7 @@ use super::client::Client;
 use super::columns::{Columns, Formats};
 use super::error::{PgError, Result};
 use crate::queries::{Rows, RowsKind};
-use crate::standard::Planned;
+use crate::standard::{Planned, is_change};
 
 /// What a portal has yet to start.
 #[derive(Default)]
@@ -22,6 +22,17 @@ pub(super) enum Work {
     Administration(String),
     Command(SessionCommand),
     Standard(Box<Planned>),
+}
+
+impl Work {
+    /// Whether a later error of its transaction has to undo it.
+    pub(super) fn may_change(&self) -> bool {
+        match self {
+            Self::None | Self::Command(SessionCommand::Fetch { .. }) => false,
+            Self::Administration(_) | Self::Command(_) => true,
+            Self::Standard(planned) => is_change(&planned.bound.statement),
+        }
+    }
 }
 
 #[derive(Default)]

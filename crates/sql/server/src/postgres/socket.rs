@@ -1,16 +1,21 @@
 //! Reads and writes messages on a connection.
 
+use std::sync::Arc;
+
 use bytes::{Buf, Bytes, BytesMut};
 use client_core::BoxFuture;
 use env::{SocketReader, SocketWriter};
 use pgwire::messages::startup::PasswordMessageFamily;
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
-use tokio::sync::mpsc;
+use sql_scalar::{Error, code};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result};
 
 /// The size limit of a client's message.
-const MESSAGE_BYTES_MAX: usize = 2 * sql_syntax::STATEMENT_BYTES_MAX;
+const MESSAGE_BYTES_MAX: usize = 16 << 20;
+/// A larger message needs a login, and a share of the memory that all connections have for such.
+const SMALL_BYTES_MAX: usize = 1 << 20;
 const READ_BYTES: usize = 8 * 1024;
 /// Output is sent at the latest when it has this size.
 const OUTPUT_BYTES: usize = 64 * 1024;
@@ -36,6 +41,18 @@ impl Writer {
     }
 }
 
+pub(super) enum Incoming {
+    Message(PgWireFrontendMessage),
+    /// The type of a message above the size limit.
+    Discarded(u8),
+}
+
+pub(super) fn too_large() -> PgError {
+    let message = format!("a message has at most {MESSAGE_BYTES_MAX} bytes");
+    let error = Error::new(code::PROGRAM_LIMIT_EXCEEDED, message);
+    error.with_hint("Split the statement, or load the rows with COPY.").into()
+}
+
 pub(super) struct Wire {
     reader: Reader,
     /// `None` while `writing` has it.
@@ -43,6 +60,12 @@ pub(super) struct Wire {
     writing: Option<BoxFuture<'static, (Writer, std::io::Result<()>)>>,
     input: BytesMut,
     output: BytesMut,
+    /// Has a permit for each byte. `None` before the login.
+    large_messages: Option<Arc<Semaphore>>,
+    /// Those of the large message that is being read or answered.
+    share: Option<OwnedSemaphorePermit>,
+    /// The type of the message that is being discarded, and its bytes that are yet to come.
+    discarding: Option<(u8, usize)>,
     pub(super) context: DecodeContext,
 }
 
@@ -68,6 +91,9 @@ impl Wire {
             writing: None,
             input,
             output,
+            large_messages: None,
+            share: None,
+            discarding: None,
             context: DecodeContext::default(),
         }
     }
@@ -85,15 +111,83 @@ impl Wire {
         Ok(Self::new((reader, writer)))
     }
 
+    pub(super) fn accept_large(&mut self, memory: &Arc<Semaphore>) {
+        self.large_messages = Some(Arc::clone(memory));
+    }
+
     /// Returns the next message. It may be cancelled without loss.
     pub(super) async fn read(&mut self) -> Result<PgWireFrontendMessage> {
+        match self.read_or_discard().await? {
+            Incoming::Message(message) => Ok(message),
+            Incoming::Discarded(_) => Err(too_large()),
+        }
+    }
+
+    /// The length of the message that begins at this byte of the input, without its type.
+    fn length_at(&self, start: usize) -> Option<usize> {
+        let is_typed = !self.context.awaiting_frontend_startup;
+        self.input
+            .get(start + 1..start + 5)
+            .filter(|_| is_typed)
+            .map(|mut it| it.get_u32() as usize)
+    }
+
+    /// Waits for the client's next message that matters, and returns whether it is a Sync. A client
+    /// gets no result before it has sent that or a Flush, so it cannot be waiting for one.
+    pub(super) async fn is_sync_next(&mut self) -> Result<bool> {
+        let (mut start, mut is_flushed) = (0, false);
         loop {
-            let is_typed = !self.context.awaiting_frontend_startup;
-            let length =
-                self.input.get(1..5).filter(|_| is_typed).map(|mut it| it.get_u32() as usize);
-            if length.is_some_and(|length| length > MESSAGE_BYTES_MAX) {
-                let message = format!("a message has at most {MESSAGE_BYTES_MAX} bytes");
-                return Err(PgError::new(PROTOCOL_VIOLATION, message));
+            match (self.input.get(start), self.length_at(start)) {
+                (Some(kind @ (b'C' | b'H')), Some(length)) if start + length < READ_BYTES => {
+                    is_flushed |= *kind == b'H';
+                    start += 1 + length;
+                }
+                (Some(b'C' | b'H'), None) | (None, _) if !is_flushed => self.fill().await?,
+                (kind, _) => return Ok(kind == Some(&b'S')),
+            }
+        }
+    }
+
+    /// Gets the memory for a message of this length, or begins to discard it.
+    async fn admit(&mut self, length: usize) -> Result<()> {
+        if length <= SMALL_BYTES_MAX
+            || self.share.as_ref().is_some_and(|it| it.num_permits() == length)
+        {
+            return Ok(());
+        }
+        let Some(memory) = self.large_messages.clone() else {
+            let message = format!("a message before the login has at most {SMALL_BYTES_MAX} bytes");
+            return Err(PgError::new(PROTOCOL_VIOLATION, message));
+        };
+        self.share = None;
+        if length > MESSAGE_BYTES_MAX {
+            self.discarding = Some((self.input[0], 1 + length));
+        } else {
+            self.share = memory.acquire_many_owned(length as u32).await.ok();
+        }
+        Ok(())
+    }
+
+    /// As [`Self::read`].
+    pub(super) async fn read_or_discard(&mut self) -> Result<Incoming> {
+        if self.length_at(0).is_none_or(|it| it <= SMALL_BYTES_MAX) && self.share.take().is_some() {
+            self.input = BytesMut::from(&self.input[..]);
+        }
+        loop {
+            if let Some((kind, left)) = self.discarding {
+                let count = left.min(self.input.len());
+                self.input.advance(count);
+                self.discarding = (count < left).then_some((kind, left - count));
+                if count == left {
+                    return Ok(Incoming::Discarded(kind));
+                }
+                self.fill().await?;
+                continue;
+            }
+            let length = self.length_at(0);
+            self.admit(length.unwrap_or(0)).await?;
+            if self.discarding.is_some() {
+                continue;
             }
             // The library would replace what is not UTF-8, and so change the statement.
             let body = length.and_then(|length| self.input.get(5..=length));
@@ -109,10 +203,12 @@ impl Wire {
                 };
                 let password =
                     PasswordMessageFamily::Raw(self.input.split_to(5 + size).split_off(5));
-                return Ok(PgWireFrontendMessage::PasswordMessageFamily(password));
+                return Ok(Incoming::Message(PgWireFrontendMessage::PasswordMessageFamily(
+                    password,
+                )));
             }
             match PgWireFrontendMessage::decode(&mut self.input, &self.context)? {
-                Some(message) => return Ok(message),
+                Some(message) => return Ok(Incoming::Message(message)),
                 None => self.fill().await?,
             }
         }
@@ -136,7 +232,7 @@ impl Wire {
 
     /// Returns when the client is gone. What it sends meanwhile is kept.
     pub(super) async fn closed(&mut self) -> PgError {
-        while self.input.len() < MESSAGE_BYTES_MAX {
+        while self.input.len() < SMALL_BYTES_MAX {
             if let Err(error) = self.fill().await {
                 return error;
             }

@@ -12,7 +12,7 @@ use super::prepared::Prepared;
 use super::settings::{DEFAULT_ISOLATION, DEFAULT_READ_ONLY, ISOLATION, READ_ONLY, Settings};
 use super::transaction::Transaction;
 use crate::session::Session;
-use crate::standard::{Database, Severity};
+use crate::standard::Database;
 
 pub(super) const SESSION_AUTHORIZATION: &str = "session_authorization";
 const PREPARED_MAX: usize = 1_000;
@@ -26,8 +26,6 @@ pub(super) struct State {
     pub(super) identity: sql_system::Session,
     pub(super) settings: Settings,
     pub(super) transaction: Option<Transaction>,
-    /// The statements that have taken effect at once, which PostgreSQL could still roll back.
-    pub(super) changes: u64,
     pub(super) prepared: BTreeMap<String, Prepared>,
     pub(super) portals: BTreeMap<String, Box<Portal>>,
 }
@@ -51,7 +49,6 @@ impl State {
             identity,
             settings: Settings::default(),
             transaction: None,
-            changes: 0,
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
         }
@@ -63,7 +60,9 @@ impl State {
             return Err(PgError::new(code::DUPLICATE_PREPARED_STATEMENT, message));
         }
         let all = self.prepared.iter().chain([(&name, &prepared)]);
-        let bytes: usize = all.map(|(name, it)| name.len() + it.size()).sum();
+        // The limit of a message bounds the unnamed one.
+        let named = all.filter(|(name, _)| !name.is_empty());
+        let bytes: usize = named.map(|(name, it)| name.len() + it.size()).sum();
         if self.prepared.len() >= PREPARED_MAX || bytes > PREPARED_BYTES_MAX {
             let message = format!(
                 "a connection has at most {PREPARED_MAX} prepared statements, of {PREPARED_BYTES_MAX} bytes in all"
@@ -98,29 +97,6 @@ impl State {
             return Err(PgError::new(code::IN_FAILED_SQL_TRANSACTION, message));
         }
         Ok(())
-    }
-
-    /// Notes that a statement has failed.
-    pub(super) fn fail(&mut self) {
-        match &mut self.transaction {
-            Some(transaction) => transaction.fail(&mut self.settings),
-            None if self.changes > 0 => {
-                self.warn("what was written before the error is not rolled back");
-            }
-            None => {}
-        }
-    }
-
-    fn warn(&self, message: &str) {
-        self.session.notices.push(Severity::Warning, message.to_owned());
-    }
-
-    /// Ends a block, or the statements up to a Sync.
-    pub(super) fn end_transaction(&mut self) {
-        (self.transaction, self.session.pending, self.changes) = (None, None, 0);
-        self.session.snapshot = None;
-        self.settings.end_transaction();
-        self.portals.retain(|_, portal| portal.is_held);
     }
 
     /// A name with a dot is a property of the SQL server.
@@ -179,12 +155,13 @@ impl State {
                 "DEALLOCATE ALL"
             }
             C::Discard(what) if what.eq_ignore_ascii_case("ALL") => {
-                if self.transaction.is_some() {
+                if self.is_in_block() {
                     let message = "DISCARD ALL cannot run inside a transaction block";
                     return Err(PgError::new(code::ACTIVE_SQL_TRANSACTION, message));
                 }
                 self.reset();
-                (self.transaction, self.prepared, self.portals) = Default::default();
+                self.prepared.clear();
+                self.portals.clear();
                 self.identity.temporary.clear();
                 "DISCARD ALL"
             }
@@ -194,7 +171,7 @@ impl State {
             }
             C::Discard(_) => "DISCARD",
             C::Unlisten => "UNLISTEN",
-            _ => self.control_transaction(command)?,
+            _ => return Err(Error::internal("the command needs the connection").into()),
         })
     }
 
@@ -203,7 +180,7 @@ impl State {
         self.session.reset();
     }
 
-    fn set_mode(&mut self, mode: TransactionMode, is_default: bool) -> Result<()> {
+    pub(super) fn set_mode(&mut self, mode: TransactionMode, is_default: bool) -> Result<()> {
         if mode.isolation.is_some() {
             let name = if is_default { DEFAULT_ISOLATION } else { ISOLATION };
             self.settings.set(name, mode.isolation, false)?;
@@ -213,45 +190,5 @@ impl State {
             self.settings.set(name, Some(if is_read_only { "on" } else { "off" }), false)?;
         }
         Ok(())
-    }
-
-    fn control_transaction(&mut self, command: &C) -> Result<&'static str> {
-        let (settings, changes) = (&mut self.settings, self.changes);
-        Ok(match (command, &mut self.transaction) {
-            (C::Begin(mode), _) => {
-                let new = Transaction::new(self.session.server.env.clock().wall_ms(), settings);
-                self.set_mode(*mode, false)?;
-                let pending = &self.transaction.get_or_insert(new).pending;
-                self.session.pending = Some(Arc::clone(pending));
-                "BEGIN"
-            }
-            (C::Commit, None | Some(Transaction { has_failed: false, .. })) => {
-                self.end_transaction();
-                "COMMIT"
-            }
-            (C::Commit | C::Rollback, block) => {
-                let mut block = block.take().unwrap_or_else(|| Transaction::new(0, settings));
-                // Drivers roll back after an error, and would raise a second one in its place.
-                let follows_error = block.has_failed && matches!(command, C::Rollback);
-                let result = block.roll_back(None, settings, changes);
-                self.end_transaction();
-                match result {
-                    Err(error) if follows_error => self.warn(&error.message),
-                    result => result?,
-                }
-                "ROLLBACK"
-            }
-            (C::Savepoint(name), Some(block)) => {
-                block.save(name, settings, changes).map(|()| "SAVEPOINT")?
-            }
-            (C::Release(name), Some(block)) => block.release(name).map(|()| "RELEASE")?,
-            (C::RollbackTo(name), Some(block)) => {
-                block.roll_back(Some(name), settings, changes).map(|()| "ROLLBACK")?
-            }
-            _ => {
-                let message = "savepoints can only be used in transaction blocks";
-                return Err(PgError::new(code::NO_ACTIVE_SQL_TRANSACTION, message));
-            }
-        })
     }
 }

@@ -79,7 +79,6 @@ impl State {
             create.name.last().to_owned(),
             self.session.server.temporary.admit(table, bytes)?,
         );
-        self.changes += 1;
         Ok(count)
     }
 
@@ -94,7 +93,6 @@ impl State {
         for name in &drop.names {
             self.identity.temporary.remove(name.last());
         }
-        self.changes += 1;
         Ok(Some(0))
     }
 }

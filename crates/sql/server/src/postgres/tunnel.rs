@@ -36,13 +36,17 @@ pub(crate) fn upgrade(session: Session, request: Request) -> Result<Response> {
         database: DATABASE.to_owned(),
         ..sql_system::Session::default()
     };
+    let env = session.server.env.clone();
     let mut state = State::new(session, identity);
     state.settings.keep_as_initial();
     let body = BodyStream::made_by(|output| {
-        web::audit::carry(Box::pin(async move {
+        let serving = web::audit::carry(Box::pin(async move {
             serve(state, request.body, output).await;
             drop(permit);
-        }))
+        }));
+        // A client that leaves must not stop a commit or a rollback in its middle.
+        let task = env.spawn("postgres tunnel", Box::pin(serving));
+        async move { drop(task.await) }
     });
     let mut response = Response::new(101, "", body);
     response.headers.insert(header::UPGRADE, HeaderValue::from_static(PROTOCOL));
@@ -54,6 +58,11 @@ async fn serve(state: State, body: RequestBody, output: mpsc::Sender<Bytes>) {
     let (messages, input) = mpsc::channel(QUEUED_PIECES);
     let mut wire = Wire::tunneled(input, output);
     let cancelled = Notify::new();
+    // The connection notices the end of its input by itself, and rolls back.
+    let forwarding = async {
+        forward(body, messages, &cancelled).await;
+        std::future::pending::<()>().await;
+    };
     tokio::select! {
         biased;
         ended = Box::pin(connection::converse(&mut wire, state, &cancelled)) => {
@@ -61,7 +70,7 @@ async fn serve(state: State, body: RequestBody, output: mpsc::Sender<Bytes>) {
                 tracing::debug!("a tunneled PostgreSQL connection ended: {error}");
             }
         }
-        () = forward(body, messages, &cancelled) => {}
+        () = forwarding => {}
     }
 }
 

@@ -86,7 +86,7 @@ impl Session {
         if names.is_empty() {
             return Ok(parsed);
         }
-        let snapshot = Box::pin(self.server.commands.latest()).await?;
+        let snapshot = self.latest().await?;
         let (catalog, mut local) = (&snapshot.catalog, Vec::new());
         let mut taken = BTreeMap::<String, bool>::new();
         for name in names {
@@ -118,6 +118,9 @@ impl Session {
     /// A query of materialized views asks no broker whether the catalog is the newest.
     pub(super) fn bind_to_latest(&self, call: Call) -> BoxFuture<'_, Result<Box<Planned>>> {
         Box::pin(async move {
+            if let Some(draft) = self.drafted() {
+                return self.bind_to(&draft, &call, &mut facts::empty(&self.user)).await;
+            }
             let commands = &self.server.commands;
             let (known, mut facts) = (commands.snapshot(), facts::empty(&self.user));
             let is_replayed = commands.is_replayed();

@@ -258,6 +258,9 @@ impl Session {
         path: Option<&str>,
     ) -> Result<Vec<ReadableTopic>> {
         let mut topics = self.undeclared_topics(snapshot).await?;
+        if let Some(pending) = &self.pending {
+            topics.retain(|it| !pending.lock().draft.deletes(&it.name));
+        }
         let database = self.database.name.as_str();
         if database == DATABASE
             || topics.iter().all(|it| CopiedTable::of(database, &it.name).is_none())

@@ -1,6 +1,7 @@
 //! Carries out the statements that are not queries.
 
 use client_core::BoxFuture;
+use security::Operation;
 use sql::standard::is_command;
 use sql::{Planner, local_name};
 use sql_binder::{
@@ -8,13 +9,14 @@ use sql_binder::{
 };
 use sql_scalar::{Error, Type, Value};
 
+use super::transaction::Deferred;
 use super::{Planned, Severity};
 use crate::commands::Accepted;
 use crate::error::Result;
 use crate::facts;
 use crate::http::Kind;
 use crate::session::Session;
-use crate::statements::{Definition, audit, run_command};
+use crate::statements::audit;
 use crate::tables::{self, Written};
 
 pub(crate) type Columns = Vec<(String, Type)>;
@@ -27,6 +29,8 @@ pub(crate) struct Done {
     pub(crate) rows: Vec<Vec<Value>>,
     /// Its command, if it has changed the catalog.
     pub(crate) accepted: Option<Accepted>,
+    /// Whether the commit will change the catalog.
+    pub(super) is_deferred: bool,
 }
 
 fn target(statement: &S) -> Option<&Target> {
@@ -38,11 +42,14 @@ fn target(statement: &S) -> Option<&Target> {
     }
 }
 
+/// Whether a statement changes the catalog.
+pub(crate) fn is_definition(statement: &S) -> bool {
+    is_command(statement) || matches!(statement, S::CreateTableAs(_))
+}
+
 /// Whether a statement writes rows or changes the catalog.
 pub(crate) fn is_change(statement: &S) -> bool {
-    is_command(statement)
-        || target(statement).is_some()
-        || matches!(statement, S::Truncate(_) | S::CreateTableAs(_))
+    is_definition(statement) || target(statement).is_some() || matches!(statement, S::Truncate(_))
 }
 
 /// `None` for a statement that returns no rows.
@@ -152,8 +159,10 @@ impl Session {
     ) -> BoxFuture<'_, Result<Done>> {
         Box::pin(async move {
             let statement = &planned.bound.statement;
-            if let Some((action, resource)) = audited(statement) {
-                audit::begin_standard(action, resource, planned.call.parsed.text());
+            let mut entry = audited(statement);
+            let parsed = planned.call.parsed.clone();
+            if let Some((action, resource)) = entry.take_if(|_| !self.defers(&planned)) {
+                audit::begin_standard(action, resource, parsed.text());
             }
             let kind = if is_command(statement) { Kind::Command } else { Kind::Other };
             let result = if is_command(statement) {
@@ -165,6 +174,10 @@ impl Session {
             } else {
                 Box::pin(self.inquire(&planned)).await
             };
+            // The commit records a deferred definition, unless that is rejected here.
+            if let Some((action, resource)) = entry.filter(|_| result.is_err()) {
+                audit::begin_standard(action, resource, parsed.text());
+            }
             audit::finish(&result);
             self.server.counters.count(kind, result.is_ok());
             result
@@ -174,14 +187,6 @@ impl Session {
     pub(super) async fn change_catalog(&self, planned: Box<Planned>) -> Result<Done> {
         Box::pin(self.check_new_view(&planned)).await?;
         let catalog = &planned.snapshot.catalog;
-        let dropped = match &planned.bound.statement {
-            statement @ (S::Drop(_) | S::Object(ObjectCommand::DropSchemas { .. })) => {
-                catalog.named_by(statement)
-            }
-            _ => Vec::new(),
-        };
-        let dropped: Vec<_> =
-            dropped.iter().filter_map(|it| Some(catalog.source(it)?.topic.clone())).collect();
         let own = match &planned.bound.statement {
             statement @ S::Alter(alter) if matches!(alter.action, AlterAction::Set(_)) => catalog
                 .named_by(statement)
@@ -190,13 +195,17 @@ impl Session {
             _ => None,
         };
         let session = own.as_ref().unwrap_or(self);
-        let outcome = run_command(session, Definition::Standard(Box::new(planned.call))).await?;
-        if let Some(pending) = self.pending.as_ref().filter(|_| outcome.is_ok()) {
-            pending.lock().forget(&dropped);
-            let message =
-                "a definition takes effect at once, even if the transaction is not committed";
-            self.notices.push(Severity::Warning, message.to_owned());
+        if self.defers(&planned) {
+            let audited = audited(&planned.bound.statement);
+            let mut session = session.clone();
+            session.pending = None;
+            let definition = Deferred { session, call: planned.call, audited };
+            return Ok(Done {
+                is_deferred: Box::pin(self.defer(definition)).await?,
+                ..Done::default()
+            });
         }
+        let outcome = Box::pin(session.define_now(planned)).await?;
         if let Ok(Accepted { query_id: Some(id), .. }) = &outcome {
             Box::pin(self.await_replacement(id)).await?;
         }
@@ -216,13 +225,20 @@ impl Session {
             statement => tables::write(self, scope, statement, env).await?,
         };
         topics.iter().for_each(|topic| self.writes.lock().note(topic));
-        Ok(Done { count, rows, accepted: None })
+        Ok(Done { count, rows, ..Done::default() })
     }
 
     async fn inquire(&self, Planned { call, bound, snapshot }: &Planned) -> Result<Done> {
         let lines = match &bound.statement {
             S::Refresh(name) => {
-                self.refresh(&snapshot.catalog, &*bound.scope.refreshed(name)?).await?;
+                let view = bound.scope.refreshed(name)?;
+                let upstream = snapshot.catalog.upstream(&view);
+                if self.check_undrafted(&view).is_ok() && self.check_committed(&upstream).is_ok() {
+                    self.refresh(&snapshot.catalog, &view).await?;
+                } else {
+                    self.user.require_by_name(Operation::Read, &view.topic).await?;
+                    self.defer_refresh(&view);
+                }
                 Vec::new()
             }
             S::Explain(_) | S::ExplainView(_) => {

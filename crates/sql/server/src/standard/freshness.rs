@@ -157,13 +157,12 @@ impl Session {
     }
 
     /// Fails if a view would lack the writes of the session's transaction block.
-    fn check_committed(&self, upstream: &[Arc<QueryDefinition>]) -> Result<()> {
+    pub(super) fn check_committed(&self, upstream: &[Arc<QueryDefinition>]) -> Result<()> {
         let mut topics = upstream.iter().flat_map(|query| query.topics());
         if self.pending.as_ref().is_some_and(|it| topics.any(|topic| it.lock().has(topic))) {
             let message =
                 "a materialized view cannot reflect the uncommitted writes of this transaction";
-            let error = Error::new(code::ACTIVE_SQL_TRANSACTION, message);
-            return Err(error.with_hint("Commit first, or use autocommit.").into());
+            return Err(super::uncommitted(message.to_owned()));
         }
         Ok(())
     }

@@ -27,11 +27,12 @@ mod runner;
 mod serials;
 mod table_as;
 mod topics;
+mod transaction;
 
 pub(crate) use call::{Call, Planned};
 pub(crate) use databases::{CopyCache, Database, SOURCE_SUFFIX, source_of};
 pub(crate) use dialect::is_administration;
-pub(crate) use execute::{Columns, columns, is_change, tag};
+pub(crate) use execute::{Columns, columns, is_change, is_definition, tag};
 pub(crate) use failing::{CORRECTION_HINT, skip_hint, skips_unreadable};
 pub(crate) use freshness::Writes;
 pub(crate) use json::write_json;
@@ -41,6 +42,7 @@ pub(crate) use reads::Position;
 pub(crate) use replacement::{Step, drive_replacement};
 pub(crate) use serials::Serials;
 pub(crate) use topics::TopicRelations;
+pub(crate) use transaction::{Draft, commit, uncommitted};
 
 /// The version of PostgreSQL whose dialect and catalogs are imitated.
 pub(crate) const SERVER_VERSION: &str = "15.0";

@@ -54,7 +54,7 @@ impl Session {
 
     /// Returns what the system catalogs have for the statement `text`, with this `search_path`.
     pub(super) async fn objects(&self, text: &str, path: Option<&str>) -> Result<Objects> {
-        let snapshot = self.server.commands.latest().await?;
+        let snapshot = self.latest().await?;
         let declared = self.relations(&snapshot).await?;
         let mut relations: Vec<_> = declared.into_iter().map(|it| it.relation).collect();
         let topics = Box::pin(self.topics_in_database(&snapshot, path)).await?;
@@ -89,7 +89,7 @@ impl Session {
 
     pub(crate) async fn listing(&self, name: &str) -> Result<Vec<Described>> {
         let kinds = LISTINGS.iter().find(|it| it.0 == name).map_or(&[][..], |it| it.1);
-        let snapshot = self.server.commands.latest().await?;
+        let snapshot = self.latest().await?;
         let mut all = Box::pin(self.relations(&snapshot)).await?;
         all.retain(|it| kinds.contains(&it.relation.kind));
         if kinds.contains(&RelationKind::Table) {

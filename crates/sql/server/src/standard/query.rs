@@ -76,7 +76,16 @@ impl Session {
     ) -> BoxFuture<'_, Result<Rows>> {
         Box::pin(async move {
             for input in &plan.inputs {
-                self.user.require(Operation::Read, &input.source.topic).await?;
+                let source = &input.source;
+                if source.is_materialized_view() {
+                    self.check_undrafted(source)?;
+                }
+                if !self.is_uncreated(&source.topic) {
+                    self.user.require(Operation::Read, &source.topic).await?;
+                } else if plan.is_subscription {
+                    let message = "a subscription cannot read a table that only COMMIT will create";
+                    return Err(super::uncommitted(message.to_owned()));
+                }
             }
             for input in &plan.inputs {
                 if input.source.is_materialized_view() {
@@ -84,7 +93,10 @@ impl Session {
                 } else if input.source.read_only {
                     Box::pin(self.check_table(&input.source, input.keys.is_none())).await?;
                 }
-                Box::pin(self.warn_of_read_rule(&input.source.topic)).await;
+                Box::pin(self.server.load_read_rules(&input.source.topic)).await;
+                if input.pull.is_some() {
+                    self.server.check_state_is_readable(&input.source.topic)?;
+                }
             }
             let workers = self.server.workers().await?;
             let env = workers.env.clone();

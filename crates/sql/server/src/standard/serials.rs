@@ -47,11 +47,12 @@ impl Session {
         default_counts: &'a [usize],
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let snapshot = self.server.commands.snapshot();
+            let snapshot = self.drafted().unwrap_or_else(|| self.server.commands.snapshot());
             let declared = snapshot.catalog.declaration(&table.name);
             let Some((declared, id)) = declared.zip(table_id(&snapshot, &table.name)) else {
                 return Ok(());
             };
+            let uncreated = self.pending.as_ref().filter(|_| self.is_uncreated(&table.topic));
             let shape = Shape::of(table);
             for (at, column) in shape.columns.iter().enumerate() {
                 let mut left = default_counts.get(at).copied().unwrap_or(0);
@@ -64,14 +65,15 @@ impl Session {
                     if left == 0 || !row[at].is_null() {
                         continue;
                     }
-                    if reserved.unused.is_empty() {
+                    let drafted = uncreated
+                        .and_then(|it| it.lock().draft.next_serial(&table.topic, &column.name));
+                    if drafted.is_none() && reserved.unused.is_empty() {
                         let size = (reserved.size * 2).clamp(RANGE_MIN, RANGE_MAX);
-                        let unused =
-                            Box::pin(self.reserve(&table.name, id, &column.name, size)).await?;
+                        let unused = Box::pin(self.reserve(id, &column.name, size)).await?;
                         *reserved = Reserved { unused, size };
                     }
-                    row[at] = from_text(&reserved.unused.start.to_string(), &column.ty, &env)?;
-                    reserved.unused.start += 1;
+                    let number = drafted.or_else(|| reserved.unused.next()).unwrap_or_default();
+                    row[at] = from_text(&number.to_string(), &column.ty, &env)?;
                     left -= 1;
                 }
             }
@@ -79,20 +81,14 @@ impl Session {
         })
     }
 
-    async fn reserve(
-        &self,
-        table: &str,
-        id: TableId,
-        column: &str,
-        size: i64,
-    ) -> Result<Range<i64>> {
+    async fn reserve(&self, id: TableId, column: &str, size: i64) -> Result<Range<i64>> {
         let commands = &self.server.commands;
         for _ in 0..ATTEMPTS_MAX {
             let snapshot = commands.latest().await?;
-            let mut new = match snapshot.catalog.declaration(table) {
-                Some(old) if table_id(&snapshot, table) == Some(id) => Declaration::clone(old),
-                _ => break,
-            };
+            // The session's transaction may know the table by another name.
+            let table = snapshot.sources.keys().find(|it| table_id(&snapshot, it) == Some(id));
+            let Some(old) = table.and_then(|it| snapshot.catalog.declaration(it)) else { break };
+            let mut new = Declaration::clone(old);
             let last = match new.serials.get(column).copied() {
                 None | Some(0) => Box::pin(self.highest(&new.standard_name, column)).await?,
                 Some(last) => last,

@@ -63,6 +63,9 @@ impl Session {
             _ => {}
         }
         let rows = self.initial_rows(planned, create).await?;
+        if self.pending.is_some() {
+            return Box::pin(self.create_filled(definition, &create.name.quoted(), rows)).await;
+        }
         // A client that cancels or disconnects from here on must not leave an empty table.
         let (mut own, name) = (self.clone(), create.name.quoted());
         own.recorder = ChangeRecorder::current().map(Arc::new);
@@ -79,24 +82,22 @@ impl Session {
     ) -> Result<Done> {
         let call = definition.call.clone();
         let created = Box::pin(self.change_catalog(definition)).await?;
-        if created.accepted.is_none() || rows.is_empty() {
+        if created.accepted.is_none() && !created.is_deferred || rows.is_empty() {
             return Ok(created);
         }
-        // The rows take effect at once, like the definition. Otherwise a RENAME later in the block
-        // would replace a table with an empty one.
-        let mut own = self.clone();
-        own.pending = None;
         let writing = async {
-            let copy = own.bind_derived(&call, &format!("COPY {name} FROM STDIN")).await?;
-            own.write(copy, rows).await
+            let copy = self.bind_derived(&call, &format!("COPY {name} FROM STDIN")).await?;
+            self.write(copy, rows).await
         };
         let error = match Box::pin(writing).await {
             Ok(written) => return Ok(Done { count: written.count, ..created }),
+            // The rollback drops the table.
+            Err(error) if self.pending.is_some() => return Err(error),
             Err(error) => error,
         };
         let dropping = async {
-            let drop = own.bind_derived(&call, &format!("DROP TABLE {name}")).await?;
-            own.change_catalog(drop).await
+            let drop = self.bind_derived(&call, &format!("DROP TABLE {name}")).await?;
+            self.change_catalog(drop).await
         };
         if let Err(cause) = Box::pin(dropping).await {
             self.notices.push(Severity::Warning, format!("table {name} is left behind: {cause}"));
@@ -105,7 +106,7 @@ impl Session {
     }
 
     /// Binds another statement in the environment of a call.
-    async fn bind_derived(&self, call: &Call, text: &str) -> Result<Box<Planned>> {
+    pub(super) async fn bind_derived(&self, call: &Call, text: &str) -> Result<Box<Planned>> {
         let mut call = call.clone();
         call.parsed =
             sql_binder::parse(text, Dialect::Postgres)?.ok_or_else(|| Error::internal(text))?;

@@ -149,6 +149,15 @@ async fn commit(session: &Session, definition: &Definition) -> Result<Outcome> {
     outcome
 }
 
+/// Fails if a query cannot apply the rules of the schemas that it writes.
+pub(super) async fn check_written_rules(
+    session: &Session,
+    started: Option<&sql::PersistentQuery>,
+) -> Result<()> {
+    let written = started.map(sql::PersistentQuery::schema_ids).unwrap_or_default();
+    Box::pin(facts::check_rules(session, written)).await.map(drop)
+}
+
 /// Plans, prepares and appends until no other server is first. `created` gets the new topics, unless
 /// the command may have been accepted.
 async fn append(
@@ -194,8 +203,7 @@ async fn append(
             }
             continue;
         }
-        let written = started.map(sql::PersistentQuery::schema_ids).unwrap_or_default();
-        Box::pin(facts::check_rules(session, written)).await?;
+        check_written_rules(session, started).await?;
         create_topics(server, user, &plan, created).await?;
         if !claim_topic(server, &mut plan, created, &mut facts).await? {
             continue;
@@ -293,7 +301,7 @@ async fn spare_namesakes(
     }
 }
 
-fn check_limit(session: &Session, before: &Catalog, after: &Catalog) -> Result<()> {
+pub(super) fn check_limit(session: &Session, before: &Catalog, after: &Catalog) -> Result<()> {
     let (limit, count) = (session.server.config.persistent_queries_max, before.queries().count());
     if after.queries().count() <= limit.max(count) {
         return Ok(());
@@ -308,7 +316,7 @@ fn check_limit(session: &Session, before: &Catalog, after: &Catalog) -> Result<(
 }
 
 /// A source or a query may be changed by its author, and by whoever may write to its topic.
-async fn check_ownership(user: &User, before: &Snapshot, after: &Catalog) -> Result<()> {
+pub(super) async fn check_ownership(user: &User, before: &Snapshot, after: &Catalog) -> Result<()> {
     let is_author = |origin: Option<&Arc<Origin>>| origin.is_some_and(|it| user.owns(it));
     for (name, origin) in &before.schemas {
         if after.schemas().get(&**name) != before.catalog.schemas().get(&**name)
@@ -376,7 +384,7 @@ async fn check_impact(
     Box::pin(check_unprotected(session, &plan.delete_topics)).await
 }
 
-fn permissions(plan: &CommandPlan) -> Vec<(Operation, &String)> {
+pub(super) fn permissions(plan: &CommandPlan) -> Vec<(Operation, &String)> {
     let reads = plan.reads.iter().map(|topic| (Operation::Read, topic));
     let writes = plan.writes.iter().map(|topic| (Operation::Write, topic));
     reads.chain(writes).collect()

@@ -12,6 +12,7 @@ mod history;
 mod iceberg;
 mod insert;
 mod owned;
+mod rehearsal;
 mod script;
 mod show;
 mod sinks;
@@ -29,7 +30,8 @@ pub(crate) use describe::{plan_entity, result_fields};
 pub(crate) use dropped_topics::record_drops;
 pub(crate) use history::Script;
 pub(crate) use insert::Inserter;
-pub(crate) use script::{headless, run_script};
+pub(crate) use rehearsal::rehearse;
+pub(crate) use script::{headless, predict, run_script};
 pub(crate) use show::is_listed;
 
 use crate::commands::Snapshot;

@@ -110,7 +110,7 @@ fn mentions_what_is_not_there(session: &Session, parsed: &Parsed) -> bool {
 }
 
 /// Changes the facts as a plan would.
-fn predict(plan: CommandPlan, facts: &mut Facts) {
+pub(crate) fn predict(plan: CommandPlan, facts: &mut Facts) {
     for topic in plan.create_topics {
         let retention = topic.configs.iter().find(|(name, _)| name == "retention.ms");
         let retention_ms = retention.and_then(|(_, value)| value.parse().ok());

@@ -51,8 +51,8 @@ pub(super) async fn run(server: &Arc<Server>, pending: &Pending) -> Result<()> {
     }
 }
 
-async fn validate(table: &Table, lookup: &Lookup) -> Result<()> {
-    if lookup.log.describe().await?.0 != table.topic_id {
+pub(super) async fn validate(table: &Table, lookup: &Lookup) -> Result<()> {
+    if Some(lookup.log.describe().await?.0) != table.topic_id {
         return Err(conflict());
     }
     if lookup.shape.key.is_some() {

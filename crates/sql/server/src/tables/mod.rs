@@ -20,6 +20,7 @@ mod statement;
 mod tail;
 mod writer;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use client_core::{BoxFuture, Cluster};
@@ -125,6 +126,37 @@ pub(crate) async fn commit(session: &Session, pending: Pending) -> Result<()> {
     }
     let server = Arc::clone(&session.server);
     on_workers(&session.server, Box::pin(async move { commit::run(&server, &pending).await })).await
+}
+
+/// Fails if the commit of these records would, as far as that shows without the tables' locks.
+pub(crate) async fn check_unchanged(session: &Session, pending: &Pending) -> Result<()> {
+    for table in pending.tables.values().filter(|it| it.topic_id.is_some()) {
+        session.user.require(Operation::Write, &table.source.topic).await?;
+        let lookup = Lookup::new(&session.server, &table.source).await?;
+        let table = table.clone();
+        let checking = async move { commit::validate(&table, &lookup).await };
+        on_workers(&session.server, Box::pin(checking)).await?;
+    }
+    Ok(())
+}
+
+/// As [`commit`], after the transaction's definitions. `created` has its new tables, by the topics
+/// that it has planned for them.
+pub(crate) async fn commit_to_created(
+    session: &Session,
+    mut pending: Pending,
+    created: &BTreeMap<String, Arc<Source>>,
+) -> Result<()> {
+    for (topic, mut table) in std::mem::take(&mut pending.tables) {
+        if table.topic_id.is_none() {
+            table.source = Arc::clone(created.get(&topic).ok_or_else(commit::conflict)?);
+            let log = log::Log::new(&session.server, &table.source.topic).await?;
+            let describing = async move { Ok(log.describe().await?.0) };
+            table.topic_id = Some(on_workers(&session.server, Box::pin(describing)).await?);
+        }
+        pending.tables.insert(table.source.topic.clone(), table);
+    }
+    commit(session, pending).await
 }
 
 /// Gives a view's topic the rows of the query that replaces it.

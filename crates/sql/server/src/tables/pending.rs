@@ -1,4 +1,4 @@
-//! The records that a transaction block has yet to commit. No I/O.
+//! The records and definitions that a transaction has yet to commit. No I/O.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use wire::Uuid;
 
 use super::Row;
 use super::index::{Identity, Records, size};
+use crate::standard::Draft;
 
 /// Pending records have offsets from this one on, so that they replace the committed ones.
 pub(super) const FIRST_OFFSET: i64 = 1 << 62;
@@ -20,18 +21,24 @@ pub(super) type Version = Option<(i32, i64)>;
 pub(crate) struct Pending {
     /// By topic.
     pub(super) tables: BTreeMap<String, Table>,
-    /// Of all records that were ever added.
+    /// Those of the tables that it has dropped, with the position of the DROP.
+    dropped: Vec<(i64, Table)>,
+    pub(crate) draft: Draft,
+    /// Of all records and definitions that were ever added.
     count: i64,
     pub(super) bytes: usize,
 }
 
+#[derive(Clone)]
 pub(super) struct Table {
     pub(super) source: Arc<Source>,
-    pub(super) topic_id: Uuid,
+    /// `None` if only the commit will create the topic.
+    pub(super) topic_id: Option<Uuid>,
     /// A row of an append-only table has its offset as its key.
     pub(super) keys: BTreeMap<Identity, Key>,
 }
 
+#[derive(Clone)]
 pub(super) struct Key {
     /// What the block's first write of the key replaced.
     pub(super) base: Version,
@@ -42,7 +49,7 @@ pub(super) struct Key {
 /// The records of one statement.
 pub(super) struct Staged {
     pub(super) source: Arc<Source>,
-    pub(super) topic_id: Uuid,
+    pub(super) topic_id: Option<Uuid>,
     pub(super) records: Vec<(Option<Identity>, Version, InputRecord)>,
 }
 
@@ -67,7 +74,13 @@ impl Pending {
             return;
         }
         let table = self.tables.entry(source.topic.clone());
-        let table = table.or_insert_with(|| Table { source, topic_id, keys: BTreeMap::new() });
+        let table = table.or_insert_with(|| Table {
+            source: Arc::clone(&source),
+            topic_id,
+            keys: BTreeMap::new(),
+        });
+        // It may have a new column.
+        table.source = source;
         for (identity, base, mut record) in records {
             let offset = FIRST_OFFSET + self.count;
             let identity = identity.unwrap_or_else(|| offset.to_be_bytes().into());
@@ -87,19 +100,64 @@ impl Pending {
         FIRST_OFFSET + self.count
     }
 
+    /// Returns the position of a definition.
+    pub(crate) fn advance(&mut self) -> i64 {
+        self.count += 1;
+        self.position() - 1
+    }
+
     pub(crate) fn roll_back(&mut self, position: i64) {
         if position < self.position() {
+            self.draft.roll_back(position);
+            // A later table of the same topic has no record before the position.
+            while let Some((_, table)) = self.dropped.pop_if(|(at, _)| *at >= position) {
+                self.tables.insert(table.source.topic.clone(), table);
+            }
             self.retain(|record| record.offset < position);
         }
     }
 
-    /// Forgets the records of the tables that the block itself has dropped.
-    pub(crate) fn forget(&mut self, topics: &[String]) {
-        self.retain(|record| topics.iter().all(|it| **it != *record.topic));
+    /// Keeps the records of the topics that a definition deletes only for a rollback.
+    pub(crate) fn set_aside(&mut self, position: i64, topics: &[String]) {
+        let tables = topics.iter().filter_map(|it| self.tables.remove(it));
+        self.dropped.extend(tables.map(|it| (position, it)));
+    }
+
+    /// Takes what the commit writes. What a rollback drops stays.
+    pub(crate) fn take(&mut self) -> Self {
+        let taken = std::mem::take(self);
+        self.draft.creations = taken.draft.creations.clone();
+        taken
+    }
+
+    /// Takes the records, if all their tables pass the test.
+    pub(crate) fn take_rows_if(&mut self, test: &dyn Fn(&Source) -> bool) -> Self {
+        let mut taken = Self::default();
+        if self.tables.values().all(|it| test(&it.source)) {
+            taken.tables = std::mem::take(&mut self.tables);
+            self.bytes = 0;
+        }
+        taken
+    }
+
+    pub(crate) fn has_rows(&self) -> bool {
+        !self.tables.is_empty()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        !self.has_rows() && self.draft.is_empty()
+    }
+
+    /// Whether its records can be written only after its definitions.
+    pub(crate) fn needs_definitions(&self) -> bool {
+        self.tables.values().any(|it| self.draft.reshapes(&it.source))
     }
 
     fn retain(&mut self, is_kept: impl Fn(&InputRecord) -> bool) {
-        self.bytes = 0;
+        let dropped = self.dropped.iter().flat_map(|(_, table)| &table.keys);
+        let sizes =
+            dropped.flat_map(|(identity, key)| key.records.iter().map(|it| size(identity, it)));
+        self.bytes = sizes.sum();
         self.tables.retain(|_, table| {
             table.keys.retain(|identity, key| {
                 key.records.retain(|record| is_kept(record));

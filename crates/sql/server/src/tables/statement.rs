@@ -15,13 +15,14 @@ use super::changes::{Changes, Effect, identity, tombstone};
 use super::commit::conflict;
 use super::index::{Content, Identity, Records, size};
 use super::indexes::Lookup;
-use super::pending::{FIRST_OFFSET, Staged};
+use super::pending::{FIRST_OFFSET, Pending, Staged};
 use super::writer::{Attempts, Writer, publish};
 use crate::error::Result;
 use crate::facts;
 use crate::queries::{input_record, writer_schemas};
 use crate::schema_rules::RecordRules;
 use crate::session::Session;
+use crate::standard::uncommitted;
 use crate::statements::register;
 
 pub(super) enum Action {
@@ -54,6 +55,21 @@ pub(super) struct Write {
     plan: WritePlan,
     rules: RecordRules,
     lookup: Lookup,
+    /// Present if only the commit will create the table's topic.
+    new_partitions: Option<i32>,
+}
+
+/// Returns the rules of the schemas. They do not apply to tombstones.
+async fn register_schemas(
+    session: &Session,
+    action: &Action,
+    plan: &mut WritePlan,
+) -> Result<RecordRules> {
+    let writes = !matches!(action, Action::Delete(_) | Action::Truncate(_));
+    for registration in std::mem::take(&mut plan.register) {
+        plan.set_schema_id(&registration.subject, register(session, &registration, writes).await?);
+    }
+    facts::check_rules(session, if writes { plan.schema_ids() } else { [None; 2] }).await
 }
 
 impl Write {
@@ -74,12 +90,20 @@ impl Write {
         };
         let source = scope.writable(table)?;
         server.check_writable(verb.unwrap_or("insert into"), &source.topic)?;
-        user.require(Operation::Write, &source.topic).await?;
+        let draft =
+            |it: &Pending| (it.draft.new_partitions(&source.topic), it.draft.reshapes(&source));
+        let (new_partitions, is_reshaped) =
+            session.pending.as_ref().map(|it| draft(&it.lock())).unwrap_or_default();
+        if new_partitions.is_some() {
+            user.require_by_name(Operation::Write, &source.topic).await?;
+        } else {
+            user.require(Operation::Write, &source.topic).await?;
+        }
         let is_upsert = matches!(
             action,
             Action::Insert(Insert { on_conflict: Some(OnConflict::Update { .. }), .. })
         );
-        if is_upsert || verb.is_some() {
+        if (is_upsert || verb.is_some()) && new_partitions.is_none() {
             user.require(Operation::Read, &source.topic).await?;
         }
         let lookup = Lookup::new(server, &source).await?;
@@ -90,20 +114,15 @@ impl Write {
             let hint = "Create it with a primary key, or WITH (append_only = false).";
             return Err(error.with_detail("The table is append-only.").with_hint(hint).into());
         }
-        let snapshot = server.commands.snapshot();
+        let snapshot = session.drafted().unwrap_or_else(|| server.commands.snapshot());
         let (settings, mut facts) = (session.settings(&snapshot)?, facts::empty(user));
         let plan = |planner: &Planner<'_>| WritePlan::new(planner, &source);
         let mut plan = session.plan((&snapshot.catalog, &settings), &mut facts, plan).await?;
-        // Rules do not apply to tombstones.
-        let writes = !matches!(action, Action::Delete(_) | Action::Truncate(_));
-        for registration in std::mem::take(&mut plan.register) {
-            plan.set_schema_id(
-                &registration.subject,
-                register(session, &registration, writes).await?,
-            );
+        if is_reshaped && (!plan.register.is_empty() || plan.schema_ids() != [None; 2]) {
+            let name = &table.relation.name;
+            return Err(uncommitted(format!("only COMMIT will register the schema of \"{name}\"")));
         }
-        let ids = if writes { plan.schema_ids() } else { [None; 2] };
-        let rules = facts::check_rules(session, ids).await?;
+        let rules = Box::pin(register_schemas(session, &action, &mut plan)).await?;
         Ok(Write {
             session: session.clone(),
             scope: scope.clone(),
@@ -113,6 +132,7 @@ impl Write {
             plan,
             rules,
             lookup,
+            new_partitions,
         })
     }
 
@@ -145,7 +165,10 @@ impl Write {
     /// Decides the records of a statement in a transaction block, and writes nothing.
     pub(super) async fn stage(&self) -> Result<(Staged, Effect)> {
         let (mut bytes, lookup) = (self.pending_bytes()?, &self.lookup);
-        let (topic_id, ends) = lookup.ends().await?;
+        let (topic_id, ends) = match self.new_partitions {
+            Some(count) => (None, (0..count).map(|it| (it, 0)).collect()),
+            None => lookup.ends().await.map(|(id, ends)| (Some(id), ends))?,
+        };
         let mut effect = Box::pin(self.decide()).await?;
         let (topic, timestamp) =
             (Arc::from(self.topic()), lookup.log.cluster.env().clock().wall_ms());
@@ -189,7 +212,11 @@ impl Write {
 
     /// Returns the rows of these keys, or of all, as the session sees them, and an effect without records.
     async fn find(&self, keys: Option<&[Identity]>, content: Content) -> Result<(Records, Effect)> {
-        let (mut found, mut effect) = (self.lookup.find(keys, content).await?, Effect::default());
+        let mut found = match self.new_partitions {
+            Some(_) => Records::default(),
+            None => self.lookup.find(keys, content).await?,
+        };
+        let mut effect = Effect::default();
         if let Some(pending) = &self.session.pending {
             pending.lock().overlay(self.topic(), keys, &mut found);
             effect.versions =

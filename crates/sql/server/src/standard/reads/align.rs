@@ -86,7 +86,9 @@ impl Inputs<'_> {
     }
 
     fn is_table(&self, source: &Source) -> bool {
-        is_table(&self.session.server.commands.snapshot().catalog, source)
+        let session = self.session;
+        let snapshot = session.drafted().unwrap_or_else(|| session.server.commands.snapshot());
+        is_table(&snapshot.catalog, source) && !session.is_uncreated(&source.topic)
     }
 
     /// One row is never half changed.
@@ -106,6 +108,10 @@ impl Inputs<'_> {
         (self.origins, self.room) = (Vec::new(), plan.bytes_max);
         for input in &plan.inputs {
             let (source, keys) = (&input.source, input.keys.as_deref());
+            if session.is_uncreated(&source.topic) {
+                self.origins.push(Origin::Records(Vec::new()));
+                continue;
+            }
             let stored = Box::pin(StoreRows::open(session, input)).await?;
             let origin = if let Some(rows) = stored {
                 if rows.epoch() == Some(PullPlan::BETWEEN_EPOCHS) {
@@ -237,6 +243,7 @@ impl Inputs<'_> {
             let (source, keys) = (&input.source, input.keys.as_deref());
             let is_stored = matches!(self.origins[index], Origin::Store(_));
             let bound = match (to.turns.get(&source.topic), to.ends.get(&source.topic)) {
+                _ if session.is_uncreated(&source.topic) => continue,
                 (Some(turn), _) if self.is_stored_at(index, turn.epoch) => continue,
                 (Some(turn), _) if source.is_materialized_view() => {
                     match Box::pin(self.wait.turn(source, turn)).await? {
@@ -277,6 +284,9 @@ impl Inputs<'_> {
         let (session, plan) = (self.session, self.plan);
         self.copy().await?;
         for (index, QueryInput { source, .. }) in plan.inputs.iter().enumerate() {
+            if session.is_uncreated(&source.topic) {
+                continue;
+            }
             let bound = if let Some(turn) = at.turns.get(&source.topic) {
                 if source.query_id.as_deref().is_some_and(|id| id != turn.query_id) {
                     return Err(snapshot_lost(source));

@@ -1,0 +1,126 @@
+//! The relations and schemas that a transaction has created at once, and that a rollback drops.
+
+use std::sync::Arc;
+
+use client_core::BoxFuture;
+use sql::Source;
+use sql_binder::{ObjectCommand, Statement as S, quoted};
+use tokio::sync::Mutex;
+use web::audit::ChangeRecorder;
+
+use crate::commands::Accepted;
+use crate::error::{ApiError, Result};
+use crate::session::Session;
+use crate::standard::{Call, Planned};
+use crate::statements::{Definition, run_command};
+use crate::tables;
+
+struct Creation {
+    /// Among the transaction's records.
+    position: i64,
+    /// Of its command, which tells it from a later relation of the same name.
+    offset: i64,
+    call: Call,
+    undoing: String,
+}
+
+/// The lock is held while one is being made, so a rollback also finds that of a cancelled statement.
+#[derive(Clone, Default)]
+pub(crate) struct Creations(Arc<Mutex<Vec<Creation>>>);
+
+/// Returns the statement that undoes a creation; `None` for any other statement.
+pub(super) fn undoing(Planned { bound, snapshot, .. }: &Planned) -> Option<String> {
+    let (kind, name) = match &bound.statement {
+        S::CreateTable(it) => ("TABLE", it.name.quoted()),
+        S::CreateTableAs(it) => ("TABLE", it.name.quoted()),
+        S::CreateView(it) => ("VIEW", it.name.quoted()),
+        S::CreateMaterializedView(it) => ("MATERIALIZED VIEW", it.name.quoted()),
+        S::Object(ObjectCommand::CreateSchema { name, .. }) => ("SCHEMA", quoted(name)),
+        _ => return None,
+    };
+    let is_new = snapshot.catalog.named_by(&bound.statement).is_empty();
+    is_new.then(|| format!("DROP {kind} IF EXISTS {name}"))
+}
+
+impl Session {
+    /// Runs a definition that is not deferred. The inner error is the message of one with nothing to do.
+    pub(crate) async fn define_now(
+        &self,
+        planned: Box<Planned>,
+    ) -> Result<Result<Accepted, String>> {
+        let undoing = undoing(&planned);
+        let call = planned.call;
+        let definition = Definition::Standard(Box::new(call.clone()));
+        let Some((pending, undoing)) = self.pending.as_ref().zip(undoing) else {
+            return run_command(self, definition).await;
+        };
+        let position = pending.lock().advance();
+        let all = pending.lock().draft.creations.clone();
+        let mut all = all.0.lock_owned().await;
+        let mut own = self.clone();
+        own.pending = None;
+        own.recorder = ChangeRecorder::current().map(Arc::new).or(own.recorder);
+        let creating: BoxFuture<'static, Result<_>> = Box::pin(async move {
+            let outcome = run_command(&own, definition).await?;
+            if let Ok(Accepted { offset, .. }) = outcome {
+                all.push(Creation { position, offset, call, undoing });
+            }
+            Ok(outcome)
+        });
+        self.server.env.spawn("sql creation", creating).await.map_err(ApiError::server)?
+    }
+
+    /// Writes the transaction's rows at once if all are in tables that it has created, and so that a
+    /// rollback drops. Views can then reflect them. The transaction must have no savepoint.
+    pub(crate) async fn write_to_creations(&self) -> Result<()> {
+        let Some(pending) = self.pending.as_ref().filter(|_| self.drafted().is_none()) else {
+            return Ok(());
+        };
+        let Creations(all) = pending.lock().draft.creations.clone();
+        let offsets = Vec::from_iter(all.lock().await.iter().map(|it| it.offset));
+        let snapshot = self.server.commands.snapshot();
+        let is_own = |table: &Source| {
+            snapshot.sources.get(&*table.name).is_some_and(|it| offsets.contains(&it.created))
+                && snapshot.catalog.declaration(&table.name).is_some_and(|it| it.owns_topic)
+        };
+        let rows = pending.lock().take_rows_if(&is_own);
+        Box::pin(tables::commit(self, rows)).await
+    }
+}
+
+impl Creations {
+    /// Drops those from a position on, the last one first. Returns the first failure.
+    pub(crate) async fn roll_back(&self, session: &Session, position: i64) -> Result<()> {
+        let mut all = self.0.lock().await;
+        let mut outside = session.clone();
+        outside.pending = None;
+        // A client that rolls back has not asked for the notices of a DROP.
+        outside.notices = Arc::default();
+        let mut result = Ok(());
+        while let Some(creation) = all.pop_if(|it| it.position >= position) {
+            let attempt = format!("The rollback could not run {}", creation.undoing);
+            let undoing: BoxFuture<'_, _> = Box::pin(creation.undo(&outside));
+            if let Err(error) = undoing.await
+                && result.is_ok()
+            {
+                result = Err(error.context(&attempt));
+            }
+        }
+        result
+    }
+}
+
+impl Creation {
+    async fn undo(&self, session: &Session) -> Result<()> {
+        let planned = session.bind_derived(&self.call, &self.undoing).await?;
+        let snapshot = &planned.snapshot;
+        let is_own = |name: &String| {
+            let origin = snapshot.sources.get(&**name).or_else(|| snapshot.views.get(&**name));
+            origin.is_some_and(|it| it.created == self.offset)
+        };
+        if snapshot.catalog.named_by(&planned.bound.statement).iter().all(is_own) {
+            session.execute(planned, Vec::new()).await?;
+        }
+        Ok(())
+    }
+}
