@@ -69,7 +69,8 @@ pub fn fits_double(number: &str) -> bool {
     }
     let mantissa = unsigned.split(['e', 'E']).next().unwrap_or_default();
     let digits = mantissa.trim_matches(['0', '.']).bytes().filter(u8::is_ascii_digit).count();
-    digits == 0 || (digits <= DOUBLE_DIGITS && number.parse::<f64>().is_ok_and(f64::is_normal))
+    let is_in_range = || number.parse::<f64>().is_ok_and(|it| it.is_finite() && it != 0.0);
+    digits == 0 || (digits <= DOUBLE_DIGITS && is_in_range())
 }
 
 /// The values that a member has in a sample.

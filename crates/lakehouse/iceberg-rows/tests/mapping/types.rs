@@ -42,6 +42,7 @@ fn a_new_column_holds_all_sampled_values() {
     for (values, expected) in [
         (["1", r#""12""#], "long"),
         (["1", r#""1.5""#], "double"),
+        (["0.10000000000000001", "5e-324"], "double"),
         ([r#""1""#, r#""12""#], "string"),
         (["1", r#""007""#], "string"),
         (["1.5", "9007199254740993"], "string"),

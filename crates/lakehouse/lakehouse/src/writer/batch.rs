@@ -395,7 +395,13 @@ impl<'a> Batch<'a> {
         reason: &str,
         is_bad: bool,
     ) -> Result<bool, Error> {
-        let is_tolerated = is_bad && self.job.settings.config.errors != "stop";
+        let is_tolerated = is_bad
+            && match self.job.settings.config.errors.as_str() {
+                "stop" => false,
+                "table" => true,
+                // Without the record, the row of its key would be outdated.
+                _ => !self.mapper.is_upsert() || record.key.is_none(),
+            };
         if !is_tolerated && !self.retained.skips(Cause::BadRecord, partition, record.offset) {
             return Ok(false);
         }

@@ -3,7 +3,7 @@
 use client_core::ProducerRecord;
 use serde_json::json;
 
-use super::world::{REBUILD, SECOND, SKIP, UNAVAILABLE, event, record, run};
+use super::world::{REBUILD, SECOND, SKIP, UNAVAILABLE, event, record, run, table_config};
 use crate::Request;
 
 /// The column `n` has the timestamp.
@@ -59,6 +59,7 @@ fn a_truncate_removes_the_earlier_rows_of_all_partitions() {
 #[test]
 fn an_unavailable_value_without_an_earlier_row_is_reported() {
     run(3, async |world| {
+        world.settings.config = table_config(&[("iceberg.errors", "table")]);
         world.produce([put(0, 1, 1)]).await;
         world.write(Request::default()).await.unwrap();
         let partial = |id| {
@@ -73,6 +74,7 @@ fn an_unavailable_value_without_an_earlier_row_is_reported() {
 #[test]
 fn an_unavailable_value_that_the_earlier_row_lacks_is_reported() {
     run(3, async |world| {
+        world.settings.config = table_config(&[("iceberg.errors", "table")]);
         world.produce([put(0, 1, 1)]).await;
         world.write(Request::default()).await.unwrap();
         let update = event("u", &json!({"id": 1, "n": 2, "added": UNAVAILABLE}));
@@ -161,6 +163,7 @@ fn a_late_change_that_no_row_has_needed_is_dropped() {
 #[test]
 fn a_value_is_not_copied_past_a_null_in_the_same_commit() {
     run(9, async |world| {
+        world.settings.config = table_config(&[("iceberg.errors", "table")]);
         world.produce([put(0, 1, 1)]).await;
         world.write(Request::default()).await.unwrap();
         let null = event("u", &json!({"id": 1, "n": 2, "doc": null}));
@@ -168,4 +171,27 @@ fn a_value_is_not_copied_past_a_null_in_the_same_commit() {
         assert_eq!(world.write(Request::default()).await, Ok(vec![3]));
         assert_eq!(world.column("t_errors", "_kafka.offset").await, [2]);
     });
+}
+
+#[test]
+fn a_bad_record_with_a_key_stops_the_table() {
+    let misfit = event("u", &json!({"id": 1, "n": "n/a"}));
+    let incomplete = event("u", &json!({"id": 1, "n": 2, "added": UNAVAILABLE}));
+    for (value, reason, rows) in [
+        ("{".to_owned(), "cannot be decoded", vec![1]),
+        (misfit, "field n has a value that does not fit", vec![1]),
+        (incomplete, "added", vec![2]),
+    ] {
+        run(10, async move |world| {
+            let keyless = ProducerRecord { key: None, ..record(1, 2, 0, Some("{".to_owned())) };
+            world.produce([put(0, 1, 1)]).await;
+            world.write(Request::default()).await.unwrap();
+            world.produce([keyless]).await;
+            assert_eq!(world.write(Request::default()).await, Ok(vec![1]));
+            world.produce([record(0, 2, 1, Some(value))]).await;
+            world.stops_with(reason).await;
+            assert_eq!(world.write(SKIP).await, Ok(rows));
+            assert_eq!(world.column("t_errors", "_kafka.offset").await, [0, 1]);
+        });
+    }
 }
