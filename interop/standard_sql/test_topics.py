@@ -67,8 +67,11 @@ def test_change_events_are_the_databases_rows(node, sql, directory, stack, conve
     run_connector(node, server.connector("shop", node.bootstrap) | config, converter)
 
     def follows(rest, prefix="shop.public."):
-        expected = outcome(database, f"SELECT * FROM {rest}")
-        eventually(rest, lambda: outcome(sql, f"SELECT * FROM {prefix}{rest}"), expected, 30)
+        tag, columns, rows = outcome(database, f"SELECT * FROM {rest}")
+        if converter == "plain" and (prefix or rest == "pairs"):
+            # Without a schema, a bigint is inferred as numeric.
+            columns = [(name, 1700 if oid == 20 else oid) for name, oid in columns]
+        eventually(rest, lambda: outcome(sql, f"SELECT * FROM {prefix}{rest}"), (tag, columns, rows), 30)
 
     follows("pairs")
     follows("keyless")
@@ -142,7 +145,7 @@ def test_a_stray_record_does_not_hide_the_schema(node, sql, registry):
     value = AvroSerializer(registry, json.dumps(record("Event", n="int")))({"n": 1}, VALUE)
     produce(node, "events", [(None, value), (None, "hello")])
     assert sqlstate(sql, "SELECT n FROM events") == "22000"
-    sql.execute("CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM events")
+    sql.execute("CREATE MATERIALIZED VIEW total WITH (dead_letter_topic = 'strays') AS SELECT sum(n) FROM events")
     assert sql.execute("SELECT * FROM total").fetchall() == [(1,)]
     assert Ksql(node).query("SELECT n FROM `events` LIMIT 1;")[0] == ["N"]
 

@@ -23,4 +23,3 @@ pub use registry::{Inferred, ProtobufText, RegistrySchema, Schemas, infer, key_r
 pub use schema::framing::SchemaId;
 pub use topic_rows::Error;
 use topic_rows::Result;
-pub use topic_rows::json::each_member;

@@ -45,7 +45,6 @@ pub struct QueryPlan {
     pub env: Env,
     /// The enums on whose order its result depends.
     pub ordered_enums: Vec<Type>,
-    pub warnings: Vec<String>,
 }
 
 pub struct QueryInput {
@@ -245,7 +244,6 @@ impl Scope {
             inputs: inputs.collect::<Result<_>>()?,
             ordered_enums: ordered_enums(&query.rel, &query.order),
             query,
-            warnings: Vec::new(),
             is_subscription: false,
             options: SubscribeOptions::default(),
             skips_unreadable: self.settings.is_overridden(&FAIL_ON_DESERIALIZATION)

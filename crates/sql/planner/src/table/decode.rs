@@ -175,6 +175,7 @@ impl Decoder {
             PartReader::Standard(Box::new(
                 RowReader::new(codec, fields, slots, Arc::clone(schemas))
                     .with_unframed(shape.unframed)
+                    .with_other_members(shape.other_members())
                     .with_known_schema(shape.observed.schema_id)
                     .with_source_columns(&shape.observed.source_columns)
                     .with_required(&shape.observed.required_after_ms)

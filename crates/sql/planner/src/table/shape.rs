@@ -178,7 +178,7 @@ impl Shape {
         self.columns.iter().position(|it| it.place == Place::Value && it.is_hidden)
     }
 
-    pub fn other_members(&self) -> OtherMembers {
+    pub(super) fn other_members(&self) -> OtherMembers {
         let rest = self.rest_column();
         let field = self.columns_in(Place::Value).iter().position(|at| Some(*at) == rest);
         OtherMembers { field, are_wanted: self.observed.wants_all_members }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use env::Instant;
 use sql::standard::QueryPlan;
-use sql::table::{Decoded, Decoder, LabelCheck, MemberCheck, RecordFilter};
+use sql::table::{Decoded, Decoder, LabelCheck, RecordFilter};
 use sql::{InputRecord, ResultRow, Source};
 use sql_dataflow::{Executor, Mode, Moment, Status, Unreadable, Upsert};
 use sql_format::standard::is_schema_change;
@@ -54,7 +54,6 @@ struct Input {
     index: usize,
     source: Arc<Source>,
     decoder: Decoder,
-    members: Option<MemberCheck>,
     labels: LabelCheck,
     filter: Option<RecordFilter>,
     /// The records of the session's transaction block, which follow the committed ones.
@@ -95,23 +94,14 @@ impl Runner {
             let (index, read) = found.ok_or_else(|| Error::internal("an input has no scan"))?;
             let pending = session.pending.as_ref().filter(|_| !plan.is_subscription);
             let pending = pending.map(|it| it.lock().records(&input.source, input.keys.as_deref()));
-            let notices = Arc::clone(&session.notices);
-            let topic = input.source.topic.clone();
-            let on_loss: Arc<dyn Fn(&str) + Send + Sync> = Arc::new(move |loss: &str| {
-                notices.push(Severity::Warning, format!("topic {topic}: {loss}"));
-            });
             inputs.push(Input {
                 pending: pending.unwrap_or_default(),
                 filter: input.filter.clone(),
-                members: MemberCheck::new(&input.source, &read.columns),
                 labels: LabelCheck::new(&input.source, &read.columns, &plan.ordered_enums),
                 index,
                 source: Arc::clone(&input.source),
-                decoder: Decoder::new(&input.source, &read.columns, &schemas)?.reporting(&on_loss),
+                decoder: Decoder::new(&input.source, &read.columns, &schemas)?,
             });
-        }
-        for warning in &plan.warnings {
-            session.notices.push(Severity::Warning, warning.clone());
         }
         Ok(Self {
             session: session.clone(),
@@ -366,10 +356,7 @@ impl Runner {
     }
 
     fn push(&mut self, input: usize, record: &InputRecord) -> Result<()> {
-        let Input { index, decoder, members, labels, filter, .. } = &self.inputs[input];
-        if let Some(warning) = members.as_ref().and_then(|it| it.warning(record.value.as_deref())) {
-            self.session.notices.push(Severity::Warning, warning);
-        }
+        let Input { index, decoder, labels, filter, .. } = &self.inputs[input];
         let InputRecord { timestamp: time_ms, partition, offset, .. } = *record;
         let upsert = |key, row| Upsert { key, row, time_ms, partition, offset };
         let unavailable = |error| ApiError::server(unreadable(record, &error));
@@ -462,6 +449,7 @@ impl Runner {
             let mut inputs = Vec::new();
             for query in snapshot.catalog.upstream(source) {
                 stoppages.extend(session.stoppage(&query).await);
+                stoppages.extend(Box::pin(session.row_failure(source, &query)).await);
                 inputs.extend(query.sources.iter().cloned());
             }
             for input in inputs {

@@ -206,7 +206,7 @@ fn a_view_reads_headers_and_fractions_that_follow_whole_numbers() {
         world.create("events", 1, &[]).await;
         produce(world, &[r#"{"price":10,"n":3}"#]).await;
         let create = "CREATE MATERIALIZED VIEW total AS SELECT _headers, sum(price * n) AS paid,
-            sum(n / 2) AS pairs FROM events WHERE price > 5 GROUP BY 1";
+            sum(div(n, 2)) AS pairs FROM events WHERE price > 5 GROUP BY 1";
         run(&api, "/ksql", create).await;
         produce(world, &[r#"{"price":9.99,"n":1}"#]).await;
         run(&api, "/ksql", "REFRESH MATERIALIZED VIEW total").await;
@@ -242,4 +242,33 @@ fn a_table_declares_records_and_the_unit_of_its_timestamps() {
             );
         });
     }
+}
+
+#[test]
+fn a_view_groups_by_a_fraction_that_follows_whole_numbers() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        world.create("events", 1, &[]).await;
+        produce(world, &[r#"{"price":3}"#, r#"{"price":4}"#]).await;
+        let create = "CREATE MATERIALIZED VIEW v AS SELECT price, count(*) FROM events GROUP BY 1";
+        run(&api, "/ksql", create).await;
+        produce(world, &[r#"{"price":4.5}"#]).await;
+        run(&api, "/ksql", "REFRESH MATERIALIZED VIEW v").await;
+        assert_eq!(first_row(&api, "SELECT sum(price)::text FROM v").await, json!(["11.5"]));
+    });
+}
+
+#[test]
+fn a_star_fails_at_a_member_that_the_sample_lacks_unless_rest_has_it() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        world.create("events", 1, &[]).await;
+        produce(world, &[r#"{"n":1,"coupon":"x"}"#]).await;
+        produce(world, &[r#"{"n":2}"#; 100]).await;
+        let (_, error) = api.refusal("/query-stream", body("SELECT * FROM events")).await;
+        assert!(error.contains("coupon") && error.contains("_rest"), "{error}");
+        let row = first_row(&api, "SELECT *, _rest::text FROM events WHERE n = 1").await;
+        assert_eq!(row[1], r#"{"coupon": "x"}"#);
+        assert_eq!(first_row(&api, "SELECT sum(n)::int FROM events").await, json!([201]));
+    });
 }

@@ -8,6 +8,7 @@ use sql_scalar::{CastContext, Collation, Error, Kind, Result, Scalar, Type, Valu
 const CODE_POINTS: &str = "C";
 const HINT: &str = "To compare by code point, add COLLATE \"C\" to it. To ignore letter case too, \
                     write lower(...) COLLATE \"C\".";
+const CITEXT_HINT: &str = "To compare by code point, add ::text COLLATE \"C\" to it.";
 
 /// Where a collation comes from. Of two operands, the stronger one decides.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,6 +22,8 @@ pub(super) enum Strength {
     Database,
     Column,
     Explicit,
+    /// A literal with `COLLATE`.
+    ExplicitLiteral,
 }
 
 /// What a comparison depends on.
@@ -55,16 +58,28 @@ impl Derived {
         Derived { strength, name, is_citext: false, labels: None, column: None }
     }
 
+    /// With `COLLATE "C"`. As in PostgreSQL, a `citext` still ignores letter case.
+    pub(super) fn by_code_point(self) -> Self {
+        let strength =
+            if self.is_literal() { Strength::ExplicitLiteral } else { Strength::Explicit };
+        Derived { strength, name: CODE_POINTS.into(), labels: None, ..self }
+    }
+
+    fn is_literal(&self) -> bool {
+        matches!(self.strength, Strength::Literal | Strength::ExplicitLiteral)
+    }
+
     /// For a text that a function has made of this one.
     pub(super) fn plain(self) -> Self {
-        let strength = self.strength.max(Strength::Computed);
+        let strength = self.strength.clamp(Strength::Computed, Strength::Explicit);
         Derived { strength, is_citext: false, labels: None, ..self }
     }
 
     /// The collation in which this is compared with another text.
     pub(super) fn with(self, other: Self) -> Self {
         // PostgreSQL compares a `citext` with any other text as `text`.
-        let allows = |it: &Self| it.is_citext || it.strength == Strength::Literal;
+        let allows = |it: &Self| it.is_citext || it.is_literal();
+        let are_literals = self.is_literal() && other.is_literal();
         let is_citext = (self.is_citext || other.is_citext) && allows(&self) && allows(&other);
         let is_same = self.name == other.name
             || self.collation().is_some_and(|it| Some(it) == other.collation());
@@ -77,7 +92,10 @@ impl Derived {
         } else {
             self
         };
-        merged.is_citext = is_citext && merged.strength != Strength::Explicit;
+        merged.is_citext = is_citext;
+        if !are_literals {
+            merged.strength = merged.strength.min(Strength::Explicit);
+        }
         merged.labels = None;
         merged
     }
@@ -166,14 +184,18 @@ impl Derived {
             .as_ref()
             .map_or_else(|| "a text".to_owned(), |it| format!("column \"{it}\""));
         let message = format!("cannot compare {what} as its database does: {reason}");
-        Error::new(code::INDETERMINATE_COLLATION, message).with_hint(HINT)
+        Error::new(code::INDETERMINATE_COLLATION, message).with_hint(if self.is_citext {
+            CITEXT_HINT
+        } else {
+            HINT
+        })
     }
 
     /// Describes it for a column of a view whose database has the `default`.
     pub(super) fn stored(&self, default: Option<&str>) -> Option<ColumnCollation> {
         let is_default = *self.name == *default.unwrap_or(CODE_POINTS);
         let found = ColumnCollation {
-            name: (!is_default || self.strength == Strength::Explicit && default.is_some())
+            name: (!is_default || self.strength >= Strength::Explicit && default.is_some())
                 .then(|| self.name.to_string()),
             is_citext: self.is_citext,
             labels: self.labels.as_deref().map(<[String]>::to_vec),

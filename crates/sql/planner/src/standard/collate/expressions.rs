@@ -47,7 +47,7 @@ impl Collator<'_> {
         if let Some(mark) = CollationMark::take(node) {
             let inner = self.scalar(node, row)?;
             return Ok(match mark {
-                CollationMark::CodePoints => Derived::new(Strength::Explicit, None),
+                CollationMark::CodePoints => inner.by_code_point(),
                 CollationMark::PlainText => inner.plain(),
             });
         }
