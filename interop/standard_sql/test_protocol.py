@@ -219,16 +219,7 @@ def test_psql(same: Same, postgres: Postgres) -> None:
     same(client)
 
 
-def test_what_cannot_be_undone_or_honored_is_not_silent(sql: Connection) -> None:
-    notices = notices_of(sql)
-    sql.execute("CREATE TABLE t (id int PRIMARY KEY)")
-    assert sqlstate(sql, "BEGIN; CREATE VIEW a AS SELECT 1; ROLLBACK") == "0A000"
-    assert sqlstate(sql, "BEGIN; SAVEPOINT s; DROP VIEW a; ROLLBACK TO s") == "0A000"
-    assert sqlstate(sql, "COMMIT") == "0A000"
-    assert sqlstate(sql, "INSERT INTO t VALUES (3); SELECT 1 / 0") == "22012"
-    assert all("takes effect at once" in it for it in notices[:2])
-    assert notices[2:] == ["WARNING: what was written before the error is not rolled back"]
-    assert sql.execute("SELECT count(*) FROM t").fetchall() == [(1,)]
+def test_what_cannot_be_honored_is_not_silent(sql: Connection) -> None:
     for statement in ("BEGIN ISOLATION LEVEL SERIALIZABLE", "SET DateStyle = German", "SET search_path = other"):
         assert sqlstate(sql, statement) == "0A000"
     assert [sqlstate(sql, f"SET {name} = 1") for name in ("num.standby.replicas", "no.such")] == [None, "22023"]

@@ -241,7 +241,7 @@ def test_a_view_follows_a_rename_and_keeps_its_sink_at_a_drop(rig: Rig):
     sql = connect(rig)
     sql(f"""CREATE VIEW places AS SELECT id, city FROM shop.public.users;
         CREATE MATERIALIZED VIEW cities AS SELECT city, count(*) AS n FROM shop.public.users GROUP BY city;
-        CREATE SINK report FROM cities WITH (url = '{rig.target.url}'); SELECT ';'""")
+        CREATE SINK report FROM cities WITH (url = '{rig.target.url}') -- ;""")
 
     def sink() -> list[tuple[Any, ...]]:
         return rig.target("SELECT city, n FROM cities ORDER BY 1")
