@@ -71,7 +71,7 @@ def test_every_kind_of_view_arrives(sql: Connection, oracle: Connection, postgre
 
 
 @pytest.mark.requires("PostgreSQL")
-@pytest.mark.parametrize(("partitions", "count"), [(1, 8000), (3, 8000)])
+@pytest.mark.parametrize(("partitions", "count"), [(1, 8000), (3, 8000), (1, 52_000)])
 def test_a_commit_is_one_transaction_of_the_target(
     sql: Connection, oracle: Connection, postgres: Postgres, partitions: int, count: int
 ) -> None:

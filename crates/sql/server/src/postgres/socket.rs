@@ -163,7 +163,8 @@ impl Wire {
         if length > MESSAGE_BYTES_MAX {
             self.discarding = Some((self.input[0], 1 + length));
         } else {
-            self.share = memory.acquire_many_owned(length as u32).await.ok();
+            let share = memory.acquire_many_owned(length as u32).await;
+            self.share = Some(share.map_err(|error| PgError::new(CONNECTION_FAILURE, error))?);
         }
         Ok(())
     }

@@ -9,8 +9,8 @@ use sql_binder::{
 };
 use sql_scalar::{Error, Type, Value};
 
+use super::Planned;
 use super::transaction::Deferred;
-use super::{Planned, Severity};
 use crate::commands::Accepted;
 use crate::error::Result;
 use crate::facts;
@@ -205,12 +205,11 @@ impl Session {
                 ..Done::default()
             });
         }
-        let outcome = Box::pin(session.define_now(planned)).await?;
-        if let Ok(Accepted { query_id: Some(id), .. }) = &outcome {
+        let accepted = Box::pin(session.define_now(planned)).await?;
+        if let Some(Accepted { query_id: Some(id), .. }) = &accepted {
             Box::pin(self.await_replacement(id)).await?;
         }
-        let accepted = outcome.map_err(|skipped| self.notices.push(Severity::Notice, skipped));
-        Ok(Done { accepted: accepted.ok(), ..Done::default() })
+        Ok(Done { accepted, ..Done::default() })
     }
 
     pub(super) async fn write(

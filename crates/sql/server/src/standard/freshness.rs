@@ -205,6 +205,7 @@ impl Session {
 
     pub(super) async fn may_name(&self, query: &QueryDefinition) -> bool {
         let topics = query.result().map(|it| it.topic.clone()).into_iter().collect();
-        Box::pin(self.user.hidden(topics)).await.is_ok_and(|hidden| hidden.is_empty())
+        // If that cannot be told, the name stays hidden.
+        matches!(Box::pin(self.user.hidden(topics)).await, Ok(hidden) if hidden.is_empty())
     }
 }

@@ -12,20 +12,22 @@ use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::queries::written_topics;
 use crate::session::Session;
-use crate::standard::Call;
+use crate::standard::{Call, Severity};
 
-/// Returns the catalog after the definition, and its plan. The inner error is the message of a
-/// statement that has nothing to do.
+/// Returns the catalog after the definition, and its plan; `None` if it has nothing to do.
 pub(crate) async fn rehearse(
     session: &Session,
     before: &Snapshot,
     call: &Call,
-) -> Result<Result<(Snapshot, CommandPlan), String>> {
+) -> Result<Option<(Snapshot, CommandPlan)>> {
     let Session { server, user, .. } = session;
     server.check_running()?;
     let mut plan = match session.plan_command(before, call, &mut facts::empty(user)).await? {
         Plan::Command(plan) => plan,
-        Plan::Unchanged(message) => return Ok(Err(message)),
+        Plan::Unchanged(message) => {
+            session.notices.push(Severity::Notice, message);
+            return Ok(None);
+        }
         _ => return Err(ApiError::server("The statement is not a command")),
     };
     let action = Action::Statement(Box::new(plan.command.clone()));
@@ -56,5 +58,5 @@ pub(crate) async fn rehearse(
     }
     session.owner_for(started).await?;
     check_written_rules(session, started).await?;
-    Ok(Ok((after, plan)))
+    Ok(Some((after, plan)))
 }

@@ -13,8 +13,7 @@ use super::draft::{Deferred, Draft, Step};
 use crate::commands::Accepted;
 use crate::error::{ApiError, Result};
 use crate::session::Session;
-use crate::standard::Severity;
-use crate::statements::{Definition, audit, run_command};
+use crate::statements::{Definition, audit};
 use crate::tables::{self, Pending};
 
 /// What the statements of a committed transaction would have waited for.
@@ -111,9 +110,9 @@ async fn run(Deferred { session, call, audited }: Deferred) -> Result<Option<Acc
     if let Some((action, resource)) = audited {
         audit::begin_standard(action, resource, call.parsed.text());
     }
-    let outcome = run_command(&session, Definition::Standard(Box::new(call))).await;
+    let outcome = session.run_definition(Definition::Standard(Box::new(call))).await;
     audit::finish(&outcome);
-    Ok(outcome?.map_err(|skipped| session.notices.push(Severity::Notice, skipped)).ok())
+    outcome
 }
 
 fn partial(step: &str, cause: &ApiError) -> ApiError {

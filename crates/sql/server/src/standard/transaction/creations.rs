@@ -11,7 +11,7 @@ use web::audit::ChangeRecorder;
 use crate::commands::Accepted;
 use crate::error::{ApiError, Result};
 use crate::session::Session;
-use crate::standard::{Call, Planned};
+use crate::standard::{Call, Planned, Severity};
 use crate::statements::{Definition, run_command};
 use crate::tables;
 
@@ -43,16 +43,18 @@ pub(super) fn undoing(Planned { bound, snapshot, .. }: &Planned) -> Option<Strin
 }
 
 impl Session {
-    /// Runs a definition that is not deferred. The inner error is the message of one with nothing to do.
-    pub(crate) async fn define_now(
-        &self,
-        planned: Box<Planned>,
-    ) -> Result<Result<Accepted, String>> {
+    pub(super) async fn run_definition(&self, definition: Definition) -> Result<Option<Accepted>> {
+        let outcome = run_command(self, definition).await?;
+        Ok(outcome.map_err(|skipped| self.notices.push(Severity::Notice, skipped)).ok())
+    }
+
+    /// Runs a definition that is not deferred. Returns `None` if it has nothing to do.
+    pub(crate) async fn define_now(&self, planned: Box<Planned>) -> Result<Option<Accepted>> {
         let undoing = undoing(&planned);
         let call = planned.call;
         let definition = Definition::Standard(Box::new(call.clone()));
         let Some((pending, undoing)) = self.pending.as_ref().zip(undoing) else {
-            return run_command(self, definition).await;
+            return self.run_definition(definition).await;
         };
         let position = pending.lock().advance();
         let all = pending.lock().draft.creations.clone();
@@ -61,8 +63,8 @@ impl Session {
         own.pending = None;
         own.recorder = ChangeRecorder::current().map(Arc::new).or(own.recorder);
         let creating: BoxFuture<'static, Result<_>> = Box::pin(async move {
-            let outcome = run_command(&own, definition).await?;
-            if let Ok(Accepted { offset, .. }) = outcome {
+            let outcome = own.run_definition(definition).await?;
+            if let Some(Accepted { offset, .. }) = outcome {
                 all.push(Creation { position, offset, call, undoing });
             }
             Ok(outcome)

@@ -13,7 +13,7 @@ use super::creations::undoing;
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
 use crate::session::Session;
-use crate::standard::{Call, Planned, Severity, is_definition};
+use crate::standard::{Call, Planned, is_definition};
 use crate::statements::{predict, rehearse};
 
 const STEPS_MAX: usize = 1_000;
@@ -185,14 +185,9 @@ impl Session {
         let before = self.latest().await?;
         let mut inside = definition.session.clone();
         inside.pending = Some(Arc::clone(pending));
+        inside.notices = Arc::clone(&self.notices);
         let rehearsal: BoxFuture<'_, _> = Box::pin(rehearse(&inside, &before, &definition.call));
-        let (after, plan) = match rehearsal.await? {
-            Ok(rehearsed) => rehearsed,
-            Err(skipped) => {
-                self.notices.push(Severity::Notice, skipped);
-                return Ok(false);
-            }
-        };
+        let Some((after, plan)) = rehearsal.await? else { return Ok(false) };
         let is_new = |topic: &str| plan.create_topics.iter().any(|it| it.name == topic);
         let created = after.catalog.sources().find(|it| is_new(&it.topic));
         let created = created.map(|it| (it.name.to_string(), it.topic.clone()));
