@@ -198,6 +198,8 @@ impl Task {
             && !self.plan.inputs[input].reject(at, what, stored, &mut self.graph)
         {
             if is_new && !self.plan.skips_failures {
+                // The error of an earlier record comes first.
+                self.run(host)?;
                 return Err(host.stop(Error::new(code::DATA_EXCEPTION, reason)));
             }
             self.graph.failures.rows += i64::from(is_new);

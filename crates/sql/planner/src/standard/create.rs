@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use sql_algebra::Rel;
 use sql_binder::{AddColumn, CreateTable, CreateView, Dialect, Name, Parsed};
 use sql_scalar::{Datum as _, Env, Type, code, from_text};
 
 use super::Scope;
+use super::resolver::Resolver;
 use crate::catalog::{Change, Declaration, Kind, ViewQuery};
 use crate::error::{Result, fail};
 use crate::names::{from_dialect, local_name, to_ksql};
@@ -254,7 +256,7 @@ pub(super) fn view(
             new.comments =
                 context.catalog.view(&found).map(|it| it.comments.clone()).unwrap_or_default();
             new.name = found;
-            if context.command.is_none() && is_unchanged(context, &new) {
+            if context.command.is_none() && is_unchanged(context, &new, create)? {
                 return Ok(super::replace::unchanged(&new));
             }
             check_replacement(context, scope, &new)?;
@@ -272,10 +274,24 @@ pub(super) fn view(
 }
 
 /// Whether a plain view already has this query, with the same meaning of `*` and of each column name.
-fn is_unchanged(context: &Context<'_>, new: &Declaration) -> bool {
+fn is_unchanged(context: &Context<'_>, new: &Declaration, create: &CreateView) -> Result<bool> {
     let old = context.catalog.view(&new.name).filter(|it| it.has_query_of(new));
-    let queries = old.and_then(|it| it.query.as_ref()).zip(new.query.as_ref());
-    queries.is_some_and(|(old, new)| old.inputs == new.inputs && old.identities == new.identities)
+    let Some(old) = old.and_then(|it| it.view(create.view.dialect)) else { return Ok(false) };
+    if old.inputs == create.view.inputs && old.identities == create.view.identities {
+        return Ok(true);
+    }
+    // An input has other columns now, which matters only if the query would read other ones.
+    let resolver = Resolver::new(context);
+    let bound = sql_binder::bind_view(&old, &resolver, &Env::default());
+    let Ok(query) = resolver.checked(Ok(bound))? else { return Ok(false) };
+    let read = read_columns(query.into_rel());
+    Ok(read.is_some() && read == read_columns(create.query.clone().into_rel()))
+}
+
+/// Returns the relation and the columns of each scan, unless the query cannot be optimized.
+fn read_columns(rel: Rel) -> Option<Vec<(String, Vec<usize>)>> {
+    let rel = sql_algebra::optimize_rel(rel, &Env::default()).ok()?;
+    Some(rel.scans().iter().map(|it| (it.relation.name.clone(), it.columns.clone())).collect())
 }
 
 /// As in PostgreSQL, a view can only gain columns at its end.

@@ -182,7 +182,9 @@ fn a_view_that_must_be_append_only_takes_the_inserts_of_a_table_without_a_key() 
             .await;
         world.change(None, "a", "u", [Some("x"), Some("y")]).await;
         assert_eq!(api.rows(&count("a = 'y'")).await, json!([[1]]));
-        let view = "CREATE MATERIALIZED VIEW v WITH (retention_ms = 86400000) AS SELECT a FROM t;";
+        let view =
+            "CREATE MATERIALIZED VIEW v WITH (retention_ms = 86400000, dead_letter_topic = 'u')
+            AS SELECT a FROM t;";
         api.execute(view).await;
         world.settle().await;
         let query = "WITH r AS (SELECT a FROM v) SELECT count(*) FROM r;";
