@@ -190,7 +190,10 @@ impl ReadRules {
         records: Records<'_>,
     ) -> Result<Option<Arc<RecordRules>>, ReadError> {
         let (old, is_binary) = self.update(records, |known| {
-            (known.entries.get(&records.id).cloned(), known.misses > 0 && !known.has_schemas)
+            (
+                known.entries.get(&records.id).cloned(),
+                known.misses >= MISSES_MAX && !known.has_schemas,
+            )
         });
         let looking = Box::pin(self.look_up(client, records, old.clone()));
         let entry = if old.is_none() && records.id.is_some() && !is_binary {
@@ -229,21 +232,26 @@ impl ReadRules {
         Entry { rules, subjects, latest_id, fetched, expires }
     }
 
-    /// Fails only if a retry may succeed.
+    /// Fails if a retry may succeed, or if `old` must stand.
     async fn look_up(
         &self,
         client: &Client,
         records: Records<'_>,
         old: Option<Entry>,
     ) -> Result<Entry, RequestError> {
-        if let Some(old) = old.filter(|it| !it.subjects.is_empty())
-            && latest(client, &old.subjects).await?.map(|(_, it)| it.id) == old.latest_id
+        let old = old.filter(|it| !it.subjects.is_empty());
+        // A decoder keeps its schemas, so it could go on without the rules that it has lost.
+        let denial = if old.is_some() { Denial::Fails } else { Denial::Hides };
+        if let Some(old) = &old
+            && latest(client, &old.subjects, denial).await?.map(|(_, it)| it.id) == old.latest_id
         {
-            return Ok(self.entry(old.subjects, old.latest_id, old.rules));
+            return Ok(self.entry(old.subjects.clone(), old.latest_id, old.rules.clone()));
         }
         let of_topic = records.part.subject(records.topic);
         let own = match records.id {
-            Some(id) => optional(client.schema(id, Some(&of_topic)).await)?,
+            // The same holds for a schema that was deleted.
+            Some(id) if old.is_some() => Some(client.schema(id, Some(&of_topic)).await?),
+            Some(id) => optional(client.schema(id, Some(&of_topic)).await, denial)?,
             None => None,
         };
         // Under another naming strategy, or in a dead letter topic, the schema's own subject decides.
@@ -251,7 +259,7 @@ impl ReadRules {
         let mut subjects = vec![subject::within(&of_topic, of_schema.as_deref().unwrap_or(""))];
         subjects.extend(of_schema.filter(|it| !subject::name(it).is_empty()));
         subjects.dedup();
-        let (place, latest) = latest(client, &subjects).await?.unzip();
+        let (place, latest) = latest(client, &subjects, denial).await?.unzip();
         let rules = match (&own, &latest) {
             (Some(own), latest) => {
                 let origin = if place == Some(0) { Origin::Named } else { Origin::Guessed };
@@ -323,13 +331,27 @@ async fn parse(client: &Client, schema: &Schema) -> Result<ParsedSchema, Request
     parsed.map_err(|error| RequestError::InvalidResponse(error.message))
 }
 
-/// `None` if the registry has no such schema, or does not show it to this client.
-fn optional(found: Result<Schema, RequestError>) -> Result<Option<Schema>, RequestError> {
-    match found {
-        Err(error) if !error.is_retriable() && !matches!(error.status(), Some(408 | 429)) => {
-            Ok(None)
-        }
-        found => found.map(Some),
+/// What it means if the registry rejects a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Denial {
+    /// The client has never been shown the schema, so it has no rules for it.
+    Hides,
+    Fails,
+}
+
+/// `None` if the registry has no such schema.
+fn optional(
+    found: Result<Schema, RequestError>,
+    denial: Denial,
+) -> Result<Option<Schema>, RequestError> {
+    let error = match found {
+        Ok(schema) => return Ok(Some(schema)),
+        Err(error) => error,
+    };
+    match error.status() {
+        Some(404 | 422) => Ok(None),
+        Some(401 | 403) if denial == Denial::Hides => Ok(None),
+        _ => Err(error),
     }
 }
 
@@ -337,9 +359,10 @@ fn optional(found: Result<Schema, RequestError>) -> Result<Option<Schema>, Reque
 async fn latest(
     client: &Client,
     subjects: &[String],
+    denial: Denial,
 ) -> Result<Option<(usize, Schema)>, RequestError> {
     for (place, subject) in subjects.iter().enumerate() {
-        if let Some(found) = optional(client.version(subject, "latest").await)? {
+        if let Some(found) = optional(client.version(subject, "latest").await, denial)? {
             return Ok(Some((place, found)));
         }
     }

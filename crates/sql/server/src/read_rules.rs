@@ -38,10 +38,3 @@ impl Server {
         Err(Error::new(code::FEATURE_NOT_SUPPORTED, message).into())
     }
 }
-
-impl crate::session::Session {
-    #[allow(dead_code)] // SHIM
-    pub(crate) async fn warn_of_read_rule(&self, topic: &str) {
-        self.server.load_read_rules(topic).await;
-    }
-}

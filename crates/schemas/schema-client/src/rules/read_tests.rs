@@ -1,5 +1,5 @@
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use env::Env;
@@ -15,7 +15,8 @@ const MASKED: &str = r#"{"ssn":"***","age":7,"mails":["***"]}"#;
 #[derive(Default)]
 struct Subject {
     versions: Mutex<Vec<Value>>,
-    is_down: AtomicBool,
+    /// The status of every response, unless it is 0.
+    failure: AtomicU16,
     requests: AtomicUsize,
 }
 
@@ -27,8 +28,9 @@ impl web::Handler for Subject {
             Some(id) => versions.iter().find(|it| it["id"].as_i64() == id.parse().ok()),
             None => versions.last().filter(|_| request.path == "/subjects/t-value/versions/latest"),
         };
+        let failure = self.failure.load(Ordering::Relaxed);
         web::ready(match found {
-            _ if self.is_down.load(Ordering::Relaxed) => web::Response::text(503, "down"),
+            _ if failure != 0 => web::Response::text(failure, "failed"),
             Some(found) => web::Response::text(200, found.to_string()),
             None => web::Response::text(404, "unknown"),
         })
@@ -138,7 +140,7 @@ fn only_a_rule_of_the_same_name_lifts_that_of_a_stored_record() {
 }
 
 #[test]
-fn a_running_reader_learns_a_mask_and_keeps_it_during_an_outage() {
+fn a_running_reader_learns_a_mask_and_keeps_it_whatever_the_registry_responds() {
     let env = Env::sim(1);
     env.block_on(async {
         let (subject, client) = setup(&env);
@@ -148,14 +150,14 @@ fn a_running_reader_learns_a_mask_and_keeps_it_during_an_outage() {
         let old = subject.register(LANGUAGES[0], &Value::Null);
         assert_eq!(apply(&old).await, Ok(None));
         let new = subject.register(LANGUAGES[0], &mask(&json!({})));
-        for is_down in [false, true] {
-            subject.is_down.store(is_down, Ordering::Relaxed);
-            env.sleep(Duration::from_secs(11)).await;
-            assert!(apply(&old).await.unwrap().is_some());
+        for status in [0, 401, 403, 404, 503] {
+            subject.failure.store(status, Ordering::Relaxed);
+            env.sleep(Duration::from_secs(61)).await;
+            assert!(apply(&old).await.unwrap().is_some(), "{status}");
         }
         assert!(matches!(apply(&new).await, Err(ReadError::Unavailable(_))));
 
-        subject.is_down.store(false, Ordering::Relaxed);
+        subject.failure.store(0, Ordering::Relaxed);
         let as_key = rules.apply(&client, "t", Part::Key, &new, None).await;
         assert!(matches!(as_key, Err(ReadError::Blocked(_))), "{as_key:?}");
     });

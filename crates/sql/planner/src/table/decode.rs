@@ -195,11 +195,6 @@ impl Decoder {
         Ok(Decoder { shape, wanted: wanted.to_vec(), keys, values, value_slots, key_slots })
     }
 
-    #[must_use] // SHIM
-    pub fn reporting(self, _: &Arc<dyn Fn(&str) + Send + Sync>) -> Self {
-        self
-    }
-
     /// # Errors
     /// As [`Self::decode`].
     pub fn decode_input(&self, record: &InputRecord) -> Result<Option<Decoded>, ReadError> {
