@@ -100,11 +100,11 @@ def push(stage: Stage, name: str, options: str = "") -> None:
     stage.ottla(f"queue create {name} --partitions 1 --push {stage.url(name)} {options}")
 
 
-def query(stage: Stage, name: str) -> str:
+def query(stage: Stage, name: str, options: str = "") -> str:
     """Starts a query from the topic NAME to NAME_out, and returns its ID."""
     stage.topic(name)
     stage.sql(f"CREATE STREAM IF NOT EXISTS {name} (a INT) WITH (KAFKA_TOPIC='{name}', VALUE_FORMAT='JSON');")
-    created = stage.sql(f"CREATE STREAM {name}_out WITH (KAFKA_TOPIC='{name}_out') AS SELECT * FROM {name};")
+    created = stage.sql(f"CREATE STREAM {name}_out WITH (KAFKA_TOPIC='{name}_out'{options}) AS SELECT * FROM {name};")
     return str(created[0]["commandStatus"]["queryId"])
 
 
@@ -290,7 +290,7 @@ def source_of_query_fails(stage: Stage, name: str) -> Steps:
 
 @together
 def query_skips_records(stage: Stage, name: str) -> Steps:
-    query_id = query(stage, name)
+    query_id = query(stage, name, f", DEAD_LETTER_TOPIC='{name}_bad'")
     sink(stage, f"{name}_out", AS_TEXT)
     yield Expected("JobSkipping", f"query/{query_id}", affects=f"sink {name}_out")
     stage.write(name, "not JSON")
@@ -301,7 +301,7 @@ def query_skips_records(stage: Stage, name: str) -> Steps:
 @together
 def query_cannot_write(stage: Stage, name: str) -> Steps:
     yield Expected("QueryFailed", f"query/{query(stage, name)}")
-    # The record has no key. One that is too large would be skipped instead.
+    # The record has no key.
     stage.ottla(f"config set topic {name}_out cleanup.policy=compact")
     stage.write(name)
     yield None

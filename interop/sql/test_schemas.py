@@ -54,7 +54,7 @@ def test_schema_id_that_is_registered_after_a_stray_record(node: SqlNode) -> Non
     registry = httpx.Client(base_url=str(node.settings["schema.registry.listeners"]), trust_env=False)
     api.execute(
         "CREATE STREAM orders (id INT) WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');"
-        "CREATE STREAM copy WITH (VALUE_FORMAT='JSON') AS SELECT * FROM orders;"
+        "CREATE STREAM copy WITH (VALUE_FORMAT='JSON', DEAD_LETTER_TOPIC='strays') AS SELECT * FROM orders;"
     )
     next_id = registry.get("/subjects/orders-value/versions/latest").json()["id"] + 1
 

@@ -89,8 +89,9 @@ fn a_read_only_console_rejects_every_route_that_changes_something() {
                 }
             }
         }
-        assert_eq!(served.len(), 2, "{served:?}");
-        assert!(served.iter().all(|it| it.ends_with("/chat") || it.ends_with("/export")));
+        let only_read = ["/chat", "/export", "/schema-impact"];
+        assert_eq!(served.len(), only_read.len(), "{served:?}");
+        assert!(served.iter().all(|it| only_read.iter().any(|end| it.ends_with(end))));
         let query = ask(console, "POST /api/sql/stream", r#"{"sql": "SHOW TOPICS;"}"#).await;
         assert!(query.starts_with("200"), "{query}");
         assert!(ask(console, "GET /api/topics/t/records", "").await.contains("kept"));

@@ -137,7 +137,8 @@ fn statements_queries_and_commands_apply_conditions_and_transforms() {
     let node = node_with_rules("sql-clients-cel", &rules);
     let streams = "SET 'auto.offset.reset' = 'earliest'; \
         CREATE STREAM s (a STRING) WITH (kafka_topic='s', partitions=1, value_format='AVRO'); \
-        CREATE STREAM t AS SELECT * FROM s; INSERT INTO s VALUES ('late'); \
+        CREATE STREAM t WITH (dead_letter_topic='rejects') AS SELECT * FROM s; \
+        INSERT INTO s VALUES ('late'); \
         INSERT INTO s VALUES ('one'); SELECT * FROM t EMIT CHANGES LIMIT 1;";
     let tables = "CREATE TABLE people (id int PRIMARY KEY, a text) WITH (format = 'avro'); \
         INSERT INTO people VALUES (1, 'two') ON CONFLICT DO NOTHING; SELECT a FROM people;";

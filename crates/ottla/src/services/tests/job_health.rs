@@ -171,6 +171,7 @@ fn a_read_of_a_view_names_the_source_only_to_those_who_may_see_it() {
         let world = Box::pin(start(sim.node("broker").start(), &settings, None)).await;
         let text =
             "CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON');
+            SET 'ksql.fail.on.deserialization.error'='false';
             CREATE STREAM t AS SELECT * FROM s;";
         expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), (200, "")).await;
         let view = "CREATE MATERIALIZED VIEW v WITH (topic = 'v') AS SELECT max(a) FROM t";

@@ -128,6 +128,7 @@ fn a_query_has_its_lag_and_skipped_records_and_needs_all_its_topics() {
             world.env.sleep(SETTLE).await;
         };
         sql("CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON');
+            SET 'ksql.fail.on.deserialization.error'='false';
             CREATE STREAM t AS SELECT * FROM s;")
         .await;
         let view = "CREATE MATERIALIZED VIEW v AS SELECT max(a) FROM t";
