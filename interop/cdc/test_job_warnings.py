@@ -249,9 +249,10 @@ def test_sink_stops_at_offsets_that_it_has_written(it, api, is_stopped):
     write(it, api, 2)
     cause = "gives out offsets that the sink has already written"
     until("the sink stops", lambda: cause in api.failure(it.name))
-    stop(api, it.name)
-    api.request("PUT", f"/connectors/{it.name}/resume")
-    until("a new task stops too", lambda: cause in api.failure(it.name))
+    config = api.request("GET", f"/connectors/{it.name}/config")
+    api.request("DELETE", f"/connectors/{it.name}")
+    api.request("PUT", f"/connectors/{it.name}/config", config)
+    until("a new connector of that name stops too", lambda: cause in api.failure(it.name))
     sunk(it, "1.00")
     it.sql("TRUNCATE sunk")
     ottla("connector", "--connect", api.url, "reset-offsets", it.name, "--execute")

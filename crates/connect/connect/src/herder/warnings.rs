@@ -11,6 +11,10 @@ use crate::store::TaskId;
 use crate::task::upgrade::ORIGIN;
 use crate::task::{Counts, REUSED_PREFIX};
 
+fn is_reuse(key: &str) -> bool {
+    key.starts_with(REUSED_PREFIX)
+}
+
 impl Herder {
     /// The warnings of the chosen tasks, by key. `running` has those of them that run here.
     pub(super) fn warnings(
@@ -82,6 +86,7 @@ impl Herder {
             // A sink's origin lasts as long as its group's offsets.
             let origin = part.assumptions.get_key_value(ORIGIN);
             kept.assumptions.extend(origin.map(|(key, origin)| (key.clone(), origin.clone())));
+            kept.assumptions.extend(part.assumptions.into_iter().filter(|(key, _)| is_reuse(key)));
             let kept = Some(kept).filter(|it| !it.is_empty());
             let task = TaskId { connector: name.to_owned(), task };
             store.write_record_part(&task, kept.as_ref()).await?;
@@ -89,13 +94,14 @@ impl Herder {
         store.catch_up().await
     }
 
-    /// Removes what [`Self::forget_record`] has kept of a deleted sink, whose offsets are gone.
+    /// Removes the origin that [`Self::forget_record`] has kept of a deleted sink, whose offsets are gone.
     pub(super) async fn forget_origin(&self, name: &str) -> Result<(), ApiError> {
         let store = self.worker().offsets();
-        for (task, part) in store.record_parts(name) {
-            if part.assumptions.contains_key(ORIGIN) {
+        for (task, mut part) in store.record_parts(name) {
+            if part.assumptions.remove(ORIGIN).is_some() {
                 let task = TaskId { connector: name.to_owned(), task };
-                store.write_record_part(&task, None).await?;
+                let has_reuse = part.assumptions.keys().any(|key| is_reuse(key));
+                store.write_record_part(&task, has_reuse.then_some(&part)).await?;
             }
         }
         Ok(())
@@ -107,7 +113,7 @@ impl Herder {
         store.catch_up().await?;
         for (task, mut part) in store.record_parts(name) {
             let count = part.assumptions.len();
-            part.assumptions.retain(|key, _| !key.starts_with(REUSED_PREFIX));
+            part.assumptions.retain(|key, _| !is_reuse(key));
             if part.assumptions.len() < count {
                 let task = TaskId { connector: name.to_owned(), task };
                 store.write_record_part(&task, Some(&part)).await?;

@@ -1,6 +1,7 @@
 //! Names of objects. The same records always get the same names.
 
 use connector::{Refused, SinkRecord, Value, logical};
+use connector_io::IsoTime;
 use convert::DateFormat;
 
 use crate::time::Zone;
@@ -78,7 +79,7 @@ impl Clock {
                 let (value, schema) = field(record, name)?;
                 let time = match (&value, schema.as_deref().unwrap_or_default()) {
                     (Value::String(text), _) => {
-                        text.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_millisecond)
+                        IsoTime::parse(text).filter(|it| it.has_offset).map(IsoTime::millis)
                     }
                     (_, logical_type) => value.as_integer().map(|it| millis(it, logical_type)),
                 };

@@ -180,30 +180,32 @@ impl<'a> Inputs<'a> {
     /// Warns of what a replacement means for a sink that cannot compare its target with the topic.
     /// Returns whether the new topic may give out the former one's offsets again. A restore and a
     /// failover skip them.
+    ///
+    /// # Errors
+    /// The brokers do not tell. It has warned then.
     pub(super) async fn report_replaced(
         &self,
         topic: &Str,
         id: TopicId,
         replacement: &Replacement,
         cluster: &Cluster,
-    ) -> bool {
-        let mut is_known = true;
-        match replacement.verdict(cluster, topic, id).await.map(|(it, _)| it) {
-            Ok(verdict) if verdict.continues() => return false,
+    ) -> Result<bool, client_core::Error> {
+        let reuses = match replacement.verdict(cluster, topic, id).await.map(|(it, _)| it) {
+            Ok(verdict) if verdict.continues() => return Ok(false),
             Ok(Verdict::Recreated) => {
                 self.report_recreated(topic);
-                return true;
+                return Ok(true);
             }
             // A repartition gives the topic another ID too, and stores no origin.
-            Ok(Verdict::Unknown) if !self.is_recovered() => match logs_of(cluster, topic).await {
-                Ok(logs) if !logs.values().any(|log| has_room_for_gap(0..log.end)) => return true,
-                logs => is_known = logs.is_ok(),
-            },
+            Ok(Verdict::Unknown) => logs_of(cluster, topic)
+                .await
+                .map(|logs| !logs.values().any(|log| has_room_for_gap(0..log.end))),
+            other => other.map(|_| false),
+        };
+        match &reuses {
+            Ok(true) if !self.is_recovered() => return reuses,
             Ok(_) => {}
-            Err(error) => {
-                tracing::warn!("cannot read the origin of topic {topic}: {error}");
-                is_known = false;
-            }
+            Err(error) => tracing::warn!("cannot read the origin of topic {topic}: {error}"),
         }
         // A copy is verified after each recovery.
         let is_verified =
@@ -221,7 +223,7 @@ impl<'a> Inputs<'a> {
             );
             self.report_restored(topic, &text);
         }
-        !is_known && matches!(replacement, Replacement::OtherId(_))
+        reuses
     }
 
     pub(super) fn report_restored(&self, topic: &str, text: &str) {

@@ -318,7 +318,8 @@ impl SinkRun<'_> {
         let Some(partition) = self.opened.get(at).cloned() else { return Ok(false) };
         self.put.remove(&partition);
         if let Some(id) = partition.topic_id {
-            self.handle_replacement(task, &at.0, id, Replacement::Truncated).await;
+            // The divergence tells whether offsets are reused, so a failure to ask does not matter.
+            _ = self.handle_replacement(task, &at.0, id, Replacement::Truncated).await;
         }
         // A table that is compared with its topic gets all rows again.
         let depends_on_offsets = self.resync.is_none() && task.offset_use(&at.0) != OffsetUse::None;

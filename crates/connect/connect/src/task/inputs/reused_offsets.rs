@@ -1,7 +1,7 @@
 //! Stops a sink that would lose records because a topic gives out its offsets again.
 //!
 //! The stop is an assumption in the task's record, so it outlasts a restart and holds for all tasks
-//! of the connector. Only a reset of the sink's offsets removes it.
+//! of the connector, and for a later connector of its name. Only a reset of the offsets removes it.
 
 use connector::{Error, OffsetUse, SinkTask};
 
@@ -31,8 +31,10 @@ impl Inputs<'_> {
         let Some(event) = own.or_else(|| self.assumed(&key).pop()) else { return Ok(()) };
         Err(Error::Failed(format!(
             "topic {topic} was {event}, so it gives out offsets that the sink has already written. \
-             New records would replace earlier ones, or be skipped. Empty the target or choose \
-             another one, and run `ottla connector reset-offsets {} --execute`",
+             New records would replace earlier ones, or be skipped. The target may have the only copy \
+             of those, so rename it or choose another one, and delete any position that the sink \
+             stores beside it. Then run `ottla connector reset-offsets {} --execute`, which reads \
+             all of the sink's topics again",
             self.context.id.connector
         )))
     }

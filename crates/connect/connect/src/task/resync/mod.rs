@@ -105,28 +105,41 @@ impl SinkRun<'_> {
         // A partition that is opened meanwhile is not at the position of the current step.
         let unfinished = self.resync.take().map(|it| it.replacement);
         match found.or(unfinished) {
-            Some(replacement) => self.handle_replacement(task, topic, id, replacement).await,
+            Some(replacement) => {
+                let handled = self.handle_replacement(task, topic, id, replacement).await;
+                handled.map_err(|error| {
+                    Error::Failed(format!(
+                        "cannot tell whether topic {topic} gives out its offsets again; restart the \
+                         task: {error}"
+                    ))
+                })?;
+            }
             None => self.inputs.accept(topic, id),
         }
         self.inputs.check_reuse(task, topic)
     }
 
     /// Begins to compare the table of a `CREATE SINK` with its topic. Any other sink warns.
+    ///
+    /// # Errors
+    /// The sink has to know whether offsets are reused, and the brokers do not tell. The topic is not
+    /// accepted then, so the next task asks again.
     pub(super) async fn handle_replacement(
         &mut self,
         task: &mut dyn SinkTask,
         topic: &Str,
         id: TopicId,
         replacement: Replacement,
-    ) {
+    ) -> Result<(), client_core::Error> {
         let Some(is_append_only) = self.inputs.is_append_only else {
             let reuses = self.inputs.report_replaced(topic, id, &replacement, &self.cluster).await;
+            let must_stop = task.offset_use(topic) == OffsetUse::Identity && reuses?;
             self.inputs.accept(topic, id);
-            if reuses && task.offset_use(topic) == OffsetUse::Identity {
-                self.inputs.note_reuse(topic, "created again or repartitioned");
+            if must_stop {
+                self.inputs.note_reuse(topic, "created again");
                 self.context.try_to_save_record(false).await;
             }
-            return;
+            return Ok(());
         };
         let text = format!(
             "topic {topic} was restored or replaced, so the table may differ from it until the sink \
@@ -143,6 +156,7 @@ impl SinkRun<'_> {
             rows: TopicRows::new(is_append_only),
             skipped: 0,
         });
+        Ok(())
     }
 
     /// Takes the next step if the current one is complete. Only valid between batches.
