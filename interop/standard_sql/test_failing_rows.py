@@ -136,7 +136,7 @@ def test_a_record_that_nobody_can_correct_stops_the_view_until_it_is_skipped(
     sql = crash(node, stack)
     skip = "ALTER MATERIALIZED VIEW v SET (dead_letter_topic = 'v_dead_letters')"
     for view in ("v", "above"):
-        with pytest.raises(psycopg.Error, match="division by zero|cannot read the record at offset 1") as error:
+        with pytest.raises(psycopg.Error, match=r"(zero|record at).* offset [12] of partition 0") as error:
             sql.execute(f"TABLE {view}".encode())
         assert skip in str(error.value)
     assert values(node, "v")[-1] == (10, 10)
@@ -162,7 +162,7 @@ def test_a_replacement_with_a_failing_row_changes_nothing(node: StandardNode, sq
 def test_a_view_stops_at_a_field_that_its_schema_has_dropped(node: StandardNode, sql: Connection) -> None:
     def register(*names: str) -> bytes:
         fields = [{"name": name, "type": "long", "default": 0} for name in names]
-        body = {"schema": json.dumps({"type": "record", "name": "Sale", "fields": fields})}
+        body = {"schema": json.dumps({"type": "record", "name": f"{names[-1]}.Sale", "fields": fields})}
         url = node.urls["schema.registry"] + "/subjects/sales-value/versions"
         number: int = httpx.post(url, json=body, trust_env=False).raise_for_status().json()["id"]
         return b"\0" + number.to_bytes(4)
@@ -204,6 +204,9 @@ def test_a_file_of_views_can_be_applied_twice(node: StandardNode, sql: Connectio
     assert len(refreshed(sql, "large")) == len(refreshed(sql, "totals")) == 1
     produce(node, "sales", [(None, b'{"a_new_member": true, "shop": 1, "total": 5}')])
     assert apply() == before
+    assert sqlstate(sql, "ALTER MATERIALIZED VIEW large SET (dead_letter_topic = 'totals')") == "22023"
+    sql.execute("ALTER MATERIALIZED VIEW large SET (dead_letter_topic = 'skipped')")
+    assert apply() == before
     assert sqlstate(sql, statements[1].replace("> 9", "> 8")) == "0A000"
     assert sqlstate(sql, statements[1].replace("86400000", "1000")) == "22023"
     statements[2] = statements[2].replace("sum(", "max(")
@@ -214,7 +217,8 @@ def test_one_wrong_clock_makes_no_other_row_late(sql: Connection) -> None:
     sql.execute("CREATE TABLE clicks (at timestamptz, WATERMARK FOR at AS at - interval '5 seconds')")
     sql.execute("""CREATE MATERIALIZED VIEW counts AS
         SELECT window_start, count(*) AS n FROM TUMBLE(clicks, at, interval '1 minute') GROUP BY window_start""")
-    for ahead in (0, 9, 0, 0):
-        sql.execute(f"INSERT INTO clicks VALUES (now() + interval '{ahead} hours')".encode())
-    assert sql.execute("SELECT sum(n) FROM counts WHERE window_start <= now()").fetchall() == [(3,)]
-    assert sql.execute("SELECT sum(n) FROM counts").fetchall() == [(4,)]
+    # A backfill, and then the present.
+    for minutes in (-180, 60, -179, -178, 0, 540, 0, 0):
+        sql.execute(f"INSERT INTO clicks VALUES (now() + interval '{minutes} minutes')".encode())
+    assert sql.execute("SELECT sum(n) FROM counts WHERE window_start <= now()").fetchall() == [(6,)]
+    assert sql.execute("SELECT sum(n) FROM counts").fetchall() == [(8,)]

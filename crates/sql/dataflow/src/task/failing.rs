@@ -82,14 +82,13 @@ impl Task {
                 return Ok(());
             }
             let unknown = || Error::new(code::DATA_EXCEPTION, UNKNOWN_FAILURE);
-            // The host names the record at hand, but records are run in batches.
-            let located = |error: Error| {
-                Error::new(
-                    error.code,
-                    format!("{error}, in one of the last records that were read"),
-                )
-            };
-            return Err(host.stop(self.take_failure().map_or_else(unknown, located)));
+            let Some(mut error) = self.take_failure() else { return Err(host.stop(unknown())) };
+            // Records are run in batches, so the one that fails is not known.
+            let places = self.progress.last_records(&self.plan.inputs).join(" or ");
+            if !places.is_empty() {
+                error.message = format!("{error}, in a record at or shortly before {places}");
+            }
+            return Err(host.stop(error));
         }
         for (error, weight) in self.graph.failures.take_weighted() {
             let digest = keys::digest(error.message.as_bytes());

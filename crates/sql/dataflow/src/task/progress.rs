@@ -6,7 +6,7 @@ use sql_scalar::{Datum, Error, Result};
 use sql_types::Value;
 
 use crate::state::{Bookkeeping, State, corrupt};
-use crate::{Store, Upsert, keys};
+use crate::{Input, Store, Upsert, keys};
 
 /// The last record of an input partition.
 struct Position {
@@ -132,6 +132,16 @@ impl Progress {
             ..=0 if !self.has_failing_sender() => 0,
             _ => COUNTED_ELSEWHERE,
         }
+    }
+
+    /// Describes the last record of each input partition.
+    pub(super) fn last_records(&self, inputs: &[Input]) -> Vec<String> {
+        let mut all = Vec::new();
+        for (&[input, partition], Position { offset, .. }) in &self.positions {
+            let name = inputs.get(input as usize).map_or("an input", |it| &it.scan.relation.name);
+            all.push(format!("offset {offset} of partition {partition} of {name}"));
+        }
+        all
     }
 
     /// Moves to a record. Returns false if it was read before.

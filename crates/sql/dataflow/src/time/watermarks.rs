@@ -15,6 +15,8 @@ use crate::{Input, Upsert};
 const IDLE_MS: i64 = 5_000;
 /// How far the clock of a record's producer may be ahead of this server's.
 const SKEW_MS: i64 = 5_000;
+/// If all rows of a partition are in the future for this long, then all its clocks are fast.
+const FAST_CLOCKS_MS: i64 = 60_000;
 /// A row that is further ahead of its record is reported.
 const REPORTED_AHEAD_MS: i64 = 86_400_000;
 /// A `timestamp` in local time can be this far ahead of the clock.
@@ -28,18 +30,18 @@ pub(crate) struct Watermarks {
     pub(crate) reports: Reports,
     /// The time up to which input must be complete, and the reports [`IDLE_MS`] before it.
     trial: Option<(i64, Reports)>,
+    /// By input and partition, since when all rows have been in the future. To forget it at a restart
+    /// only delays windows.
+    ahead_since_ms: BTreeMap<(usize, i32), i64>,
 }
 
 fn of_input(reports: &Reports, input: usize) -> impl Iterator<Item = (&(usize, i32), &i64)> {
     reports.range((input, i32::MIN)..=(input, i32::MAX))
 }
 
-/// Returns the time that a row with the time `at` proves to have passed, in microseconds.
-///
-/// No event happens after its record was written. A row that says so counts as if it were as far in
-/// the past. So time still moves if all clocks are slightly fast, and a time that is far off moves
-/// nothing. To count it as the present would make the rest of a backfill late.
-fn credible(at: i64, ty: &Type, record_ms: i64, now_ms: i64) -> i64 {
+/// Returns the latest time that a row can have, in microseconds: no event happens after its record
+/// was written.
+fn latest_time(ty: &Type, record_ms: i64, now_ms: i64) -> i64 {
     let mut limit_ms = now_ms.saturating_add(SKEW_MS);
     if record_ms >= 0 {
         limit_ms = limit_ms.min(record_ms);
@@ -47,8 +49,7 @@ fn credible(at: i64, ty: &Type, record_ms: i64, now_ms: i64) -> i64 {
     if matches!(ty, Type::Timestamp(_)) {
         limit_ms = limit_ms.saturating_add(ZONE_OFFSET_MAX_MS);
     }
-    let limit = limit_ms.saturating_mul(1_000).saturating_add(999);
-    if at <= limit { at } else { limit.saturating_sub(at.saturating_sub(limit)) }
+    limit_ms.saturating_mul(1_000).saturating_add(999)
 }
 
 fn encode(reports: &Reports) -> Value {
@@ -73,12 +74,28 @@ impl Watermarks {
     pub(crate) fn from_stored(stored: &Value) -> Option<Self> {
         let (reports, trial) = stored.items().split_first()?;
         let trial = trial.first_chunk::<2>().map(|it| (it[0].int(), decode(&it[1])));
-        Some(Self { reports: decode(reports), trial })
+        Some(Self { reports: decode(reports), trial, ..Self::default() })
     }
 
     pub(crate) fn report(&mut self, input: usize, partition: i32, watermark: i64) {
         let known = self.reports.entry((input, partition)).or_insert(watermark);
         *known = watermark.max(*known);
+    }
+
+    /// Returns the time that a row proves to have passed, if its own can be at most `latest`.
+    ///
+    /// A row in the future proves nothing, not even the present: the others may be a backfill. But
+    /// windows must close if clocks are fast by a little, or if all are. Such a row then counts as if
+    /// it were as far in the past.
+    fn proven(&mut self, lane: (usize, i32), at: i64, latest: i64) -> i64 {
+        let lead = at.saturating_sub(latest).max(0);
+        if lead <= SKEW_MS * 1_000 {
+            self.ahead_since_ms.remove(&lane);
+            return at.min(latest).saturating_sub(lead);
+        }
+        let since_ms = *self.ahead_since_ms.entry(lane).or_insert(latest / 1_000);
+        let are_all_fast = latest / 1_000 - since_ms >= FAST_CLOCKS_MS;
+        if are_all_fast { latest.saturating_sub(lead) } else { i64::MIN }
     }
 
     /// Moves the watermark of a record's partition. Counts the record and returns false if it is
@@ -102,7 +119,8 @@ impl Watermarks {
             Some(&Value::Bigint(at)) if Some(at) >= own && at >= time.watermark(input) => {
                 let Input { scan, columns, .. } = &inputs[input];
                 let ty = &scan.relation.types[columns[declared.column]];
-                let passed = credible(at, ty, record.time_ms, now_ms);
+                let latest = latest_time(ty, record.time_ms, now_ms);
+                let passed = self.proven((input, record.partition), at, latest);
                 let ahead_ms = (at / 1_000).saturating_sub(record.time_ms);
                 time.future_rows += i64::from(passed < at && ahead_ms > REPORTED_AHEAD_MS);
                 self.report(input, record.partition, passed.saturating_sub(declared.delay_micros));
@@ -144,5 +162,23 @@ impl Watermarks {
     /// Returns the `complete_ms` for which [`Self::pass_idle`] waits.
     pub(crate) fn awaited_ms(&self) -> Option<i64> {
         self.trial.as_ref().map(|it| it.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_in_the_future_move_time_only_if_all_have_been_there_for_a_while() {
+        let mut watermarks = Watermarks::default();
+        let mut proven = |at: i64, latest: i64| {
+            let micros = watermarks.proven((0, 0), at * 1_000_000, latest * 1_000_000);
+            (micros > i64::MIN).then_some(micros / 1_000_000)
+        };
+        assert_eq!(proven(1_002, 1_000), Some(998));
+        assert_eq!([proven(1_300, 1_000), proven(1_330, 1_030)], [None, None]);
+        assert_eq!(proven(1_360, 1_060), Some(760));
+        assert_eq!([proven(900, 1_061), proven(1_362, 1_062)], [Some(900), None]);
     }
 }

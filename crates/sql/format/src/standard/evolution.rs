@@ -1,7 +1,7 @@
 //! Finds the fields that a later version of a schema has dropped.
 //!
 //! A record with an earlier schema may lack a field too, which is then NULL. A registry gives each
-//! new schema a higher ID, so that tells the two apart.
+//! new schema a higher ID, so that tells the two apart, unless another subject had the schema first.
 
 use connector::{Kind, Schema};
 use schema::framing::SchemaId;
@@ -31,7 +31,8 @@ pub(super) fn check(
     let is_wanted = |name: &str| target.find(name).is_some_and(|at| target.slot(at).is_some());
     for later in records(new) {
         // A topic can hold records of several types, which have other fields.
-        let is_version = |it: &&Schema| it.name == later.name || new.schema_type == "JSON";
+        let is_version =
+            |it: &&Schema| simple_name(it) == simple_name(&later) || new.schema_type == "JSON";
         if let Some(path) = old.iter().find(is_version).and_then(|it| lost(it, &later, &is_wanted))
         {
             let message = format!("{NEW_SCHEMA}: field \"{path}\" was dropped or renamed");
@@ -39,6 +40,11 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// A new version may move its record to another namespace.
+fn simple_name(record: &Schema) -> Option<&str> {
+    record.name.as_deref()?.rsplit('.').next()
 }
 
 fn records(schema: &RegistrySchema) -> Vec<Schema> {

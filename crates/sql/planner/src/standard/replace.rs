@@ -99,7 +99,13 @@ impl<'a> Replaced<'a> {
         let Some(query) = query.and_then(|it| it.plan().ok()) else { return Ok(None) };
         let stored = query.maintenance().and_then(|it| it.plan.as_ref());
         let Some((stored, dataflow)) = stored.zip(query.dataflow()) else { return Ok(None) };
-        let old = stored.load(context)?;
+        let mut old = stored.load(context)?;
+        // The definition that is applied again does not have what an ALTER has added to it.
+        if plan.options.dead_letter_topic.is_none()
+            && !self.view.statement.to_lowercase().contains("dead_letter_topic")
+        {
+            old.options.dead_letter_topic = None;
+        }
         // The plan of the same text changes with the optimizer, and with columns that it does not read.
         let is_same = (old.rel == plan.rel || self.view.has_query_of(new))
             && self.view.columns() == new.columns()
@@ -232,7 +238,12 @@ impl<'a> Replaced<'a> {
             fail!(code::INTERNAL_ERROR, "the view has no query");
         };
         let Some(mut maintenance) = old.plan()?.maintenance().cloned() else { return too_large() };
-        let Some(stored) = &maintenance.plan else { return too_large() };
+        let Some(stored) = &maintenance.plan else {
+            fail!(
+                code::PROGRAM_LIMIT_EXCEEDED, "the view's plan is too large to be stored";
+                "Drop the view, and create it again with this option."
+            );
+        };
         let mut plan = stored.load(context)?;
         let before = plan.options.clone();
         let is_replacement = name == "parallelism";
@@ -241,7 +252,9 @@ impl<'a> Replaced<'a> {
             plan.options.parallelism.to_string()
         } else {
             plan.options.dead_letter_topic = dead_letter_topic(&mut options)?;
-            plan.options.dead_letter_topic.clone().unwrap_or_default()
+            let topic = plan.options.dead_letter_topic.clone().unwrap_or_default();
+            check_unowned(context.catalog, &topic)?;
+            topic
         };
         if plan.options == before {
             return Ok(Outcome::unchanged(format!("the {name} is already {value}, skipping")));
@@ -264,6 +277,18 @@ impl<'a> Replaced<'a> {
         add_query(context, query, plan.options.dead_letter_topic, &mut outcome)?;
         Ok(outcome)
     }
+}
+
+/// Fails if dead letters would go to the topic of a table or a materialized view.
+fn check_unowned(catalog: &Catalog, topic: &str) -> Result<()> {
+    let relations = catalog.sources().filter(|it| it.topic == topic);
+    if relations.filter_map(|it| catalog.declaration(&it.name)).any(|it| it.owns_topic) {
+        fail!(
+            code::INVALID_PARAMETER_VALUE, "topic \"{topic}\" belongs to a table or a view";
+            "Name another topic. It is created if it does not exist."
+        );
+    }
+    Ok(())
 }
 
 /// Whether a plain view needs one of these columns of a relation.

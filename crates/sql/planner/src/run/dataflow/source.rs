@@ -18,6 +18,9 @@ const REMEDY: &str = "the view has stopped at its last true result. Run CREATE O
 /// A declared table does not infer its columns again.
 const DECLARED_REMEDY: &str = "the view has stopped at its last true result. Run CREATE OR REPLACE \
     MATERIALIZED VIEW without that column, or with the topic in place of its declared table";
+/// An append-only view cannot be replaced.
+const APPEND_ONLY_REMEDY: &str = "the view has stopped at its last true result. Create a view with \
+    another name, move the readers to it, and drop this one";
 
 #[derive(Clone)]
 pub(super) struct Arrival {
@@ -52,7 +55,8 @@ pub(super) fn streams(
         let labels = LabelCheck::new(source, &read.columns, &view.ordered_enums);
         let shape = Shape::of(source);
         let is_inferred = shape.is_inferred() || source.read_only && !shape.is_captured();
-        let remedy = if is_inferred { REMEDY } else { DECLARED_REMEDY };
+        let replace = if is_inferred { REMEDY } else { DECLARED_REMEDY };
+        let remedy = if view.plan.is_keyed() { replace } else { APPEND_ONLY_REMEDY };
         let skips = view.plan.skips_failures() || hooks.skips_unreadable;
         let options = consumed(input).with_decoder(move |raw, at| {
             let arrival = decode(&decoder, input, has_versions, raw, at, remedy)?;

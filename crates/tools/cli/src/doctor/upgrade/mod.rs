@@ -54,7 +54,7 @@ async fn list(
         let name = job.label.as_ref().unwrap_or(&job.name);
         findings.warning(
             format!("after the upgrade, view {name} stops if it still leaves out failed rows"),
-            "Correct them, or afterwards run ALTER MATERIALIZED VIEW ... SET (dead_letter_topic = '...').",
+            "Correct them before the upgrade, or have the view skip them with the option dead_letter_topic.",
         );
     }
     jobs.retain(|job| job.tenant.is_none() && matches!(&*job.kind, "source" | "sink"));
