@@ -224,3 +224,8 @@ def test_the_acls_of_a_tenants_user_decide(directory, stack):
     assert {sqlstate(reader, it) for it in (*both, "INSERT INTO t VALUES (4)", "TRUNCATE t")} == {"42501"}
     assert sorted(reader.execute("SELECT * FROM t")) == [(1, 1), (2, 2), (3, 3)]
     assert sorted(outside.execute("SELECT * FROM t")) == [(1, 0)]
+    # A definition is authorized at its statement, also for a topic that only the commit will create.
+    assert sqlstate(writer, "DROP TABLE t; SELECT 1 / 0") == "42501"
+    writer.execute('CREATE TABLE "writer.a" (n int)')
+    writer.execute('DROP TABLE "writer.a"; CREATE TABLE "writer.b" (n int); INSERT INTO "writer.b" VALUES (1)')
+    assert writer.execute('TABLE "writer.b"').fetchall() == [(1,)]

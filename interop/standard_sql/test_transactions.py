@@ -208,6 +208,27 @@ def test_a_definition_waits_for_the_commit(node: StandardNode, sql: Connection, 
     assert other.execute("TABLE b").fetchall() == [(1, 2)]
 
 
+def test_a_transaction_destroys_nothing_of_another_session(sql: Connection, other: Connection) -> None:
+    sql.execute("BEGIN; DROP TABLE a")
+    other.execute("ALTER TABLE a RENAME TO old; CREATE TABLE a (n int); INSERT INTO a VALUES (1)")
+    assert sqlstate(sql, "COMMIT") == "40001"
+    sql.execute("BEGIN; CREATE TABLE c (n int)")
+    other.execute("INSERT INTO c VALUES (2)")
+    assert sqlstate(sql, "ROLLBACK") == "55000"
+    assert sorted(other.execute("TABLE a UNION ALL TABLE c")) == [(1,), (2,)]
+
+
+def test_a_definition_that_would_fail_at_the_commit_drops_nothing(sql: Connection) -> None:
+    sql.execute("CREATE TABLE t (n int); INSERT INTO t VALUES (1); CREATE TABLE wide (body text)")
+    for rest in (
+        "CREATE TABLE t (n int) WITH (replicas = 3)",
+        "CREATE TABLE u (n int) WITH (replicas = 3)",
+        "ALTER TABLE wide ADD n int; INSERT INTO wide VALUES (repeat('x', 2000000), 1)",
+    ):
+        assert sqlstate(sql, f"DROP TABLE t; {rest}") not in (None, "40003"), rest
+        assert sql.execute("TABLE t").fetchall() == [(1,)]
+
+
 def test_what_a_rollback_could_not_undo_is_rejected(sql: Connection) -> None:
     sql.execute("CREATE TABLE t (n int); CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM t")
     for message in (

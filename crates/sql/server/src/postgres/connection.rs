@@ -18,7 +18,7 @@ use super::client::Client;
 use super::columns::{Columns, Formats};
 use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result, c_string};
 use super::portal::{Portal, Work};
-use super::socket::{Incoming, Wire, too_large};
+use super::socket::{Incoming, Wire};
 use super::state::State;
 use super::{Frontend, administration, execution, startup};
 use crate::session::Session;
@@ -105,7 +105,7 @@ impl Connection<'_> {
             let message = self.client.wire.read_or_discard().await?;
             let ends_exchange = matches!(
                 message,
-                Incoming::Message(In::Query(_) | In::Sync(_)) | Incoming::Discarded(b'Q')
+                Incoming::Message(In::Query(_) | In::Sync(_)) | Incoming::Discarded(b'Q', _)
             );
             let mut result = match message {
                 Incoming::Message(In::Terminate(_)) => return Ok(()),
@@ -113,8 +113,8 @@ impl Connection<'_> {
                 _ if is_skipping => continue,
                 Incoming::Message(message) => self.answer(message).await,
                 // The rest of a COPY that has failed.
-                Incoming::Discarded(b'd') => continue,
-                Incoming::Discarded(_) => Err(too_large()),
+                Incoming::Discarded(b'd', _) => continue,
+                Incoming::Discarded(_, error) => Err(error),
             };
             let is_implicit = self.state.transaction.is_some() && !self.state.is_in_block();
             if ends_exchange && is_implicit && result.is_ok() {

@@ -1,6 +1,7 @@
 //! Reads and writes messages on a connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use client_core::BoxFuture;
@@ -16,6 +17,8 @@ use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result};
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// A larger message needs a login, and a share of the memory that all connections have for such.
 const SMALL_BYTES_MAX: usize = 1 << 20;
+/// How long a large message waits for its share, and a share for the next bytes of its message.
+const SHARE_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_BYTES: usize = 8 * 1024;
 /// Output is sent at the latest when it has this size.
 const OUTPUT_BYTES: usize = 64 * 1024;
@@ -43,14 +46,20 @@ impl Writer {
 
 pub(super) enum Incoming {
     Message(PgWireFrontendMessage),
-    /// The type of a message above the size limit.
-    Discarded(u8),
+    /// The type of a message that was too large, and the error for it.
+    Discarded(u8, PgError),
 }
 
-pub(super) fn too_large() -> PgError {
+fn too_large() -> PgError {
     let message = format!("a message has at most {MESSAGE_BYTES_MAX} bytes");
     let error = Error::new(code::PROGRAM_LIMIT_EXCEEDED, message);
     error.with_hint("Split the statement, or load the rows with COPY.").into()
+}
+
+fn out_of_memory() -> PgError {
+    let error =
+        Error::new(code::OUT_OF_MEMORY, "other connections hold the memory for large messages");
+    error.with_hint("Retry, or split the statement.").into()
 }
 
 pub(super) struct Wire {
@@ -66,6 +75,8 @@ pub(super) struct Wire {
     share: Option<OwnedSemaphorePermit>,
     /// The type of the message that is being discarded, and its bytes that are yet to come.
     discarding: Option<(u8, usize)>,
+    /// Whether that is for lack of a share, and not for its size.
+    lacks_share: bool,
     pub(super) context: DecodeContext,
 }
 
@@ -94,6 +105,7 @@ impl Wire {
             large_messages: None,
             share: None,
             discarding: None,
+            lacks_share: false,
             context: DecodeContext::default(),
         }
     }
@@ -119,7 +131,7 @@ impl Wire {
     pub(super) async fn read(&mut self) -> Result<PgWireFrontendMessage> {
         match self.read_or_discard().await? {
             Incoming::Message(message) => Ok(message),
-            Incoming::Discarded(_) => Err(too_large()),
+            Incoming::Discarded(_, error) => Err(error),
         }
     }
 
@@ -160,11 +172,14 @@ impl Wire {
             return Err(PgError::new(PROTOCOL_VIOLATION, message));
         };
         self.share = None;
-        if length > MESSAGE_BYTES_MAX {
+        self.lacks_share = length <= MESSAGE_BYTES_MAX;
+        if self.lacks_share {
+            let acquiring = memory.acquire_many_owned(length as u32);
+            let outcome = tokio::time::timeout(SHARE_TIMEOUT, acquiring).await;
+            self.share = outcome.ok().and_then(std::result::Result::ok);
+        }
+        if self.share.is_none() {
             self.discarding = Some((self.input[0], 1 + length));
-        } else {
-            let share = memory.acquire_many_owned(length as u32).await;
-            self.share = Some(share.map_err(|error| PgError::new(CONNECTION_FAILURE, error))?);
         }
         Ok(())
     }
@@ -180,7 +195,8 @@ impl Wire {
                 self.input.advance(count);
                 self.discarding = (count < left).then_some((kind, left - count));
                 if count == left {
-                    return Ok(Incoming::Discarded(kind));
+                    let error = if self.lacks_share { out_of_memory() } else { too_large() };
+                    return Ok(Incoming::Discarded(kind, error));
                 }
                 self.fill().await?;
                 continue;
@@ -210,7 +226,12 @@ impl Wire {
             }
             match PgWireFrontendMessage::decode(&mut self.input, &self.context)? {
                 Some(message) => return Ok(Incoming::Message(message)),
-                None => self.fill().await?,
+                None if length.is_none_or(|it| it <= SMALL_BYTES_MAX) => self.fill().await?,
+                None => {
+                    let stalled = "the client has stalled in a large message";
+                    let filled = tokio::time::timeout(SHARE_TIMEOUT, self.fill()).await;
+                    filled.map_err(|_| PgError::new(CONNECTION_FAILURE, stalled))??;
+                }
             }
         }
     }

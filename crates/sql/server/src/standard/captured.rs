@@ -43,12 +43,6 @@ impl Session {
             }
             self.warn_if_stale(topic, &[]).await;
             self.warn_of_capture(topic).await;
-        } else if shape.observed.lacks_start {
-            let message = format!(
-                "the result may be incomplete: topic \"{topic}\" holds a table, but its first records \
-                 were deleted; keep its records from expiring, and write all rows again"
-            );
-            self.notices.push(Severity::Warning, message);
         }
         Ok(())
     }
@@ -154,10 +148,9 @@ impl Session {
 
     /// Warns of an input of a view.
     pub(super) async fn check_input(&self, source: &Source) {
-        let Some(shape) = &source.shape else { return };
-        if shape.is_captured() {
-            Box::pin(self.warn_of_capture(&source.topic)).await;
-        }
+        let Some(shape) = source.shape.as_ref().filter(|it| it.is_captured()) else { return };
+        Box::pin(self.warn_of_capture(&source.topic)).await;
+        // The view's author has accepted that.
         if shape.observed.lacks_start {
             let message = "the result may be incomplete: when the view was created, the first records \
                            of a table that it reads had been deleted";

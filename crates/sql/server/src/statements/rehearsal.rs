@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use sql::{CommandPlan, Plan};
+use client_core::{Cluster, check};
+use sql::{CommandPlan, NewTopic, Plan};
+use wire::messages::CreateTopicsRequest;
+use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use wire::{ErrorCode, Str};
 
 use super::command::{check_limit, check_ownership, check_written_rules, permissions};
 use super::dropped_topics::check_unprotected;
@@ -13,6 +17,8 @@ use crate::facts;
 use crate::queries::written_topics;
 use crate::session::Session;
 use crate::standard::{Call, Severity};
+
+const VALIDATION_TIMEOUT_MS: i32 = 30_000;
 
 /// Returns the catalog after the definition, and its plan; `None` if it has nothing to do.
 pub(crate) async fn rehearse(
@@ -58,5 +64,54 @@ pub(crate) async fn rehearse(
     }
     session.owner_for(started).await?;
     check_written_rules(session, started).await?;
+    for topic in &plan.create_topics {
+        Box::pin(check_creatable(&user.cluster, topic)).await?;
+    }
     Ok(Some((after, plan)))
+}
+
+/// Fails if the controller would reject a topic. It checks the settings only under a free name, and the
+/// topic of a relation that the transaction drops still has this one.
+async fn check_creatable(cluster: &Cluster, topic: &NewTopic) -> Result<()> {
+    let mut outcome = validate(cluster, topic, &topic.name).await;
+    let has_code = |outcome: &Result<(), client_core::Error>, wanted: ErrorCode| matches!(outcome, Err(client_core::Error::Refused { code, .. }) if *code == wanted);
+    if has_code(&outcome, ErrorCode::TopicAlreadyExists) {
+        let free = format!("{}-{:08x}", topic.name, cluster.env().random().u64() as u32);
+        outcome = validate(cluster, topic, &free).await;
+        // These are faults of the other name.
+        if has_code(&outcome, ErrorCode::TopicAuthorizationFailed)
+            || has_code(&outcome, ErrorCode::InvalidTopicException)
+        {
+            return Ok(());
+        }
+    }
+    let attempt = format!("Failed to create topic '{}'", topic.name);
+    outcome.map_err(|error| ApiError::from(error).context(&attempt))
+}
+
+async fn validate(
+    cluster: &Cluster,
+    topic: &NewTopic,
+    name: &str,
+) -> Result<(), client_core::Error> {
+    let configs = topic.configs.iter().map(|(name, value)| CreatableTopicConfig {
+        name: Str::copy_from(name),
+        value: Some(Str::copy_from(value)),
+        ..CreatableTopicConfig::default()
+    });
+    let topic = CreatableTopic {
+        name: Str::copy_from(name),
+        num_partitions: topic.partitions,
+        replication_factor: topic.replicas.unwrap_or(-1),
+        configs: configs.collect(),
+        ..CreatableTopic::default()
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: VALIDATION_TIMEOUT_MS,
+        validate_only: true,
+        ..CreateTopicsRequest::default()
+    };
+    let results = cluster.call(&request).await?.topics;
+    results.iter().try_for_each(|it| check(it.error_code, it.error_message.as_deref()))
 }

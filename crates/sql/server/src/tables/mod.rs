@@ -44,6 +44,10 @@ use crate::session::Session;
 
 type Row = Vec<Value>;
 
+/// Below the brokers' default limit. Of a commit that runs its definitions first, a topic would reject a
+/// record only after those.
+const LATE_RECORD_BYTES_MAX: usize = 1_000_000;
+
 #[derive(Default)]
 pub(crate) struct Tables {
     cluster: OnceLock<Cluster>,
@@ -130,6 +134,14 @@ pub(crate) async fn commit(session: &Session, pending: Pending) -> Result<()> {
 
 /// Fails if the commit of these records would, as far as that shows without the tables' locks.
 pub(crate) async fn check_unchanged(session: &Session, pending: &Pending) -> Result<()> {
+    let is_large = |table: &pending::Table| {
+        let mut last = table.keys.values().filter_map(|it| it.records.last());
+        last.any(|record| index::size(&[], record) > LATE_RECORD_BYTES_MAX)
+    };
+    if pending.tables.values().any(is_large) {
+        let message = "a row of this size cannot be committed together with a table's definition";
+        return Err(crate::standard::uncommitted(message.to_owned()));
+    }
     for table in pending.tables.values().filter(|it| it.topic_id.is_some()) {
         session.user.require(Operation::Write, &table.source.topic).await?;
         let lookup = Lookup::new(&session.server, &table.source).await?;

@@ -25,10 +25,6 @@ use crate::session::Session;
 use crate::standard::uncommitted;
 use crate::statements::register;
 
-/// Below the brokers' default limit. A new topic could reject a row only after its commit has dropped
-/// the old table.
-const UNCREATED_RECORD_BYTES_MAX: usize = 1_000_000;
-
 pub(super) enum Action {
     Insert(Insert),
     Copy(CopyFrom, Vec<Row>),
@@ -194,12 +190,7 @@ impl Write {
             {
                 return Err(conflict());
             }
-            let record_bytes = size(identity.as_deref().unwrap_or_default(), &record);
-            if self.new_partitions.is_some() && record_bytes > UNCREATED_RECORD_BYTES_MAX {
-                let message = "a row of this size needs a table that is committed";
-                return Err(uncommitted(message.to_owned()));
-            }
-            bytes += record_bytes;
+            bytes += size(identity.as_deref().unwrap_or_default(), &record);
             records.push((identity, base, record));
         }
         let message = "the transaction's rows exceed ksql.query.transient.state.max.bytes";

@@ -26,6 +26,9 @@ const RECORDS_PER_TRANSACTION: i64 = 100_000;
 const MEMBERSHIP_POLL: Duration = Duration::from_millis(1);
 /// After this time without a record, the cut is compared with the topics' ends.
 const STALL_MAX: Duration = Duration::from_secs(5);
+const EPOCH_WARNING: &str = "commits";
+const EPOCH_OVERDUE: &str = "the target waits in an open transaction for the rest of a large change \
+    of the view; it commits with the view's next records, so check that the view runs";
 
 pub(in crate::task) struct Gate {
     cuts: Cuts,
@@ -314,6 +317,12 @@ impl SinkRun<'_> {
             }
             Some(Cuts::Relation(cut)) => {
                 let beyond = cut.limit(&self.cluster, records).await?;
+                let warnings = self.errors.counts.warnings();
+                if cut.is_stalled(self.context.env.now()) {
+                    warnings.set(EPOCH_WARNING, EPOCH_OVERDUE);
+                } else {
+                    warnings.clear(EPOCH_WARNING);
+                }
                 self.rewind(&beyond);
                 return Ok(());
             }

@@ -29,6 +29,8 @@ const COMMITS_MAX: usize = 256;
 const LISTINGS_MAX: usize = 20;
 /// After this time without a record the cut is listed again, since a truncated log never reaches it.
 const STALL_MAX: Duration = Duration::from_secs(5);
+/// The rest of an epoch may take this long without a warning.
+const QUIET_TIME: Duration = Duration::from_secs(20);
 
 #[derive(Default)]
 struct Partition {
@@ -90,6 +92,12 @@ impl RelationCut {
     pub(super) fn finish(&mut self) -> bool {
         self.partitions.clear();
         self.continued_epoch <= self.ended_epoch
+    }
+
+    /// Whether the rest of a large epoch is overdue.
+    pub(super) fn is_stalled(&self, now: Instant) -> bool {
+        self.continued_epoch > self.ended_epoch
+            && self.read_at.is_some_and(|it| now >= it + QUIET_TIME)
     }
 
     /// Forgets everything, for a sink that reads its topic from another position.

@@ -62,7 +62,7 @@ async fn commit_all(session: &Session, mut pending: Pending) -> Result<Awaited> 
     let Draft { steps, refreshed, .. } = std::mem::take(&mut pending.draft);
     let mut awaited = Awaited { refreshed, ..Awaited::default() };
     let mut has_effect = false;
-    if steps.len() + usize::from(pending.has_rows()) > 1 {
+    if !steps.is_empty() {
         Box::pin(check_again(session, &steps)).await?;
     }
     if needs_definitions {
@@ -95,15 +95,22 @@ async fn commit_all(session: &Session, mut pending: Pending) -> Result<Awaited> 
     Ok(awaited)
 }
 
-/// Plans and checks the definitions against the newest catalog.
+/// Plans and checks the definitions against the newest catalog, where their names must still mean the
+/// same relations.
 async fn check_again(session: &Session, steps: &[Step]) -> Result<()> {
     let mut scratch = session.clone();
-    scratch.pending = Some(Arc::default());
+    let pending = Arc::clone(scratch.pending.insert(Arc::default()));
     scratch.notices = Arc::default();
     for step in steps {
         Box::pin(scratch.defer(step.definition.clone())).await?;
     }
-    Ok(())
+    let again = std::mem::take(&mut pending.lock().draft.steps);
+    if again.iter().flat_map(|it| &it.targets).eq(steps.iter().flat_map(|it| &it.targets)) {
+        return Ok(());
+    }
+    let message = "could not serialize access due to a concurrent change of the catalog";
+    let error = Error::new(code::SERIALIZATION_FAILURE, message);
+    Err(error.with_hint("The transaction might succeed if retried.").into())
 }
 
 async fn run(Deferred { session, call, audited }: Deferred) -> Result<Option<Accepted>> {

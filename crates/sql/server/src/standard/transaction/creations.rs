@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use client_core::BoxFuture;
 use sql::Source;
-use sql_binder::{ObjectCommand, Statement as S, quoted};
+use sql_binder::{ObjectCommand, RelationKind, Statement as S, quoted};
+use sql_scalar::{Error, code};
 use tokio::sync::Mutex;
 use web::audit::ChangeRecorder;
 
@@ -22,6 +23,8 @@ struct Creation {
     offset: i64,
     call: Call,
     undoing: String,
+    /// Whether the transaction has written rows before its commit.
+    is_written: bool,
 }
 
 /// The lock is held while one is being made, so a rollback also finds that of a cancelled statement.
@@ -65,7 +68,7 @@ impl Session {
         let creating: BoxFuture<'static, Result<_>> = Box::pin(async move {
             let outcome = own.run_definition(definition).await?;
             if let Some(Accepted { offset, .. }) = outcome {
-                all.push(Creation { position, offset, call, undoing });
+                all.push(Creation { position, offset, call, undoing, is_written: false });
             }
             Ok(outcome)
         });
@@ -86,6 +89,9 @@ impl Session {
                 && snapshot.catalog.declaration(&table.name).is_some_and(|it| it.owns_topic)
         };
         let rows = pending.lock().take_rows_if(&is_own);
+        if rows.has_rows() {
+            all.lock().await.iter_mut().for_each(|it| it.is_written = true);
+        }
         Box::pin(tables::commit(self, rows)).await
     }
 }
@@ -120,9 +126,32 @@ impl Creation {
             let origin = snapshot.sources.get(&**name).or_else(|| snapshot.views.get(&**name));
             origin.is_some_and(|it| it.created == self.offset)
         };
-        if snapshot.catalog.named_by(&planned.bound.statement).iter().all(is_own) {
-            session.execute(planned, Vec::new()).await?;
+        let names = snapshot.catalog.named_by(&planned.bound.statement);
+        if !names.iter().all(is_own) {
+            return Ok(());
         }
-        Ok(())
+        let declared = names.first().and_then(|it| snapshot.catalog.declaration(it));
+        if let S::Drop(dropped) = &planned.bound.statement
+            && let (RelationKind::Table, [name]) = (dropped.kind, &dropped.names[..])
+            && declared.is_some_and(|it| it.owns_topic)
+            && !self.is_written
+            && Box::pin(self.has_rows(session, &name.quoted())).await?
+        {
+            let message = "another session has written rows to the table, so it stays";
+            return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+        }
+        session.execute(planned, Vec::new()).await.map(drop)
+    }
+
+    /// The server reads the table, because its author needs no permission to.
+    async fn has_rows(&self, session: &Session, table: &str) -> Result<bool> {
+        let own = Session::new(&session.server, Arc::clone(&session.server.own));
+        let text = format!("SELECT 1 FROM {table} LIMIT 1");
+        let planned = own.bind_derived(&self.call, &text).await?;
+        let S::Query(query) = &planned.bound.statement else {
+            return Err(Error::internal(text).into());
+        };
+        let reading = own.collect(&planned.bound.scope, query.clone(), &planned.call.env);
+        Ok(!Box::pin(reading).await?.is_empty())
     }
 }

@@ -33,6 +33,8 @@ pub(super) struct Step {
     position: i64,
     pub(super) definition: Deferred,
     after: Arc<Snapshot>,
+    /// The committed relations that it changes or drops, by the offsets of their first commands.
+    pub(super) targets: Vec<i64>,
     /// What it and the steps before it will make of topics and subjects.
     facts: Facts,
     /// The name and the topic of the relation whose topic it will create.
@@ -121,6 +123,18 @@ impl Draft {
     }
 }
 
+fn changed(before: &Snapshot, after: &Snapshot) -> Vec<i64> {
+    let mut offsets = Vec::new();
+    for (old, new) in [(&before.sources, &after.sources), (&before.views, &after.views)] {
+        for (name, origin) in old {
+            if !new.get(name).is_some_and(|it| Arc::ptr_eq(it, origin)) {
+                offsets.push(origin.created);
+            }
+        }
+    }
+    offsets
+}
+
 /// The error of a statement that needs what its transaction has not committed.
 pub(crate) fn uncommitted(message: String) -> ApiError {
     let hint = "Commit first. Without BEGIN, the statements of one message are a transaction too.";
@@ -198,13 +212,16 @@ impl Session {
         let mut facts = draft.steps.last().map(|it| it.facts.clone()).unwrap_or_default();
         predict(plan, &mut facts);
         if draft.steps.is_empty() {
-            draft.base = Some(before);
+            draft.base = Some(Arc::clone(&before));
         }
+        let mut targets = changed(&before, &after);
+        targets.retain(|offset| draft.base.as_ref().is_some_and(|it| *offset < it.version));
         let after = Arc::new(after);
         draft.steps.push(Step {
             position,
             definition,
             after,
+            targets,
             facts,
             created,
             serials: BTreeMap::new(),
