@@ -145,7 +145,7 @@ def test_the_warnings_of_the_connection_test_are_passed_on(
     sql.add_notice_handler(lambda notice: notices.append(f"{notice.severity}: {notice.message_primary}"))
     rows(sql, f"CREATE SINK w FROM warned {target(postgres).replace('postgres@', 'unchecked@')}")
     assert [it for it in notices if it.startswith("WARNING: target: rights") and "has_schema_privilege" in it], notices
-    rows(sql, "DROP SINK w")
+    assert sql.execute("DROP SINK w").statusmessage == "DROP SINK"
 
 
 def test_streams_and_queries_are_managed_on_the_standard_port(node: StandardNode, sql: Connection) -> None:

@@ -39,8 +39,8 @@ pub(super) async fn columns(session: &Session, text: &str) -> Result<Option<Colu
 
 /// Runs a statement, which may be empty.
 pub(super) async fn start(state: &mut State, text: &str, portal: &mut Portal) -> Result<()> {
-    let Some(first) = tokenize(text).next() else { return Ok(()) };
-    portal.tag = first.text.to_ascii_uppercase();
+    let Some(tag) = tag_of(text) else { return Ok(()) };
+    portal.tag = tag;
     if !returns_rows(text) {
         return change(state, text, &portal.tag).await;
     }
@@ -51,14 +51,21 @@ pub(super) async fn start(state: &mut State, text: &str, portal: &mut Portal) ->
     Ok(())
 }
 
-/// `tag` is the statement's first word.
+/// The statement's first word, and for CREATE and DROP the kind of its object.
+fn tag_of(text: &str) -> Option<String> {
+    let words: Vec<_> = tokenize(text).take(3).map(|it| it.text.to_ascii_uppercase()).collect();
+    Some(match &Vec::from_iter(words.iter().map(String::as_str))[..] {
+        ["CREATE", _, "CONNECTOR"] => "CREATE CONNECTOR".to_owned(),
+        [verb @ ("CREATE" | "DROP"), kind, ..] => format!("{verb} {kind}"),
+        other => (*other.first()?).to_owned(),
+    })
+}
+
 async fn change(state: &mut State, text: &str, tag: &str) -> Result<()> {
     check_writable(state, tag)?;
     // It acts on other systems or on running queries, which no rollback could undo.
     if state.session.pending.is_some() && tag != "ASSERT" {
-        let words: Vec<_> = tokenize(text).take(2).map(|it| it.text.to_ascii_uppercase()).collect();
-        let name = if matches!(tag, "CREATE" | "DROP") { words.join(" ") } else { tag.to_owned() };
-        let message = format!("{name} cannot run inside a transaction block");
+        let message = format!("{tag} cannot run inside a transaction block");
         let error = Error::new(code::ACTIVE_SQL_TRANSACTION, message);
         return Err(error.with_hint("Send it in a message of its own, with autocommit.").into());
     }
