@@ -45,7 +45,7 @@ DROP TABLE t; SELECT 1
 DROP VIEW v; ALTER TABLE t RENAME TO u; ALTER TABLE u ADD note text; COMMENT ON TABLE u IS 'x'; SELECT 1 / 0
 CREATE OR REPLACE VIEW v AS SELECT * FROM t WHERE id > 2; SELECT 1 / (count(*) - 1) FROM v
 DROP TABLE t CASCADE; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (1)
-DROP TABLE t CASCADE; SELECT relname FROM pg_class WHERE relname IN ('t', 'v'); CREATE TABLE t (id int PRIMARY KEY, n int)
+DROP TABLE t CASCADE; CREATE TABLE t (id int PRIMARY KEY, n int); SELECT relname FROM pg_class WHERE relname ~ '^[tv]$'
 INSERT INTO t VALUES (1, 1); ALTER TABLE t ADD note text; INSERT INTO t VALUES (2, 2, 'new'); TABLE t
 BEGIN; INSERT INTO t VALUES (3); SAVEPOINT s; DROP TABLE t; CREATE TABLE t AS SELECT 9 AS n; ROLLBACK TO s; COMMIT
 BEGIN; CREATE TABLE u (n int); SAVEPOINT s; CREATE VIEW v AS TABLE u; ROLLBACK TO s; INSERT INTO u VALUES (1); COMMIT
@@ -161,7 +161,7 @@ def test_messages_equal_postgresql(sql: Connection, oracle: Connection) -> None:
 
 
 @pytest.mark.requires("PostgreSQL")
-def test_generated_messages_and_pipelines_equal_postgresql(sql: Connection, other: Connection, oracle: Connection) -> None:
+def test_generated_messages_and_pipelines(sql: Connection, other: Connection, oracle: Connection) -> None:
     def pipeline(connection: Connection, texts: list[str]) -> str | None:
         try:
             with connection.pipeline():
