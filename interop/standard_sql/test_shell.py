@@ -179,3 +179,21 @@ def test_variables_and_properties(node: StandardNode, sql: Connection) -> None:
     script = "DEFINE b = 'fig'; SET 'ksql.query.pull.table.scan.enabled' = 'true'; SELECT ${a} AS a, '${b}' AS b"
     assert shell(node, "--format", "json", "-d", "a=1", "-e", script).stdout.endswith('{"a":1,"b":"fig"}\n')
     assert "nonsense" in shell(node, "-e", "SET 'ksql.nonsense' = '1'").stderr
+
+
+def test_no_write_is_left_out_or_half_done_in_silence(node: StandardNode, sql: Connection) -> None:
+    sql.execute("CREATE TABLE t AS SELECT 1 AS n")
+    many = "SELECT * FROM generate_series(1, 30000)"
+    for script, cause in (
+        ("DELETE FROM t; INSERT INTO t VALUES (1 / 0)", "Nothing has run"),
+        ("DELETE FROM t; BEGIN", "Nothing has run"),
+        (f"{many}; DELETE FROM t", "have not run"),
+    ):
+        url = node.urls["console"] + "/api/sql/statements"
+        response = httpx.post(url, json={"sql": script}, timeout=60, trust_env=False)
+        assert response.status_code == 400 and cause in response.text, response.text
+    for script, cause in ((f"BEGIN; DELETE FROM t; {many}; COMMIT", "rolled back"), (f"{many}; TABLE t", "not run")):
+        pipeline = ["bash", "-o", "pipefail", "-c", '"$@" | head -3', "-", Ottla.binary(), "sql", node.urls["ksql"]]
+        done = subprocess.run([*pipeline, "-e", script], capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 1 and cause in done.stderr, done
+    assert sql.execute("TABLE t").fetchall() == [(1,)]

@@ -99,12 +99,17 @@ fn a_script_is_standard_sql_and_changes_nothing_if_it_is_for_ksqldb_or_its_block
         ("DELETE FROM menu; CREATE STREAM s WITH (KAFKA_TOPIC='menu');", "--dialect ksql"),
         ("BEGIN; DELETE FROM menu; INSERT INTO menu VALUES (NULL, 1); COMMIT;", "not-null"),
         ("BEGIN; DELETE FROM menu;", "rolled back"),
+        ("DELETE FROM menu; SELECT 1; INSERT INTO menu VALUES (NULL, 1);", "not-null"),
     ] {
         let (status, output) = shell(&node, &["-e", script]);
         assert!(status == Some(1) && output.contains(cause), "{script}: {output}");
         let (_, count) = shell(&node, &["--format", "json", "-e", "SELECT count(*) FROM menu"]);
         assert_eq!(count, "{\"count\":2}\n", "{script}");
     }
+    let script = "DELETE FROM menu; INSERT INTO menu VALUES ('a', 1); \
+                  SELECT count(*) n, 0.1::real n, $${\"a\":1}$$::jsonb FROM menu";
+    let (_, rows) = shell(&node, &["--format", "json", "-d", "x=1", "-e", script]);
+    assert!(rows.ends_with("{\"n\":1,\"n_1\":0.1,\"jsonb\":{\"a\": 1}}\n"), "{rows}");
 }
 
 fn node_with_rules(name: &str, rules: &Value) -> Process {

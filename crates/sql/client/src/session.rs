@@ -80,7 +80,11 @@ impl Session {
     /// # Errors
     /// A value would add tokens to the statement.
     pub fn substitute(&self, text: &str) -> Result<String, Error> {
-        if self.variables.is_empty() {
+        // In standard SQL, `$${` begins a dollar-quoted string, and is no escape.
+        let lower = text.to_ascii_lowercase();
+        let is_used =
+            |name: &String| lower.contains(&format!("${{{}}}", name.to_ascii_lowercase()));
+        if self.is_postgres && !self.variables.keys().any(is_used) {
             return Ok(text.to_owned());
         }
         let variable = |name: &str| {

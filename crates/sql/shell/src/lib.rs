@@ -48,6 +48,7 @@ fn run_session(arguments: &Arguments) -> Result<(), Error> {
     let env = Env::os(&OsOptions::default()).map_err(|error| Error::Usage(error.to_string()))?;
     let mut session = Session::new(&env, arguments)?;
     if let Some(text) = &arguments.execute {
+        session.groups_writes = true;
         session.run_script(text)?;
     } else if let Some(path) = &arguments.file {
         session.run_file(path)?;

@@ -15,6 +15,8 @@ pub(crate) struct Output {
     pub(crate) wraps: bool,
     /// `SET CLI COLUMN-WIDTH`; 0 fits the columns to their values.
     pub(crate) column_width: usize,
+    /// Set while the shell runs a statement of its own.
+    pub(crate) is_muted: bool,
     grid: Option<Grid>,
     env: Env,
     spool: Option<(PathBuf, env::File, u64)>,
@@ -22,7 +24,15 @@ pub(crate) struct Output {
 
 impl Output {
     pub(crate) fn new(env: &Env, format: OutputFormat) -> Self {
-        Output { format, wraps: true, column_width: 0, grid: None, env: env.clone(), spool: None }
+        Output {
+            format,
+            wraps: true,
+            column_width: 0,
+            is_muted: false,
+            grid: None,
+            env: env.clone(),
+            spool: None,
+        }
     }
 
     /// Copies all further output to a file, or stops that.
@@ -41,6 +51,9 @@ impl Output {
 
     /// Writes text that ends with a line break, and is safe for a terminal.
     pub(crate) fn write(&mut self, text: &str) -> Result<(), Error> {
+        if self.is_muted {
+            return Ok(());
+        }
         if let Some((path, file, length)) = &mut self.spool {
             file.write_all_at(text.as_bytes(), *length)
                 .map_err(|error| Error::file(path.display(), &error))?;

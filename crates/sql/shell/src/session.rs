@@ -45,6 +45,8 @@ pub(crate) struct Session {
     /// Whether Ctrl-C stops the statement instead of the process.
     pub(crate) is_interactive: bool,
     pub(crate) has_exited: bool,
+    /// Whether writes that follow each other commit together, as in `psql -c`.
+    pub(crate) groups_writes: bool,
     pub(crate) standard: Standard,
     pub(crate) env: Env,
     pub(crate) row_limit: Option<u64>,
@@ -66,6 +68,7 @@ impl Session {
             output: Output::new(env, arguments.cluster.format),
             is_interactive: false,
             has_exited: false,
+            groups_writes: false,
             standard: Standard::default(),
             is_dialect_chosen: arguments.dialect.is_some(),
             env: env.clone(),
@@ -106,7 +109,7 @@ impl Session {
             && let Some(statement) = take_first(&mut rest, self.client.is_postgres)
         {
             let ran = match self.run_command(statement.text) {
-                Ok(false) => self.run_statement(statement),
+                Ok(false) => self.run_with_group(statement, &mut rest),
                 other => other.map(drop),
             };
             match ran {
@@ -114,10 +117,52 @@ impl Session {
                 Err(error) if self.is_interactive && self.standard.is_in_block() => {
                     return self.skip_block(&error, rest);
                 }
+                Err(Error::OutputClosed) if !self.is_interactive => return Err(self.cut_off(rest)),
                 Err(error) => return Err(error),
             }
         }
         Ok(())
+    }
+
+    /// A closed output is the regular end only of a script's last statement, outside a block.
+    fn cut_off(&self, mut rest: StatementText<'_>) -> Error {
+        let loss = match take_first(&mut rest, self.client.is_postgres) {
+            _ if self.standard.is_in_block() => "the transaction is rolled back".to_owned(),
+            Some(next) => {
+                format!("the statements from line {} on have not run", next.position.line)
+            }
+            None => return Error::OutputClosed,
+        };
+        Error::Usage(format!("the output was closed, so {loss}"))
+    }
+
+    /// Runs a statement, and takes from `rest` those that commit with it.
+    fn run_with_group(
+        &mut self,
+        statement: StatementText<'_>,
+        rest: &mut StatementText<'_>,
+    ) -> Result<(), Error> {
+        let may_group = self.groups_writes
+            && self.client.is_postgres
+            && !self.standard.is_in_block()
+            && is_write(statement.text);
+        let count = if may_group { up_to_last_write(*rest) } else { 0 };
+        if count == 0 {
+            return self.run_statement(statement);
+        }
+        self.run_muted("BEGIN")?;
+        self.run_statement(statement)?;
+        for next in std::iter::from_fn(|| take_first(rest, true)).take(count) {
+            self.run_statement(next)?;
+        }
+        self.run_muted("COMMIT")
+    }
+
+    fn run_muted(&mut self, text: &str) -> Result<(), Error> {
+        self.output.is_muted = true;
+        let ran = self.run_statement(StatementText { text, position: Position::START });
+        self.output.is_muted = false;
+        ran
     }
 
     /// After an error in a pasted block, runs only the statement that ends it, as a rollback.
@@ -252,6 +297,21 @@ impl Session {
 
 pub(crate) fn starts_with(text: &str, words: &[&str]) -> bool {
     tokenize(text).next().is_some_and(|first| words.iter().any(|word| first.is(word)))
+}
+
+fn is_write(text: &str) -> bool {
+    starts_with(text, &["INSERT", "UPDATE", "DELETE", "TRUNCATE"])
+}
+
+/// Counts the statements up to the last write that only writes and queries precede.
+fn up_to_last_write(mut rest: StatementText<'_>) -> usize {
+    let texts: Vec<_> = std::iter::from_fn(|| take_first(&mut rest, true))
+        .map(|statement| statement.text)
+        .take_while(|text| {
+            is_write(text) || starts_with(text, &["SELECT", "WITH", "TABLE", "VALUES"])
+        })
+        .collect();
+    texts.iter().rposition(|text| is_write(text)).map_or(0, |index| index + 1)
 }
 
 /// Removes the first statement of a script. As in psql, a backslash command ends with its line.

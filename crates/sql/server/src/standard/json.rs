@@ -17,6 +17,10 @@ fn without_loss(value: &Value, ty: &Type) -> Value {
         (Value::Bigint(micros), Type::Timestamp(_)) => Value::string(timestamp(*micros)),
         (Value::Bigint(micros), Type::Timestamptz(_)) => Value::string(timestamp(*micros) + "Z"),
         (Value::Bigint(micros), Type::Time(_)) if micros % 1_000 != 0 => text(),
+        // Widening would add digits.
+        (Value::Double(number), Type::Float4) => Value::Double(
+            sql_scalar::to_text(value, ty, &Env::default()).parse().unwrap_or(*number),
+        ),
         (Value::Array(items), Type::Array(ty)) => {
             Value::Array(items.iter().map(|item| without_loss(item, ty)).collect())
         }

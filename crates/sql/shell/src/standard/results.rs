@@ -1,5 +1,6 @@
 //! Shows the response to a statement as it arrives, and cancels the statement if that is due.
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::time::Duration;
 
@@ -24,6 +25,7 @@ const CANCEL_INTERVAL: Duration = Duration::from_millis(200);
 const QUERY_CANCELED: &str = "57014";
 /// The OIDs of the types that psql aligns to the right.
 const NUMBERS: [u32; 10] = [20, 21, 23, 26, 28, 29, 700, 701, 790, 1700];
+const JSON_TYPES: [u32; 2] = [114, 3802];
 
 struct Response<'a> {
     env: &'a Env,
@@ -33,8 +35,8 @@ struct Response<'a> {
     is_in_block: bool,
     /// The rows that may still be shown.
     room: u64,
-    /// For JSON, the quoted names of the columns.
-    names: Vec<String>,
+    /// For JSON, the quoted name of each column, and whether its type is JSON.
+    members: Vec<(String, bool)>,
     table: Option<Table>,
     has_result: bool,
     release_at: Option<Instant>,
@@ -63,7 +65,7 @@ pub(super) async fn show(
         is_subscription,
         is_in_block: connection.status != TransactionStatus::Idle,
         room: session.row_limit.filter(|_| is_query).unwrap_or(u64::MAX),
-        names: Vec::new(),
+        members: Vec::new(),
         table: None,
         has_result: false,
         release_at: None,
@@ -158,8 +160,7 @@ impl Response<'_> {
     fn begin(&mut self, fields: &[FieldDescription]) {
         self.has_result = true;
         if self.output.format == OutputFormat::Json {
-            let quoted = |it: &FieldDescription| serde_json::Value::from(&*it.name).to_string();
-            self.names = fields.iter().map(quoted).collect();
+            self.members = members(fields);
             return;
         }
         let columns = fields.iter().map(|it| (it.name.clone(), NUMBERS.contains(&it.type_id)));
@@ -178,8 +179,13 @@ impl Response<'_> {
             Some(table) => table.add(values(row).map(Option::unwrap_or_default)),
             None => {
                 let members =
-                    self.names.iter().zip(values(row)).map(|(name, value)| {
-                        format!("{name}:{}", value.as_deref().unwrap_or("null"))
+                    self.members.iter().zip(values(row)).map(|((name, is_json), value)| {
+                        let value = value.unwrap_or_else(|| "null".to_owned());
+                        // The server sends a value of type json in a string.
+                        match is_json.then(|| serde_json::from_str::<String>(&value)) {
+                            Some(Ok(json)) => format!("{name}:{}", json.replace(['\n', '\r'], " ")),
+                            _ => format!("{name}:{value}"),
+                        }
                     });
                 format!("{{{}}}\n", Vec::from_iter(members).join(","))
             }
@@ -211,6 +217,26 @@ impl Response<'_> {
         let written = self.output.write(&rest);
         outcome.and(written)
     }
+}
+
+/// A parser keeps only one of the members of a name, so a repeated name gets a number.
+fn members(fields: &[FieldDescription]) -> Vec<(String, bool)> {
+    let mut taken = BTreeSet::new();
+    let mut members = Vec::new();
+    for field in fields {
+        let mut name = field.name.clone();
+        let mut number = 0;
+        while taken.contains(&name) || number > 0 && fields.iter().any(|it| it.name == name) {
+            number += 1;
+            name = format!("{}_{number}", field.name);
+        }
+        members.push((
+            serde_json::Value::from(&*name).to_string(),
+            JSON_TYPES.contains(&field.type_id),
+        ));
+        taken.insert(name);
+    }
+    members
 }
 
 /// The text of each value, or `None` for NULL.

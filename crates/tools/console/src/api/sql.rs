@@ -38,6 +38,9 @@ const READING: [&str; 10] = [
     "SET",
 ];
 
+const NO_TRANSACTIONS: &str =
+    "Here each statement commits by itself. For a transaction, use ottla sql or psql.";
+
 /// A persistent query.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Query {
@@ -273,6 +276,22 @@ impl Script {
         std::iter::from_fn(|| rest.take_first(self.is_postgres())).map(|it| it.0).collect()
     }
 
+    /// Counts the statements of standard SQL that begin with one of these words.
+    fn count(&self, words: &[&str]) -> usize {
+        let first_words = self.statements().into_iter().filter_map(|it| tokenize(it.text).next());
+        first_words
+            .filter(|first| self.is_postgres() && words.iter().any(|it| first.is(it)))
+            .count()
+    }
+
+    /// Each statement is a request of its own, so those before a `BEGIN` would be committed.
+    fn reject_block(&self) -> Result<(), Error> {
+        if self.count(&["BEGIN", "START", "COMMIT", "END", "ROLLBACK"]) == 0 {
+            return Ok(());
+        }
+        Err(Error::bad_request(format!("Nothing has run. {NO_TRANSACTIONS}")))
+    }
+
     fn is_postgres(&self) -> bool {
         self.dialect != Some(Dialect::Ksql)
     }
@@ -348,6 +367,9 @@ impl<'a> Run<'a> {
         {
             let line = statement.position.line;
             error.message = format!("Statement {}, at line {line}: {}", self.begun, error.message);
+            if self.begun > 1 {
+                error.message += "\nThe statements before it have run, and are not rolled back.";
+            }
         }
         output
     }
@@ -382,6 +404,7 @@ pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     if call.console.settings().is_read_only && !script.only_reads() {
         return Err(Error::read_only());
     }
+    script.reject_block()?;
     let lines = BodyStream::made_by(|lines| async move {
         // This future is dropped with the receiver.
         let send = async |line: String| _ = lines.send((line + "\n").into()).await;
@@ -421,7 +444,16 @@ pub(crate) async fn query(call: Call) -> Result<Response, Error> {
 
 /// Runs any statements, and responds as [`query`] does.
 pub(crate) async fn execute(mut call: Call) -> Result<Response, Error> {
-    let script = call.json().await?;
+    let script: Script = call.json().await?;
+    script.reject_block()?;
+    // A program expects of one request what PostgreSQL does with one message.
+    let changes = script.count(&["UPDATE", "DELETE", "TRUNCATE"]);
+    if changes > 0 && changes + script.count(&["INSERT"]) > 1 {
+        return Err(Error::bad_request(format!(
+            "Nothing has run, since an error would leave a part of these writes. Send them one at \
+             a time. {NO_TRANSACTIONS}"
+        )));
+    }
     collect(session_of(&call)?, &script, COLLECTED_ROWS).await
 }
 
@@ -452,8 +484,16 @@ async fn collect(session: Session, script: &Script, limit: usize) -> Result<Resp
     };
     let end = tokio::time::timeout(COLLECTION_TIME, collecting).await.unwrap_or_else(|_| {
         let seconds = COLLECTION_TIME.as_secs();
-        Ok(format!("stopped after {seconds} s; the result may be incomplete"))
+        let write =
+            if script.only_reads() { "" } else { ", and a write may or may not take effect" };
+        Ok(format!("stopped after {seconds} s; the result may be incomplete{write}"))
     })?;
+    if let Some(next) = run.statements.get(run.begun).filter(|_| !script.only_reads()) {
+        return Err(Error::bad_request(format!(
+            "Statement {} {end}. The statements from line {} on have not run.",
+            run.begun, next.position.line
+        )));
+    }
     let body = format!("{{\"output\":[{}],\"end\":{}}}", outputs.join(","), Value::from(end));
     Ok(Response::new(200, crate::call::JSON, body))
 }

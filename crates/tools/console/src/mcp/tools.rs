@@ -279,7 +279,8 @@ const fn changes(
 const CHANGES: &[Tool] = &[
     changes(
         "execute_sql",
-        "Run SQL statements, in PostgreSQL's dialect, that create, change or drop tables and views",
+        "Run SQL statements, in PostgreSQL's dialect, that create, change or drop tables and views. \
+         Each commits by itself.",
         ("POST", "/api/sql/statements?agent=true"),
         &[
             needed("sql", Location::Body, "The statements"),

@@ -22,6 +22,8 @@ export function saveCsv({ columns = [], rows }: Result): void {
 }
 
 export function saveJsonLines({ columns = [], rows }: Result): void {
-  const line = (values: JsonValue[]): string => `{${values.map((value, at) => `${JSON.stringify(columns[at])}:${inline(value)}`).join(",")}}\n`;
+  // A parser keeps only one of the members of a name.
+  const names = columns.map((name, at) => (columns.indexOf(name) < at ? `${name}_${at}` : name));
+  const line = (values: JsonValue[]): string => `{${values.map((value, at) => `${JSON.stringify(names[at])}:${inline(value)}`).join(",")}}\n`;
   saveFile(new Blob(rows.map(({ values }) => line(values)), { type: "application/jsonl" }), "result.jsonl");
 }
