@@ -7,6 +7,7 @@ use sql::PersistentQuery;
 use crate::commands::Origin;
 use crate::facts;
 use crate::server::Server;
+use crate::standard::SKIP_HINT;
 
 const FAIL_ON_DESERIALIZATION: &str = "ksql.fail.on.deserialization.error";
 const FAIL_ON_PRODUCTION: &str = "ksql.fail.on.production.error";
@@ -57,6 +58,10 @@ impl Skipping {
 /// Describes why a query has stopped, with the way past a bad record.
 pub(super) fn describe(query: &PersistentQuery, error: &StreamsError) -> String {
     let StreamsError::Task(cause) = error else { return error.to_string() };
+    // It has its own position, and ends with a statement that the user may copy.
+    if cause.message().contains(SKIP_HINT) {
+        return cause.message().to_owned();
+    }
     let remedy = match cause.kind() {
         _ if query.exchange_depth().is_some() || cause.message().starts_with("panicked") => {
             return error.to_string();

@@ -23,6 +23,8 @@ use crate::visibility::REDACTED;
 
 pub(crate) const CORRECTION_HINT: &str =
     "The view keeps its last true result until the row is corrected or deleted.";
+/// How [`skip_hint`] begins.
+pub(crate) const SKIP_HINT: &str = "To skip failing rows";
 const FAIL_ON_UNREADABLE: &str = "ksql.fail.on.deserialization.error";
 
 /// Returns the sentence that tells how the view of a query can skip failing rows.
@@ -32,10 +34,10 @@ pub(crate) fn skip_hint(catalog: &Catalog, query_id: &str) -> String {
     let Some((view, name)) = view else { return String::new() };
     let option = format!("dead_letter_topic = '{}_dead_letters'", view.topic);
     if catalog.replaced_view(query_id).is_some() {
-        return format!("To skip failing rows, replace the view WITH ({option})");
+        return format!("{SKIP_HINT}, replace the view WITH ({option})");
     }
     let name = quote_ident(&name);
-    format!("To skip failing rows, run ALTER MATERIALIZED VIEW {name} SET ({option})")
+    format!("{SKIP_HINT}, run ALTER MATERIALIZED VIEW {name} SET ({option})")
 }
 
 /// Whether ksqlDB's properties tell a view to skip unreadable records. Commands also hold defaults,

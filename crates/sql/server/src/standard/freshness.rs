@@ -48,12 +48,14 @@ impl Writes {
 }
 
 impl Session {
-    /// Waits until a view reflects everything that was written before the call.
-    pub(super) async fn refresh(&self, catalog: &Catalog, view: &Source) -> Result<()> {
+    /// Waits until a view reflects everything that was written before the call. Fails at a
+    /// failing row, and returns whether every query could be checked for one.
+    pub(super) async fn refresh(&self, catalog: &Catalog, view: &Source) -> Result<bool> {
         self.user.require(Operation::Read, &view.topic).await?;
         self.check_committed(&catalog.upstream(view))?;
         Box::pin(self.await_inputs(catalog, &catalog.upstream(view), None)).await?;
         let count = self.writes.lock().count;
+        let mut is_checked = true;
         for query in catalog.upstream(view) {
             Box::pin(self.catch_up_or_successor(&query)).await?;
             if let Some(running) = self.server.queries.get(&query.id) {
@@ -61,12 +63,12 @@ impl Session {
             }
             match Box::pin(self.check_rows(view, &query)).await {
                 // The brokers have shown that it has caught up, which needs no server to answer.
-                Err(error) if error.code == Code::NotReady => {}
+                Err(error) if error.code == Code::NotReady => is_checked = false,
                 result => result?,
             }
         }
         self.writes.lock().reflected.insert(view.topic.clone(), count);
-        Ok(())
+        Ok(is_checked)
     }
 
     /// Waits for the session's own writes, and for a view that may still be reading its history.
@@ -99,10 +101,11 @@ impl Session {
             self.notices.push(Severity::Warning, message.to_owned());
             return Ok(());
         }
+        let mut is_checked = false;
         if reported.is_empty() && (is_new || lacks_writes) {
             tokio::select! {
                 biased;
-                result = self.refresh(&snapshot.catalog, view) => result?,
+                result = self.refresh(&snapshot.catalog, view) => is_checked = result?,
                 () = Box::pin(self.warn_of_takeover(view)), if !lacks_writes => {}
             }
         }
@@ -115,6 +118,9 @@ impl Session {
                 let message = format!("the result may be stale: {name} is retrying: {error}");
                 self.notices.push(Severity::Warning, message);
                 reported.push(query.id.as_str());
+            }
+            if is_checked {
+                continue;
             }
             match Box::pin(self.check_rows(view, query)).await {
                 Err(error) if error.code == Code::NotReady && !is_own(query) => {

@@ -48,8 +48,6 @@ fn an_index_of_an_idle_view_serves_every_server_and_outlives_a_replacement() {
         a.execute(ORDERS).await;
         a.execute("CREATE MATERIALIZED VIEW large AS SELECT id, total FROM orders;").await;
         world.sleep(40).await;
-        // A server's first read also waits for the view's history.
-        chunks([&a, &b]).await;
         let scanned = chunks([&a, &b]).await;
         a.execute("CREATE INDEX ON large (total);").await;
         a.execute("CREATE UNIQUE INDEX by_id ON large (id, total);").await;

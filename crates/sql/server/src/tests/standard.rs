@@ -116,7 +116,7 @@ fn a_view_stops_at_a_row_that_cannot_be_corrected_until_it_skips_that() {
         // Each restart of the query must fail again before a read is answered.
         for _ in 0..40 {
             let error = api.query_error("SELECT * FROM shares;").await;
-            assert!(error.contains("division by zero") && error.contains(skip), "{error}");
+            assert!(error.contains("division by zero") && error.ends_with(skip), "{error}");
             world.sleep(1).await;
         }
         api.execute(&format!("{skip};")).await;
