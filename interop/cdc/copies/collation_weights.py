@@ -2,6 +2,7 @@
 
 Run it in `interop`: `PYTHONPATH=. python3 cdc/copies/collation_weights.py`.
 Materialized views store keys that are made of these weights, so a recorded file must never change.
+To add characters, record them under another name, and let only new plans name that.
 """
 
 import ctypes
@@ -20,14 +21,15 @@ from pathlib import Path
 from harness.databases import MariaDb, start_binlog_source
 
 WEIGHTS = Path(__file__).resolve().parents[3] / "crates/sql/scalar/src/collation/weights"
-#: Latin, Greek, Cyrillic, Hebrew, Arabic, punctuation, symbols, kana, Han and emoji. Combining marks and the
-#: middle dot are left out, since they form contractions with the letter before them.
+#: Latin, Greek, Cyrillic, Hebrew, Arabic, Devanagari, punctuation, symbols, kana, Han, Hangul and emoji. Combining
+#: accents, the middle dot and Thai are left out, since they form contractions with their neighbors.
 BLOCKS = [(0x9, 0xA), (0xD, 0xD), (0x20, 0x7E), (0xA0, 0xB6), (0xB8, 0x17F), (0x192, 0x192), (0x1A0, 0x1A1),
           (0x1AF, 0x1B0), (0x218, 0x21B), (0x259, 0x259), (0x388, 0x3CE), (0x386, 0x386), (0x400, 0x45F),
-          (0x490, 0x491), (0x5D0, 0x5EA), (0x621, 0x63A), (0x641, 0x64A), (0x1EA0, 0x1EF9), (0x2010, 0x2026),
-          (0x20AC, 0x20AC), (0x2122, 0x2122), (0x2600, 0x26B1), (0x2713, 0x2714), (0x2764, 0x2764), (0x3001, 0x3002),
-          (0x3041, 0x3093), (0x30A1, 0x30F6), (0x30FC, 0x30FC), (0x4E00, 0x9FA5), (0xFE0F, 0xFE0F),
-          (0x1F300, 0x1F64F), (0x1F680, 0x1F6C5)]
+          (0x490, 0x491), (0x5D0, 0x5EA), (0x621, 0x63A), (0x641, 0x64A), (0x901, 0x903), (0x905, 0x939),
+          (0x93E, 0x94D), (0x1EA0, 0x1EF9), (0x200B, 0x2026), (0x20A0, 0x20BF), (0x2116, 0x2116), (0x2122, 0x2122),
+          (0x2190, 0x21FF), (0x2600, 0x27BF), (0x2B50, 0x2B50), (0x3000, 0x3002), (0x3041, 0x3093), (0x30A1, 0x30F6),
+          (0x30FB, 0x30FC), (0x4E00, 0x9FA5), (0xAC00, 0xD7A3), (0xFE0F, 0xFE0F), (0xFF01, 0xFF5E),
+          (0x1F1E6, 0x1F1FF), (0x1F300, 0x1F64F), (0x1F680, 0x1F6FF), (0x1F900, 0x1F9FF), (0x1FA70, 0x1FAFF)]
 CHARACTERS = sorted(chr(it) for first, last in BLOCKS for it in range(first, last + 1)
                     if unicodedata.category(chr(it)) != "Cn")
 
@@ -52,8 +54,13 @@ def glibc(directory: Path) -> dict[str, Levels]:
         return [[ord(it) for it in part if it != "\x01"] for part in parts + [""] * (4 - len(parts))]
 
     source = Path("/usr/share/i18n/locales/iso14651_t1_common").read_text()
-    section = source.partition("order_start <SPECIAL>")[2].partition("order_end")[0]
-    backward = {chr(int(it, 16)) for it in re.findall(r"^<U(\w+)> ", section, re.MULTILINE)}
+    special = source.partition("order_start <SPECIAL>")[2].partition("order_end")[0]
+
+    def listed(text: str) -> set[str]:
+        return {chr(int(it, 16)) for it in re.findall(r"^<U([0-9A-F]{4}|000[0-9A-F]{5})> ", text, re.MULTILINE)}
+
+    # What the file lacks is treated as punctuation is, except for Han, which has a section of its own.
+    backward = listed(special) | (set(CHARACTERS) - listed(source) - set(map(chr, range(0x4E00, 0x9FA6))))
     # A fifth level has a weight if the accents of the character are compared from the end.
     return {it: [*levels(it), [0] if it in backward else []] for it in CHARACTERS}
 

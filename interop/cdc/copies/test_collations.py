@@ -98,6 +98,7 @@ def test_queries_of_postgresql(english: Rig):
             assert sql(query) == english.source(query), query
     for query in ("SELECT min(own), max(own), min(icu), percentile_disc(0.5) WITHIN GROUP (ORDER BY own) FROM t WHERE id < 9",
                   "SELECT string_agg(DISTINCT own, '|') FROM t", "SELECT id FROM t ORDER BY ARRAY[own, 'a'], id",
+                  "SELECT upper(icu), lower(icu), icu ILIKE 'ä%' FROM t WHERE id < 400 ORDER BY id",
                   "SELECT a.id, b.id FROM t a JOIN t b ON a.mail = b.own ORDER BY 1, 2"):
         assert sql(query) == english.source(query), query
 
@@ -147,8 +148,8 @@ def test_queries_of_mysql(rig: Rig, kind: str, collations: str):
     server, names = start_binlog_source(rig.stack, rig.directory, kind), collations.split()
     is_latin = collations.startswith("latin1")
     alphabet = [it for it in ALPHABET if not is_latin or it.encode("cp1252", "ignore")]
-    # MySQL's `=` ignores a trailing no-break space in `unicode_ci`, but the hash of its GROUP BY does not.
-    values = texts([it for it in alphabet if kind != "mysql" or it != "\xa0"])
+    # MySQL's `=` ignores these spaces at the end in `unicode_ci`, but the hash of its GROUP BY does not.
+    values = texts([it for it in alphabet if kind != "mysql" or it not in "\xa0\u3000"])
     rows = (f"({number}" + f", _utf8mb4 X'{it.encode().hex()}'" * len(names) + ")" for number, it in enumerate(values))
     server.query(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{it} varchar(12) COLLATE {it}' for it in names)});"
                  f"INSERT INTO t VALUES {', '.join(rows)}")

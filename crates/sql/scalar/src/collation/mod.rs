@@ -28,6 +28,9 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
         Strict(|a, _| string(&format!("{}{KEY_END}{}", a[0].text(), a[1].text())))),
     ("collation_text", &["(entry text) -> text"], "",
         Strict(|a, _| string(a[0].text().split_once(KEY_END).map_or("", |(_, text)| text)))),
+    // ICU may turn one letter into several, as `ß` into `SS`.
+    ("icu_lower", &["(text) -> text"], "", Strict(|a, _| string(&a[0].text().to_lowercase()))),
+    ("icu_upper", &["(text) -> text"], "", Strict(|a, _| string(&a[0].text().to_uppercase()))),
     ("enum_position", &["(text, labels text[]) -> int4"], "", Strict(enum_position)),
 ];
 

@@ -238,7 +238,7 @@ fn a_table_declares_records_and_the_unit_of_its_timestamps() {
             assert_eq!(row, json!(["2023-11-14 22:13:20.5+00", "t1"]));
             assert_eq!(
                 api.rows("SELECT e FROM t;").await[0][0][0]["TS"],
-                "2023-11-14T22:13:20.500"
+                "2023-11-14T22:13:20.500Z"
             );
         });
     }

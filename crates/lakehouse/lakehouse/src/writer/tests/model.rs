@@ -229,6 +229,7 @@ async fn check_files(world: &World) {
 async fn simulate(world: &mut World, is_upsert: bool) {
     let random = world.env.random().clone();
     world.settings.config.snapshot_retention_ms = 10_000;
+    "table".clone_into(&mut world.settings.config.errors);
     if random.chance(1, 2) {
         "bucket(2, n)".clone_into(&mut world.settings.config.partition_by);
     }

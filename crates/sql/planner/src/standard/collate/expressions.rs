@@ -1,6 +1,8 @@
 //! Makes the comparisons of an expression follow their collations.
 
-use sql_scalar::{CollationMark, Comparison, Kind, Result, Scalar, Type, call, operator};
+use sql_scalar::{
+    Collation, CollationMark, Comparison, Kind, Result, Scalar, Type, call, operator,
+};
 
 use super::Collator;
 use super::derived::{Derived, Need, Strength, has_text, text_of_entry};
@@ -110,7 +112,16 @@ impl Collator<'_> {
 fn function(node: &mut Scalar, all: Derived) -> Result<Derived> {
     let Kind::Call { function, args } = &mut node.kind else { return Ok(all) };
     let name = function.name().to_owned();
+    let is_icu = matches!(all.collation(), Some(Collation::Icu(_)));
     match name.as_str() {
+        "lower" | "upper" if is_icu => {
+            *node = call(&format!("icu_{name}"), std::mem::take(args))?;
+            return Ok(all.plain());
+        }
+        "~~*" | "!~~*" if is_icu && args.iter().all(|it| !matches!(it.ty, Type::Bpchar(_))) => {
+            let lowered = args.drain(..).map(|it| call("icu_lower", vec![it]));
+            *node = operator(name.trim_end_matches('*'), lowered.collect::<Result<_>>()?)?;
+        }
         "~~" | "!~~" if all.folds() => {
             let folded = args.drain(..).map(|it| all.folded(it)).collect::<Result<_>>()?;
             *node = operator(&name, folded)?;
