@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use connector::{
     Connector, Data, Description, Error, Importance, JsonObject, Kind, Outcome, Record, Report,
     Schema, Setting, SettingError, Settings, Source, SourceOffsets, SourceRecord, SourceTask, Step,
-    Value,
+    Value, Warnings,
 };
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use env::{Env, File, OpenOptions};
@@ -17,6 +17,8 @@ use super::FILE;
 
 /// A file is known by so many of its first bytes.
 const HEAD_BYTES: usize = 1024;
+/// The key of the warning that the task has not found its file yet.
+const MISSING: &str = "missing-file";
 /// The pause before a file is read again after its end.
 const PAUSE: Duration = Duration::from_secs(1);
 /// Bytes that are read at once.
@@ -138,6 +140,7 @@ impl FileSource {
             position: 0,
             head: 0,
             rest: Vec::new(),
+            warnings: Warnings::default(),
         })
     }
 
@@ -165,6 +168,7 @@ struct FileSourceTask {
     position: u64,
     /// What was read after it.
     rest: Vec<u8>,
+    warnings: Warnings,
 }
 
 #[async_trait]
@@ -177,6 +181,10 @@ impl SourceTask for FileSourceTask {
             }
             self.env.sleep(PAUSE).await;
         }
+    }
+
+    fn warnings(&self) -> Option<Warnings> {
+        Some(self.warnings.clone())
     }
 }
 
@@ -205,9 +213,16 @@ impl FileSourceTask {
             }
         }
         let file = match self.env.files().open(&self.path, OpenOptions::read()) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                // During a rotation, the name is free for a moment.
+                if self.file.is_none() {
+                    self.warnings.set(MISSING, &format!("waiting for {} to be created", self.path));
+                }
+                return Ok(Vec::new());
+            }
             opened => opened?,
         };
+        self.warnings.clear(MISSING);
         if !self.continues(&file)? {
             // After a rotation, the program may still write to the former file.
             if file.len()? == 0 {

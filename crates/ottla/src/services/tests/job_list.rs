@@ -27,6 +27,20 @@ pub(super) async fn append(cluster: &Cluster, topic: &'static str, value: &'stat
 }
 
 #[test]
+fn a_source_warns_until_its_file_exists() {
+    with_tenants(async |world| {
+        let source = json!({"connector.class": "FileStreamSource", "file": "/in", "topic": "t"});
+        expect(&world, (NODE, "PUT /connectors/c/config"), source, (201, "")).await;
+        world.env.sleep(SETTLE).await;
+        let warnings = jobs_of(&world, NODE).await.remove(0).warnings;
+        assert_eq!(Vec::from_iter(warnings.into_values()), ["waiting for /in to be created"]);
+        world.env.files().write_atomically("/in", b"").unwrap();
+        world.env.sleep(SETTLE).await;
+        assert_eq!(jobs_of(&world, NODE).await.remove(0).warnings.len(), 0);
+    });
+}
+
+#[test]
 fn a_connector_is_listed_for_those_who_see_it_in_kafka_connect() {
     with_tenants(async |world| {
         world.env.files().write_atomically("/in", b"one\n").unwrap();
