@@ -27,7 +27,8 @@ metrics! {
     LAG: Gauge "ottla_sql_query_lag" in "records" ["query"];
     /// Records that a persistent query could not read, evaluate or write.
     RECORD_ERRORS: Counter "ottla_sql_query_record_errors_total" in "errors" ["query"];
-    /// Rows that a materialized view leaves out at present, because they cannot be read or computed.
+    /// Rows of a materialized view that cannot be read or computed at present. They hold the view
+    /// back, unless it has a dead letter topic.
     FAILED_ROWS: Gauge "ottla_sql_view_failed_rows" in "rows" ["query"];
     /// Records that a persistent query dropped because they were late, once for each closed window.
     LATE_RECORDS: Counter "ottla_sql_query_late_records_total" in "records" ["query"];

@@ -54,8 +54,8 @@ metrics! {
         as "kafka.server:type=BrokerTopicMetrics,name=FetchMessageConversionsPerSec" "Count";
     /// Keys and values that strict topics rejected because of a data contract's condition.
     RULE_VIOLATIONS: Counter "ottla_schema_rule_violations_total" in "records" [];
-    /// Keys and values that strict topics let pass without a condition that the broker cannot
-    /// execute, which its log names, or one on a field that a later transform changes.
+    /// Keys and values that strict topics let pass without a condition on a field that a later
+    /// transform changes.
     RULES_UNCHECKED: Counter "ottla_schema_rule_unchecked_total" in "records" [];
     /// Topics whose writes are paused for a rename or repartition.
     PAUSED_TOPICS: Gauge "ottla_topic_change_paused_topics" in "topics" [];
