@@ -14,19 +14,19 @@ const RATCHETS: &[Ratchet] = &[
         what: "tuple parameters",
         instead: "use separate parameters or a struct",
         count: tuple_parameters,
-        allowed: 489,
+        allowed: 487,
     },
     Ratchet {
         what: "statements of the form `let (a, b) = (x, y)`",
         instead: "write one statement for each value",
         count: joined_bindings,
-        allowed: 3590,
+        allowed: 3569,
     },
     Ratchet {
         what: "tuple fields of a closure's parameter, such as `it.0`",
         instead: "name the fields in a pattern or a struct",
         count: numbered_fields,
-        allowed: 949,
+        allowed: 943,
     },
     Ratchet {
         what: "results with a `String` as error",
