@@ -10,7 +10,8 @@ from harness.eventually import eventually
 
 FIRST = ['{"id": 1, "price": 3, "item": "tea"}', '{"id": 2, "price": 4, "item": "cake"}']
 LATER = ['{"id": 3, "price": 4.5, "item": 7}', '{"id": 4, "price": "12", "item": {"a": 1}}', '{"id": 5, "item": true}',
-         '{"id": 6, "price": 18446744073709551616}', '{"id": 7, "price": 1.000000000000000001}', '{"id": 8, "price": 3e0}']
+         '{"id": 6, "price": 18446744073709551616}', '{"id": 7, "price": 1.000000000000000001}',
+         '{"id": 8, "price": 3e0}']
 QUERIES = [
     "SELECT price, count(*) FROM sales GROUP BY price",
     "SELECT id, price / 2 AS half, item FROM sales WHERE price > 1",
@@ -38,7 +39,8 @@ def test_views_and_queries_keep_values_that_the_sample_lacks(node, sql, oracle):
 
 def test_a_star_loses_no_member(node, sql):
     create_topic(node, "sales")
-    produce(node, "sales", [(None, '{"id": 0, "coupon": "x"}')] + [(None, json.dumps({"id": n})) for n in range(1, 101)])
+    produce(node, "sales", [(None, '{"id": 0, "coupon": "x"}')])
+    produce(node, "sales", [(None, json.dumps({"id": n})) for n in range(1, 101)])
     for query in ("SELECT * FROM sales", "TABLE sales", "SELECT to_jsonb(sales) FROM sales",
                   "SELECT * FROM sales UNION SELECT 1"):
         assert sqlstate(sql, query) == "22000", query

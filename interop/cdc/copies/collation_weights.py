@@ -59,10 +59,16 @@ def glibc(directory: Path) -> dict[str, Levels]:
     def listed(text: str) -> set[str]:
         return {chr(int(it, 16)) for it in re.findall(r"^<U([0-9A-F]{4}|000[0-9A-F]{5})> ", text, re.MULTILINE)}
 
-    # What the file lacks is treated as punctuation is, except for Han, which has a section of its own.
-    backward = listed(special) | (set(CHARACTERS) - listed(source) - set(map(chr, range(0x4E00, 0x9FA6))))
-    # A fifth level has a weight if the accents of the character are compared from the end.
-    return {it: [*levels(it), [0] if it in backward else []] for it in CHARACTERS}
+    undefined = set(CHARACTERS) - listed(source) - set(map(chr, range(0x4E00, 0x9FA6)))
+    backward = listed(special) | undefined
+
+    def weights(character: str) -> Levels:
+        # A fifth level has a weight if the accents of the character are compared from the end.
+        found = [*levels(character), [0] if character in backward else []]
+        # In UTF-8, each byte of a character that the file lacks counts as one punctuation mark.
+        return [it * len(character.encode()) for it in found] if character in undefined else found
+
+    return {it: weights(it) for it in CHARACTERS}
 
 
 def icu() -> dict[str, Levels]:

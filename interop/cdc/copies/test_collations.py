@@ -16,8 +16,9 @@ from harness.servers import LOOPBACK
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
-WORDS = ["apple", "Apple", "APPLE ", "Äpple", "Banana", "banana", "a b", "ab", "a-b", "a_b", "2 A", "2a", "10", "Straße",
-         "strasse", "São Paulo", "SAO PAULO", "Ørsted", "Łódź", "Ωμέγα", "яблоко", "Яблоко", "中文", "ann@x", "Ann@X", "", "a\n"]
+WORDS = ["apple", "Apple", "APPLE ", "Äpple", "Banana", "banana", "a b", "ab", "a-b", "a_b", "2 A", "2a", "10",
+         "Straße", "strasse", "São Paulo", "SAO PAULO", "Ørsted", "Łódź", "Ωμέγα", "яблоко", "Яблоко", "中文",
+         "ann@x", "Ann@X", "", "a\n"]
 #: For both kinds of databases. `{}` is the column. Where texts are equal, a database may show any of them.
 QUERIES = [
     "SELECT id FROM t ORDER BY {0}, id",
@@ -34,7 +35,8 @@ QUERIES = [
     "SELECT a.id, count(*) FROM t a JOIN t b ON a.{0} = b.{0} GROUP BY a.id ORDER BY 1",
     "SELECT id FROM t a WHERE id < 30 AND EXISTS (SELECT 1 FROM t b WHERE b.{0} > a.{0} AND b.id = 5) ORDER BY id",
     "SELECT id FROM t WHERE {0} IN (SELECT {0} FROM t WHERE id IN (0, 15)) ORDER BY id",
-    "SELECT id FROM t WHERE {0} IN (SELECT max({0}) FROM t WHERE id < 9 UNION SELECT min({0}) FROM t WHERE id < 5) ORDER BY 1",
+    """SELECT id FROM t WHERE {0} IN (SELECT max({0}) FROM t WHERE id < 9 UNION SELECT min({0}) FROM t WHERE id < 5)
+       ORDER BY 1""",
     "SELECT id FROM t WHERE greatest({0}, 'B') = {0} ORDER BY id",
     "SELECT id, rank() OVER (ORDER BY {0}), count(*) OVER (PARTITION BY {0}) FROM t ORDER BY id",
     "SELECT id FROM (SELECT id, {0} AS own, max({0}) OVER (ORDER BY id) AS m FROM t) it WHERE own = m ORDER BY id",
@@ -96,7 +98,8 @@ def test_queries_of_postgresql(english: Rig):
     for column in columns:
         for query in (it.format(column) for it in QUERIES + POSTGRES_QUERIES):
             assert sql(query) == english.source(query), query
-    for query in ("SELECT min(own), max(own), min(icu), percentile_disc(0.5) WITHIN GROUP (ORDER BY own) FROM t WHERE id < 9",
+    for query in ("SELECT min(own), max(own), min(icu) FROM t WHERE id < 9",
+                  "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY own) FROM t WHERE id < 9",
                   "SELECT string_agg(DISTINCT own, '|') FROM t", "SELECT id FROM t ORDER BY ARRAY[own, 'a'], id",
                   "SELECT upper(icu), lower(icu), icu ILIKE 'ä%' FROM t WHERE id < 400 ORDER BY id",
                   "SELECT a.id, b.id FROM t a JOIN t b ON a.mail = b.own ORDER BY 1, 2"):
@@ -127,8 +130,9 @@ def test_what_cannot_be_compared_as_in_the_source_is_rejected(rig: Rig):
     for condition in ("swedish < 'x'", "blind = 'ol'", "icu < swedish", "mail ~ 'Z'", "icu < 'x'"):
         assert 'COLLATE "C"' in sql.error(f"SELECT id FROM t WHERE {condition}"), condition
     assert "sv-x-icu" in sql.error("CREATE MATERIALIZED VIEW v AS SELECT max(swedish) FROM t")
-    for condition in ("swedish = 'ol'", "swedish LIKE 'z%'", "swedish COLLATE \"C\" < 'x'", "blind = 'ol' COLLATE \"C\"",
-                      "icu = 'zon'", "mail ~* 'Z'", 'swedish COLLATE "C" IN (SELECT blind FROM t WHERE id = 2)'):
+    for condition in ("swedish = 'ol'", "swedish LIKE 'z%'", "swedish COLLATE \"C\" < 'x'",
+                      "blind = 'ol' COLLATE \"C\"", "icu = 'zon'", "mail ~* 'Z'",
+                      'swedish COLLATE "C" IN (SELECT blind FROM t WHERE id = 2)'):
         query = f"SELECT id FROM t WHERE {condition} ORDER BY id"
         assert sql(query) == rig.source(query), query
 
@@ -138,7 +142,8 @@ def as_text(rows: list[tuple[Any, ...]]) -> list[str]:
 
 
 @pytest.mark.parametrize(("kind", "collations"), [
-    pytest.param("mariadb", "utf8mb4_general_ci utf8mb4_unicode_ci utf8mb4_unicode_520_ci utf8mb4_uca1400_ai_ci utf8mb4_bin",
+    pytest.param("mariadb",
+                 "utf8mb4_general_ci utf8mb4_unicode_ci utf8mb4_unicode_520_ci utf8mb4_uca1400_ai_ci utf8mb4_bin",
                  marks=pytest.mark.requires("mariadbd"), id="mariadb"),
     pytest.param("mariadb", "latin1_swedish_ci latin1_bin", marks=pytest.mark.requires("mariadbd"), id="latin1"),
     pytest.param("mysql", "utf8mb4_0900_ai_ci utf8mb4_general_ci utf8mb4_unicode_ci utf8mb4_0900_bin",
@@ -151,8 +156,8 @@ def test_queries_of_mysql(rig: Rig, kind: str, collations: str):
     # MySQL's `=` ignores these spaces at the end in `unicode_ci`, but the hash of its GROUP BY does not.
     values = texts([it for it in alphabet if kind != "mysql" or it not in "\xa0\u3000"])
     rows = (f"({number}" + f", _utf8mb4 X'{it.encode().hex()}'" * len(names) + ")" for number, it in enumerate(values))
-    server.query(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{it} varchar(12) COLLATE {it}' for it in names)});"
-                 f"INSERT INTO t VALUES {', '.join(rows)}")
+    columns = ", ".join(f"c_{it} varchar(12) COLLATE {it}" for it in names)
+    server.query(f"CREATE TABLE t (id int PRIMARY KEY, {columns}); INSERT INTO t VALUES {', '.join(rows)}")
     rig.copy(f"create {NAME} {kind}://cdc:cdc@{LOOPBACK}:{server.port}/shop {rig.target.url}")
     sql = connect(rig)
     eventually("the rows", lambda: sql("SELECT count(*) FROM t"), [(len(values),)])

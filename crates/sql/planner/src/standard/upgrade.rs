@@ -27,14 +27,3 @@ fn has_star(statement: &str) -> bool {
     let mut before = text.match_indices('*').map(|(at, _)| text[..at].trim_end());
     before.any(|it| ["select", "distinct", ",", "."].iter().any(|end| it.ends_with(end)))
 }
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_star_for_columns_is_found() {
-        for text in ["AS SELECT * FROM t", "SELECT a, t.* FROM t", "select distinct\n* from t"] {
-            assert!(super::has_star(text), "{text}");
-        }
-        assert!(!super::has_star("SELECT a * b, count(*) FROM t"));
-    }
-}

@@ -12,7 +12,8 @@ const FIRST_FOLDED: u32 = 0x2_0000;
 
 const ACCENTS: usize = 1;
 const PUNCTUATION: usize = 3;
-/// In glibc's table, digits and punctuation have a weight in this extra level.
+/// In glibc's table, digits and punctuation have a weight in this extra level. A character that
+/// glibc does not know has one for each of its bytes.
 const BACKWARD: usize = 4;
 
 /// Skips the surrogates. Only the last code points of private use become equal.
@@ -59,10 +60,10 @@ pub(super) fn glibc(table: &Table, text: &str) -> Option<String> {
 /// skips the run's last character but one, so that `2 A` comes before `2a`.
 fn in_accent_order<'a>(characters: &[Weights<'a>]) -> Vec<Weights<'a>> {
     let mut ordered = Vec::with_capacity(characters.len());
-    let mut run = Vec::new();
+    let mut run: Vec<Weights<'a>> = Vec::new();
     for &character in characters {
         if character.has(BACKWARD) {
-            run.push(character);
+            run.extend(character.at(BACKWARD).map(|_| character));
             continue;
         }
         if let Some(skipped) = run.len().checked_sub(2) {
