@@ -68,6 +68,7 @@ pub(super) const CRATES: &[&str] = &[
     "requests",
     "rest",
     "schema_client",
+    "schema_impact",
     "service",
     "sql_client",
     "sql_server",
