@@ -15,6 +15,8 @@ use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result};
 
 /// The size limit of a client's message.
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
+/// As in PostgreSQL, no client sends a message of this length, so its bytes are not awaited.
+const INVALID_LENGTH: usize = 1 << 30;
 /// A larger message needs a login, and a share of the memory that all connections have for such.
 const SMALL_BYTES_MAX: usize = 1 << 20;
 /// How long a large message waits for its share, and a share for the next bytes of its message.
@@ -166,6 +168,9 @@ impl Wire {
             || self.share.as_ref().is_some_and(|it| it.num_permits() == length)
         {
             return Ok(());
+        }
+        if length >= INVALID_LENGTH {
+            return Err(PgError::new(PROTOCOL_VIOLATION, "invalid message length"));
         }
         let Some(memory) = self.large_messages.clone() else {
             let message = format!("a message before the login has at most {SMALL_BYTES_MAX} bytes");
