@@ -67,12 +67,13 @@ class Inputs:
         }
 
 
-def items(bootstrap: str, topic: str) -> Counter[int]:
-    return Counter(int(number) for number in re.findall(r"item-(\d+)", kcat(bootstrap, topic)))
+def items(bootstrap: str, topic: str, *options: str) -> Counter[int]:
+    return Counter(int(number) for number in re.findall(r"item-(\d+)", kcat(bootstrap, topic, *options)))
 
 
 def has_item(bootstrap: str, topic: str, number: int) -> bool:
-    return number in items(bootstrap, topic)
+    # Under load, kcat may never see the end of the topic.
+    return number in items(bootstrap, topic, "-c", str(number + 2 * STEP))
 
 
 def run(directory: Path, stack: ExitStack) -> None:
