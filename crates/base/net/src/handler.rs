@@ -161,6 +161,12 @@ impl Connection {
         self.tls.as_ref().and_then(tls::Peer::name)
     }
 
+    /// When the validity of the client's certificate began, in seconds since the Unix epoch.
+    #[must_use]
+    pub fn certified_since(&self) -> Option<i64> {
+        self.tls.as_ref().and_then(tls::Peer::not_before)
+    }
+
     /// The state that [`Handler::connected`] returned, if it is a `T`.
     #[must_use]
     pub fn state<T: 'static>(&self) -> Option<&T> {

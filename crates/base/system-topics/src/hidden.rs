@@ -50,6 +50,9 @@ table! {
     /// Followed by the name of any user: since when it is disabled, in ms since the Unix epoch. Backups
     /// and mirror links copy it. Enabling the user removes it.
     DISABLED_USER_PREFIX = "user.disabled.", Administrator, Shown;
+    /// Followed by the name in a certificate: those whose validity began before this time, in seconds
+    /// since the Unix epoch, are revoked. The operator sets it when a KafkaUser is deleted.
+    REVOKED_CERTIFICATES_PREFIX = "user.certificates.since.", AlterConfigs, LeftOut;
     /// Followed by the name of a deleted user: the IDs of the ACLs that it has left, separated by commas.
     /// It is removed with the last of them.
     LEFT_ACLS_PREFIX = "user.left.acls.", Controller, LeftOut;

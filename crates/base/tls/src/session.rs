@@ -13,6 +13,7 @@ use env::{Layer, SocketReader, SocketWriter};
 use parking_lot::{Mutex, MutexGuard};
 use rustls::{Connection, InvalidMessage};
 
+use crate::certificate::Certificate;
 use crate::mapping::Mapping;
 use crate::name::subject;
 use crate::rejection;
@@ -56,6 +57,7 @@ pub struct Peer(Arc<Mutex<Known>>);
 struct Known {
     is_known: bool,
     name: Option<String>,
+    not_before: Option<i64>,
 }
 
 impl Peer {
@@ -73,6 +75,12 @@ impl Peer {
     #[must_use]
     pub fn name(&self) -> Option<String> {
         self.lock().name.clone()
+    }
+
+    /// When the validity of its certificate began, in seconds since the Unix epoch.
+    #[must_use]
+    pub fn not_before(&self) -> Option<i64> {
+        self.lock().not_before
     }
 }
 
@@ -208,6 +216,7 @@ impl Session {
             return Ok(());
         }
         let mut name = None;
+        let mut not_before = None;
         if let Some(mapping) = &self.mapping
             && let Some([certificate, ..]) = self.tls.peer_certificates()
         {
@@ -218,8 +227,10 @@ impl Session {
             name = Some(mapped.ok_or_else(|| {
                 io::Error::other(format!("no rule of ssl.principal.mapping.rules matches {owner}"))
             })?);
+            let parsed = Certificate::parse(certificate);
+            not_before = parsed.ok().map(|it| it.x509.validity().not_before.timestamp());
         }
-        *self.peer.lock() = Known { is_known: true, name };
+        *self.peer.lock() = Known { is_known: true, name, not_before };
         Ok(())
     }
 }

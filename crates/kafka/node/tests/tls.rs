@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, Cluster, Security};
+use client_core::{Admin, ClientConfig, Cluster, ConfigChange, Security};
 use env::Env;
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
@@ -49,6 +49,18 @@ fn connect(env: &Env, settings: &[(&str, &str)]) -> Cluster {
     Cluster::new(env, config)
 }
 
+/// Only a certificate whose validity began before the stored time is revoked.
+async fn check_revocation(env: &Env, admin: &Admin, bob: &Cluster) {
+    let not_before = CertificateParams::default().not_before.unix_timestamp();
+    for (since, is_valid) in [(not_before + 1, false), (not_before, true)] {
+        let change = ConfigChange::Set(since.to_string().into());
+        let changes = vec![("user.certificates.since.bob".into(), change)];
+        admin.alter_configs(4, &"".into(), changes).await.expect("a time");
+        env.sleep(Duration::from_secs(2)).await;
+        assert_eq!(bob.metadata(None).await.is_ok(), is_valid, "{since}");
+    }
+}
+
 #[test]
 fn the_name_in_a_certificate_counts() {
     let (authority, other) = (Authority::new(), Authority::new());
@@ -85,7 +97,7 @@ fn the_name_in_a_certificate_counts() {
         let large = "x".repeat(300_000);
         assert_eq!(produce(&alice, &large).await, 0);
         assert_eq!(read_all(&alice).await, [large]);
-        // A certificate cannot be withdrawn, but its user can be disabled.
+        // The user of a certificate can be disabled.
         let (chain, key) = authority.sign("bob", "bob");
         let as_bob = [("ssl.keystore.key", &*key), ("ssl.keystore.certificate.chain", &*chain)];
         let bob = connect(&user, &[&trusting[..], &as_bob].concat());
@@ -96,6 +108,7 @@ fn the_name_in_a_certificate_counts() {
         admin.enable_user(&"bob".into()).await.expect("no mark");
         user.sleep(Duration::from_secs(2)).await;
         assert!(bob.any().await.is_ok());
+        check_revocation(&user, &admin, &bob).await;
         // Who shows no certificate is nobody.
         let nobody = connect(&user, &trusting);
         assert_eq!(nobody.metadata(None).await.expect("an answer").topics, []);

@@ -146,7 +146,8 @@ impl ClientConnection {
         net::Reply::close(why)
     }
 
-    /// Checks that the user of the client's certificate, if it has presented one, is enabled.
+    /// Checks that the client's certificate, if it has presented one, is not revoked, and that its user
+    /// is enabled.
     fn check_certificate(&self, connection: &Connection) -> Result<(), String> {
         let certified = self.certified.get_or_init(|| {
             let name = connection.certified_name().map(Str::from);
@@ -165,6 +166,10 @@ impl ClientConnection {
         if *checked != version {
             let name = &certified.principal.name;
             self.principals.check_enabled(&image, name, Source::Certificate)?;
+            let is_revoked = |since| image.scram.revoked_certificates.contains(name, since);
+            if connection.certified_since().is_some_and(is_revoked) {
+                return Err(format!("the certificate is that of a deleted user {name}"));
+            }
             *checked = version;
         }
         Ok(())

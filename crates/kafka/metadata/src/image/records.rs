@@ -102,6 +102,7 @@ impl Image {
         let ids = self.scram.ids.iter().map(|(user, id)| ScramImage::id_record(user, Some(*id)));
         records.extend(ids.map(MetadataRecord::Config));
         records.extend(self.scram.disabled.to_records());
+        records.extend(self.scram.revoked_certificates.to_records());
         records.extend(self.marks.to_records());
         records.extend(self.cluster_settings.to_records());
         let demotions = self.cluster.demotions();

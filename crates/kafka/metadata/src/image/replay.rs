@@ -124,6 +124,11 @@ impl Image {
             Arc::make_mut(&mut self.scram).disabled.replay(user, record.value.as_deref());
             return Ok(Replayed::Scram);
         }
+        if let Some(user) = super::RevokedCertificates::user_of(record) {
+            let revoked = &mut Arc::make_mut(&mut self.scram).revoked_certificates;
+            revoked.replay(user, record.value.as_deref());
+            return Ok(Replayed::Scram);
+        }
         if let Some(replayed) = self.replay_mark(record) {
             return Ok(replayed);
         }

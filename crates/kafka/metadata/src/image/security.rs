@@ -7,7 +7,7 @@ use wire::extension::tag::TOKEN_OWNER_SOURCE;
 use wire::stored::metadata::{ConfigRecord, DelegationTokenRecord, UserScramCredentialRecord};
 use wire::{Bytes, Str, TaggedFields, Uuid};
 
-use super::{DisabledUsers, ResourceType, Tenant};
+use super::{DisabledUsers, ResourceType, RevokedCertificates, Tenant};
 use crate::error::{ReplayError, Result};
 use crate::shared_tree::SharedTree;
 
@@ -41,6 +41,7 @@ pub struct ScramImage {
     pub(crate) ids: SharedTree<Str, Uuid>,
     /// Also has users of other mechanisms.
     pub disabled: DisabledUsers,
+    pub revoked_certificates: RevokedCertificates,
 }
 
 impl ScramImage {

@@ -16,6 +16,7 @@ fn a_hidden_setting_is_written_only_by_its_writers_and_never_listed() {
     let cases: [(String, &str, &[&str]); _] = [
         ("user.id.ann".to_owned(), &id, with_alter_configs),
         ("user.disabled.ann".to_owned(), "1", &["acme/admin", "all", "root"]),
+        ("user.certificates.since.CN=ann".to_owned(), "1", with_alter_configs),
         ("user.left.acls.ann".to_owned(), &id, &[]),
         ("broker.demoted.1".to_owned(), "a reason", with_alter_configs),
         ("broker.degraded.1".to_owned(), "a reason", with_alter_configs),
