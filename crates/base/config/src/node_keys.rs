@@ -28,6 +28,12 @@ impl NodeKeys {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
+    /// Whether others may log in to this node with the password now.
+    pub fn accepts(&self, password: &str) -> bool {
+        let keys = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        keys.accepted_passwords.iter().any(|it| it == password)
+    }
+
     pub fn replace(&self, keys: CurrentKeys) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
     }

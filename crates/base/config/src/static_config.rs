@@ -93,20 +93,13 @@ const SECURE: &[(&str, &str)] = &[
     ("sasl.mechanism.controller.protocol", "PLAIN"),
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("super.users", "User:admin;User:node"),
-    ("principal.super.users.local", "true"),
+    ("audit.log.topic", system_topics::AUDIT),
 ];
 
 /// The addresses of a secure node, unless its file names a quorum.
 const SECURE_ADDRESSES: &[(&str, &str)] = &[
     ("listeners", "SASL_SSL://:9093,CONTROLLER://:9094"),
     ("controller.quorum.voters", "1@127.0.0.1:9094"),
-];
-
-/// The defaults of a secure data directory, also if its file has its own TLS and logins.
-const HARDENED: &[(&str, &str)] = &[
-    ("metrics.anonymous.names", "false"),
-    ("sasl.oauthbearer.allow.unsigned", "false"),
-    ("sasl.scram.revoke.on.password.change", "true"),
 ];
 
 /// The sources of a configuration. Later ones replace values of earlier ones.
@@ -201,15 +194,7 @@ impl StaticConfig {
         for (name, value) in SECURE.iter().chain(SECURE_ADDRESSES) {
             config.set(*name, *value, Origin::BuiltIn);
         }
-        config.harden();
         config
-    }
-
-    /// Adds the defaults of a secure data directory that need no generated keys or passwords.
-    pub fn harden(&mut self) {
-        for (name, value) in HARDENED {
-            self.set_default(name, value);
-        }
     }
 
     /// Whether the user has named the controllers, instead of leaving that to `--join`.
@@ -224,7 +209,6 @@ impl StaticConfig {
             for (name, value) in SECURE {
                 self.set_default(name, value);
             }
-            self.harden();
             return self;
         }
         self.over(Self::secure(log_dir))

@@ -25,6 +25,13 @@ const REMOVED: &[&str] = &[
     "leader.imbalance.per.broker.percentage",
 ];
 
+/// Settings of Ottla 0.3.0 that turned on a protection.
+const ALWAYS_ON: &[&str] = &[
+    system_topics::PROTECT_SECRETS,
+    "principal.super.users.local",
+    "sasl.scram.revoke.on.password.change",
+];
+
 /// Prefixes of the settings of plugins, providers and listeners.
 const OPEN_ENDED: &[&str] = &[
     "connect.",
@@ -103,18 +110,23 @@ impl ServerConfig {
 enum Surprise {
     NoEffectYet,
     Removed,
+    AlwaysOn,
     Unknown,
 }
 
 const SURPRISES: &[(Surprise, &str)] = &[
     (Surprise::NoEffectYet, "these settings are not implemented yet and have no effect"),
     (Surprise::Removed, "ignoring settings that were removed from Apache Kafka"),
+    (Surprise::AlwaysOn, "these settings can be removed, since their protection is always on"),
     (Surprise::Unknown, "ignoring unknown settings"),
 ];
 
 fn surprise_of(name: &str) -> Option<Surprise> {
     if REMOVED.contains(&name) || name.starts_with("zookeeper.") {
         return Some(Surprise::Removed);
+    }
+    if ALWAYS_ON.contains(&name) {
+        return Some(Surprise::AlwaysOn);
     }
     let Some(row) = table::find(table::broker(), name) else {
         let open_ended = OPEN_ENDED.iter().any(|prefix| name.starts_with(prefix));
@@ -188,6 +200,17 @@ mod tests {
              (did you mean num.partitions?)",
         ];
         check(&settings, &expected);
+    }
+
+    #[test]
+    fn a_file_that_turns_a_protection_on_or_off_is_accepted() {
+        let settings = [
+            ("principal.super.users.local", "true"),
+            ("sasl.scram.revoke.on.password.change", "false"),
+        ];
+        let expected = "these settings can be removed, since their protection is always on: \
+                        principal.super.users.local, sasl.scram.revoke.on.password.change";
+        check(&settings, &[expected]);
     }
 
     #[test]

@@ -72,8 +72,8 @@ pub struct SystemTopic {
     pub setting: Option<&'static str>,
     /// If each tenant has such a topic, its name before `.tenant.NAME`.
     pub per_tenant: Option<&'static str>,
-    /// A backup stores the topic only under a passphrase. AI agents never read it, and
-    /// [`PROTECT_SECRETS`](crate::PROTECT_SECRETS) takes it out of ACLs for all topics.
+    /// A backup stores the topic only under a passphrase. AI agents never read it, and ACLs for
+    /// all topics leave it out.
     pub holds_secrets: bool,
     /// The service runs the topic's records as soon as they appear, so a restore fills it last.
     pub defines_jobs: bool,

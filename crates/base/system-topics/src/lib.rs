@@ -20,8 +20,8 @@ mod table;
 pub use declaration::{Backup, CutOrder, Declaration, Mirror, SystemTopic, Tenants};
 pub use listener::Listener;
 pub use lookup::{
-    Instance, Names, PROTECT_SECRETS, all, find, for_tenant, is_mirrored, is_of_coordinator,
-    is_reserved, tenant_of,
+    Instance, Names, PROTECT_SECRETS, SECRET_READERS, all, find, for_tenant, is_mirrored,
+    is_of_coordinator, is_reserved, tenant_of,
 };
 pub use mirror_cut::MirrorCut;
 pub use table::*;

@@ -7,7 +7,9 @@ const TENANT_INFIX: &str = ".tenant.";
 /// Topics with these prefixes are a cluster's own, also those of other products and later releases.
 const LOCAL_PREFIXES: [&str; 3] = ["__", "_confluent", OTTLA_PREFIX];
 
-/// The broker setting that takes the topics with secrets out of ACLs for all topics.
+/// The broker setting with the principals whose ACLs for all topics apply to those with secrets.
+pub const SECRET_READERS: &str = "authorizer.secret.topics.readers";
+/// The broker setting by which 0.3.0 took the topics with secrets out of ACLs for all topics.
 pub const PROTECT_SECRETS: &str = "authorizer.protect.secret.topics";
 
 /// Returns all rows. Of those that match a name, the first counts.

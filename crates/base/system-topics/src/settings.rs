@@ -50,7 +50,7 @@ fn kind(name: &str) -> Option<Kind> {
         BALANCER_JOURNAL | MIRROR_LINK | WAREHOUSE_BROKER => Some(Kind::LocalState),
         RECOVERY_HOLD | RECOVERY_ACTIVATED | RECOVERY_FENCE => Some(Kind::LocalState),
         "mirror.secret.key" => Some(Kind::CopiedState),
-        crate::PROTECT_SECRETS => Some(Kind::Initial),
+        crate::SECRET_READERS | crate::PROTECT_SECRETS => Some(Kind::Initial),
         PROTECTION => Some(Kind::Guard),
         "encryption.key" => Some(Kind::Fixed),
         _ if crate::jobs::kinds().any(|it| it.owner.contains(&name)) => Some(Kind::CopiedState),

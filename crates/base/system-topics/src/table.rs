@@ -32,6 +32,8 @@ pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 pub const TRANSACTION_STATE: &str = "__transaction_state";
 pub const SHARE_GROUP_STATE: &str = "__share_group_state";
 pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
+/// The audit topic of `--secure`.
+pub const AUDIT: &str = "_ottla_audit";
 
 /// Backups and mirror links read metadata and group offsets by request, not from these topics.
 pub const BROKER: Declaration = Declaration {
@@ -48,6 +50,7 @@ pub const BROKER: Declaration = Declaration {
         },
         // The controller protects it while a topic is tiered, and that cannot be lifted.
         SystemTopic::local(REMOTE_LOG_METADATA, "The segments in tiered storage"),
+        SystemTopic::local(AUDIT, "The audit log of a secure cluster"),
     ],
     group_settings: &["queue.*", "errors.deadletterqueue.*"],
     effects: Some("Expires the records of queues, and writes to tiered storage"),

@@ -11,7 +11,7 @@ pub(super) const ROWS: &[Setting] = &[
     ),
     string("audit.log.topic", "").own().works().doc(
         "Topic to which this node writes its audit events. If empty, there is only the logger \
-         `requests::audit`.",
+         `requests::audit`. `--secure` makes `_ottla_audit` the default.",
     ),
     string("authentication.listener.name", "").own().works().doc(
         "SASL listener at which the users of this node's HTTP services authenticate. If \
@@ -113,7 +113,7 @@ pub(super) const ROWS: &[Setting] = &[
         .own()
         .works()
         .doc("First pause before a failed reload of the groups is retried."),
-    long("ldap.retry.timeout.ms", 86_400_000).at_least(0).own().works().doc(
+    long("ldap.retry.timeout.ms", 3_600_000).at_least(0).own().works().doc(
         "How long the last groups stay in use while reloads fail. After that, no group grants \
          anything, and the DENY ACLs of all groups and roles apply to everybody.",
     ),
@@ -188,13 +188,9 @@ pub(super) const ROWS: &[Setting] = &[
         "Logins that may use a name which belongs to another source, as `SOURCE:NAME` or \
          `SOURCE:*`. The sources are `token`, `directory`, `kerberos` and `local`.",
     ),
-    boolean("principal.super.users.local", false).own().works().doc(
-        "Whether the user names in `super.users` are closed to tokens, LDAP and Kerberos. \
-         `--secure` makes true the default.",
-    ),
-    boolean("sasl.oauthbearer.allow.unsigned", true).own().works().doc(
-        "Whether a listener without a JWKS URL accepts unsigned tokens. If false, the node does \
-         not start with such a listener. `--secure` makes false the default.",
+    boolean("sasl.oauthbearer.allow.unsigned", false).own().works().doc(
+        "Whether a listener without a JWKS URL accepts unsigned tokens, with which a client \
+         can claim any name. If false, the node does not start with such a listener.",
     ),
     string("sasl.oauthbearer.cluster.principals", "").own().works().doc(
         "With a tenant claim, who may log in without it, outside tenants: `User:NAME`, \
@@ -219,10 +215,6 @@ pub(super) const ROWS: &[Setting] = &[
     string("sasl.oauthbearer.tenant.mapping", "").own().works().doc(
         "Tenants by the value of the tenant claim, as `VALUE=TENANT`, separated by commas. \
          `VALUE=` counts as no claim. If set, tokens with other values are rejected.",
-    ),
-    boolean("sasl.scram.revoke.on.password.change", false).own().works().doc(
-        "Whether a new password closes the connections of its user and expires its delegation \
-         tokens. `--secure` makes true the default.",
     ),
     boolean("secure.checks.enable", true).own().works().doc(
         "Whether a data directory of `--secure` refuses to start without an authorizer, or with \

@@ -5,11 +5,10 @@ use crate::setting::{Setting, boolean, int, string};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
-    boolean("metrics.anonymous.names", true).own().works().doc(
+    boolean("metrics.anonymous.names", false).own().works().doc(
         "Whether `/metrics` shows the names of topics, groups, users and tenants without a \
          login. If false, a request with credentials gets the names that its user may describe. \
-         `--secure` makes false the default. Where Connect and SQL need a login, the names of \
-         connectors and queries do too, unless this is set to true explicitly.",
+         If unset, it is true on a node whose services need no login.",
     ),
     int("metrics.entities.max", 100_000).at_least(0).own().works().doc(
         "Maximum number of topics, partitions, groups and committed offsets (each) that get their \

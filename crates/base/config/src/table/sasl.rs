@@ -87,12 +87,12 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .per_broker()
         .doc("SASL mechanism for inter-broker traffic; must be in `sasl.enabled.mechanisms`."),
-    boolean("sasl.oauthbearer.allow.unverified.audience", false).works().doc(
-        "Without `sasl.oauthbearer.expected.audience`, accept tokens for any audience.",
-    ),
-    boolean("sasl.oauthbearer.allow.unverified.issuer", false).works().doc(
-        "Without `sasl.oauthbearer.expected.issuer`, accept tokens of any issuer without a warning.",
-    ),
+    boolean("sasl.oauthbearer.allow.unverified.audience", false)
+        .works()
+        .doc("Without `sasl.oauthbearer.expected.audience`, accept tokens for any audience."),
+    boolean("sasl.oauthbearer.allow.unverified.issuer", false)
+        .works()
+        .doc("Without `sasl.oauthbearer.expected.issuer`, accept tokens of any issuer."),
     string("sasl.oauthbearer.assertion.algorithm", "RS256")
         .valid(Valid::OneOfAnyCase(&["ES256", "RS256"]))
         .doc("Signing algorithm of JWT assertions."),
@@ -135,12 +135,12 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .items(Items::ANY)
         .high()
-        .doc("Accepted token audiences; if empty, only tokens without an audience are accepted."),
+        .doc("Accepted token audiences. A listener with a JWKS URL requires it."),
     string("sasl.oauthbearer.expected.issuer", "")
         .works()
         .null()
         .high()
-        .doc("Expected token issuer; if unset, the issuer is not checked."),
+        .doc("Expected token issuer. A listener with a JWKS URL requires it."),
     long("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000)
         .works()
         .low()

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use config::Value;
 use config::tenant::{STATE, setting_name};
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
@@ -43,11 +42,6 @@ impl Controller {
                 }
                 _ => {}
             }
-        }
-        if self.settings.server.value("sasl.scram.revoke.on.password.change")
-            != Some(&Value::Boolean(true))
-        {
-            changed.clear();
         }
         changed.extend(&deleted);
         if !changed.is_empty() {

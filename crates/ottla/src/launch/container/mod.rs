@@ -143,7 +143,7 @@ fn begin(called: &Path, environment: &[(String, String)]) -> Result<Beginning, S
         || mounted.as_deref().is_some_and(|file| file.ends_with(FILES[1]));
     let mut setup = Setup { root, environment, settings, declared: Vec::new(), warnings };
     apply_conventions(&mut setup, is_of_bitnami, says_all || mounted.is_some())?;
-    let Setup { mut settings, declared, warnings, .. } = setup;
+    let Setup { settings, declared, warnings, .. } = setup;
     let ids = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
     let level = get("KAFKA_LOG4J_ROOT_LOGLEVEL").map(str::to_ascii_lowercase);
     Ok(Beginning {
@@ -152,7 +152,7 @@ fn begin(called: &Path, environment: &[(String, String)]) -> Result<Beginning, S
         log_format: log_format_of(environment)?,
         cluster_id: ids.into_iter().find_map(get).map(str::to_owned),
         join: None,
-        security: secure::choose_in_container(&mut settings),
+        security: secure::choose_in_container(&settings),
         settings,
         declared,
         warnings,

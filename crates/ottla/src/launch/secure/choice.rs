@@ -30,7 +30,7 @@ pub(crate) fn choose(
     join: &mut Option<String>,
 ) -> Result<(Option<Chosen>, StaticConfig), StartError> {
     let (invitation, has_file) = (invitation(join)?, arguments.file.is_some());
-    let (mut plain, secure) = (settings(false)?, settings(true)?);
+    let (plain, secure) = (settings(false)?, settings(true)?);
     // A file with a quorum does not use the default data directory.
     let is_complete = has_file && plain.names_quorum();
     let located = if is_complete { &plain } else { &secure };
@@ -64,10 +64,7 @@ pub(crate) fn choose(
                     format!("{reason}; --secure needs listeners named {LISTENER} and CONTROLLER");
                 return Err(guard::insecure(&folder, &reason));
             }
-            _ => {
-                plain.harden();
-                return Ok((Some(Chosen::Configured), plain));
-            }
+            _ => return Ok((Some(Chosen::Configured), plain)),
         }
     } else if plain.origin("process.roles") != Some(&Origin::BuiltIn) {
         return Err(StartError::Unsupported(
@@ -86,9 +83,8 @@ pub(crate) fn choose(
 }
 
 /// The same for the entry point of another product's image, whose configuration is complete.
-pub(crate) fn choose_in_container(settings: &mut StaticConfig) -> Option<Chosen> {
+pub(crate) fn choose_in_container(settings: &StaticConfig) -> Option<Chosen> {
     secure_folder(settings)?;
-    settings.harden();
     Some(Chosen::Configured)
 }
 
