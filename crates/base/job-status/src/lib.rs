@@ -66,6 +66,10 @@ pub struct JobStatus {
     /// topic, and for a sink only of its target.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tables: BTreeMap<String, StaleTable>,
+    /// Changes whenever a load of one of a source's tables begins or ends. So two lists tell whether
+    /// one has run between them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tables_version: Option<u32>,
     /// The input of [`History`], which stays on the broker.
     #[serde(skip)]
     pub counts: Option<RecordCounts>,

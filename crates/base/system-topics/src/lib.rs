@@ -4,6 +4,7 @@
 //! their own. They also run in processes without the services, so the table is below all of them.
 
 pub mod appending;
+pub mod commit_marks;
 pub mod commit_metadata;
 mod declaration;
 pub mod hidden;

@@ -1,6 +1,8 @@
 //! What the events of a database copy say beyond Debezium's form, so that its target can keep the
 //! source's types and values.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Kind, Schema};
@@ -29,7 +31,37 @@ pub mod pg_collation {
     pub const ICU: &str = "und-x-icu";
     /// Precedes the name of any other collation in which only identical texts are equal.
     pub const DETERMINISTIC: &str = "deterministic ";
+
+    /// Follows the name of a collation in which only ASCII letters have a case.
+    pub const ASCII_CASE: &str = ", ASCII case";
+    /// Follows that of one with ICU's root rules for letter case. [`ICU`] has them without it.
+    pub const ICU_CASE: &str = ", ICU case";
+    /// Follows that of one with rules of its own, as for Turkish. Without any of the three, each
+    /// letter of Unicode maps to one letter.
+    pub const OWN_CASE: &str = ", own case";
 }
+
+/// A header of the change events of a source that is no copy, whose schemas have to stay Debezium's:
+/// [`TableCollations`] as JSON.
+pub const COLLATIONS: &str = "__ottla.collations";
+
+/// How a database compares the texts of a table. Collations are named as in [`COLLATION`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TableCollations {
+    /// The default of a PostgreSQL database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<String>,
+    /// By collation, the fields that have their own.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub columns: BTreeMap<String, Vec<String>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub citext: Vec<String>,
+    /// The fields that sort by their labels.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub enums: Vec<String>,
+}
+
 /// A schema parameter of a decimal without a fixed scale: its scale in a target that needs one.
 pub const DECIMAL_SCALE: &str = "__ottla.decimal.scale";
 /// The precision that goes with [`DECIMAL_SCALE`], which is Iceberg's greatest.

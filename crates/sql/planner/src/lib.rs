@@ -46,8 +46,8 @@ pub use pull::{IndexLookup, LookupText, PreparedLookup, PullKey, PullPlan, ScanP
 pub use query::PersistentQuery;
 pub use results::{Merger, ResultColumn, ResultRow};
 pub use run::{
-    Comparison, DUE_ENTRY, EPOCH_ENTRIES, EPOCH_HEADER, Hooks, Ledger, ProcessingLog, ReadPosition,
-    RecordError, RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules,
+    Comparison, DUE_ENTRY, EPOCH_ENTRIES, Hooks, Ledger, ProcessingLog, ReadPosition, RecordError,
+    RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules,
 };
 pub use settings::{SETTINGS, Setting, Settings};
 pub use source::{Column, Role, Source, WindowInfo, WindowType};

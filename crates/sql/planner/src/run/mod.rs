@@ -19,7 +19,7 @@ use sql_types::Value;
 pub use self::binary::RowSerde;
 pub(crate) use self::dataflow::Dataflow;
 pub use self::dataflow::{
-    Comparison, DUE_ENTRY, EPOCH_ENTRIES, EPOCH_HEADER, Ledger, ReadPosition, STALLED_ENTRY,
+    Comparison, DUE_ENTRY, EPOCH_ENTRIES, Ledger, ReadPosition, STALLED_ENTRY,
 };
 pub(crate) use self::key::{Key, KeyRef, KeySerde, Suffix};
 pub(crate) use self::log::Log;

@@ -10,7 +10,8 @@ use client_core::{Admin, Isolation};
 use job_status::StaleTable;
 use ottla_streams::{Cut, Cuts, TopicCut};
 use sorting::CollectMap as _;
-use sql::{EPOCH_ENTRIES, EPOCH_HEADER};
+use sql::EPOCH_ENTRIES;
+use system_topics::commit_marks::EPOCH_HEADER;
 use wire::Str;
 use wire::offset_spec::LATEST;
 

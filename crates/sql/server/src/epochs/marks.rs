@@ -12,14 +12,11 @@ use sql_format::standard::{Codec, Convention, Form, RowReader};
 use sql_format::{Error, FormatKind, Schemas};
 use sql_scalar::{Datum as _, Field, Type};
 use sql_types::Value;
+use system_topics::commit_marks::COMMIT_HEADER;
 
 use super::epoch::Kind;
 use crate::error::{ApiError, Result};
 use crate::queries::last_header;
-
-/// On each record that a statement writes to a table: the commit's time in milliseconds, a random
-/// number, and `hash:records` for each topic, all hexadecimal and with spaces between them.
-const COMMIT_HEADER: &str = "ottla.commit";
 
 /// Stands for a topic's name, which the readers of another table may not know.
 pub(super) type TopicHash = u32;

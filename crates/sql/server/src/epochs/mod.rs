@@ -20,7 +20,8 @@ use std::time::Duration;
 use client_core::Header;
 use env::Instant;
 use parking_lot::Mutex;
-use sql::{EPOCH_HEADER, QueryDefinition};
+use sql::QueryDefinition;
+use system_topics::commit_marks::EPOCH_HEADER;
 use tokio::sync::{broadcast, watch};
 
 pub(crate) use self::commits::Commits;

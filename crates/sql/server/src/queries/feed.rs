@@ -14,6 +14,7 @@ use client_core::{
 use sorting::{CollectMap as _, SharedSort as _};
 use sql::table::RecordFilter;
 use sql::{InputRecord, SAMPLE_RECORDS};
+use system_topics::commit_marks::EPOCH_HEADER;
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::error::{ApiError, Result};
@@ -53,7 +54,7 @@ impl Bound {
         self.ends.get(partition as usize).copied().unwrap_or(0)
     }
 
-    /// Whether the value of a record's [`sql::EPOCH_HEADER`] is after an epoch.
+    /// Whether the value of a record's [`EPOCH_HEADER`] is after an epoch.
     pub(crate) fn is_later(label: Option<&[u8]>, epoch: i64) -> bool {
         label.and_then(|it| str::from_utf8(it).ok()?.parse::<i64>().ok()) > Some(epoch)
     }
@@ -138,7 +139,7 @@ impl<T> Partition<T> {
 
     fn is_at_bound(&self) -> bool {
         let Some(record) = self.queue.front() else { return false };
-        let is_later = |epoch| Bound::is_later(last_header(record, sql::EPOCH_HEADER), epoch);
+        let is_later = |epoch| Bound::is_later(last_header(record, EPOCH_HEADER), epoch);
         record.offset >= self.end || self.epoch.is_some_and(is_later)
     }
 

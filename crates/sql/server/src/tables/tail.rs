@@ -5,7 +5,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use sql::table::{Decoded, Decoder, Shape};
-use sql::{EPOCH_HEADER, InputRecord, Source};
+use sql::{InputRecord, Source};
+use system_topics::commit_marks::EPOCH_HEADER;
 
 use super::index::size;
 use super::log::{Log, detached};

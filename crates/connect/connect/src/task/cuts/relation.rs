@@ -14,15 +14,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use client_core::{Admin, Cluster, ConsumedRecord, Error};
 use env::Instant;
+use system_topics::commit_marks::{COMMIT_HEADER, CONTINUED_HEADER, EPOCH_HEADER};
 use wire::Str;
 use wire::offset_spec::LATEST;
 
-/// Names the commit of a table's row: its time, a nonce, and `hash:records` for each of its topics.
-const COMMIT_HEADER: &[u8] = b"ottla.commit";
-/// The epoch of a view's row, as a decimal number.
-const EPOCH_HEADER: &[u8] = b"ottla.epoch";
-/// Marks a row whose epoch has a later transaction.
-const CONTINUED_HEADER: &[u8] = b"ottla.epoch.continued";
 /// The commits that are remembered of a partition. Only single appended rows can follow an open one.
 const COMMITS_MAX: usize = 256;
 /// Appended rows can move the offsets at any time. They depend on no other commit.
@@ -54,8 +49,8 @@ pub(super) struct RelationCut {
     read_at: Option<Instant>,
 }
 
-fn header<'a>(record: &'a ConsumedRecord, name: &[u8]) -> Option<&'a Bytes> {
-    record.headers.iter().rfind(|it| it.key == name)?.value.as_ref()
+fn header<'a>(record: &'a ConsumedRecord, name: &str) -> Option<&'a Bytes> {
+    record.headers.iter().rfind(|it| it.key == name.as_bytes())?.value.as_ref()
 }
 
 fn commit_of(record: &ConsumedRecord) -> Option<&Bytes> {
@@ -218,9 +213,9 @@ mod tests {
     fn record(
         partition: i32,
         offset: i64,
-        headers: &[(&'static [u8], &'static str)],
+        headers: &[(&'static str, &'static str)],
     ) -> ConsumedRecord {
-        let header = |&(key, value): &(&'static [u8], &'static str)| Header {
+        let header = |&(key, value): &(&'static str, &'static str)| Header {
             key: key.into(),
             value: Some(value.into()),
         };

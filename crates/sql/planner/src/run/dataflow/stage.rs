@@ -16,6 +16,7 @@ use streams_core::{
     BoxError, CutEnd, Error, ErrorKind, Headers, KeyValueStore, Processor, ProcessorContext,
     PunctuationType, Record, Schedule,
 };
+use system_topics::commit_marks::{CONTINUED_HEADER, EPOCH_HEADER};
 
 use super::source::{Arrival, Flaw};
 use super::store::to_sql;
@@ -29,10 +30,6 @@ const AHEAD_MAX_MS: i64 = 3_600_000;
 /// How soon a task that builds an index asks for its next commit, which builds a part of it.
 const INDEXING_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The header with the epoch of a view's record, in decimal milliseconds.
-pub const EPOCH_HEADER: &str = "ottla.epoch";
-/// Tells a sink that a later transaction has more records of the epoch.
-const CONTINUED_HEADER: &str = "ottla.epoch.continued";
 /// The entries in which the task that writes a view's topic commits [`Task::epochs`].
 pub const EPOCH_ENTRIES: [&str; 2] = ["#epoch", "#exact-since"];
 /// The entry with the last of [`Task::epochs`]: the epoch that is held back for failing rows, or zero.
