@@ -64,6 +64,11 @@ pub trait Backend: Send + Sync {
         None
     }
 
+    /// Returns a backend for the same objects that keeps other local users out, if this one has any.
+    fn private(&self) -> Option<Arc<dyn Backend>> {
+        None
+    }
+
     /// Returns a backend that writes objects of the standard class, if this one has another class.
     fn in_standard_class(&self) -> Option<Arc<dyn Backend>> {
         None

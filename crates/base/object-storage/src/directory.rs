@@ -22,6 +22,8 @@ pub(crate) struct Directory {
     pub(crate) root: PathBuf,
     /// Whether reads and the parts of uploads use direct I/O.
     pub(crate) is_direct: bool,
+    /// Whether only the user of this process may read the objects.
+    pub(crate) is_private: bool,
 }
 
 impl Directory {
@@ -49,7 +51,17 @@ impl Directory {
         let parent = path.parent().ok_or(io::ErrorKind::NotFound)?;
         self.create_dir(parent)?;
         self.files().create_dir_all(path)?;
+        if path.starts_with(&self.root) {
+            self.close(path);
+        }
         self.files().sync_dir(parent)
+    }
+
+    /// A shared volume may have no modes, or another owner. New files are private all the same.
+    fn close(&self, directory: &Path) {
+        if self.is_private {
+            _ = self.files().close_dir(directory);
+        }
     }
 
     fn start(&self) -> io::Result<String> {
@@ -63,7 +75,9 @@ impl Directory {
             }
         }
         let id = format!("{:032x}", u128::from_be_bytes(self.env.random().uuid()));
-        self.files().open(self.aside(&id), OpenOptions::truncate())?;
+        let options =
+            if self.is_private { OpenOptions::create_private() } else { OpenOptions::truncate() };
+        self.files().open(self.aside(&id), options)?;
         Ok(id)
     }
 
@@ -87,6 +101,10 @@ impl Directory {
         let parent = to.parent().unwrap_or(&self.root);
         files.open(&from, OpenOptions::write())?.sync_all()?;
         self.create_dir(parent)?;
+        // It may have objects that anybody can read. A root that existed may be a shared directory.
+        if parent != self.root {
+            self.close(parent);
+        }
         match mode {
             PutMode::Overwrite => files.rename(&from, &to)?,
             // Unlike a rename, a link never replaces a file.
@@ -234,6 +252,10 @@ impl Backend for Directory {
 
     fn uncached(&self) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(Directory { is_direct: true, ..self.clone() }))
+    }
+
+    fn private(&self) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Directory { is_private: true, ..self.clone() }))
     }
 
     /// Small enough to stay in the processor's cache until it is written. A direct write waits for

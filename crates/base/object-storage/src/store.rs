@@ -113,6 +113,14 @@ impl Store {
         Store { backend, ..self.clone() }
     }
 
+    /// Returns the same store for data that other local users must not read. In a directory, files
+    /// then get the mode 600, and directories 700.
+    #[must_use]
+    pub fn private(&self) -> Self {
+        let backend = self.backend.private().unwrap_or_else(|| Arc::clone(&self.backend));
+        Store { backend, ..self.clone() }
+    }
+
     /// Returns the same store without its `storage_class`, for objects that are short-lived or read
     /// often. Colder classes bill a minimum duration, and each read.
     #[must_use]

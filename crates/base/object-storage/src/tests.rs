@@ -64,6 +64,23 @@ fn a_directory_and_the_simulated_store_behave_alike() {
 }
 
 #[test]
+fn a_private_directory_keeps_other_users_out_also_of_its_earlier_objects() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let (env, dir) = (Env::os(&env::OsOptions::default()).unwrap(), env::TempDir::new().unwrap());
+    let at = |name: &str| open(&env, &format!("file://{}/{name}", dir.path().display()), &[]);
+    env.block_on(async {
+        at("old").unwrap().put("data/1", Bytes::new()).await.unwrap();
+        for name in ["old", "new"] {
+            at(name).unwrap().private().put("data/2", Bytes::new()).await.unwrap();
+        }
+    });
+    for path in ["new", "new/data", "new/data/2", "old/data", "old/data/2"] {
+        let mode = std::fs::metadata(dir.path().join(path)).unwrap().permissions().mode();
+        assert_eq!(mode & 0o077, 0, "{path}");
+    }
+}
+
+#[test]
 fn direct_io_on_a_real_directory_handles_any_alignment() {
     let (env, dir) = (Env::os(&env::OsOptions::default()).unwrap(), env::TempDir::new().unwrap());
     let cached = open(&env, &format!("file://{}", dir.path().display()), &[]).unwrap();

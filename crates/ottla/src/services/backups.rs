@@ -32,7 +32,8 @@ pub(crate) fn open_store(env: &Env, config: &ServerConfig) -> Result<Option<Stor
         return Ok(None);
     }
     let store = Store::from_url(env, url, &process_variables(env));
-    store.map(Some).map_err(|error| StartError::Unsupported(format!("backup.url: {error}")))
+    let store = store.map_err(|error| StartError::Unsupported(format!("backup.url: {error}")))?;
+    Ok(Some(store.private()))
 }
 
 /// Returns the options of the node's backups.

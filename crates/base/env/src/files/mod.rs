@@ -164,6 +164,19 @@ impl Files {
         }
     }
 
+    /// Gives a directory the mode 700, so that only its owner reaches what is in it.
+    ///
+    /// # Errors
+    /// It does not exist, it belongs to another user, or its file system has no modes.
+    pub fn close_dir(&self, path: impl AsRef<Path>) -> io::Result<()> {
+        use std::os::unix::fs::PermissionsExt as _;
+        match &self.0 {
+            Kind::Os => std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o700)),
+            #[cfg(feature = "sim")]
+            Kind::Sim(_) => Ok(()),
+        }
+    }
+
     /// Returns the entries of a directory, sorted by name.
     ///
     /// # Errors

@@ -71,7 +71,8 @@ fn directory(env: &Env, path: &str) -> Result<Store, Error> {
     let root = std::path::absolute(PathBuf::from(path));
     let root = root.map_err(|error| Error::invalid(format!("directory {path:?}: {error}")))?;
     let url = format!("file://{}", root.display());
-    Ok(Store::new(env, &url, Arc::new(Directory { env: env.clone(), root, is_direct: false })))
+    let directory = Directory { env: env.clone(), root, is_direct: false, is_private: false };
+    Ok(Store::new(env, &url, Arc::new(directory)))
 }
 
 /// `hint` says how to choose instance credentials.

@@ -150,8 +150,8 @@ impl BackupCommand {
 
 impl Location {
     fn open(&self, env: &Env) -> Result<Store, Error> {
-        Store::from_url(env, &self.url, &process_variables(env))
-            .map_err(|it| Error::Refused(it.message))
+        let store = Store::from_url(env, &self.url, &process_variables(env));
+        store.map(|it| it.private()).map_err(|it| Error::Refused(it.message))
     }
 }
 
