@@ -2,6 +2,7 @@
 //!
 //! - Each setting that renames a system topic, and `audit.log.topic`, if it is set.
 //! - `history`: the ID of the metadata log.
+//! - `backup.format`: the latest format of backups that the broker reads.
 //! - `running.TOPIC`: the service that runs the jobs of this topic.
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use crate::words::optional;
 use crate::{Entries, InvalidEntry, Report};
 
 const AUDIT_TOPIC: &str = "audit.log.topic";
+const BACKUP_FORMAT: &str = "backup.format";
 
 /// The broker and each of its services encode the fields that they know.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,11 +25,16 @@ pub struct ServicesReport {
     /// An ID that a cluster does not keep when it is rebuilt with the same cluster ID. It is empty
     /// if the broker knows none, and `None` from a release that does not report it.
     pub history: Option<String>,
+    /// `None` from 0.3.0, which reads format 3.
+    pub backup_format: Option<u32>,
     /// The service that runs jobs, by the topic that defines them.
     pub running: BTreeMap<String, String>,
 }
 
 impl ServicesReport {
+    /// The latest format of backups that this release reads.
+    pub const BACKUP_FORMAT: u32 = 5;
+
     /// Returns the history, unless the broker knows none.
     pub fn known_history(&self) -> Option<&str> {
         self.history.as_deref().filter(|id| !id.is_empty())
@@ -44,6 +51,7 @@ impl Report for ServicesReport {
         }
         entries.extend(optional(AUDIT_TOPIC, self.audit_topic.as_ref()));
         entries.extend(optional(HISTORY, self.history.as_ref()));
+        entries.extend(optional(BACKUP_FORMAT, self.backup_format));
         for (topic, service) in &self.running {
             entries.push((format!("running.{topic}"), service.clone()));
         }
@@ -57,6 +65,8 @@ impl Report for ServicesReport {
                 report.audit_topic = Some(value.to_string());
             } else if name.as_str() == HISTORY {
                 report.history = Some(value.to_string());
+            } else if name.as_str() == BACKUP_FORMAT {
+                report.backup_format = value.parse().ok();
             } else if let Some(topic) = name.strip_prefix("running.") {
                 report.running.insert(topic.to_owned(), value.to_string());
             }

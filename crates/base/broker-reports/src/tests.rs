@@ -186,12 +186,14 @@ fn services() {
         topic_settings: vec![(Str::from_static(setting), Str::from_static("mine"))],
         audit_topic: text("audit"),
         history: text("00000000000000ab"),
+        backup_format: Some(5),
         running: [("a.b".to_owned(), "connect".to_owned())].into(),
     };
     let released = [
         (setting, "mine"),
         ("audit.log.topic", "audit"),
         ("history", "00000000000000ab"),
+        ("backup.format", "5"),
         ("running.a.b", "connect"),
     ];
     assert_text(report, &released);

@@ -138,6 +138,7 @@ fn services(request: &Request) -> ServicesReport {
         topic_settings: system_topics::all().filter_map(|topic| renamed(topic.setting?)).collect(),
         audit_topic: settings.get("audit.log.topic").map(str::to_owned),
         history: Some(history.unwrap_or_default()),
+        backup_format: Some(ServicesReport::BACKUP_FORMAT),
         ..ServicesReport::default()
     }
 }

@@ -116,6 +116,7 @@ fn a_service_runs_within_the_life_of_those_that_it_needs() {
         assert_eq!(world.ask(world.port("visits"), None, (Method::GET, "/"), "").await.0, 418);
         let mut status = Admin::new(&cluster).report(1, report::SERVICES).await.unwrap();
         assert_eq!(&*status.remove(0).0, report::HISTORY);
+        assert_eq!(&*status.remove(0).0, "backup.format");
         assert_eq!(status, [("visits.count".into(), "1".into())]);
         world.services.stop().await;
         let stored = StateTopic::new(&cluster, TOPIC.into()).replay().next(1).await.unwrap();
