@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::cluster::{
-    self, CATALOG_SECRETS, CATALOG_TOKEN_URI, CATALOG_URI, CATALOG_WAREHOUSE, TIERED_PREFIX,
-    TIERED_URL, WAREHOUSE_URL,
+    self, BACKUP_PASSPHRASE, BACKUP_URL, CATALOG_SECRETS, CATALOG_TOKEN_URI, CATALOG_URI,
+    CATALOG_WAREHOUSE, TIERED_PREFIX, TIERED_URL, WAREHOUSE_URL,
 };
 use env::Random;
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,8 @@ use crate::stored::{Edits, Stored};
 
 /// Sealed, a value still fits into one setting.
 const VALUE_BYTES_MAX: usize = 16 << 10;
+/// Accepts backups from which the users and connectors cannot be recovered.
+pub const BACKUP_WITHOUT_SECRETS: &str = "backup.without.secrets";
 
 /// The body of a request. An empty one changes nothing. It has secrets in clear, and so no `Debug`.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -21,6 +23,9 @@ const VALUE_BYTES_MAX: usize = 16 << 10;
 pub struct Alteration {
     pub set: BTreeMap<String, String>,
     pub unset: Vec<String>,
+    /// A recovery takes over the settings of its source, whose schedule goes on as it was.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_recovered: bool,
 }
 
 /// The data that the cluster has in its stores.
@@ -32,6 +37,8 @@ pub struct Holdings {
     pub has_built_in_tables: bool,
     /// Whether a topic is to be written to a table.
     pub has_table_jobs: bool,
+    /// Whether it has users, or a topic that holds secrets.
+    pub has_secrets: bool,
 }
 
 /// Why nothing was changed.
@@ -54,6 +61,12 @@ pub enum Rejection {
     PasswordInUrl(String),
     #[error("{0} cannot be encrypted, because this broker could not store its key; see its log")]
     NoKey(String),
+    #[error(
+        "without {BACKUP_PASSPHRASE}, backups would lack this cluster's users, connectors or other \
+         secrets; add --from-file {BACKUP_PASSPHRASE}=FILE, or accept that with \
+         `ottla config set cluster --without-secrets`"
+    )]
+    BackupsWouldLackSecrets,
 }
 
 /// The part of a store's URL that says where the objects are, without how they are accessed.
@@ -120,7 +133,27 @@ impl Alteration {
             let written = stored.write(node, random, name, value);
             edits.extend(written.ok_or_else(|| Rejection::NoKey(name.to_owned()))?);
         }
+        if holdings.has_secrets && self.leaves_secrets_out_of_backups(node, stored) {
+            return Err(Rejection::BackupsWouldLackSecrets);
+        }
         Ok(edits)
+    }
+
+    /// Whether it starts a schedule without a passphrase, or removes that of a schedule. One that has
+    /// none already goes on, and its other settings can be changed.
+    fn leaves_secrets_out_of_backups(&self, node: &LocalNode, stored: &Stored) -> bool {
+        let own = |name: &str| node.own.get(name).map(|it| it.value.as_str());
+        let before = |name: &str| own(name).or(stored.settings.get(name).map(String::as_str));
+        let after = |name: &str| match self.changes().find(|(changed, _)| *changed == name) {
+            Some((_, value)) => own(name).or(value),
+            None => before(name),
+        };
+        let is_set = |value: Option<&str>| value.is_some_and(|it| !it.is_empty());
+        let is_accepted =
+            after(BACKUP_WITHOUT_SECRETS).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+        let was_lacking = is_set(before(BACKUP_URL)) && !is_set(before(BACKUP_PASSPHRASE));
+        let is_lacking = is_set(after(BACKUP_URL)) && !is_set(after(BACKUP_PASSPHRASE));
+        is_lacking && !was_lacking && !is_accepted && !self.is_recovered
     }
 
     /// Whoever could point the brokers at another server could read the catalog's secrets there.

@@ -26,7 +26,7 @@ mod stored;
 mod tests;
 
 pub use adoption::Adoption;
-pub use alteration::{Alteration, Holdings, Rejection};
+pub use alteration::{Alteration, BACKUP_WITHOUT_SECRETS, Holdings, Rejection};
 pub use client::{Response, alter, describe};
 pub use config::cluster::{is_secret, is_setting};
 pub use description::{Description, Node, NodeState, Note, NoteKind, OwnSetting};

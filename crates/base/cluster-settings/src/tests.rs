@@ -383,3 +383,24 @@ fn bad_changes_are_rejected_by_name() {
     }
     assert!(world.stored().describe().settings.is_empty());
 }
+
+#[test]
+fn a_schedule_that_would_lack_the_secrets_is_rejected_but_one_that_exists_goes_on() {
+    let mut world = World::new();
+    world.start(1, &[]);
+    world.alter(&["backup.url=s3://a"]).unwrap();
+    world.holdings.has_secrets = true;
+    for (words, is_allowed) in [
+        (&["backup.url=s3://b", "backup.interval.ms=5000"][..], true),
+        (&["backup.url"], true),
+        (&["backup.url=s3://a"], false),
+        (&["backup.url=s3://a", "backup.passphrase="], false),
+        (&["backup.url=s3://a", "backup.passphrase=sesame"], true),
+        (&["backup.url=s3://b"], true),
+        (&["backup.passphrase"], false),
+        (&["backup.passphrase", "backup.without.secrets=true"], true),
+    ] {
+        let result = world.alter(words);
+        assert_eq!(result.is_ok(), is_allowed, "{words:?}: {result:?}");
+    }
+}

@@ -1,6 +1,6 @@
 //! The settings of scheduled backups.
 
-use config::setting::{Setting, list, long, password, string};
+use config::setting::{Setting, boolean, list, long, password, string};
 use config::{Items, Password, typed};
 
 typed! {
@@ -17,6 +17,7 @@ typed! {
         topics: Vec<String> = "backup.topics",
         /// Empty: no scheduled backups.
         url: String = "backup.url",
+        without_secrets: bool = "backup.without.secrets",
     }
 }
 
@@ -37,15 +38,15 @@ pub(crate) const ROWS: &[Setting] = &[
         .works()
         .doc("Time between scheduled backups."),
     password("backup.passphrase").own().works().doc(
-        "Encrypts the secrets in scheduled backups: SCRAM credentials and connector \
-         configurations. Without it they are left out.",
+        "Encrypts scheduled backups. Without it they are not encrypted, and leave out users, \
+         connectors and other secrets.",
     ),
     long("backup.retention.ms", 604_800_000).at_least(-1).own().works().doc(
         "Age at which scheduled backups are deleted; -1 for never. The newest backup always stays.",
     ),
     list("backup.secret.topics", "").items(Items::ANY).own().works().doc(
-        "Topics that scheduled backups encrypt with `backup.passphrase`, besides those in which \
-         services keep secrets. In a name, `*` matches any characters.",
+        "Topics that scheduled backups never store without `backup.passphrase`, besides those in \
+         which services keep secrets. In a name, `*` matches any characters.",
     ),
     list("backup.topics", "").items(Items::ANY).own().works().doc(
         "Limits scheduled backups to these topics and the schemas. In a name, `*` matches any \
@@ -54,5 +55,9 @@ pub(crate) const ROWS: &[Setting] = &[
     string("backup.url", "").own().works().doc(
         "Where the cluster stores scheduled backups: `s3://bucket/prefix`, `gs://`, `az://` or \
          `file:///directory`. If empty, there are none.",
+    ),
+    boolean("backup.without.secrets", false).own().works().doc(
+        "Accepts scheduled backups without `backup.passphrase`, although a recovery from them lacks \
+         the cluster's users, connectors and other secrets.",
     ),
 ];

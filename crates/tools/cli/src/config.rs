@@ -57,6 +57,10 @@ pub enum ConfigCommand {
         /// keeps a secret out of the shell's history. Can be repeated.
         #[arg(long, value_name = "NAME=PATH")]
         from_file: Vec<String>,
+        /// Accepts scheduled backups without a passphrase, which lack the users and connectors. It sets
+        /// backup.without.secrets=true.
+        #[arg(long)]
+        without_secrets: bool,
     },
     /// Resets settings to their defaults.
     ///
@@ -176,8 +180,14 @@ pub(super) async fn run(command: ConfigCommand, context: &mut Context<'_>) -> Re
                 _ => Err(Error::Refused("name one setting after `cluster`".to_owned())),
             }
         }
-        ConfigCommand::Set { of, settings, from_file } if of.kind == Kind::Cluster => {
-            cluster_config::set(context, &of.words(settings), &from_file).await
+        ConfigCommand::Set { of, settings, from_file, without_secrets }
+            if of.kind == Kind::Cluster =>
+        {
+            let mut values = of.words(settings);
+            if without_secrets {
+                values.push(format!("{}=true", cluster_settings::BACKUP_WITHOUT_SECRETS));
+            }
+            cluster_config::set(context, &values, &from_file).await
         }
         ConfigCommand::Unset { of, settings } if of.kind == Kind::Cluster => {
             cluster_config::unset(context, of.words(settings)).await
@@ -186,6 +196,9 @@ pub(super) async fn run(command: ConfigCommand, context: &mut Context<'_>) -> Re
         ConfigCommand::Get { of, setting } => get(context, &of, &setting.unwrap_or_default()).await,
         ConfigCommand::Set { from_file, .. } if !from_file.is_empty() => {
             Err(Error::Refused("--from-file is only for the settings of the cluster".to_owned()))
+        }
+        ConfigCommand::Set { without_secrets: true, .. } => {
+            Err(Error::Refused("--without-secrets is only for the cluster's backups".to_owned()))
         }
         ConfigCommand::Set { of, settings, .. } => {
             alter(context, &of, changes(&settings, &[])?).await

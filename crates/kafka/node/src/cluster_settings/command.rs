@@ -146,7 +146,10 @@ pub(super) fn holdings(image: &Image) -> Holdings {
         let topic = image.trash.iter().find(|it| probes::is_tiered(&it.configs))?;
         Some(format!("{} (in the trash)", topic.name))
     };
+    let names = system_topics::Names::default();
     Holdings {
+        has_secrets: !image.scram.credentials.is_empty()
+            || image.topics.iter().any(|topic| names.holds_secrets(&topic.name)),
         tiered_topic: probes::tiered_topic(image).map(str::to_owned).or_else(trashed),
         has_built_in_tables: image.topics.id(system_topics::ICEBERG_CATALOG).is_some(),
         has_table_jobs: image.configs.of_jobs(&ICEBERG_TABLE).next().is_some(),

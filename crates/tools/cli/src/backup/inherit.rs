@@ -247,7 +247,8 @@ impl Takeover {
         // In the order of their names, so no backup is taken before its passphrase is there.
         for (name, value) in missing {
             let set = BTreeMap::from([(name.clone(), value)]);
-            match cluster_settings::alter(&admin, &Alteration { set, unset: Vec::new() }).await {
+            let alteration = Alteration { set, unset: Vec::new(), is_recovered: true };
+            match cluster_settings::alter(&admin, &alteration).await {
                 Ok(description) => {
                     notes = description.notes();
                     stored.push(name);
