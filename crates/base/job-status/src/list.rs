@@ -101,6 +101,10 @@ fn list_only<'a>(admin: &'a Admin, source: &'a str) -> BoxFuture<'a, Result<JobL
                 kept.columns.append(&mut part.columns);
                 kept.repeats = kept.repeats.or(part.repeats);
                 kept.slot = kept.slot.take().or_else(|| part.slot.take());
+                // Only the broker that runs a source's task knows at once that a load has begun.
+                kept.tables.append(&mut part.tables);
+                let versions = kept.tables_version.into_iter().chain(part.tables_version);
+                kept.tables_version = versions.reduce(u32::wrapping_add);
                 // Only the brokers that run its tasks know the lag of a source.
                 if kept.kind == "source" {
                     kept.lag_ms = kept.lag_ms.max(part.lag_ms);
