@@ -6,10 +6,11 @@
 //! - `tiering.error`, `recovery.hold`, `recovery.replaced` and `zookeeper.ignored`.
 //! - `coordinator.TOPIC`: `BROKER PARTITIONS`.
 //! - `stray.TOPIC`: `BROKER PATH`.
+//! - `mirror.HOST`: `true`.
 //! - `unenforced.NUMBER`: `BROKER REASON`.
 //! - Those of a [`BackupSchedule`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use system_topics::settings::RECOVERY_HOLD;
 use wire::Str;
@@ -35,6 +36,8 @@ pub struct StorageReport {
     pub replaced: Option<String>,
     pub failed_shards: Vec<FailedShards>,
     pub strays: Vec<Stray>,
+    /// The hosts from which the mirror links of other clusters are connected to the broker.
+    pub mirrors: BTreeSet<String>,
     pub unenforced: Vec<Unenforced>,
     /// The broker's ID, if it has replaced its ZooKeeper with a controller of its own.
     pub ignores_zookeeper: Option<i32>,
@@ -119,6 +122,8 @@ impl Report for StorageReport {
         for Stray { broker, topic, path } in &self.strays {
             entries.push((format!("stray.{topic}"), format!("{broker} {path}")));
         }
+        entries
+            .extend(self.mirrors.iter().map(|host| (format!("mirror.{host}"), true.to_string())));
         for (index, Unenforced { broker, reason }) in self.unenforced.iter().enumerate() {
             entries.push((format!("unenforced.{index}"), format!("{broker} {reason}")));
         }
@@ -175,6 +180,8 @@ impl StorageReport {
         } else if let Some(topic) = name.strip_prefix("stray.") {
             let topic = topic.to_owned();
             self.strays.push(Stray { broker: words.parse()?, topic, path: words.text()? });
+        } else if let Some(host) = name.strip_prefix("mirror.") {
+            self.mirrors.insert(host.to_owned());
         } else if name.starts_with("unenforced.") {
             self.unenforced.push(Unenforced { broker: words.parse()?, reason: words.text()? });
         } else if name == "zookeeper.ignored" {

@@ -101,6 +101,7 @@ fn storage() {
         replaced: text("by cluster b"),
         failed_shards: vec![FailedShards { broker: 2, topic: "g".to_owned(), partitions: 4 }],
         strays: vec![Stray { broker: 2, topic: "t".to_owned(), path: "/my data".to_owned() }],
+        mirrors: ["10.0.0.7".to_owned()].into(),
         unenforced: vec![Unenforced { broker: 2, reason: "no class".to_owned() }],
         ignores_zookeeper: Some(2),
         backups: None,
@@ -115,6 +116,7 @@ fn storage() {
         ("recovery.replaced", "by cluster b"),
         ("coordinator.g", "2 4"),
         ("stray.t", "2 /my data"),
+        ("mirror.10.0.0.7", "true"),
         ("unenforced.0", "2 no class"),
         ("zookeeper.ignored", "2"),
     ];

@@ -19,6 +19,7 @@ pub struct ReadTopics {
 impl ReadTopics {
     /// `id` and `origin` are those of the topic that has the name now.
     pub fn verdict(&self, id: Uuid, origin: Option<&TopicOrigin>) -> Verdict {
+        let origin = origin.filter(|it| it.event != Event::Branch);
         // A broker that lags describes the former topic.
         let Some(origin) = origin.filter(|it| it.topic_id == id.to_string()) else {
             return if self.has_offsets { Verdict::Unknown } else { Verdict::Recreated };
@@ -55,6 +56,7 @@ mod tests {
             (Event::Restore, earlier, Verdict::Rewound),
             (Event::Restore, other, Verdict::OtherCopy),
             (Event::Restoring, last, Verdict::Restoring),
+            (Event::Branch, last, Verdict::Recreated),
         ] {
             assert_eq!(read.verdict(now, Some(&origin(event, continues))), expected, "{event:?}");
         }

@@ -25,10 +25,14 @@ pub enum Event {
     Failover,
     /// A planned failover, which has lost no record.
     Promotion,
+    /// The topic began with a copy of the records of another, which an erasure names. It continues
+    /// nothing.
+    Branch,
 }
 
 impl Event {
-    const ALL: [Self; 4] = [Self::Restoring, Self::Restore, Self::Failover, Self::Promotion];
+    const ALL: [Self; 5] =
+        [Self::Restoring, Self::Restore, Self::Failover, Self::Promotion, Self::Branch];
 
     fn name(self) -> &'static str {
         match self {
@@ -36,6 +40,7 @@ impl Event {
             Self::Restore => "restore",
             Self::Failover => "failover",
             Self::Promotion => "promotion",
+            Self::Branch => "branch",
         }
     }
 }
@@ -45,7 +50,7 @@ pub struct TopicOrigin {
     pub event: Event,
     /// The ID of the topic itself, since its name may mean another one by now.
     pub topic_id: String,
-    /// The ID of the topic that was backed up or mirrored.
+    /// The ID of the topic that was backed up, mirrored or branched.
     pub continues: String,
     pub gaps: Gaps,
 }

@@ -235,6 +235,13 @@ pub mod trashed_records {
     /// The action with which a broker asks a leader for records without a key in some topics. The start
     /// offset of a range in the response is that of such a record.
     pub const FIND_KEYLESS: i8 = 5;
+    /// The action with which a leader has the records below its log start erased from all replicas.
+    pub const ERASE_BELOW: i8 = 6;
+    /// The action that returns a range for each partition of which the broker still has records below
+    /// the start offset.
+    pub const CHECK_ERASURE: i8 = 7;
+    /// The partition with which [`CHECK_ERASURE`] refers to all records of a deleted topic.
+    pub const WHOLE_TOPIC: i32 = -1;
     /// The end offset of a removal by a changed retention.
     pub const BY_RETENTION: i64 = -1;
     /// The end offset of a deletion that was undone.

@@ -38,11 +38,11 @@ mod users;
 
 pub use admin::{
     AbortedProducer, AclRule, Admin, ClusterHealth, ConfigChange, ConfigEntry, ConfigResource,
-    DelegationToken, DeletedTopic, Deliveries, FeatureChange, GroupOffset, LogDirs, NewTopic,
-    OffsetResult, Partitions, Principal, QueueStats, Quorum, QuotaEntity, QuotaEntry, QuotaMatch,
-    QuotaOp, Reassignments, RecordRestore, RemovedRecords, ResourcePattern, ScramChange,
-    ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription, TransactionFilter, Trash,
-    Undone,
+    DelegationToken, DeletedTopic, Deliveries, FeatureChange, GroupOffset, LateBrokers, LogDirs,
+    NewTopic, OffsetResult, Partitions, Principal, QueueStats, Quorum, QuotaEntity, QuotaEntry,
+    QuotaMatch, QuotaOp, Reassignments, RecordRestore, RemovedRecords, ResourcePattern,
+    ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription,
+    TransactionFilter, Trash, Undone,
 };
 pub use admin::{DeletionForecast, Tombstones, trash_bytes};
 pub use admin::{DisabledUser, UserConnection, UserConnections};

@@ -2,7 +2,7 @@
 
 use std::slice::from_ref;
 
-use system_topics::origin::{Gaps, KEY, TopicOrigin};
+use system_topics::origin::{Event, Gaps, KEY, TopicOrigin};
 use wire::{ErrorCode, Str};
 
 use super::{Admin, ConfigChange, TOPIC_RESOURCE};
@@ -28,7 +28,8 @@ impl Admin {
                 Some(entries) => entries?,
             };
             let entry = entries.iter().find(|it| it.name == KEY);
-            Ok(entry.and_then(|it| TopicOrigin::parse(it.value.as_deref()?)))
+            let origin = entry.and_then(|it| TopicOrigin::parse(it.value.as_deref()?));
+            Ok(origin.filter(|it| it.event != Event::Branch))
         })
     }
 

@@ -237,8 +237,8 @@ impl Admin {
         })
     }
 
-    /// As [`delete_records`](Self::delete_records), and then erases all removed records of these topics
-    /// from the trash.
+    /// As [`delete_records`](Self::delete_records), and then [erases](Self::erase_trashed_records) all
+    /// removed records of these topics.
     ///
     /// # Errors
     /// No broker can be reached, or the erasure has failed. An error of a single partition is in its result.

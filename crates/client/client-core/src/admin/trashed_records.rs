@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use system_topics::jobs::is_of_amqp;
 use wire::extension::Extension as _;
-use wire::extension::trashed_records::{BY_RETENTION, ERASE, LIST, RESTORE, UNDONE};
+use wire::extension::trashed_records::{BY_RETENTION, LIST, RESTORE, UNDONE};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
@@ -388,19 +388,6 @@ impl Admin {
         result
     }
 
-    /// Erases the removed records of a topic from the trash. What an earlier change of its retention
-    /// has yet to remove then bypasses the trash.
-    ///
-    /// # Errors
-    /// UNKNOWN_TOPIC_ID, or the client may not delete the topic.
-    pub fn erase_trashed_records(&self, topic_id: Uuid) -> CallFuture<'_, ()> {
-        Box::pin(async move {
-            let partitions = vec![TrashAction { topic_id, ..TrashAction::default() }];
-            let request = TrashedRecordsRequest { action: ERASE, partitions, ..Default::default() };
-            self.call_trash(None, &request).await.map(drop)
-        })
-    }
-
     async fn trashed_ranges(&self, topic: Option<&str>) -> Result<Ranges, Error> {
         Ok(merged(self.ranges_of_brokers(topic).await?))
     }
@@ -426,7 +413,7 @@ impl Admin {
     }
 
     /// Apache Kafka returns no ranges.
-    async fn call_trash(
+    pub(super) async fn call_trash(
         &self,
         broker: Option<i32>,
         request: &TrashedRecordsRequest,
