@@ -24,6 +24,7 @@ mod static_config;
 pub mod table;
 pub mod tenant;
 pub mod text;
+mod typos;
 mod valid;
 mod value;
 mod warnings;
@@ -53,5 +54,6 @@ pub use server::{
 };
 pub use setting::{DefaultValue, Effect, Importance, Kind, Mode, Setting, Synonym};
 pub use static_config::{Origin, Sources, StaticConfig, built_in};
+pub use typos::Misspelling;
 pub use valid::{Items, Valid};
 pub use value::{Password, Value};

@@ -4,6 +4,7 @@ use crate::server::ServerConfig;
 use crate::setting::Effect;
 use crate::static_config::Origin;
 use crate::table;
+use crate::typos::with_meant;
 
 /// Settings of older releases that do nothing in Apache Kafka 4.3 (kafka-configs §1 item 13).
 const REMOVED: &[&str] = &[
@@ -45,7 +46,7 @@ const OPEN_ENDED: &[&str] = &[
 ];
 
 /// Settings of the authorizer, which the table does not hold either.
-const AUTHORIZER: &[&str] = &["super.users", "allow.everyone.if.no.acl.found"];
+pub(crate) const AUTHORIZER: &[&str] = &["super.users", "allow.everyone.if.no.acl.found"];
 
 impl ServerConfig {
     /// Returns warnings about static settings without the expected effect, and about combinations
@@ -76,11 +77,9 @@ impl ServerConfig {
     /// meant.
     pub fn unknown_settings(&self) -> Vec<String> {
         let statics = self.static_config();
-        let is_unknown = |name: &&str| {
-            statics.origin(name) != Some(&Origin::BuiltIn)
-                && surprise_of(name) == Some(Surprise::Unknown)
-        };
-        statics.iter().map(|(name, _)| name).filter(is_unknown).map(with_meant).collect()
+        let is_listed =
+            |name: &&str| statics.origin(name) != Some(&Origin::BuiltIn) && is_unknown(name);
+        statics.iter().map(|(name, _)| name).filter(is_listed).map(with_meant).collect()
     }
 
     fn unwise(&self) -> Vec<String> {
@@ -121,6 +120,11 @@ const SURPRISES: &[(Surprise, &str)] = &[
     (Surprise::Unknown, "ignoring unknown settings"),
 ];
 
+/// Whether neither Ottla, Apache Kafka nor a plugin is known to have a setting.
+pub(crate) fn is_unknown(name: &str) -> bool {
+    surprise_of(name) == Some(Surprise::Unknown)
+}
+
 fn surprise_of(name: &str) -> Option<Surprise> {
     if REMOVED.contains(&name) || name.starts_with("zookeeper.") {
         return Some(Surprise::Removed);
@@ -135,37 +139,6 @@ fn surprise_of(name: &str) -> Option<Surprise> {
     };
     // Settings for parts that Ottla does not have need no warning.
     (row.effect == Effect::NotYet).then_some(Surprise::NoEffectYet)
-}
-
-/// The number of wrong, missing or additional letters up to which a name is a typo of another.
-const TYPOS_MAX: usize = 2;
-
-/// Returns an unknown name, with the name that was probably meant.
-fn with_meant(name: &str) -> String {
-    let names = table::broker()
-        .iter()
-        .flat_map(|area| area.rows)
-        .map(|row| (typos(name, row.name), row.name));
-    match names.min() {
-        Some((count, meant)) if count <= TYPOS_MAX => format!("{name} (did you mean {meant}?)"),
-        _ => name.to_owned(),
-    }
-}
-
-/// Returns the Levenshtein distance: the number of letters to change, insert or delete to turn one
-/// name into the other.
-fn typos(one: &str, other: &str) -> usize {
-    // For the letters of `one` so far: the distance to each beginning of `other`.
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (at, letter) in one.bytes().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], at + 1);
-        for (column, known) in other.bytes().enumerate() {
-            let changed = diagonal + usize::from(letter != known);
-            diagonal = row[column + 1];
-            row[column + 1] = changed.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[other.len()]
 }
 
 #[cfg(test)]
