@@ -13,6 +13,7 @@ mod listener;
 mod lookup;
 mod mirror_cut;
 pub mod origin;
+mod pattern;
 pub mod roles;
 pub mod schema_ids;
 pub mod settings;
@@ -25,4 +26,5 @@ pub use lookup::{
     is_of_coordinator, is_reserved, tenant_of,
 };
 pub use mirror_cut::MirrorCut;
+pub use pattern::matches;
 pub use table::*;

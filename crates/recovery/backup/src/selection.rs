@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+pub use system_topics::matches;
+
 use crate::topics;
 
 /// Keeps the summary line of a manifest short.
@@ -45,29 +47,4 @@ impl Selection {
 
 pub(crate) fn matches_any(patterns: &[String], name: &str) -> bool {
     patterns.iter().any(|pattern| matches(pattern, name))
-}
-
-/// Whether `name` matches a pattern, in which `*` stands for any characters.
-pub fn matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let (Some(first), Some(last)) = (parts.next(), parts.next_back()) else {
-        return pattern == name;
-    };
-    let middle = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
-    middle.and_then(|it| parts.try_fold(it, |rest, part| Some(rest.split_once(part)?.1))).is_some()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_star_matches_any_characters_and_nothing_else_is_special() {
-        for pattern in ["shop.orders", "*", "shop.*", "*orders", "s*.*s", "shop.**orders"] {
-            assert!(matches(pattern, "shop.orders"), "{pattern}");
-        }
-        for pattern in ["", "shop", "sho..orders", "*order", "shop.o*.orders", "*d*p*"] {
-            assert!(!matches(pattern, "shop.orders"), "{pattern}");
-        }
-    }
 }
