@@ -36,6 +36,7 @@ mod tokens;
 mod traffic;
 mod users;
 
+pub use admin::check_entered_acl;
 pub use admin::{
     AbortedProducer, AclRule, Admin, ClusterHealth, ConfigChange, ConfigEntry, ConfigResource,
     DelegationToken, DeletedTopic, Deliveries, FeatureChange, GroupOffset, LateBrokers, LogDirs,
