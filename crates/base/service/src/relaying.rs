@@ -119,6 +119,18 @@ impl RelayingNode for Relaying {
     fn route(&self) -> BoxFuture<'_, Option<RelayRoute>> {
         Box::pin(async { self.is_possible().await.then(|| self.route.clone()) })
     }
+
+    fn denies_address(&self, user: &str, client: IpAddr) -> bool {
+        let Some(image) = self.view.image() else { return true };
+        let everybody = image.tenants.of_user(user).map(|it| it.stored_user("*"));
+        let is_user = |name: &str| name == user || name == everybody.as_deref().unwrap_or("*");
+        image.acls.acls.values().any(|acl| {
+            // Only the brokers know the user's groups.
+            let may_apply = acl.denies_group()
+                || !acl.allows() && acl.holder().strip_prefix("User:").is_some_and(is_user);
+            may_apply && acl.names_host(client)
+        })
+    }
 }
 
 impl fmt::Debug for Relaying {

@@ -44,7 +44,9 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
                     response
                 }
                 Err(LoginError::Refused) => challenge(),
-                Err(error @ LoginError::Tenant(_)) => Response::error(403, &error.to_string()),
+                Err(error @ (LoginError::Tenant(_) | LoginError::Address(_))) => {
+                    Response::error(403, &error.to_string())
+                }
                 Err(error) => {
                     tracing::warn!("cannot authenticate a user: {error}");
                     Response::error(503, &error.to_string())

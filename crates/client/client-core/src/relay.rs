@@ -28,6 +28,9 @@ pub trait RelayingNode: fmt::Debug + Send + Sync {
 
     /// Returns `None` if users have to connect directly, and so with the node's address.
     fn route(&self) -> BoxFuture<'_, Option<RelayRoute>>;
+
+    /// Whether a DENY for the client's address may apply to a user, given by its stored name.
+    fn denies_address(&self, user: &str, client: IpAddr) -> bool;
 }
 
 #[derive(Clone, Debug)]

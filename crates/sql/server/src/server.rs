@@ -375,7 +375,9 @@ impl Server {
         let found = users.log_in(&credentials.ok_or_else(unauthorized)?).await;
         found.map(|(_, user)| user).map_err(|error| match error {
             LoginError::Refused => unauthorized(),
-            error @ LoginError::Tenant(_) => ApiError::new(Code::Forbidden, error),
+            error @ (LoginError::Tenant(_) | LoginError::Address(_)) => {
+                ApiError::new(Code::Forbidden, error)
+            }
             error => ApiError::new(Code::NotReady, error),
         })
     }

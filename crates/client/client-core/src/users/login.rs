@@ -97,6 +97,13 @@ impl<T> Users<T> {
                 voucher.to_str().ok().and_then(|it| node.verify(it)).ok_or(LoginError::Voucher)?;
             if let Some(route) = node.route().await {
                 config = route.apply(node, config, client);
+            } else {
+                // The brokers see the node's address, so they cannot apply a DENY for the client's.
+                let (cluster, login) = self.identify(config, name, authorization).await?;
+                if node.denies_address(&login.name, client) {
+                    return Err(LoginError::Address(client));
+                }
+                return Ok((cluster, login));
             }
         }
         self.identify(config, name, authorization).await

@@ -74,6 +74,11 @@ pub enum LoginError {
     /// The voucher is forged, or from a node that this one does not know yet.
     #[error("the header {} is not from a node of this cluster", web::VOUCHER)]
     Voucher,
+    #[error(
+        "an ACL denies something to clients at {0}, and this service cannot give that address to the \
+         brokers; its node's log says why"
+    )]
+    Address(std::net::IpAddr),
     /// The program keeps state or acts with permissions that are not those of the user's tenant.
     #[error("{}", match .0 {
         Some(tenant) => format!("this service is not available to the users of tenant {tenant}"),
@@ -293,7 +298,7 @@ impl<T: Clone> Users<T> {
         loop {
             self.env.sleep(REVOCATION_POLL).await;
             match self.log_in(authorization).await {
-                Err(LoginError::Refused | LoginError::Tenant(_)) => return,
+                Err(LoginError::Refused | LoginError::Tenant(_) | LoginError::Address(_)) => return,
                 Ok(_) if first.as_ref().zip(user()).is_some_and(|(was, is)| *was != is) => return,
                 _ => {}
             }
@@ -307,7 +312,7 @@ impl<T: Clone> Users<T> {
             user.logged_in = None;
         }
         let checked = tokio::time::timeout(REVOCATION_POLL, self.log_in(authorization)).await;
-        matches!(checked, Ok(Err(LoginError::Refused)))
+        matches!(checked, Ok(Err(LoginError::Refused | LoginError::Address(_))))
     }
 
     /// Whether users can authenticate with bearer tokens.

@@ -1,14 +1,17 @@
 //! The ACLs in the image.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use sorting::SharedSort as _;
 use wire::stored::metadata::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
 use wire::{Str, Uuid};
 
-use super::{AclFilter, Tenant};
+use super::{AclFilter, Cidr, Tenant};
 use crate::error::{ReplayError, Result};
 use crate::shared_tree::SharedTree;
+
+const ALLOW: i8 = 3;
 
 /// One access control entry. Its codes are those of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -29,6 +32,28 @@ pub struct Acl {
 }
 
 impl Acl {
+    pub fn allows(&self) -> bool {
+        self.permission_type == ALLOW
+    }
+
+    /// Its principal, without the role of a binding such as `DeveloperRead@User:ann`.
+    pub fn holder(&self) -> &str {
+        let kind = self.principal.split(':').next().unwrap_or_default();
+        &self.principal[kind.rfind('@').map_or(0, |at| at + 1)..]
+    }
+
+    /// Whether its host is this address, or a range that has it. The wildcard names none.
+    pub fn names_host(&self, address: IpAddr) -> bool {
+        let address = address.to_canonical();
+        self.host.parse::<IpAddr>().is_ok_and(|it| it.to_canonical() == address)
+            || self.host.parse::<Cidr>().is_ok_and(|it| it.contains(address))
+    }
+
+    /// Whether it is a DENY for a group or a custom role.
+    pub fn denies_group(&self) -> bool {
+        !self.allows() && matches!(self.holder().split_once(':'), Some(("Group" | "Role", _)))
+    }
+
     /// The resources that it is for. These fields come first in the order of ACLs.
     fn pattern(&self) -> (i8, &Str, i8) {
         (self.resource_type, &self.resource_name, self.pattern_type)

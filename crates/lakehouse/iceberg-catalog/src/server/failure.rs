@@ -104,7 +104,7 @@ impl From<LoginError> for Failure {
     fn from(error: LoginError) -> Self {
         let status = match error {
             LoginError::Refused => 401,
-            LoginError::Tenant(_) => 403,
+            LoginError::Tenant(_) | LoginError::Address(_) => 403,
             _ => 503,
         };
         Self::new(status, &error.to_string())
