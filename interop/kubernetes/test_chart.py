@@ -6,7 +6,7 @@ import subprocess
 import workload
 import yaml
 from kube_api import Api, ApiError, Object
-from namespace import CHART, CLUSTER, Bed, delete_crds, resource
+from namespace import CHART, CLUSTER, PLAIN, TLS, Bed, delete_crds, resource
 from workload import client, expect_highly_available, incarnations, under_load, wait_for_nodes
 
 from harness.servers import output
@@ -16,7 +16,7 @@ from harness.waiting import expect, succeed, until
 def test_install(bed: Bed) -> None:
     bed.require_exclusive()
     delete_crds()
-    cluster = {"plan": "standard", "services": {"schemaRegistry": True}}
+    cluster = {"plan": "standard", "listeners": [PLAIN, TLS], "services": {"schemaRegistry": True}}
     with bed.namespace("install", {"cluster": cluster, "watchAnyNamespace": True}) as space:
         space.wait("kafkas", CLUSTER)
         space.apply(resource("KafkaTopic", "kept", {}))
@@ -25,7 +25,8 @@ def test_install(bed: Bed) -> None:
         registry = f"{CLUSTER}-schema-registry.{space.name}.svc:8081/subjects"
         succeed(lambda: output("curl", "--fail", "--silent", "--show-error", "--max-time", 30, registry), 60)
         with under_load(client(space)):
-            space.install({"cluster": {"plan": "ha"}})
+            # Without the value, the cluster keeps its listeners, so the clients go on without a login.
+            space.install({"cluster": {"plan": "ha", "listeners": []}})
             wait_for_nodes(space, 3)
             expect_highly_available(space)
             before = incarnations(space)
@@ -48,6 +49,18 @@ def test_install(bed: Bed) -> None:
         space.kubectl("annotate", crd, "helm.sh/resource-policy=keep")
         space.install({})
         expect(space.get("kafkatopics", "kept"), "an upgrade deleted a CRD")
+
+
+def test_a_new_cluster_has_logins(bed: Bed) -> None:
+    with bed.namespace("logins", {"cluster": {"plan": "standard"}}) as space:
+        user = f"{CLUSTER}-admin"
+        space.wait("kafkausers", user)
+        secret = space.secret(user)
+        space.install({})
+        kafka = space.wait("kafkas", CLUSTER)["spec"]["kafka"]
+        expect(kafka["authorization"]["superUsers"] == [user], f"after an upgrade, the spec is {kafka}")
+        expect(all("authentication" in it for it in kafka["listeners"]), f"a listener is open: {kafka}")
+        expect(space.secret(user) == secret, "an upgrade changed the password")
 
 
 def helm_error(*words: object) -> str:

@@ -24,7 +24,7 @@ from harness.waiting import Failure, expect, succeed, until
 
 #: By kind, what a resource may name instead of becoming Ready.
 MAY_LACK = {
-    "Kafka": r"^spec.kafka.authorization is not supported",
+    "Kafka": r"^spec.kafka.authorization is not supported|spec.kafka.authorization is not set",
     "KafkaBridge": r"REST Proxy",
     "KafkaConnect": r"groupId",
     "KafkaConnector": r"use-connector-resources",

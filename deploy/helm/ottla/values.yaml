@@ -49,10 +49,9 @@ cluster:
     class: "" # The default StorageClass, if empty.
     deleteClaim: false
   resources: {} # A node requests 100m of CPU and 256Mi of memory, unless this says otherwise.
-  # Strimzi's listeners. These two have no authentication: any pod can connect.
-  listeners:
-    - {name: plain, port: 9092, type: internal, tls: false}
-    - {name: tls, port: 9093, type: internal, tls: true}
+  # Strimzi's listeners, such as {name: plain, port: 9092, type: internal, tls: false}. Without any, an existing cluster
+  # keeps its own. A new one gets SCRAM on port 9092 and with TLS on 9093, ACLs, and the super user NAME-admin.
+  listeners: []
   config: {} # Broker settings. Replication factors and min.insync.replicas follow the number of nodes.
   # For TLS, set spec.ottla.NAME.tls below.
   services: {console: false, schemaRegistry: false, restProxy: false, sql: false, amqp: false, iceberg: false}

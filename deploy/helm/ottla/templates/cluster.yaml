@@ -25,9 +25,20 @@ meta.helm.sh/release-namespace: {{ quote .root.Release.Namespace }}
 {{- if and (eq .plan "ha") (not (hasKey $config "balancer.enable")) (not (hasKey $config "confluent.balancer.enable")) }}
   {{- $_ := set $config "balancer.enable" true }}
 {{- end }}
-{{- $spec := dict "kafka" (dict "listeners" .listeners "config" $config) "entityOperator" (dict "topicOperator" dict "userOperator" dict) }}
+{{- $access := include "ottla.access" $ | fromJson }}
+{{- $spec := dict "kafka" (dict "listeners" $access.listeners "config" $config) "entityOperator" (dict "topicOperator" dict "userOperator" dict) }}
 {{- range $service, $isOn := .services }}
   {{- if $isOn }}{{ $_ := set $spec "ottla" (set ($spec.ottla | default dict) $service dict) }}{{ end }}
+{{- end }}
+{{- $spec = mergeOverwrite (deepCopy $spec) (deepCopy .spec) }}
+{{- with $access.user }}
+  {{- $authorization := merge ($spec.kafka.authorization | default dict) (dict "type" "simple") }}
+  {{- $_ := set $authorization "superUsers" (append ($authorization.superUsers | default list) . | uniq) }}
+  {{- /* With this, the operator keeps the listeners of a cluster that `lookup` could not see. Strimzi's CRD lacks the field. */}}
+  {{- if has "kafkas.kafka.strimzi.io" (include "ottla.managedCrds" $ | fromJsonArray) }}
+    {{- $_ := set $authorization "chartDefault" $access.isDefault }}
+  {{- end }}
+  {{- $_ := set $spec.kafka "authorization" $authorization }}
 {{- end }}
 {{- $storage := dict "type" "persistent-claim" "size" .storage.size "deleteClaim" .storage.deleteClaim }}
 {{- with .storage.class }}{{ $_ := set $storage "class" . }}{{ end }}
@@ -54,6 +65,21 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
   labels: {{ toJson $labels }}
   annotations: {{- $annotations | nindent 4 }}
-spec: {{ mergeOverwrite (deepCopy $spec) .spec | toJson }}
+    {{- with $access.user }}
+    ottla.io/generated-user: {{ quote . }}
+    {{- end }}
+spec: {{ toJson $spec }}
+{{- if $access.user }}
+---
+apiVersion: kafka.strimzi.io/{{ $version }}
+kind: KafkaUser
+metadata:
+  name: {{ quote $access.user }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{ merge (dict "strimzi.io/cluster" .name) $labels | toJson }}
+  annotations: {{- $annotations | nindent 4 }}
+spec:
+  authentication: {type: scram-sha-512}
+{{- end }}
 {{- end }}
 {{- end }}

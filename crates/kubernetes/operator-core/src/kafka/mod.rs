@@ -3,6 +3,7 @@
 //! Each pass first makes sure that every node has its objects. Then it asks the cluster, and takes
 //! the first step of [`operate`] that is due. The Kafka is Ready when none is.
 
+mod access;
 mod addresses;
 mod authority;
 mod budget;

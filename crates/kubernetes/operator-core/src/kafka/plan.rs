@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::names::{self, BROKER_ROLE, CONTROLLER_ROLE, NODE_ID, POOL};
 use super::spec::{Factors, KafkaSpec, ListenerKind, Pool, Roles};
 use super::state::{Member, State};
-use super::{claims, consent, node_config, node_pod};
+use super::{access, claims, consent, node_config, node_pod};
 use crate::cluster::ClusterRef;
 use crate::kinds::{CLAIM, NODE_POOL, POD};
 use crate::{Kind, Object, Pass, Reader, Step, Stop, all};
@@ -86,6 +86,7 @@ impl<'a> Plan<'a> {
         let spec = KafkaSpec::read(&reader.root());
         pass.accept(&reader)?;
         spec.warnings().into_iter().for_each(|(reason, message)| pass.warn(reason, message));
+        access::check(pass, &spec, saved)?;
         let mut state = State { kafka: pass.object.spec().clone(), ..saved.clone() };
         let mut resources = pass.members(NODE_POOL, &cluster.name);
         resources.retain(|pool| !pool.is_deleting());
@@ -211,7 +212,7 @@ fn owned<'a>(pass: &Pass<'a>, kind: Kind) -> Vec<&'a Object> {
 }
 
 /// Returns the pods, and the claims with data of the cluster.
-fn traces<'a>(pass: &Pass<'a>) -> impl Iterator<Item = (i32, &'a Object)> {
+pub(super) fn traces<'a>(pass: &Pass<'a>) -> impl Iterator<Item = (i32, &'a Object)> {
     let claims = owned(pass, CLAIM).into_iter().filter(|claim| claims::cluster_id(claim).is_some());
     let all = owned(pass, POD).into_iter().chain(claims).filter(|object| !object.is_deleting());
     all.filter_map(|object| Some((node_id(object)?, object)))

@@ -49,6 +49,47 @@ fn services_need_no_login_only_if_no_listener_has_one() {
     assert!(conditions.contains("spec.ottla.console needs a listener with SCRAM"), "{conditions}");
 }
 
+#[test]
+fn logins_without_authorization_are_rejected_unless_the_cluster_runs_that_way() {
+    const REMOVAL: &str = r#"patch Kafka c {"spec": {"kafka": {"authorization": null}}}"#;
+    const REJECTION: &str = "InvalidResource: a listener has authentication, but";
+    let properties = "show ConfigMap c-p-0 /data/server.properties";
+    let mut new = world_of(&kafka(), &pool());
+    new.command(REMOVAL);
+    assert!(new.command("quietly Kafka c").contains(REJECTION));
+    assert_eq!(new.command(properties), "(none)\n");
+
+    let mut world = world_of(&kafka(), &pool());
+    converge(&mut world, 1_000);
+    world.command(REMOVAL);
+    assert!(world.command("quietly Kafka c").contains(REJECTION));
+    assert!(world.command(properties).contains("authorizer.class.name"));
+
+    // As the state of a cluster that was created without authorization.
+    let saved = &object(&world, CONFIG_MAP, "c-kafka-state").json["data"]["state.json"];
+    let mut state: Value = serde_json::from_str(saved.as_str().unwrap()).unwrap();
+    state["kafka"]["kafka"]["authorization"] = Value::Null;
+    let patch = json!({"data": {"state.json": state.to_string()}});
+    world.command(&format!("patch ConfigMap c-kafka-state {patch}"));
+    let conditions = world.command("quietly Kafka c");
+    assert!(conditions.contains("Warning: NoAuthorization"), "{conditions}");
+    assert!(!conditions.contains(REJECTION), "{conditions}");
+}
+
+#[test]
+fn the_charts_default_listeners_replace_no_others() {
+    let mut by_chart = kafka();
+    by_chart["kafka"]["authorization"]["chartDefault"] = true.into();
+    let mut world = world_of(&by_chart, &pool());
+    converge(&mut world, 1_000);
+    by_chart["kafka"]["listeners"][0]["authentication"] = json!({"type": "scram-sha-512"});
+    world.command(&format!("patch Kafka c {}", json!({"spec": by_chart})));
+    let conditions = world.command("quietly Kafka c");
+    assert!(conditions.contains("set the value cluster.listeners to [{"), "{conditions}");
+    let properties = world.command("show ConfigMap c-p-0 /data/server.properties");
+    assert!(properties.contains("A-9092:PLAINTEXT"), "{properties}");
+}
+
 fn pool() -> Value {
     let volume =
         json!({"id": 0, "type": "persistent-claim", "size": "1Gi", "selector": {"a": "b"}});

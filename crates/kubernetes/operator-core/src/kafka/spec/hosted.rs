@@ -102,7 +102,7 @@ fn backing<'a>(
     }
 }
 
-fn authenticates(listener: &Listener) -> bool {
+pub(super) fn authenticates(listener: &Listener) -> bool {
     listener.is_sasl || listener.needs_certificate
 }
 

@@ -26,6 +26,9 @@ const INITIAL_RELEASE: &str = "4.3";
 pub(super) const METADATA_VERSIONS: [(&str, i16); 4] =
     [("4.3-IV0", 30), ("4.4-IV0", 31), ("4.4-IV1", 32), ("4.4-IV2", 33)];
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+/// The field of `authorization` that says that the chart has chosen the listeners. It is not an
+/// annotation, so that an operator that does not know it rejects the spec instead of applying it.
+pub(super) const CHART_DEFAULT: &str = "chartDefault";
 
 /// The fields of `spec` and of `spec.kafka`, in v1 or v1beta2.
 const FIELDS: &str = "clientsCa clusterCa cruiseControl entityOperator jmxTrans kafka \
@@ -123,6 +126,11 @@ impl KafkaSpec {
         oauth.map(|text| ("OAuth", text.clone())).chain(hosted::warnings(self)).collect()
     }
 
+    /// Tells whether clients log in, and every one of them may then do everything.
+    pub(super) fn lacks_authorization(&self) -> bool {
+        self.authorization.is_none() && self.listeners.iter().any(hosted::authenticates)
+    }
+
     /// Tells whether the nodes' certificates must serve cipher suites that only an RSA key can.
     pub(super) fn needs_rsa_key(&self) -> bool {
         let listeners = self.listeners.iter().filter(|it| it.certificate.is_none());
@@ -183,6 +191,7 @@ fn read_authorization(field: &Field<'_>) -> Option<(&'static str, Vec<String>)> 
         field.reject("Ottla cannot load Java classes; use the type simple");
     }
     field.get("supportsAdminApi").bool();
+    field.get(CHART_DEFAULT).bool();
     let user = |item: Field<'_>| {
         let name = item.clone().required().string()?;
         if name.contains(';') {
