@@ -1,4 +1,4 @@
-"""Installs OpenLDAP before the tests that run on hosts lose the network."""
+"""Installs OpenLDAP and Helm before the tests that run on hosts lose the network."""
 
 import re
 import sys
@@ -7,5 +7,13 @@ from identity.slapd import unpack
 
 from harness import install
 
-if __name__ == "__main__" and any(re.search(r"revocation|^security/?$", argument) for argument in sys.argv[1:]):
-    install.installed("slapd", unpack)
+
+def is_selected(pattern: str) -> bool:
+    return any(re.search(rf"{pattern}|^security/?$", argument) for argument in sys.argv[1:])
+
+
+if __name__ == "__main__":
+    if is_selected("revocation"):
+        install.installed("slapd", unpack)
+    if is_selected("test_starts|access/?$"):
+        install.conda("kubernetes-helm")

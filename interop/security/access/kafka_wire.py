@@ -10,7 +10,7 @@ import re
 import socket
 import struct
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Self
 
 from harness.nodes import ROOT
 from harness.waiting import TIMEOUT_SECONDS
@@ -149,6 +149,13 @@ class Connection:
         self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS, (source, 0))
         self.input = self.socket.makefile("rb")
 
+    @classmethod
+    def over(cls, connected: socket.socket) -> Self:
+        connection = cls.__new__(cls)
+        connection.socket = connected
+        connection.input = connected.makefile("rb")
+        return connection
+
     def close(self) -> None:
         self.input.close()
         self.socket.close()
@@ -163,14 +170,15 @@ class Connection:
         codec = Codec(api, version)
         return codec.response(self.exchange(codec.request(message)))
 
-    def log_in(self, name: str, password: str) -> None:
-        """With SCRAM-SHA-256. A rejection closes the connection."""
-        self.call("SaslHandshake", 0, Mechanism="SCRAM-SHA-256")
+    def log_in(self, name: str, password: str, bits: int = 256) -> None:
+        """With SCRAM. A rejection closes the connection."""
+        self.call("SaslHandshake", 0, Mechanism=f"SCRAM-SHA-{bits}")
+        digest = f"sha{bits}"
         start = f"n={name},r=nonce"
         challenge = self.exchange(f"n,,{start}".encode()).decode()
         nonce, salt, iterations = (part[2:] for part in challenge.split(","))
-        salted = hashlib.pbkdf2_hmac("sha256", password.encode(), base64.b64decode(salt), int(iterations))
-        key, final = hmac.digest(salted, b"Client Key", "sha256"), f"c=biws,r={nonce}"
-        signature = hmac.digest(hashlib.sha256(key).digest(), f"{start},{challenge},{final}".encode(), "sha256")
+        salted = hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(salt), int(iterations))
+        key, final = hmac.digest(salted, b"Client Key", digest), f"c=biws,r={nonce}"
+        signature = hmac.digest(hashlib.new(digest, key).digest(), f"{start},{challenge},{final}".encode(), digest)
         proof = bytes(a ^ b for a, b in zip(key, signature, strict=True))
         self.exchange(f"{final},p=".encode() + base64.b64encode(proof))

@@ -317,7 +317,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("secure-running", "security/test_secure_running.py", "node crates/ottla/src/launch/ docs/guide/runbooks.md").takes(3),
     suite("kerberos", "security/test_kerberos.py", "kerberos node").takes(12),
     suite("identity", "security/identity", "ottla").takes(20),
-    suite("access", "security/access", "ottla docs/guide/security/README.md").takes(9),
+    suite("access", "security/access", "ottla deploy/ crates/kubernetes/ docs/guide/security/README.md").takes(11),
     suite("revocation", "security/revocation", "ottla").takes(10),
     suite("delegation-tokens", "security/test_delegation_tokens.py", "node"),
     suite("tenants", "security/test_tenants.py", "node interop/broker/clients/").takes(12),
