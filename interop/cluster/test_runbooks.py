@@ -52,7 +52,7 @@ def follow(cluster: HostCluster, block: str) -> None:
     expect(hosts, f"a block does not say where it runs: {place}")
     for line in lines:
         for host in hosts:
-            if joined := re.fullmatch(r"ottla start --join (\w+):9092", line):
+            if joined := re.fullmatch(r"ottla start --join (\w+):9092 --insecure", line):
                 cluster.prepare_join(host, next(member for member in cluster.hosts if member.name == joined[1]))
                 start(host)
             elif line.startswith("ottla start"):

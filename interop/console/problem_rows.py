@@ -343,7 +343,7 @@ def table_warehouse_unwritable(stage: Stage, name: str) -> Steps:
 @together
 def mirror_source_lost(stage: Stage, name: str) -> Steps:
     source = stage.cluster.spare
-    source.usual_command = "ottla start --listen 0.0.0.0:9092"
+    source.usual_command = "ottla start --listen 0.0.0.0:9092 --insecure"
     start(source)
     source.shell(f"ottla topic create {name} --partitions 1; ottla record write {name} one")
     only_topics = " ".join(f"--{it} false" for it in ("acls", "quotas", "schemas", "users", "services"))

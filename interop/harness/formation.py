@@ -95,7 +95,7 @@ class HostCluster(Cluster[Host]):
             shutil.copy(file, host.home)
             host.usual_command = self.start_command(host, "--join node.properties")
         else:
-            host.usual_command = self.start_command(host, f"--join {member.name}:9092")
+            host.usual_command = self.start_command(host, f"--join {member.name}:9092 --insecure")
 
     def form(self, *, with_names: bool = True) -> None:
         """Starts the nodes for the first time. Without names, their hosts files know only localhost."""
@@ -109,7 +109,8 @@ class HostCluster(Cluster[Host]):
             start(*self.hosts)
         else:
             secure = self.formation is Formation.SECURE
-            first.usual_command = self.start_command(first, "--secure" if secure else "--listen 0.0.0.0:9092")
+            flags = "--secure" if secure else "--listen 0.0.0.0:9092 --insecure"
+            first.usual_command = self.start_command(first, flags)
             start(first)
             for host in others:
                 self.prepare_join(host, first)

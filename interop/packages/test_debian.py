@@ -26,6 +26,7 @@ test "$(cat /run/calls)" = daemon-reload
 unit() { sed -n "s/^$1=//p" /usr/lib/systemd/system/ottla.service; }
 install -d -o "$(unit User)" -m "$(unit StateDirectoryMode)" "/var/lib/$(unit StateDirectory)"
 test "$(stat -c %a /etc/ottla/ottla.env)" = 600
+test "$(stat -c %a:%G /etc/ottla/server.properties)" = 640:ottla
 setpriv --reuid "$(unit User)" --regid "$(unit Group)" --clear-groups --no-new-privs sh -c "exec $(unit ExecStart)" &
 until kcat -b localhost:9092 -L -m 1; do kill -0 $!; done
 echo tea | kcat -b localhost:9092 -P -t orders
@@ -34,7 +35,9 @@ kill $!
 wait $!
 
 echo '# edited' >> /etc/ottla/server.properties
+chgrp root /etc/ottla/server.properties && chmod 644 /etc/ottla/server.properties
 dpkg --install /run/*.deb
+test "$(stat -c %a:%G /etc/ottla/server.properties)" = 640:ottla
 grep edited /etc/ottla/server.properties
 grep 'try-restart ottla.service' /run/calls
 dpkg --purge ottla

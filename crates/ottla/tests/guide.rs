@@ -33,11 +33,11 @@ impl Node {
         Self(node, others)
     }
 
-    /// Starts three nodes with the commands of their page.
+    /// Starts three nodes without authentication, with the commands of their page.
     fn start_three(text: &str) -> Self {
         let command = |flag: &str| {
-            let found =
-                text.lines().find(|line| line.starts_with("ottla start") && line.contains(flag));
+            let mut lines = text.lines().filter(|line| line.starts_with("ottla start"));
+            let found = lines.find(|line| line.contains(flag) && line.ends_with("--insecure"));
             found.expect("a command").split_whitespace().skip(1).collect::<Vec<_>>()
         };
         let first: Vec<_> = command("--listen")

@@ -341,7 +341,7 @@ fn a_replacement_waits_for_its_node_and_resumes() {
 
         world.hosts[0].kill();
         let (code, said) = world.finished("replace 1").await;
-        assert!(code == 0 && said.contains("`--join n2:9092`"), "{said}");
+        assert!(code == 0 && said.contains("`--join n2:9092 --insecure`"), "{said}");
         assert!(said.contains("the only up-to-date replica of: alone-0"), "{said}");
         let mut command = world.command("replace 1 --execute");
         command.says(&env, "waiting for a new node").await;

@@ -38,6 +38,8 @@ fn rejected(home: &Path, line: &str, reason: &str) {
 }
 
 fn contents(home: &Path) -> [Vec<u8>; 3] {
+    let directory = std::fs::metadata(home.join(".local/share/ottla")).expect("a directory");
+    assert_eq!(directory.permissions().mode() & 0o777, 0o700);
     FILES.map(|name| {
         let path = home.join(".local/share/ottla").join(name);
         let mode = std::fs::metadata(&path).expect("a file").permissions().mode();

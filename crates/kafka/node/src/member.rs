@@ -22,6 +22,8 @@ pub(crate) const FOUNDER_ID: i32 = 1;
 const LISTENERS: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
 const CONTROLLERS: &str = "controller.quorum.bootstrap.servers";
+/// In the file of every start that had to ask for its listeners, if they are open to the network.
+const CONFIRMED: &str = "listeners.confirmed";
 
 /// The identity in a log directory that has been used.
 #[derive(Debug)]
@@ -53,19 +55,34 @@ pub(crate) fn identity(files: &Files, settings: &StaticConfig) -> Option<Identit
     Some(Identity { cluster_id, node_id, is_member })
 }
 
+/// Whether any of the node's directories has been used. One that cannot be read may have been.
+pub fn has_run(files: &Files, settings: &StaticConfig) -> bool {
+    let mut dirs = log_dirs(settings).chain(settings.get("metadata.log.dir"));
+    dirs.any(|dir| files.exists(Path::new(dir).join(META_PROPERTIES_FILE)).unwrap_or(true))
+}
+
+/// Whether [`recall`] has taken the listeners from a start that could open them without being asked.
+pub fn has_unconfirmed_listeners(files: &Files, settings: &StaticConfig) -> bool {
+    let Some(Origin::File(path, _)) = settings.origin(LISTENERS) else { return false };
+    if first_dir(settings).is_none_or(|dir| dir.join(MEMBER_FILE) != Path::new(path)) {
+        return false;
+    }
+    let mut stored = StaticConfig::new();
+    let is_read = files.read(path).is_ok_and(|content| stored.set_file(path, &content).is_ok());
+    !is_read || stored.get(CONFIRMED) != Some("true")
+}
+
 /// Rejects empty log directories on a disk that `/etc/fstab` lists and that is not mounted.
 ///
 /// # Errors
 /// [`StartError::NotMounted`].
 pub fn check_mounted(files: &Files, settings: &StaticConfig) -> Result<(), StartError> {
-    let dirs: Vec<&str> = log_dirs(settings).chain(settings.get("metadata.log.dir")).collect();
-    let is_used =
-        |dir: &&str| files.exists(Path::new(dir).join(META_PROPERTIES_FILE)).unwrap_or(true);
     // With one directory left the node knows its cluster, and the others' partitions stay offline.
-    if dirs.iter().any(is_used) {
+    if has_run(files, settings) {
         return Ok(());
     }
-    match dirs.iter().find_map(|dir| Some((dir, files.missing_mount(dir)?))) {
+    let mut dirs = log_dirs(settings).chain(settings.get("metadata.log.dir"));
+    match dirs.find_map(|dir| Some((dir, files.missing_mount(dir)?))) {
         Some((dir, mount)) => Err(StartError::NotMounted { dir: dir.into(), mount }),
         None => Ok(()),
     }
@@ -131,6 +148,7 @@ pub(crate) async fn remember(env: &Env, config: &ServerConfig) -> Result<(), Sta
             _ = writeln!(text, "{name}={value}");
         }
     }
+    _ = writeln!(text, "{CONFIRMED}=true");
     let files = env.files().clone();
     let write = move || {
         if files.read(&path).is_ok_and(|known| known == text.as_bytes()) {

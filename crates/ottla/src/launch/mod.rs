@@ -1,10 +1,12 @@
 //! Starting a node as a process: command line, containers, systemd, logging, `--secure`.
 
 pub mod container;
+mod exposure;
 pub(crate) mod free_memory;
 pub(crate) mod greeting;
 pub(crate) mod logging;
 pub(crate) mod memory_defaults;
+mod private_dirs;
 pub(crate) mod secure;
 pub mod server_start;
 pub mod service_ports;

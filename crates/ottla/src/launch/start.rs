@@ -15,10 +15,12 @@ use node::{join, member};
 use service::Services;
 
 use crate::launch::container::{self, health};
+use crate::launch::exposure;
 use crate::launch::free_memory;
 use crate::launch::greeting::Greeting;
 use crate::launch::logging;
 use crate::launch::memory_defaults;
+use crate::launch::private_dirs;
 use crate::launch::secure::{self, Chosen, Secure, guard};
 use crate::launch::service_ports::{self, ConsolePort};
 use crate::launch::systemd::Systemd;
@@ -32,8 +34,8 @@ use crate::services::{SERVICES, backups};
 /// With `--secure` it also accepts remote connections, on port 9093 (9094 for the controller), with
 /// TLS and password authentication.
 ///
-/// Example: ottla start --listen 0.0.0.0:9092
-#[derive(Debug, Default, Args)]
+/// Example: ottla start --secure
+#[derive(Clone, Debug, Default, Args)]
 pub struct StartArguments {
     /// An Apache Kafka server.properties file. One without a node ID, roles and a quorum adds to the
     /// single-node defaults.
@@ -41,8 +43,8 @@ pub struct StartArguments {
     /// Overrides a setting. Can be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
-    /// The address of the client listener: HOST, PORT or HOST:PORT. There is no authentication
-    /// without `--secure`.
+    /// The address of the client listener: HOST, PORT or HOST:PORT. One that is not loopback
+    /// implies `--secure` for a new node; an existing one needs `--secure` or `--insecure`.
     #[arg(long, value_name = "ADDRESS")]
     pub listen: Option<String>,
     /// The console's port on localhost instead of 8080, or `off`.
@@ -59,6 +61,10 @@ pub struct StartArguments {
     /// user. Later starts with the same data directory stay secure. A file adds to these defaults.
     #[arg(long)]
     pub secure: bool,
+    /// Lets `--listen` or `--join` open the node to the network without TLS and authentication.
+    /// Everybody who can reach it then has full access.
+    #[arg(long, conflicts_with = "secure")]
+    pub insecure: bool,
     /// Enables tiered storage in an object store: s3://BUCKET/PREFIX, gs://, az:// or file://.
     /// Credentials come from the usual variables, such as AWS_ACCESS_KEY_ID.
     #[arg(long, value_name = "URL")]
@@ -167,12 +173,12 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// # Errors
 /// Why it did not start.
 pub fn run(arguments: &StartArguments) -> Result<(), StartError> {
-    serve(begin(arguments)?, Greeting::for_stdout())
+    serve(exposure::begin(arguments)?, Greeting::for_stdout())
 }
 
 /// Does the same for `kafka-server-start`, whose start line scripts wait for even on a terminal.
 pub(crate) fn run_as_kafka(arguments: &StartArguments) -> Result<(), StartError> {
-    serve(begin_with(arguments, false)?, Greeting::Line)
+    serve(exposure::check(arguments, begin_with(arguments, false)?)?, Greeting::Line)
 }
 
 /// Runs the node of a container, whose entry point was called as `called` with `words`.
@@ -187,7 +193,8 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
     serve_with(beginning, greeting, |_| std::future::pending())
 }
 
-/// Adds the settings of `--secure` and `--join`, and free ports. The ID is that of a joined cluster.
+/// Adds the settings of `--secure` and `--join`, free ports and memory limits. The ID is that of a
+/// joined cluster.
 fn prepare(
     env: &Env,
     security: Option<Chosen>,
@@ -212,6 +219,7 @@ fn prepare(
             None => None,
         };
         service_ports::avoid_taken(&preparing, &mut settings);
+        memory_defaults::apply(&preparing, &mut settings);
         Ok((secure, cluster_id, settings))
     })
 }
@@ -259,10 +267,10 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     health::starting();
     member::check_mounted(env.files(), &settings)?;
     let is_secure = security.is_some();
-    let (secure, joined_id, mut settings) = prepare(&env, security, join, settings)?;
-    memory_defaults::apply(&env, &mut settings);
+    let (secure, joined_id, settings) = prepare(&env, security, join, settings)?;
     let cluster_id = joined_id.or(cluster_id);
     let config = checked_config(&env, &settings)?;
+    private_dirs::create(&settings);
     let data_threads = env::cores();
     let systemd = Systemd::from_environment();
     let serving = env.clone();
@@ -275,12 +283,13 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let Some(node) = unless_terminated(starting, &mut termination).await else { return Ok(()) };
         let (node, advice, _renewal) = node?;
         let config = node.static_config().unwrap_or(config);
+        private_dirs::restrict(config.static_config());
         let completing = async {
             let services = Services::start(SERVICES, &serving, &config, &node, &loggers).await?;
             node.progress().hold(false);
             health::started(&config, node.watched_at());
             greeting.print(&node, &config, &services, began.elapsed());
-            warn_of_strangers(&node, &config, is_secure);
+            exposure::warn(&node, &config, is_secure);
             // A closed stdout is no reason not to serve.
             let _ = std::io::stdout().write_all(advice.as_bytes());
             Ok::<_, StartError>(services)
@@ -489,29 +498,6 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, StartError> {
 /// Returns the default log directory, which is in the user's home.
 pub(crate) fn data_dir(variables: &[(String, String)]) -> PathBuf {
     config::data_dir(|name| variable(variables, name).map(str::to_owned))
-}
-
-/// Warns of remote listeners without authentication and, on a secure node, of those without TLS.
-fn warn_of_strangers(node: &Node, config: &ServerConfig, is_secure: bool) {
-    if is_secure {
-        for listener in config::services::without_tls(config.static_config()) {
-            tracing::warn!("{listener} accepts passwords without TLS; see `ottla doctor`");
-        }
-    }
-    if requests::authorizer(config).is_ok_and(|authorizer| authorizer.is_some()) {
-        return;
-    }
-    let addresses = node.addresses().into_iter();
-    let open =
-        addresses.filter(|(name, at)| !at.ip().is_loopback() && guard::is_anonymous(config, name));
-    let open: Vec<String> = open.map(|(name, at)| format!("{name}://{at}")).collect();
-    if !open.is_empty() {
-        tracing::warn!(
-            "unauthenticated clients have full access to this cluster on {}; enable \
-             authentication and ACLs, or restrict network access",
-            open.join(", ")
-        );
-    }
 }
 
 #[cfg(test)]

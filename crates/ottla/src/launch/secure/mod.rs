@@ -212,8 +212,7 @@ impl Secure {
         let config = ServerConfig::new(settings.clone())?;
         refusals::check(&config)?;
         guard::check(&config)?;
-        env.files()
-            .create_dir_all(&secure.folder)
+        super::private_dirs::create_durably(&secure.folder)
             .map_err(|error| failed(&secure.folder, error))?;
         secure.store(env, keys)?;
         Ok(Some(secure))

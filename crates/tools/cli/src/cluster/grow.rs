@@ -59,7 +59,7 @@ impl Grow {
             let (count, up) = (counted(count as i64, "replica"), counted(up as i64, "broker"));
             return Err(Error::Refused(format!(
                 "cannot place {count} with only {up} available; add a broker on another host with \
-                 `ottla start --join HOST:PORT`"
+                 `ottla start --join`"
             )));
         }
         tell_leaderless(context, &survey)?;

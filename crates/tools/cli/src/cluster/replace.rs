@@ -158,7 +158,7 @@ impl State {
                  Ottla there with `--join node.properties{options}`"
             )
         } else {
-            format!("Start Ottla on the new host with `--join {host}:{port}{options}`")
+            format!("Start Ottla on the new host with `--join {host}:{port} --insecure{options}`")
         }
     }
 
