@@ -41,6 +41,7 @@ pub struct Error(Box<Details>);
 struct Details {
     kind: ErrorKind,
     message: String,
+    is_panic: bool,
     cause: Option<Arc<dyn std::error::Error + Send + Sync>>,
     task: Option<TaskId>,
     node: Option<String>,
@@ -51,7 +52,15 @@ impl Error {
     /// Creates an error without a task, node or record.
     pub fn new(kind: ErrorKind, message: impl fmt::Display) -> Self {
         let message = message.to_string();
-        Self(Box::new(Details { kind, message, cause: None, task: None, node: None, record: None }))
+        Self(Box::new(Details {
+            kind,
+            message,
+            is_panic: false,
+            cause: None,
+            task: None,
+            node: None,
+            record: None,
+        }))
     }
 
     /// For implementations of [`Storage`](crate::Storage).
@@ -67,6 +76,18 @@ impl Error {
     /// The kind, which decides the handler.
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
+    }
+
+    /// Sets what [`Self::cause`] returns, and keeps the message.
+    #[must_use]
+    pub fn with_cause(mut self, cause: impl std::error::Error + Send + Sync + 'static) -> Self {
+        self.0.cause = Some(Arc::new(cause));
+        self
+    }
+
+    /// Whether a serde, processor or extractor has panicked, which may not be the record's fault.
+    pub fn is_panic(&self) -> bool {
+        self.0.is_panic
     }
 
     /// The message without task, node and record.
@@ -136,7 +157,9 @@ fn panicked(kind: ErrorKind, panic: Box<dyn std::any::Any + Send>) -> Error {
     }
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-    Error::new(kind, format_args!("panicked: {}", text.unwrap_or("no message")))
+    let mut error = Error::new(kind, format_args!("panicked: {}", text.unwrap_or("no message")));
+    error.0.is_panic = true;
+    error
 }
 
 impl fmt::Display for Error {
