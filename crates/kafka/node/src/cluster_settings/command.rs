@@ -147,9 +147,15 @@ pub(super) fn holdings(image: &Image) -> Holdings {
         Some(format!("{} (in the trash)", topic.name))
     };
     let names = system_topics::Names::default();
+    let is_backed_up = |name: &str| {
+        system_topics::find(name).is_some_and(|row| row.backup != system_topics::Backup::Skip)
+    };
     Holdings {
         has_secrets: !image.scram.credentials.is_empty()
-            || image.topics.iter().any(|topic| names.holds_secrets(&topic.name)),
+            || image
+                .topics
+                .iter()
+                .any(|it| names.holds_secrets(&it.name) && is_backed_up(&it.name)),
         tiered_topic: probes::tiered_topic(image).map(str::to_owned).or_else(trashed),
         has_built_in_tables: image.topics.id(system_topics::ICEBERG_CATALOG).is_some(),
         has_table_jobs: image.configs.of_jobs(&ICEBERG_TABLE).next().is_some(),
