@@ -87,6 +87,8 @@ table! {
         MOVE_TABLES: tag::TABLES, All(&[Cluster(Alter)]);
         /// The brokers' login to the catalog may reach any table.
         ADOPT_TABLE: tag::TABLES, All(&[Cluster(Alter)]);
+        /// As for the other requests of backups and restores.
+        COPY_TABLE_FILES: tag::TABLES, All(&[Cluster(Alter)]);
 
         JOBS: tag::JOBS, PerResource;
         /// Whoever may hold the cluster's commits for a cut may also have its queries wait.
