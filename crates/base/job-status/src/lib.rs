@@ -20,7 +20,8 @@ pub use self::dependents::{Dependents, dependents};
 pub use self::history::{CHECK_INTERVAL, History, RecordCounts};
 pub use self::lag::{add_lag, add_time_lag, count_offsets};
 pub use self::list::{
-    END_OF_LIST, JobList, NoReport, encode, list, list_source, unavailable_topics,
+    END_OF_LIST, JobList, NoReport, PLAIN_VIEWS, encode, list, list_plain_views, list_source,
+    unavailable_topics,
 };
 pub use self::outline::Outline;
 pub use self::owned::{NewOwner, Owned, OwnedList, OwnedRequest, adopt, list_owned};
@@ -151,7 +152,8 @@ pub trait Viewer {
 
     fn may_act_as(&self, owner: &Owner) -> bool;
 
-    /// The source connector to which the request is limited. Other jobs need not be computed.
+    /// The source connector to which the request is limited, or [`PLAIN_VIEWS`]. Other jobs need not
+    /// be computed.
     fn only_source(&self) -> Option<&str> {
         None
     }

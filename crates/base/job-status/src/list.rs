@@ -15,6 +15,8 @@ use crate::{Endpoint, JobState, JobStatus};
 
 /// Follows the arrays once all services of the broker have started.
 pub const END_OF_LIST: &[u8] = b"null";
+/// In place of a source connector's name, which has no control characters: asks for the plain views.
+pub const PLAIN_VIEWS: &str = "\0views";
 /// A broker has the status of its jobs in memory.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -62,6 +64,17 @@ pub async fn list_source(admin: &Admin, name: &str) -> Result<JobList, Error> {
     let mut list = list_only(admin, name).await?;
     // A broker of an older release responds with all jobs.
     list.jobs.retain(|it| it.kind == "source" && it.name == name);
+    Ok(list)
+}
+
+/// Lists the views of SQL that are not materialized. They do not run, so they are in no other list,
+/// and have only their names and what they read.
+///
+/// # Errors
+/// The brokers cannot be listed.
+pub async fn list_plain_views(admin: &Admin) -> Result<JobList, Error> {
+    let mut list = list_only(admin, PLAIN_VIEWS).await?;
+    list.jobs.retain(|it| it.kind == "view");
     Ok(list)
 }
 

@@ -117,7 +117,7 @@ impl InstanceViewer<'_> {
         let has_access = self.sender.access.tenant().map(|it| it.name.as_str()) == self.tenant
             || self.sender.may_unlogged(Operation::ClusterAction, Resource::Cluster);
         let mut all = if has_access { jobs(self) } else { Vec::new() };
-        if let Some(name) = self.only_source {
+        if let Some(name) = self.only_source.filter(|it| *it != job_status::PLAIN_VIEWS) {
             all.retain(|job| job.kind == "source" && job.name == name);
         }
         for job in &mut all {
