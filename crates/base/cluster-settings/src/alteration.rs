@@ -143,7 +143,8 @@ impl Alteration {
     /// none already goes on, and its other settings can be changed.
     fn leaves_secrets_out_of_backups(&self, node: &LocalNode, stored: &Stored) -> bool {
         let own = |name: &str| node.own.get(name).map(|it| it.value.as_str());
-        let before = |name: &str| own(name).or(stored.settings.get(name).map(String::as_str));
+        let before =
+            |name: &str| own(name).or_else(|| stored.settings.get(name).map(String::as_str));
         let after = |name: &str| match self.changes().find(|(changed, _)| *changed == name) {
             Some((_, value)) => own(name).or(value),
             None => before(name),
