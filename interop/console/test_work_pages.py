@@ -26,7 +26,8 @@ SETTINGS |= {f"transaction.state.log.{it}": 1 for it in ("num.partitions", "repl
 def test_pages(stack: ExitStack, directory: Path) -> None:
     outside = stack.enter_context(Outside("127.0.0.1"))
     stack.callback(outside.shutdown)
-    site = Site(stack, directory / "node", SETTINGS | {"backup.url": f"file://{directory}/backups"})
+    backups = {"backup.url": f"file://{directory}/backups", "backup.without.secrets": "true"}
+    site = Site(stack, directory / "node", SETTINGS | backups)
     closed = f"http://127.0.0.1:{nodes.free_port()}/orders"
     site.ottla("config", "set", "broker", "all", f"push.allowed.urls={closed}")
     site.ottla("queue", "create", "hooks", "--push", closed)

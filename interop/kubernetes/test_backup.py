@@ -42,7 +42,7 @@ def create_claim(space: Namespace) -> None:
 def to_a_volume(space: Namespace) -> None:
     create_claim(space)
     location = {"url": "file:///backups/a'b;$(HOME)", "volumeClaim": "disk"}
-    space.apply(resource("KafkaBackup", "once", location, api=OTTLA))
+    space.apply(resource("KafkaBackup", "once", location | {"withoutSecrets": True}, api=OTTLA))
     space.wait(BACKUPS, "once")
     space.apply(resource("KafkaRestore", "one", location | {"topics": [{"name": "orders"}], "dryRun": True}, api=OTTLA))
     space.wait(RESTORES, "one", "NotReady", "JobFailed")

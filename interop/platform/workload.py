@@ -69,7 +69,8 @@ class Workload:
         self.on_each_node("Schema Registry", self.register)
         self.on_each_node("console", self.browse)
         self.on_client("command line: admin", f"ottla topic show {ORDERS} --server {cluster.bootstrap}", 0.5)
-        self.on_client("backup", f"ottla backup create file://$HOME/backups --server {cluster.bootstrap}", 2)
+        backup = "ottla backup create file://$HOME/backups --without-secrets"
+        self.on_client("backup", f"{backup} --server {cluster.bootstrap}", 2)
 
     def on_each_node(self, name: str, operation: Callable[[Host], Iterable[str] | None]) -> None:
         self.operations[name] = {

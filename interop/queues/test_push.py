@@ -240,7 +240,7 @@ def test_authorization(directory: pathlib.Path, stack: contextlib.ExitStack, nod
     queue(node, "push", "set", "q", f"{target.url}/hooks/a", "--timeout", "5s")
     produce(node.bootstrap, "q", numbered(range(1)))
     eventually("the record is finished", lambda: show(node, "q")["depth"], 0)
-    ottla("backup", "create", (directory / "backup").as_uri(), "--server", node.bootstrap)
+    ottla("backup", "create", (directory / "backup").as_uri(), "--without-secrets", "--server", node.bootstrap)
     files = [node.log, *(it for it in (directory / "backup").rglob("*") if it.is_file())]
     shown = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--describe", "--group", "q", "--all")
     shown += ottla("record", "read", "audit", "--from", "beginning", "--server", node.bootstrap)

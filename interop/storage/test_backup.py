@@ -270,7 +270,7 @@ def test_services(directory: pathlib.Path, minio: Minio, new_site: Callable[...,
 
     new = new_site("new", 1, listeners)
     assert http("GET", f"{registry}/subjects") == [] and http("GET", f"{connect}/connectors") == []
-    assert "--without-secrets" in error_of(lambda: new.ottla("backup", "restore", url, "--execute"))
+    assert "is encrypted" in error_of(lambda: new.ottla("backup", "restore", url, "--execute"))
     (directory / "passphrase").write_text("sesame\n")
     # If the kill hit a prune, its lock would delay the restore by five minutes.
     shutil.rmtree(minio.directory / "data" / "lake" / "services" / "locks", ignore_errors=True)
@@ -384,7 +384,7 @@ def test_a_failed_topic_is_named(directory: pathlib.Path, new_site: Callable[...
     keys.write_text(keys.read_text().replace("k:", "other:"))
     assert "key k is not in the key store" in error_of(lambda: ottla("backup", "verify", url, *secrets))
     assert "topic secret was not backed up" in error_of(lambda: site.ottla("backup", "create", url, *secrets))
-    site.ottla("backup", "create", url, "--exclude", "secret,clicks")
+    site.ottla("backup", "create", url, "--exclude", "secret,clicks", "--without-secrets")
     assert [row["failed"] for row in site.table("backup", "list", url)] == [0, 2, 0]
     eventually("the metric names the topic",
                lambda: re.findall(r'ottla_backup_topic_failed\{topic="(.*)"} 1', http("GET", f"{metrics}/metrics")),

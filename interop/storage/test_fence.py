@@ -137,7 +137,7 @@ class Shop:
         until("the schedule has a backup", lambda: json.loads(self.backups()))
         secret = f"--passphrase-file {self.directory / 'passphrase'}"
         has_passphrase = site.cluster.nodes[0].settings["backup.passphrase"]
-        succeed(lambda: site(f"backup create {BACKUPS} {secret if has_passphrase else ''}"))
+        succeed(lambda: site(f"backup create {BACKUPS} {secret if has_passphrase else '--without-secrets'}"))
         return site
 
     def deliver(self, site: Site, origin: str) -> None:

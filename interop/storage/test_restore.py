@@ -5,6 +5,7 @@ import datetime
 import json
 import pathlib
 import time
+from functools import partial
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -142,7 +143,7 @@ def test_lag_is_counted_without_the_gap(site: Site, url: str) -> None:
     assert [row["lag"] for row in json.loads(site.ottla("group", "show", "audit", "--format", "json"))] == [2]
 
 
-def test_a_schedule_selects_topics_and_encrypts_the_secret_ones(directory: pathlib.Path, url: str) -> None:
+def test_a_schedule_selects_topics_and_encrypts_them(directory: pathlib.Path, url: str) -> None:
     settings = {
         "backup.url": url, "backup.interval.ms": 1000, "backup.passphrase": "sesame", "backup.topics": "shop.*",
         "backup.exclude.topics": "shop.clicks", "backup.secret.topics": "shop.logins",
@@ -152,7 +153,7 @@ def test_a_schedule_selects_topics_and_encrypts_the_secret_ones(directory: pathl
     passphrase.write_text("sesame")
 
     def in_clear() -> list[str]:
-        stored = b"".join(pack.read_bytes() for pack in directory.glob("backups/data/*"))
+        stored = b"".join(pack.read_bytes() for pack in directory.glob("backups/*data/*"))
         return [topic for topic in topics if f"of-{topic}".encode() in stored]
 
     with LocalCluster(nodes.Ottla, directory / "site", 1, settings) as site:
@@ -162,8 +163,13 @@ def test_a_schedule_selects_topics_and_encrypts_the_secret_ones(directory: pathl
         written = moment()
         eventually("a later backup exists", lambda: any(
             row["time"] > written for row in json.loads(site.ottla("backup", "list", url, "--format", "json"))), True)
-        assert in_clear() == ["shop.orders"]
-        site.ottla("backup", "restore", url, "--topic=shop.logins=copy", "--passphrase-file", passphrase, "--execute")
+        assert in_clear() == []
+        assert [(directory / name).stat().st_mode & 0o077 for name in ("backups/data", "backups/backups")] == [0, 0]
+        restore = partial(site.ottla, "backup", "restore", url, "--passphrase-file", passphrase, "--execute")
+        for topic in ("other", "shop.clicks"):
+            assert topic in error_of(partial(restore, f"--topic={topic}=copy"))
+        assert "holds secrets" in error_of(partial(restore, "--topic=shop.logins=copy", "--without-secrets"))
+        restore("--topic=shop.logins=copy")
         assert values(site, "copy") == ["of-shop.logins"]
 
 

@@ -6,6 +6,7 @@ Access rules, queues, connectors and queries move with a promotion and a failbac
 The upgrade test builds release 4bb95915, unless the variable OTTLA_PREVIOUS names it.
 """
 
+import base64
 import contextlib
 import itertools
 import json
@@ -199,6 +200,27 @@ def test_a_replay_has_the_results_that_no_application_writes_again(clusters, dir
     assert b.values("ledger") == ["first", "booked"]
     assert "--skip-results" in printed
     assert "wrote 0 records" in b(f"{replay} --skip-results")
+
+
+def test_the_saved_file_has_no_encrypted_record_and_no_password(clusters, directory):
+    (directory / "keys").write_text(f"k:1={base64.b64encode(bytes(32)).decode()}\n")
+    (directory / "passphrase").write_text("sesame")
+    a, b = clusters.pair("connect", settings={"encryption.key.file": directory / "keys"})
+    create(a, "cards", options="--set encryption.key=k")
+    sink = {"connector.class": "FileStreamSink", "topics": "cards", "file": "/dev/null"}
+    succeed(lambda: a.http("connect", "PUT", "/connectors/archive/config", sink))
+    b.follow(a)
+    b(FAILOVER)
+    a("record write cards MARKER")
+    a.http("connect", "PUT", "/connectors/archive/config", sink | {"password": "MARKER"})
+    assert "--passphrase-file" in error_of(lambda: b(REVERSE))
+    b(f"{REVERSE} --save saved.jsonl --passphrase-file passphrase")
+    lines = [json.loads(line) for line in (directory / "saved.jsonl").read_text().splitlines()]
+    assert {line["value"] for line in lines if line["topic"] == "cards"} == {"(encrypted)"}
+    assert {line["value"] for line in lines if line["topic"] == "connect-configs"} == {None}
+    assert "--passphrase-file" in error_of(lambda: b("mirror replay saved.jsonl --execute"))
+    b("mirror replay saved.jsonl --execute --passphrase-file passphrase")
+    assert b.values("cards") == ["first", "MARKER"]
 
 
 def test_reverse_lists_a_deleted_topic_and_continues(clusters):

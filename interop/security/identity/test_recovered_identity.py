@@ -11,7 +11,7 @@ from confluent_kafka import Producer
 from generated_cluster import Node, form, librdkafka
 
 from harness.formation import setting
-from harness.local_cluster import ottla, retry
+from harness.local_cluster import retry
 from harness.servers import started
 from harness.waiting import TIMEOUT_SECONDS
 
@@ -167,26 +167,22 @@ def test_a_copied_directory_leaves_the_backups_alone(production: Production, sta
     assert "is a copy" not in copy.run("config show cluster")
 
 
-def test_an_open_drill_gets_no_secrets(production: Production, stack: ExitStack, directory: Path) -> None:
+def test_an_open_drill_does_not_start(production: Production, stack: ExitStack, directory: Path) -> None:
     production.node.stop()
     drill = started(stack, Node(directory / "drill"))
-    printed = drill.run(f"recover {production.url} --execute --drill-interval 24h")
-    assert "apples" in drill.run("record read team.orders")
-    assert "vault" not in drill.run("topic")
-    assert "start it with --secure" in printed
+    for command in ("recover", "backup restore"):
+        assert "start the copy with --secure" in drill.error(f"{command} {production.url} --execute")
+    assert "team.orders" not in drill.run("topic")
     production.node.start()
-    retry("production has a problem", lambda: "every client can read" in production.node.attempt("status")[1])
-    production.node.stop()
-    allowed = started(stack, Node(directory / "allowed"))
-    assert "--without-secrets" in allowed.run(f"recover {production.url} --execute")
-    assert SECRET in ottla("record", "read", "vault", "--server", allowed.bootstrap)
+    retry("production has a problem", lambda: "every client could read" in production.node.attempt("status")[1])
 
 
 def test_a_recovery_says_that_the_identity_is_missing(stack: ExitStack, directory: Path) -> None:
     """A manual backup has none, like one that an older release has rewritten."""
     [old], [new], url = form(stack, directory / "old", 1), form(stack, directory / "new", 1), f"file://{directory}/b"
     old.run("topic create orders --partitions 1")
-    old.run(f"backup create {url}")
+    assert "--without-secrets" in old.error(f"backup create {url}")
+    old.run(f"backup create {url} --without-secrets")
     old.stop()
     for line in (f"recover {url} --execute", "recover --activate"):
         printed = new.run(line)
@@ -199,7 +195,8 @@ def test_a_passphrase_keeps_out_settings_that_it_does_not_cover(
 ) -> None:
     [old], [new], store = form(stack, directory / "old", 1), form(stack, directory / "new", 1), directory / "b"
     old.run("topic create orders --partitions 1")
-    old.run(f"config set cluster backup.url={store.as_uri()}")
+    assert "--without-secrets" in old.error(f"config set cluster backup.url={store.as_uri()}")
+    old.run(f"config set cluster backup.url={store.as_uri()} --without-secrets")
     retry("there is a backup", lambda: list(store.glob("backups/*Z")))
     old.stop()
     new.run(f"recover {store.as_uri()} --execute")

@@ -50,6 +50,7 @@ pub(crate) fn create_options(
         passphrase: (backup.passphrase.as_ref().map(config::Password::reveal))
             .filter(|text| !text.is_empty())
             .map(|text| Passphrase(text.to_owned())),
+        without_secrets: backup.without_secrets,
         secret_topics: backup.secret_topics,
         full: false,
         is_periodic: false,

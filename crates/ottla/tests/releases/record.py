@@ -226,8 +226,8 @@ def back_up(session: Session) -> None:
         session.wait(f"{listing} --format json", '"uploaded"')
         session.run("as admin record write plain last --partition 0")
         if session.is_at_least("0.2.0"):
-            session.wait(f"grep -rla last {CWD}/backup/cut-data")
-            # The cut is written after its records.
+            session.wait(f"ls {CWD}/backup/cut-data")
+            # The records are encrypted, so this waits for two more cuts.
             time.sleep(12)
         else:
             secrets = "--passphrase-file passphrase --key-store keys.properties"

@@ -11,7 +11,7 @@ use client_core::{Admin, Cluster, Placement};
 
 use crate::create::Cutter;
 use crate::status::CutStatus;
-use crate::{Error, Progress, Schedule};
+use crate::{Error, Progress, Schedule, Summary};
 
 /// After this time without a cut, a backup is due, which tolerates more failures.
 const BACKUP_AFTER_MS: i64 = 60_000;
@@ -22,6 +22,8 @@ struct Writer<'a> {
     progress: &'a Progress,
     interval: Duration,
     cutter: Option<Cutter<'a>>,
+    /// The last backup that was encrypted otherwise than the schedule's, and has made another one due.
+    unfit_base: Option<String>,
     /// Whether the cuts of this base have made a backup due.
     has_asked: bool,
     /// Whether the current series of failures has made a backup due.
@@ -41,6 +43,7 @@ pub(crate) async fn run(schedule: &Schedule, shared: &Cluster, interval: Duratio
         progress: &progress,
         interval,
         cutter: None,
+        unfit_base: None,
         has_asked: false,
         is_stuck: false,
         seen: 0,
@@ -85,9 +88,7 @@ impl Writer<'_> {
             Error::Interrupted("no backup has the selection of the schedule".to_owned())
         })?;
         if self.cutter.as_ref().is_none_or(|it| it.base() != base.id) {
-            let next = Cutter::open(cluster, schedule, self.progress, &base, &mut self.cutter);
-            let next = Box::pin(next).await?;
-            (self.cutter, self.has_asked) = (Some(next), false);
+            Box::pin(self.open(&base, now_ms)).await?;
         }
         let Some(cutter) = &mut self.cutter else { return Ok(()) };
         if Box::pin(cutter.cut()).await? {
@@ -105,6 +106,25 @@ impl Writer<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Begins the cuts of a base, or makes a backup due if no cut may depend on it.
+    async fn open(&mut self, base: &Summary, now_ms: i64) -> Result<(), Error> {
+        if self.unfit_base.as_ref() != Some(&base.id) {
+            let previous = &mut self.cutter;
+            let next = Cutter::open(self.cluster, self.schedule, self.progress, base, previous);
+            if let Some(next) = Box::pin(next).await? {
+                (self.cutter, self.has_asked) = (Some(next), false);
+                return Ok(());
+            }
+            self.unfit_base = Some(base.id.clone());
+            self.schedule.make_due(now_ms);
+            self.is_stuck = true;
+        }
+        Err(Error::Interrupted(format!(
+            "backup {} is not encrypted as backup.passphrase says, so the cuts wait for the next one",
+            base.id
+        )))
     }
 
     fn stand_by(&mut self) {

@@ -30,6 +30,7 @@ mod inheritance;
 mod lock;
 mod manifest;
 mod metadata;
+mod openness;
 mod progress;
 mod prune;
 mod recovery;
@@ -37,6 +38,7 @@ mod repository;
 mod restore;
 mod saved;
 mod schedule;
+mod sealed;
 mod secrets;
 mod selection;
 mod status;
@@ -53,6 +55,7 @@ pub use fence::{FenceSite, FenceState, FenceWatch, Notice, Record as FenceRecord
 pub use fetch::why_unreadable;
 pub use inheritance::{HoldingsSource, Inheritance, Inherited, NodeHoldings};
 pub use manifest::{Deliveries as StoredDeliveries, FailedTopic, Summary, format_time};
+pub use openness::Openness;
 pub use progress::Progress;
 pub use prune::{Pruned, Retention, prune};
 pub use recovery::{Drill, Recovery, RecoveryStatus};
@@ -60,7 +63,9 @@ pub use repository::{Listed, list};
 pub use restore::{
     Plan, RestoreOptions, TargetState, TopicPlan, count_offsets, gaps, offset_before_end,
 };
-pub use saved::{SavedHeader, SavedLine, SavedState};
+pub use saved::{
+    SavedCipher, SavedCiphertext, SavedHeader, SavedLine, SavedState, protected_topics, saved_lines,
+};
 pub use schedule::{Schedule, ScheduleOptions};
 pub use secrets::Passphrase;
 pub use selection::{Selection, matches as matches_pattern};

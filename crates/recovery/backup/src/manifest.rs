@@ -1,5 +1,6 @@
 //! The stored format of a backup: version 1, or 2 if it has topics that are encrypted at rest, or 3
-//! if it is not the whole cluster at one time, as older readers would assume.
+//! if it is not the whole cluster at one time, as older readers would assume. With a passphrase it
+//! is 5, and a part of it is [sealed](crate::sealed).
 //!
 //! A manifest is two lines, each a CRC-32C in hexadecimal, a space and JSON: the [`Summary`], which
 //! a listing reads alone, and the [`Contents`]. It names *chunks*: runs of record batches, exactly
@@ -15,11 +16,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::arrivals::Span;
+use crate::sealed::Sealed;
 
 /// Raised by any change that an older reader must not ignore, or an older prune must not drop.
 const FORMAT: u32 = 1;
 const FORMAT_WITH_DATA_KEYS: u32 = 2;
 const FORMAT_PARTIAL: u32 = 3;
+pub(crate) const FORMAT_SEALED: u32 = 5;
+const _: () = assert!(FORMAT_SEALED == broker_reports::ServicesReport::BACKUP_FORMAT);
 /// No summary line is longer.
 pub(crate) const SUMMARY_BYTES_MAX: u64 = 4_096;
 /// About eight million chunks.
@@ -115,6 +119,12 @@ pub(crate) struct Contents {
     /// Whether the cluster had an authorizer. Older releases did not store it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) has_authorizer: bool,
+    /// Whether its authorizer is known to have denied what no ACL allowed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) denies_by_default: bool,
+    /// While it is set, the fields that it has are empty.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) sealed: Option<Sealed>,
 }
 
 pub(crate) type Losses = BTreeMap<String, BTreeSet<String>>;
@@ -152,7 +162,11 @@ pub(crate) struct Topic {
     pub(crate) retention_ms: i64,
     pub(crate) delete_retention_ms: i64,
     /// Whether its chunks are encrypted with the passphrase.
-    pub(crate) is_secret: bool,
+    #[serde(rename = "is_secret")]
+    pub(crate) is_encrypted: bool,
+    /// Whether it is encrypted although it holds no secrets.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_ordinary: bool,
     /// Encrypts its chunks, after the passphrase has. Wrapped by the key that `configs` names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) data_key: Option<String>,
@@ -296,6 +310,11 @@ impl Partition {
 }
 
 impl Topic {
+    /// A backup has such a topic only if it is encrypted.
+    pub(crate) fn holds_secrets(&self) -> bool {
+        self.is_encrypted && !self.is_ordinary
+    }
+
     /// The topic without its partitions.
     pub(crate) fn header(&self) -> Self {
         Topic {
@@ -339,14 +358,16 @@ impl Manifest {
         let Manifest { summary, contents } = self;
         let has_data_keys = contents.topics.iter().any(|topic| topic.data_key.is_some());
         summary.has_losses = !contents.losses.is_empty();
-        summary.format =
-            if summary.has_losses || !summary.selection.is_empty() || !contents.failed.is_empty() {
-                FORMAT_PARTIAL
-            } else if has_data_keys {
-                FORMAT_WITH_DATA_KEYS
-            } else {
-                FORMAT
-            };
+        summary.format = if summary.is_sealed() {
+            FORMAT_SEALED
+        } else if summary.has_losses || !summary.selection.is_empty() || !contents.failed.is_empty()
+        {
+            FORMAT_PARTIAL
+        } else if has_data_keys {
+            FORMAT_WITH_DATA_KEYS
+        } else {
+            FORMAT
+        };
         summary.failed_topics = contents.failed.len();
         summary.topics = contents.topics.len();
         summary.partitions = contents.topics.iter().map(|topic| topic.partitions.len()).sum();
@@ -379,6 +400,10 @@ impl Manifest {
 }
 
 impl Summary {
+    pub(crate) fn is_sealed(&self) -> bool {
+        self.format == FORMAT_SEALED
+    }
+
     /// Whether this backup selected all topics that the other selection does.
     pub(crate) fn covers(&self, selection: &str) -> bool {
         self.selection.is_empty() || self.selection == selection
@@ -392,7 +417,7 @@ impl Summary {
         }
         let json = line(bytes, 0)?;
         match parse::<Version>(json)?.format {
-            FORMAT..=FORMAT_PARTIAL => parse(json),
+            FORMAT..=FORMAT_SEALED => parse(json),
             other => Err(DecodeError::Version(other)),
         }
     }
@@ -473,8 +498,8 @@ mod tests {
 
     #[test]
     fn a_later_format_is_not_taken_for_damage() {
-        let json = br#"{"format":4,"other":true}"#;
+        let json = br#"{"format":99,"other":true}"#;
         let line = [format!("{:08x} ", records::crc32c(json)).as_bytes(), json].concat();
-        assert_eq!(Summary::decode(&line), Err(DecodeError::Version(4)));
+        assert_eq!(Summary::decode(&line), Err(DecodeError::Version(99)));
     }
 }

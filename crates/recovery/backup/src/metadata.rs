@@ -297,14 +297,7 @@ pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Ve
             .await?;
     }
     for (pattern, rules) in by_pattern(&contents.acls) {
-        match restore_acls(&admin, &pattern, rules).await {
-            Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
-                warnings
-                    .push("the ACLs were not restored: this cluster has no authorizer".to_owned());
-                break;
-            }
-            result => warnings.extend(result?),
-        }
+        warnings.extend(restore_acls(&admin, &pattern, rules).await?);
     }
     Ok(warnings)
 }

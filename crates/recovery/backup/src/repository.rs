@@ -26,6 +26,7 @@ use crate::history::History;
 use crate::manifest::{
     Chunk, DecodeError, MANIFEST_BYTES_MAX, Manifest, SUMMARY_BYTES_MAX, Summary, id_at,
 };
+use crate::secrets::Key;
 
 pub(crate) const BACKUPS: &str = "backups";
 pub(crate) const PROGRESS: &str = "progress";
@@ -137,21 +138,37 @@ pub(crate) fn contents_checksum(start: &[u8]) -> Option<u32> {
     u32::from_str_radix(str::from_utf8(line.get(..8)?).ok()?, 16).ok()
 }
 
-pub(crate) async fn read(store: &Store, key: &str) -> Result<Manifest, Error> {
+pub(crate) async fn read(
+    store: &Store,
+    key: &str,
+    passphrase_key: Option<&Key>,
+) -> Result<Manifest, Error> {
     // A prune may have rewritten it since the listing.
     let size = store.size(key).await?;
     if size > MANIFEST_BYTES_MAX {
         return Err(damaged(store, key, "it is too large for a manifest"));
     }
     let bytes = store.get_range(key, 0..size).await?;
-    Manifest::decode(&bytes).map_err(|error| undecodable(store, key, error))
+    let failed = |error| undecodable(store, key, error);
+    let mut manifest = Manifest::decode(&bytes).map_err(failed)?;
+    manifest.contents.unseal(passphrase_key).map_err(failed)?;
+    Ok(manifest)
 }
 
 impl Listed {
+    /// Leaves out what is [sealed](crate::sealed).
     pub(crate) async fn load(&self, store: &Store) -> Result<Manifest, Error> {
+        self.load_with(store, None).await
+    }
+
+    pub(crate) async fn load_with(
+        &self,
+        store: &Store,
+        key: Option<&Key>,
+    ) -> Result<Manifest, Error> {
         match StoredCut::parse(self.object.clone()) {
-            Some(cut) => Box::pin(cut.load(store)).await,
-            None => read(store, &self.object.key).await,
+            Some(cut) => Box::pin(cut.load(store, key)).await,
+            None => read(store, &self.object.key, key).await,
         }
     }
 

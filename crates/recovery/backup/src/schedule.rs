@@ -86,6 +86,7 @@ impl Schedule {
             location: store.to_string(),
             interval: options.interval,
             selection: options.create.selection.label(),
+            is_without_secrets: options.create.without_secrets,
             ..Status::default()
         };
         Schedule {
@@ -379,7 +380,7 @@ impl Schedule {
         tracing::info!(bytes, new_bytes, "created backup {id} in {}", self.store);
         failed.iter().for_each(|topic| tracing::error!("backup {id}: {topic}"));
         warnings.iter().for_each(|text| tracing::warn!("backup {id}: {text}"));
-        if summary.lacks_secrets {
+        if summary.lacks_secrets && !self.options.create.without_secrets {
             tracing::warn!("backup {id} lacks {}; set backup.passphrase", omitted.join(", and "));
         } else if summary.has_losses {
             tracing::warn!("backup {id} lacks {}", omitted.join(", and "));

@@ -1,7 +1,8 @@
-//! Encrypts the secrets of a backup with AES-256-GCM, under a key from PBKDF2-HMAC-SHA256, and
-//! the records of encrypted topics under their data keys.
+//! Encrypts a backup with AES-256-GCM, under a key from PBKDF2-HMAC-SHA256, and the records of
+//! encrypted topics under their data keys too.
 
 use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::pbkdf2;
@@ -30,17 +31,17 @@ impl std::fmt::Debug for Passphrase {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Key {
-    key: LessSafeKey,
+    key: Arc<LessSafeKey>,
     salt: String,
     iterations: u32,
 }
 
 impl Key {
     /// Derives a key with a new salt.
-    async fn new(env: &Env, passphrase: &Passphrase) -> Result<Self, Error> {
-        let salt = BASE64_STANDARD.encode(env.random().uuid());
-        Key::derive(env, passphrase, salt, ITERATIONS).await.ok_or_else(cannot_encrypt)
+    pub(crate) fn new_blocking(env: &Env, passphrase: &Passphrase) -> Result<Self, Error> {
+        Key::derive_blocking(passphrase, new_salt(env), ITERATIONS).ok_or_else(cannot_encrypt)
     }
 
     /// Returns the key of `earlier` if the passphrase is the same, and otherwise a new one.
@@ -54,13 +55,13 @@ impl Key {
         {
             return Ok(key);
         }
-        Key::new(env, passphrase).await
+        Key::derive(env, passphrase, new_salt(env), ITERATIONS).await.ok_or_else(cannot_encrypt)
     }
 
     /// The key of the chunks of an encrypted topic. No passphrase leads to it.
     pub(crate) fn of_topic(key: &DataKey) -> Result<Self, Error> {
         let key = UnboundKey::new(&AES_256_GCM, &key.secret().derive("backup", &[]));
-        let key = LessSafeKey::new(key.map_err(|_| cannot_encrypt())?);
+        let key = Arc::new(LessSafeKey::new(key.map_err(|_| cannot_encrypt())?));
         Ok(Key { key, salt: String::new(), iterations: 0 })
     }
 
@@ -85,21 +86,23 @@ impl Key {
         salt: String,
         iterations: u32,
     ) -> Option<Self> {
+        let passphrase = passphrase.clone();
+        env.blocking(move || Key::derive_blocking(&passphrase, salt, iterations)).await
+    }
+
+    /// Takes about a tenth of a second.
+    pub(crate) fn derive_blocking(
+        passphrase: &Passphrase,
+        salt: String,
+        iterations: u32,
+    ) -> Option<Self> {
         let rounds = NonZeroU32::new(iterations).filter(|it| it.get() <= ITERATIONS_MAX)?;
-        let (secret, salted) = (passphrase.0.clone(), BASE64_STANDARD.decode(&salt).ok()?);
-        let derive = move || {
-            let mut key = [0; 32];
-            pbkdf2::derive(
-                pbkdf2::PBKDF2_HMAC_SHA256,
-                rounds,
-                &salted,
-                secret.as_bytes(),
-                &mut key,
-            );
-            key
-        };
-        let key = UnboundKey::new(&AES_256_GCM, &env.blocking(derive).await).ok()?;
-        Some(Key { key: LessSafeKey::new(key), salt, iterations })
+        let salted = BASE64_STANDARD.decode(&salt).ok()?;
+        let mut key = [0; 32];
+        let secret = passphrase.0.as_bytes();
+        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, rounds, &salted, secret, &mut key);
+        let key = Arc::new(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).ok()?));
+        Some(Key { key, salt, iterations })
     }
 
     /// Whether a manifest with these secrets was written with this key.
@@ -134,10 +137,9 @@ impl Key {
     pub(crate) fn decrypt(&self, stored: &[u8]) -> Option<Bytes> {
         let (nonce, sealed) = stored.split_first_chunk::<NONCE_LEN>()?;
         let (nonce, mut sealed) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
-        self.key
-            .open_in_place(nonce, Aad::empty(), &mut sealed)
-            .ok()
-            .map(|it| Bytes::copy_from_slice(it))
+        let size = self.key.open_in_place(nonce, Aad::empty(), &mut sealed).ok()?.len();
+        sealed.truncate(size);
+        Some(sealed.into())
     }
 }
 
@@ -166,8 +168,12 @@ pub(crate) fn append_encrypted(
     Ok(())
 }
 
+fn new_salt(env: &Env) -> String {
+    BASE64_STANDARD.encode(env.random().uuid())
+}
+
 fn cannot_encrypt() -> Error {
-    Error::Rejected("the cryptographic library cannot encrypt the secrets".to_owned())
+    Error::Rejected("the cryptographic library cannot encrypt the backup".to_owned())
 }
 
 #[cfg(test)]
@@ -175,7 +181,7 @@ mod tests {
     use super::*;
 
     fn key(byte: u8) -> Key {
-        let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &[byte; 32]).unwrap());
+        let key = Arc::new(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &[byte; 32]).unwrap()));
         Key { key, salt: String::new(), iterations: 0 }
     }
 

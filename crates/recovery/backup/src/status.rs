@@ -35,6 +35,8 @@ pub struct Status {
     pub failed_topics: Vec<FailedTopic>,
     /// Which topics the schedule selects. Empty for all.
     pub selection: String,
+    /// Whether the user has accepted backups that lack the secrets.
+    pub is_without_secrets: bool,
     /// The number of backups of other clusters with the same cluster ID.
     pub foreign: usize,
     /// What the last prune has left of the records that no backup needs, if this broker ran it.
@@ -122,6 +124,7 @@ impl Status {
         for backup in self.backups.iter().rev().take(REPORTED_MAX) {
             let Summary { ref id, time_ms, bytes, new_bytes, lacks_secrets, .. } = *backup;
             let id = id.clone();
+            let lacks_secrets = lacks_secrets && !self.is_without_secrets;
             schedule.newest.push(ListedBackup { id, time_ms, bytes, new_bytes, lacks_secrets });
         }
         StorageReport { backups: Some(schedule), ..StorageReport::default() }.encode()

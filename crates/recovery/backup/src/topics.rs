@@ -80,14 +80,20 @@ fn is_on(text: &str) -> bool {
     text.trim().eq_ignore_ascii_case("true")
 }
 
-/// Returns the topics whose records are deleted as soon as they are processed.
-pub(crate) fn trimmed(contents: &Contents) -> BTreeSet<&str> {
+/// Returns the topics whose queues delete finished records.
+pub(crate) fn queued(contents: &Contents) -> impl Iterator<Item = &str> {
     let queues = contents
         .configs
         .iter()
         .filter(|it| it.values.get(queue::TRIM).is_some_and(|text| is_on(text)));
     let queued = queues.filter_map(|it| it.values.get(queue::TOPICS)).flat_map(|it| it.split(','));
+    let sealed = contents.sealed.iter().flat_map(|it| &it.trimmed);
+    queued.map(str::trim).chain(sealed.map(String::as_str))
+}
+
+/// Returns the topics whose records are deleted as soon as they are processed.
+pub(crate) fn trimmed(contents: &Contents) -> BTreeSet<&str> {
     let others =
         contents.topics.iter().filter(|it| jobs::is_repartition(&it.name) || has_dead_letters(it));
-    queued.map(str::trim).chain(others.map(|it| &*it.name)).collect()
+    queued(contents).chain(others.map(|it| &*it.name)).collect()
 }

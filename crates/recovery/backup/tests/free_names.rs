@@ -21,13 +21,13 @@ fn a_config_topic_is_a_secret_whatever_its_name() {
         write(&producer, "pipelines", 0, "target-state-db", Some(r#"{"state":"PAUSED"}"#)).await;
         write(&producer, "pipelines", 0, "connector-db", Some(CONNECTOR)).await;
         write(&producer, "todo", 0, "task-1", Some(r#"{"properties":{"title":"laundry"}}"#)).await;
-        let created = create(world, &site, &CreateOptions::default()).await.expect("a backup");
+        let created = create(world, &site, &without_secrets()).await.expect("a backup");
         assert_eq!(created.omitted, ["topic pipelines, which holds secrets"]);
 
         let passphrase = Some(Passphrase("sesame".to_owned()));
         let options = CreateOptions { passphrase: passphrase.clone(), ..CreateOptions::default() };
         create(world, &site, &options).await.expect("a backup");
-        assert!(is_stored(world, "laundry") && !is_stored(world, "hunter2"));
+        assert!(!is_stored(world, "hunter2"));
         let options = RestoreOptions { passphrase, ..renamed("pipelines", "copy") };
         world.restore(&site, &options).await.expect("a restore");
         let last = site.read("copy", 0).await.pop().expect("a record");

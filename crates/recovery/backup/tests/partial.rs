@@ -1,10 +1,12 @@
 //! Backups of some topics: those that are selected, or those that can be read.
 
 use backup::{CreateOptions, Created, Error, Passphrase, Progress, RestoreOptions, Selection};
-use client_core::{AclRule, ConfigChange, NewTopic, ResourcePattern};
+use client_core::{ConfigChange, NewTopic};
 use encryption::KeyStore;
 use wire::Str;
 
+use crate::increments::SECURE;
+use crate::namesakes::allow;
 use crate::prunes::{is_stored, prune};
 use crate::support::*;
 
@@ -105,7 +107,7 @@ fn the_last_copy_under_another_passphrase_keeps_its_backup() {
         let first = create(world, &site, &options).await.expect("a backup").summary;
         site.nodes[2].take().expect("a node").stop().await;
         for _ in 0..2 {
-            let created = create(world, &site, &CreateOptions::default()).await.expect("a backup");
+            let created = create(world, &site, &without_secrets()).await.expect("a backup");
             assert_eq!(created.failed[0].kept_in.as_ref(), Some(&first.id));
             assert_eq!(prune(world).await.kept, 2);
         }
@@ -182,7 +184,7 @@ fn the_secret_of_a_push_subscription_is_backed_up_only_with_a_passphrase() {
             .restore(&new, &RestoreOptions { passphrase, ..RestoreOptions::default() })
             .await
             .expect("a restore");
-        let created = create(world, &new, &CreateOptions::default()).await.expect("a backup");
+        let created = create(world, &new, &without_secrets()).await.expect("a backup");
         assert_eq!(created.omitted, ["the setting push.secret of group hook"]);
     });
 }
@@ -202,27 +204,24 @@ fn a_topic_that_is_restored_with_fewer_replicas_has_a_warning() {
 }
 
 #[test]
-fn a_user_who_may_not_describe_all_topics_gets_a_warning() {
+fn a_backup_is_rejected_if_an_acl_hides_a_selected_topic() {
     run(1, async |world| {
-        let settings = [
-            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-            ("allow.everyone.if.no.acl.found", "true"),
-        ];
+        let settings = [SECURE[0], ("allow.everyone.if.no.acl.found", "true")];
         let site = world.site("site", 1, &settings).await;
         site.create("orders", 1, &[]).await;
         site.create("ledger", 1, &[]).await;
-        // The ACL for ann closes all topics to other users.
-        for (user, topic, is_hidden) in
-            [("User:ANONYMOUS", "orders", false), ("User:ann", "*", true)]
-        {
-            let pattern =
-                ResourcePattern { resource_type: 2, name: Str::from(topic), pattern_type: 3 };
-            let (principal, host) = (Str::from(user), Str::from("*"));
-            let rule = AclRule { principal, host, operation: 2, permission: 3 };
-            site.admin().create_acls(&pattern, &[rule]).await.expect("an ACL");
+        allow(&site, "User:ANONYMOUS", "orders").await;
+        create(world, &site, &CreateOptions::default()).await.expect("a backup");
+        // An ACL for ann closes its topics to other users.
+        for (pattern, names) in [("ledger", "topics ledger,"), ("*", "topics *, ledger,")] {
+            allow(&site, "User:ann", pattern).await;
             world.env.sleep(SECOND).await;
-            let created = create(world, &site, &CreateOptions::default()).await.expect("a backup");
-            assert_eq!(created.warnings.concat().contains("may not describe"), is_hidden);
+            let error = create(world, &site, &CreateOptions::default()).await.expect_err(pattern);
+            assert!(error.to_string().contains(names), "{error}");
+            create(world, &site, &selecting(&["orders"], &[])).await.expect("a backup");
+            let periodic = CreateOptions { is_periodic: true, ..CreateOptions::default() };
+            let created = create(world, &site, &periodic).await.expect("a backup");
+            assert!(created.risks["hidden topics"].contains(names), "{created:?}");
         }
     });
 }

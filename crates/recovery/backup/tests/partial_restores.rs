@@ -162,15 +162,13 @@ fn connect_stays_held_while_the_topic_of_a_sink_has_failed() {
         let (old, new) = (world.site("old", 1, &[]).await, world.site("new", 1, &[]).await);
         old.create("orders", 1, &[]).await;
         fill(&old.producer(None), "orders", 3, 3, 1).await;
-        world.backup(&old).await;
+        let passphrase = Some(backup::Passphrase("sesame".to_owned()));
+        let options = CreateOptions { passphrase: passphrase.clone(), ..Default::default() };
+        crate::partial::create(world, &old, &options).await.expect("a backup");
         let pack = world.bucket.keys().remove(1);
         old.create("connect-configs", 1, &[]).await;
         commit(&old, "connect-archive", 2).await;
-        let passphrase = Some(backup::Passphrase("sesame".to_owned()));
-        let create = CreateOptions { passphrase: passphrase.clone(), ..Default::default() };
-        backup::create(&old.cluster, &world.store, &create, &Progress::default())
-            .await
-            .expect("a backup");
+        crate::partial::create(world, &old, &options).await.expect("a backup");
         let nothing = RestoreOptions { without_secrets: true, ..renamed("connect-configs", "a") };
         world.restore(&new, &nothing).await.expect_err("it holds secrets");
         let options = RestoreOptions { passphrase, ..RestoreOptions::default() };

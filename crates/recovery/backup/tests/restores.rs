@@ -132,7 +132,7 @@ fn a_cluster_comes_back_with_its_offsets_settings_users_and_secrets() {
         new.create("orders", 1, &[]).await;
         let error =
             world.restore(&new, &RestoreOptions::default()).await.expect_err("no passphrase");
-        assert!(error.to_string().contains("--without-secrets"), "{error}");
+        assert!(error.to_string().contains("is encrypted"), "{error}");
         let wrong = RestoreOptions {
             passphrase: Some(Passphrase("other".to_owned())),
             ..RestoreOptions::default()

@@ -72,13 +72,9 @@ impl World {
     }
 
     pub(crate) async fn backup(&self, site: &Site) -> Summary {
-        let created = backup::create(
-            &site.cluster,
-            &self.store,
-            &CreateOptions::default(),
-            &Progress::default(),
-        )
-        .await;
+        let options = without_secrets();
+        let created =
+            backup::create(&site.cluster, &self.store, &options, &Progress::default()).await;
         created.expect("a backup").summary
     }
 
@@ -96,6 +92,10 @@ impl World {
     pub(crate) async fn until(&self, what: &str, is_so: impl AsyncFn() -> bool) {
         until(&self.env, what, is_so).await;
     }
+}
+
+pub(crate) fn without_secrets() -> CreateOptions {
+    CreateOptions { without_secrets: true, ..CreateOptions::default() }
 }
 
 /// Options that restore one topic under another name.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use backup::Openness;
 use client_core::{BoxFuture, ClientConfig, Cluster, ClusterSnapshot};
 use wire::ErrorCode;
 use wire::extensions::ImportRequest;
@@ -93,7 +94,8 @@ impl Links {
     }
 
     /// # Errors
-    /// The name is taken, an option is invalid, or the source cannot be reached from here.
+    /// The name is taken, an option is invalid, the source cannot be reached from here, or this cluster
+    /// is more open than the source.
     pub fn create<'a>(
         &'a mut self,
         name: &'a str,
@@ -122,6 +124,8 @@ impl Links {
         if remote.cluster_id == local.cluster_id && remote.brokers.values().any(is_own) {
             return Err(Error::Rejected(format!("{} is this cluster itself", source.servers)));
         }
+        check_is_as_closed(&link.options, &source.client(self.cluster.env())?, &self.cluster)
+            .await?;
         link.cluster_id.clone_from(&remote.cluster_id);
         if self.store.is_none() {
             Store::create(&self.cluster).await?;
@@ -275,6 +279,24 @@ impl Links {
             store.write(state.tombstones(name)).await
         })
     }
+}
+
+/// Rejects a mirror that would serve more clients than its source, unless the link is told to leave
+/// out the ACLs.
+pub(crate) async fn check_is_as_closed(
+    options: &LinkOptions,
+    source: &Cluster,
+    mirror: &Cluster,
+) -> Result<(), Error> {
+    if !options.acls {
+        return Ok(());
+    }
+    let unknown = |error| Error::Unavailable(format!("cannot compare the authorizers: {error}"));
+    let of_source = Openness::read(source).await.map_err(unknown)?;
+    let of_mirror = Openness::read(mirror).await.map_err(unknown)?;
+    of_mirror.check_copy_of(of_source).map_err(|error| {
+        Error::Rejected(format!("{error}, or give up the source's ACLs with --acls false"))
+    })
 }
 
 /// Also stores the source's other brokers, since those that were given may be down after a restart.

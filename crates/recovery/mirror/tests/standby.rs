@@ -165,3 +165,16 @@ fn positions_survive_a_failover_right_after_the_first_cut() {
         assert_eq!(b.values("connect-offsets").await, ["1"]);
     });
 }
+
+#[test]
+fn a_mirror_without_the_authorizer_of_its_source_is_rejected_unless_it_gives_up_the_acls() {
+    run(9, async |world| {
+        let (a, b) = (world.site("a", 1, &AUTHORIZER).await, world.site("b", 1, &[]).await);
+        let mut links = mirror::Links::open(&b.cluster).await.expect("the links");
+        let error = links.create(LINK, &a.source(), LinkOptions::default()).await;
+        assert!(error.expect_err("it is open").to_string().contains("--secure"));
+        assert!(links.reports().is_empty());
+        let options = LinkOptions { acls: false, ..LinkOptions::default() };
+        links.create(LINK, &a.source(), options).await.expect("a link");
+    });
+}

@@ -359,7 +359,7 @@ kinds! {
         "Job {} is paused",
         "The jobs that read its output are stale until you resume it.",
         command: "ottla job list";
-    BackupsLackSecrets: Warning in "storage" after 0, rules ["BackupsLackSecrets"] by "",
+    BackupsLackSecrets: Error in "storage" after 0, rules ["BackupsLackSecrets"] by "",
         "Backups lack the cluster's users and secrets",
         "A recovery would have no users, connectors or SQL queries. Set backup.passphrase with \
          ottla config set cluster, and keep it outside the cluster.",

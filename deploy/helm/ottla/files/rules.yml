@@ -241,7 +241,7 @@ groups:
         annotations: {summary: "Job {{ $labels.subject }} is not running", description: "It is still starting, or no broker reports it. Check the brokers' logs."}
       - alert: BackupsLackSecrets
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="BackupsLackSecrets"}) or on (type) max by (type) (ottla_problems{type="BackupsLackSecrets"}) > 0
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "Backups lack the cluster's users and secrets", description: "A recovery would have no users, connectors or SQL queries. Set backup.passphrase with ottla config set cluster, and keep it outside the cluster."}
       - alert: CertificateExpired
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="CertificateExpired"}), "broker", "$1", "subject", "([^/]*).*") or on (type) max by (type) (ottla_problems{type="CertificateExpired"}) > 0

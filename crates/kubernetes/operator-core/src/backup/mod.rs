@@ -21,6 +21,8 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     let spec = reader.root();
     let mut command = Command::read(pass, &spec, "create");
     command.option("secret-topic", spec.get("secretTopics").strings());
+    let is_without_secrets = spec.get("withoutSecrets").bool() == Some(true);
+    command.arguments.extend(is_without_secrets.then(|| "--without-secrets".to_owned()));
     command.keep = read_retention(&spec.get("retention").strict());
     let (schedule, time_zone) = (spec.get("schedule").str(), spec.get("timeZone").str());
     command.is_periodic = schedule.is_some();
@@ -30,8 +32,9 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         spec.get("timeZone").ignore("there is no schedule");
     }
     pass.accept(&reader)?;
-    if !command.has_passphrase() {
-        let message = "without spec.passphraseSecret, backups lack SCRAM users and connectors";
+    if !command.has_passphrase() && !is_without_secrets {
+        let message = "without spec.passphraseSecret, backups are not encrypted, and fail if the \
+                       cluster has SCRAM users or connectors; spec.withoutSecrets accepts that";
         pass.warn("NoPassphrase", message);
     }
     let name = format!("{}-backup", pass.name());

@@ -57,6 +57,7 @@ fn read_selection(spec: &Field<'_>, command: &mut Command) {
     }
     command.option("topic", topics);
     command.option("exclude", excluded);
+    command.option("same-user", spec.get("sameUsers").strings());
     command.option("replicas", spec.get("replicas").i32(1..=i16::MAX.into()));
     let settings = clients::settings(&spec.get("config"));
     command.option("set", settings.iter().map(|(name, value)| format!("{name}={value}")));

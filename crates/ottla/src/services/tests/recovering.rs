@@ -156,7 +156,11 @@ fn a_connector_is_listed_only_if_its_config_is_restored() {
     sim.block_on(async {
         let (old, env) = (site(&source, "old", &[]).await, laptop.start());
         back_up(&old, &env).await;
-        assert_eq!(exit_code(&env, "old", "backup create file:///plain").await, 0);
+        assert_eq!(exit_code(&env, "old", "backup create file:///plain").await, 1);
+        assert_eq!(
+            exit_code(&env, "old", "backup create file:///plain --without-secrets").await,
+            0
+        );
         let (_new, cluster) = (site(&target, "new", &[]).await, client(&env, "new"));
         for (url, without_secrets, restored) in [
             ("file:///backups", false, 1),
@@ -169,7 +173,7 @@ fn a_connector_is_listed_only_if_its_config_is_restored() {
                 &object_storage::process_variables(&env),
             )
             .unwrap();
-            let passphrase = (restored == 1).then(|| backup::Passphrase("sesame".to_owned()));
+            let passphrase = Some(backup::Passphrase("sesame".to_owned()));
             let options =
                 backup::RestoreOptions { passphrase, without_secrets, ..Default::default() };
             let plan = backup::Plan::new(&cluster, &store, &options).await.unwrap();

@@ -321,5 +321,8 @@ fn backups_without_secrets_are_a_problem_and_fail_a_drill() {
         assert_eq!(exit_code(env, "new", drill).await, 1);
         assert_eq!(exit_code(env, "other", &format!("{drill} --without-secrets")).await, 0);
         assert_eq!(exit_code(env, "real", "recover file:///backups --execute").await, 0);
+        assert_eq!(exit_code(env, "old", "config set cluster --without-secrets").await, 0);
+        env.sleep(2 * MINUTE).await;
+        assert!(!ids(list(env, "old").await.raised()).contains(&"storage/backup-secrets".into()));
     });
 }

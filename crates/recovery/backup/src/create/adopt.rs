@@ -23,6 +23,9 @@ const CHUNKS_MAX: usize = 1 << 20;
 pub(super) async fn cuts_of(base: &mut Base, uploader: &mut Uploader<'_>) -> Result<(), Error> {
     let last = last_cut(base, uploader.store, i64::MAX).await?;
     let Some((id, mut cut)) = last else { return Ok(()) };
+    if !cut.contents.is_encrypted_with(uploader.key.as_ref()) {
+        return Ok(());
+    }
     let total = cut.contents.chunks().count();
     // Most new records of these topics are gone by now.
     let trimmed =
@@ -53,11 +56,16 @@ pub(super) async fn failed_topics(
 ) -> Result<(), Error> {
     let last = last_cut(base, uploader.store, uploader.manifest.summary.time_ms).await?;
     let Some((_, mut cut)) = last else { return Ok(()) };
-    let both = uploader.key.as_ref().zip(cut.contents.secrets.as_ref());
-    let has_key = both.is_some_and(|(key, secrets)| key.is_of(secrets));
-    cut.contents
-        .topics
-        .retain(|it| uploader.failures.contains_key(&*it.name) && (has_key || !it.is_secret));
+    let fits = cut.contents.is_encrypted_with(uploader.key.as_ref());
+    cut.contents.topics.retain(|it| uploader.failures.contains_key(&*it.name));
+    if !fits && cut.contents.chunks().any(|it| it.series != 0) {
+        return Err(Error::Rejected(format!(
+            "cut {} is encrypted otherwise; restore them from it before it is pruned",
+            cut.summary.id
+        )));
+    } else if !fits {
+        return Ok(());
+    }
     let new = Vec::from_iter(cut.contents.chunks().filter(|it| it.series != 0).copied());
     copy_packs(&new, base, uploader).await?;
     for mut topic in cut.contents.topics {
@@ -77,7 +85,7 @@ async fn last_cut(
     let all = cuts::list(store).await?;
     let last = all.into_iter().rfind(|it| it.base == id && it.time_ms <= until_ms);
     let Some(last) = last else { return Ok(None) };
-    Ok(Some((id, last.load(store).await?)))
+    Ok(Some((id, last.load(store, None).await?)))
 }
 
 /// The number of the copy of a cut's pack. Each attempt computes the same.

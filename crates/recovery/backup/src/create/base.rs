@@ -38,13 +38,17 @@ struct TopicCopy {
     topic: Topic,
     backup: String,
     time_ms: i64,
-    /// Set if a passphrase encrypts it.
+    /// Set if a passphrase encrypts it, and all that shares its packs.
     secrets: Option<Secrets>,
 }
 
 impl TopicCopy {
-    fn is_readable_with(&self, key: Option<&Key>) -> bool {
-        self.secrets.as_ref().is_none_or(|secrets| key.is_some_and(|key| key.is_of(secrets)))
+    /// Whether a backup with this key may share it. An encrypted one depends on nothing that is clear.
+    fn fits(&self, key: Option<&Key>) -> bool {
+        match key {
+            Some(key) => self.secrets.as_ref().is_some_and(|secrets| key.is_of(secrets)),
+            None => !self.topic.is_encrypted,
+        }
     }
 }
 
@@ -114,9 +118,10 @@ impl Base {
 
     /// Manifests are added newest first.
     fn add(&mut self, Manifest { summary, contents }: Manifest, is_complete: bool) {
+        let secrets = contents.secrets_of_all_chunks().cloned();
         for topic in contents.topics.into_iter().chain(contents.commits) {
             let (id, time_ms) = (topic.id.clone(), topic.stale_ms.unwrap_or(summary.time_ms));
-            let secrets = contents.secrets.as_ref().filter(|_| topic.is_secret).cloned();
+            let secrets = secrets.clone();
             let copy = Arc::new(TopicCopy { topic, backup: summary.id.clone(), time_ms, secrets });
             if is_complete {
                 self.complete.entry(id.clone()).or_insert_with(|| Arc::clone(&copy));
@@ -160,22 +165,25 @@ impl Base {
                 partition.full_ms = 0;
             }
         }
-        let secrets = secrets.filter(|_| topic.is_secret).cloned();
+        let secrets = secrets.cloned();
         let time_ms = topic.stale_ms.unwrap_or(cut.time_ms);
         TopicCopy { topic, backup: cut.id.clone(), time_ms, secrets }
     }
 
     /// Returns the copy that a topic can continue, without the partitions whose packs are missing.
     pub(super) fn take_reusable(&mut self, topic: &Topic, key: Option<&Key>) -> Option<Topic> {
-        let copy = self.reusable.remove(&topic.id);
-        let copy =
-            copy.filter(|it| it.topic.is_secret == topic.is_secret && it.is_readable_with(key))?;
+        let copy = self.reusable.remove(&topic.id).filter(|it| it.fits(key))?;
         let exists = |it: &Chunk| self.has(it);
         let mut earlier = copy.topic.clone();
         for partition in earlier.partitions.iter_mut().filter(|it| !it.chunks.iter().all(exists)) {
             *partition = Partition::default();
         }
         Some(earlier)
+    }
+
+    /// Whether the newest copy of some topic is not encrypted with a passphrase.
+    pub(super) fn has_clear_copies(&self) -> bool {
+        self.complete.values().any(|it| !it.topic.is_encrypted)
     }
 
     /// The time up to which the previous backup of this selection has the topic, or 0.
@@ -209,7 +217,7 @@ impl Base {
                 .max_by_key(|it| it.time_ms)?,
         };
         failed.copied_ms = Some(copy.time_ms);
-        if copy.is_readable_with(key) {
+        if copy.fits(key) {
             return Some(Topic { stale_ms: Some(copy.time_ms), ..copy.topic.clone() });
         }
         failed.kept_in = Some(copy.backup.clone());

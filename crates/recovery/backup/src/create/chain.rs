@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use env::Env;
 use object_storage::Store;
 use system_topics::CONSUMER_OFFSETS;
 use wire::Str;
@@ -11,7 +12,9 @@ use super::Failures;
 use crate::Error;
 use crate::cut::Cut;
 use crate::cuts::{self, Increment, State, TopicChange};
-use crate::manifest::{Chunk, FailedTopic, Group, Partition, Summary, Topic};
+use crate::manifest::{Chunk, FailedTopic, Group, Manifest, Partition, Summary, Topic};
+use crate::repository::{BACKUPS, undecodable};
+use crate::secrets::Key;
 
 /// A base and its cuts.
 pub(super) struct Chain {
@@ -47,9 +50,20 @@ pub(super) struct Draft {
 }
 
 impl Chain {
-    /// Continues after the last intact cut, whichever broker wrote it.
-    pub(super) async fn open(store: &Store, base: &Summary) -> Result<Self, Error> {
-        let mut state = cuts::read_base(store, &base.id).await?;
+    /// Continues after the last intact cut, whichever broker wrote it. Returns `None` if the base or a
+    /// cut has chunks that are not encrypted as `key` would.
+    pub(super) async fn open(
+        store: &Store,
+        mut manifest: Manifest,
+        key: Option<&Key>,
+    ) -> Result<Option<Self>, Error> {
+        if !manifest.contents.is_encrypted_with(key) {
+            return Ok(None);
+        }
+        let base = manifest.summary.clone();
+        let failed = |error| undecodable(store, &format!("{BACKUPS}/{}", base.id), error);
+        manifest.contents.unseal(key).map_err(failed)?;
+        let mut state = State::from(manifest);
         for partition in state.topics.values_mut().flat_map(|it| &mut it.partitions) {
             partition.chunks = Vec::from_iter(partition.chunks.last().copied());
             partition.arrivals = Vec::new();
@@ -57,20 +71,22 @@ impl Chain {
         let all = cuts::list(store).await?;
         let last = all.iter().rfind(|it| it.base == base.id);
         if let Some(last) = last {
-            match last.replay(store, &all, &mut state).await {
+            match last.replay(store, &all, &mut state, key).await {
                 Err(error @ Error::Damaged { .. }) => {
                     tracing::warn!("the continuous backup uploads some records again: {error}");
                 }
                 result => result?,
             }
         }
-        Ok(Chain {
-            base: base.clone(),
+        let fits = state.rest.is_encrypted_with(key)
+            && state.topics.values().all(|topic| topic.is_encrypted == key.is_some());
+        Ok(fits.then(|| Chain {
+            base,
             chunks: state.topics.values().map(|it| it.chunks().count()).sum(),
             state,
             earlier: BTreeMap::new(),
             skipped: Failures::new(),
-        })
+        }))
     }
 
     /// Lets the first cut use what `earlier` has uploaded since the time of the new base.
@@ -165,7 +181,9 @@ impl Chain {
         let Partition { start, end, last_epoch, time_ms, .. } = *copy;
         let mut next = Partition { start, end, last_epoch, time_ms, ..Partition::default() };
         let earlier = self.earlier.get(&topic.name).filter(|it| {
-            it.id == topic.id && it.is_secret == topic.is_secret && it.data_key == topic.data_key
+            it.id == topic.id
+                && it.is_encrypted == topic.is_encrypted
+                && it.data_key == topic.data_key
         });
         let Some(ahead) = earlier.and_then(|it| it.partitions.get(index)) else { return next };
         // Within one leader epoch a log is not truncated. A copy that was read anew lacks tombstones.
@@ -197,11 +215,17 @@ impl Chain {
     }
 
     /// Writes a cut whose packs are stored. If only the response is lost, the next cut forks.
-    pub(super) async fn append(&mut self, store: &Store, cut: Increment) -> Result<(), Error> {
+    pub(super) async fn append(
+        &mut self,
+        env: &Env,
+        store: &Store,
+        passphrase_key: Option<&Key>,
+        mut cut: Increment,
+    ) -> Result<(), Error> {
         let last_ms = self.state.summary.time_ms;
         let previous_ms = if last_ms == self.base.time_ms { 0 } else { last_ms };
         let key = cuts::key(&self.base.id, previous_ms, &cut);
-        store.in_standard_class().create(&key, cut.encode()).await?;
+        store.in_standard_class().create(&key, cut.encode(env, passphrase_key)?).await?;
         let changed = cut.topics.iter().map(|it| &it.topic.name);
         let touched = BTreeSet::from_iter(changed.chain(&cut.removed_topics).cloned());
         self.chunks -= self.chunks_of(&touched);

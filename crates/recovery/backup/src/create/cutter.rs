@@ -60,36 +60,39 @@ pub(crate) struct Cutter<'a> {
 }
 
 impl<'a> Cutter<'a> {
-    /// On success it takes what `previous` has uploaded, its feeds and its buffers.
+    /// Takes what `previous` has uploaded, its feeds and its buffers. Returns `None` if the base is
+    /// encrypted otherwise than the schedule's backups, so that no cut may depend on it.
     pub(crate) async fn open(
         cluster: &'a Cluster,
         schedule: &'a Schedule,
         progress: &'a Progress,
         base: &Summary,
         previous: &mut Option<Cutter<'a>>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Option<Self>, Error> {
         let (store, options) = (&schedule.store, &schedule.options.create);
-        let (env, mut chain) = (cluster.env(), Chain::open(store, base).await?);
+        let env = cluster.env();
+        let manifest = cuts::read_base(store, &base.id, None).await?;
+        let secrets = manifest.contents.secrets.as_ref();
         let mut uploader = Uploader::new(cluster, store, None, progress);
+        let known = previous.as_ref().and_then(|it| it.uploader.key.as_ref());
+        uploader.key = known.filter(|key| secrets.is_some_and(|it| key.is_of(it))).cloned();
+        if let Some(passphrase) = &options.passphrase
+            && uploader.key.is_none()
+        {
+            uploader.key = Some(Key::continuing(env, passphrase, secrets).await?);
+        }
+        let chain = Chain::open(store, manifest, uploader.key.as_ref()).await?;
+        let Some(mut chain) = chain else { return Ok(None) };
         let mut cut = Cut::new(cluster, Some(schedule.options.node_id));
         if let Some(previous) = previous.take() {
             cut = previous.cut;
             uploader.packs.buffers = previous.uploader.packs.buffers;
-            let secrets = chain.state.rest.secrets.as_ref();
-            uploader.key =
-                previous.uploader.key.filter(|key| secrets.is_some_and(|it| key.is_of(it)));
             chain.follow(previous.chain);
-        }
-        if let Some(passphrase) = &options.passphrase
-            && uploader.key.is_none()
-        {
-            let secrets = chain.state.rest.secrets.as_ref();
-            uploader.key = Some(Key::continuing(env, passphrase, secrets).await?);
         }
         // The first cut compares everything with the new base.
         let mut pending = Changes::default();
         pending.metadata.is_unlisted = true;
-        Ok(Cutter {
+        Ok(Some(Cutter {
             uploader,
             options,
             chain,
@@ -105,7 +108,7 @@ impl<'a> Cutter<'a> {
             has_store_failed: false,
             unreadable_since: BTreeMap::new(),
             rest: Duration::ZERO,
-        })
+        }))
     }
 
     pub(crate) fn base(&self) -> &str {
@@ -378,14 +381,9 @@ impl<'a> Cutter<'a> {
     ) -> BTreeSet<String> {
         let (uploader, state) = (&mut self.uploader, &self.chain.state);
         let mut rekeyed = BTreeSet::new();
-        let both = uploader.key.as_ref().zip(state.rest.secrets.as_ref());
-        let is_same_passphrase = both.is_some_and(|(key, secrets)| key.is_of(secrets));
         for name in described {
             let Some(stored) = state.topics.get(name.as_str()) else { continue };
             uploader.topic_keys.remove(&stored.id);
-            if stored.is_secret && !is_same_passphrase {
-                rekeyed.insert(stored.name.clone());
-            }
         }
         for topic in topics {
             uploader.topic_keys.remove(&topic.id);
@@ -398,7 +396,7 @@ impl<'a> Cutter<'a> {
                     uploader.failures.insert(Str::copy_from(&topic.name), error.to_string());
                 }
             }
-            if before.is_none_or(|it| it.is_secret != topic.is_secret) {
+            if before.is_none() {
                 rekeyed.insert(topic.name.clone());
             }
         }
@@ -503,6 +501,7 @@ impl<'a> Cutter<'a> {
         };
         self.uploader.upload_all().await?;
         self.check_base().await?;
-        self.chain.append(self.uploader.store, increment).await
+        let key = self.uploader.key.as_ref();
+        self.chain.append(cluster.env(), self.uploader.store, key, increment).await
     }
 }

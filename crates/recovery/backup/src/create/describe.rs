@@ -6,7 +6,7 @@ use client_core::{Admin, Cluster, ClusterSnapshot, Partitions};
 use feed::MetadataChanges;
 use job_status::Units;
 use sorting::SharedSort as _;
-use wire::{ErrorCode, Str};
+use wire::Str;
 
 use super::probe::{is_wanted, probe};
 use super::settings::Settings;
@@ -15,14 +15,9 @@ use super::{CreateOptions, share_groups};
 use crate::arrivals::{self, Span};
 use crate::brokers::{RETRY_FOR, Retry};
 use crate::cut::Cut;
-use crate::manifest::{Contents, Manifest, Summary, id_at};
+use crate::manifest::{Contents, FORMAT_SEALED, Manifest, Summary, id_at};
 use crate::selection::{matches, matches_any};
-use crate::{Error, topics};
-
-/// A topic that does not exist. Only a permission for all topics is expected to cover it.
-const ANY_TOPIC: &str = "ottla-backup-permission-check";
-const HIDDEN_TOPICS: &str = "the backup lacks any topics that its user may not describe; grant \
-    access to all topics, or select some with --topic";
+use crate::{Error, Openness, sealed, topics};
 
 pub(super) struct Described {
     pub(super) cut: Cut,
@@ -70,7 +65,7 @@ async fn try_describe(
     uploader.hold.cut(cut, &has_topic, &names).await?;
     // A backup reads everything, whatever has changed.
     cut.take_changes();
-    let mut warnings = check_patterns(options, cut.layout())?;
+    let warnings = check_patterns(options, cut.layout())?;
     groups.retain(|group| !group.offsets.is_empty());
     groups.extend(cut.groups());
     groups.shared_sort_by(|a, b| a.id.cmp(&b.id));
@@ -91,21 +86,13 @@ async fn try_describe(
         ..Summary::default()
     };
     uploader.manifest = Manifest { summary, contents: Contents { topics, groups, ..contents } };
-    if options.selection.topics.is_empty()
-        && !uploader.manifest.contents.acls.is_empty()
-        && may_hide_topics(cluster).await
-    {
-        warnings.push(HIDDEN_TOPICS.to_owned());
+    if uploader.key.is_some() && sealed::is_read_by_all_brokers(cluster).await? {
+        uploader.manifest.summary.format = FORMAT_SEALED;
     }
+    let contents = &mut uploader.manifest.contents;
+    contents.denies_by_default =
+        contents.has_authorizer && Openness::read(cluster).await? == Openness::Nothing;
     Ok(warnings)
-}
-
-/// Brokers leave forbidden topics out of a list, but return an error for one that is named.
-async fn may_hide_topics(cluster: &Cluster) -> bool {
-    let names = [Str::from_static(ANY_TOPIC)];
-    let denied = ErrorCode::TopicAuthorizationFailed.code();
-    let response = cluster.metadata(Some(&names)).await;
-    response.is_ok_and(|it| it.topics.iter().any(|topic| topic.error_code == denied))
 }
 
 /// Returns the queries and the outputs of source connectors. While a broker's jobs are unknown, none

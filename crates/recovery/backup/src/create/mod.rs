@@ -3,6 +3,7 @@
 mod adopt;
 mod base;
 mod chain;
+mod completeness;
 mod cutter;
 mod describe;
 mod evacuate;
@@ -24,6 +25,7 @@ use system_topics::CONSUMER_OFFSETS;
 use wire::Str;
 
 use self::base::Base;
+use self::completeness::Shortcomings;
 pub(crate) use self::cutter::Cutter;
 use self::describe::Described;
 use self::upload::{Phase, Uploader};
@@ -42,8 +44,10 @@ const ATTEMPTS: usize = 4;
 #[derive(Clone, Debug, Default)]
 pub struct CreateOptions {
     pub selection: Selection,
-    /// Without it, secrets are left out.
+    /// Encrypts the backup. Without it, secrets are left out.
     pub passphrase: Option<Passphrase>,
+    /// Accepts that there is no passphrase, although the cluster has secrets.
+    pub without_secrets: bool,
     /// Topics to treat as secrets, besides those that services declare. `*` matches any characters.
     pub secret_topics: Vec<String>,
     /// Uploads everything again, so that the backup shares no data with earlier ones.
@@ -62,6 +66,8 @@ pub struct Created {
     /// What the cluster has and the backup has not.
     pub omitted: Vec<String>,
     pub failed: Vec<FailedTopic>,
+    /// Why it cannot recover its cluster. Only a scheduled or periodic backup is taken all the same.
+    pub shortcomings: Vec<String>,
     pub warnings: Vec<String>,
     /// The warnings that mean that a restore would lose data, by a key for each.
     pub risks: BTreeMap<String, String>,
@@ -147,29 +153,21 @@ async fn attempt(
     // A held cluster takes no scheduled backups.
     let is_trial = !is_scheduled && crate::recovery::is_trial(cluster).await?;
     let mut described = Box::pin(describe::describe(uploader, options)).await?;
-    uploader.manifest.summary.history.clone_from(&base.history.label);
-    uploader.manifest.summary.is_scheduled = is_scheduled;
-    uploader.manifest.summary.is_manual = !is_scheduled && !options.is_periodic;
-    uploader.manifest.summary.is_trial = is_trial;
-    uploader.manifest.summary.new_bytes = base.adopted_bytes;
-    let (units, outputs) = describe::jobs(cluster, &uploader.manifest.contents).await;
-    (uploader.manifest.contents.units, uploader.manifest.contents.source_outputs) =
-        (units, outputs);
-    uploader.manifest.contents.witnesses = witnesses.into_stored();
+    let summary = &mut uploader.manifest.summary;
+    summary.history.clone_from(&base.history.label);
+    summary.is_scheduled = is_scheduled;
+    summary.is_manual = !is_scheduled && !options.is_periodic;
+    summary.is_trial = is_trial;
+    summary.new_bytes = base.adopted_bytes;
+    let shortcomings =
+        Box::pin(Shortcomings::find(uploader, options, &base, &described.cut)).await?;
+    let contents = &mut uploader.manifest.contents;
+    (contents.units, contents.source_outputs) = describe::jobs(cluster, contents).await;
+    contents.witnesses = witnesses.into_stored();
     for nth in 0..uploader.manifest.contents.topics.len() {
         Box::pin(continue_topic(uploader, nth, &mut base, &described.cut, options)).await?;
     }
-    let topics = uploader.manifest.contents.topics.iter().enumerate();
-    let all = Vec::from_iter(topics.map(|(nth, it)| (nth, Vec::from_iter(0..it.partitions.len()))));
-    let mut cursors = cursors(uploader, &described.cut, &all, &BTreeSet::new());
-    let all = cursors.values().flat_map(BTreeMap::values);
-    progress.begin(all.map(|it| (it.end - it.offset) as u64).sum());
-    for phase in [Phase::Compacted, Phase::Trimmed, Phase::Unheld] {
-        if phase == Phase::Unheld {
-            uploader.hold.release().await;
-        }
-        uploader.copy(cursors.remove(&phase).unwrap_or_default(), phase, None).await?;
-    }
+    Box::pin(copy_records(uploader, &described.cut)).await?;
     if !uploader.failures.is_empty()
         && let Err(error) = Box::pin(adopt::failed_topics(&mut base, uploader)).await
     {
@@ -183,11 +181,30 @@ async fn attempt(
         vec![format!("the backup still shares objects with deleted records: {error}")]
     }));
     uploader.commit(&base.unfinished).await?;
-    let risks = Box::pin(risks(uploader, &base, &described.cut, options)).await;
+    let mut risks = Box::pin(risks(uploader, &base, &described.cut, options)).await;
     described.warnings.extend(risks.values().cloned());
+    described.warnings.extend(completeness::clear_predecessors(uploader, &base));
+    risks.extend(shortcomings.hidden_topics.clone().map(|it| ("hidden topics".to_owned(), it)));
     let Manifest { summary, contents } = std::mem::take(&mut uploader.manifest);
     let Contents { omitted, failed, .. } = contents;
-    Ok(Created { summary, omitted, failed, warnings: described.warnings, risks })
+    let shortcomings = shortcomings.texts();
+    Ok(Created { summary, omitted, failed, shortcomings, warnings: described.warnings, risks })
+}
+
+/// Uploads what the partitions lack up to the cut, and releases the hold as soon as it can.
+async fn copy_records(uploader: &mut Uploader<'_>, cut: &Cut) -> Result<(), Error> {
+    let topics = uploader.manifest.contents.topics.iter().enumerate();
+    let all = Vec::from_iter(topics.map(|(nth, it)| (nth, Vec::from_iter(0..it.partitions.len()))));
+    let mut cursors = cursors(uploader, cut, &all, &BTreeSet::new());
+    let all = cursors.values().flat_map(BTreeMap::values);
+    uploader.progress.begin(all.map(|it| (it.end - it.offset) as u64).sum());
+    for phase in [Phase::Compacted, Phase::Trimmed, Phase::Unheld] {
+        if phase == Phase::Unheld {
+            uploader.hold.release().await;
+        }
+        uploader.copy(cursors.remove(&phase).unwrap_or_default(), phase, None).await?;
+    }
+    Ok(())
 }
 
 async fn risks(

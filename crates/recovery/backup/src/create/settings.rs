@@ -78,10 +78,12 @@ impl Settings {
     ) -> Result<Vec<Topic>, Error> {
         let mut topics = Vec::new();
         let mut found = BTreeMap::new();
-        for (topic, mut remarks) in describe(uploader, options, cut, system, names).await? {
-            if topic.is_secret && uploader.key.is_none() {
+        for (mut topic, mut remarks) in describe(uploader, options, cut, system, names).await? {
+            if !topic.is_ordinary && uploader.key.is_none() {
                 remarks.omission.get_or_insert(Omission::HoldsSecrets);
             }
+            topic.is_encrypted = uploader.key.is_some();
+            topic.is_ordinary &= topic.is_encrypted;
             let is_included = remarks.omission.is_none();
             if remarks != Remarks::default() {
                 found.insert(Str::copy_from(&topic.name), remarks);
@@ -130,7 +132,7 @@ impl Settings {
     }
 }
 
-/// Returns the wanted and readable ones of these topics, and marks those with secrets.
+/// Returns the wanted and readable ones of these topics, and marks those without secrets as ordinary.
 async fn describe(
     uploader: &mut Uploader<'_>,
     options: &CreateOptions,
@@ -155,11 +157,12 @@ async fn describe(
             let mut topic = empty_topic(name, layout, &settings);
             let remarks = remarks(&settings);
             let row = system.classify(name, topic.is_compacted, layout.partitions.len());
-            topic.is_secret = row.is_some_and(|row| row.holds_secrets)
+            let holds_secrets = row.is_some_and(|row| row.holds_secrets)
                 || system.holds_secrets(name)
                 || (**name != *CONSUMER_OFFSETS && matches_any(&options.secret_topics, name));
+            topic.is_ordinary = !holds_secrets;
             let has_shape = topic.is_compacted && layout.partitions.len() == 1;
-            if has_shape && row.is_none() && !topic.is_secret && remarks.omission.is_none() {
+            if has_shape && row.is_none() && !holds_secrets && remarks.omission.is_none() {
                 to_sample.insert(name.clone(), cut.range(name, 0));
             }
             topics.push((topic, remarks));
@@ -169,7 +172,7 @@ async fn describe(
     topics.retain(|(topic, _)| !failures.contains_key(&*topic.name));
     for (topic, _) in &mut topics {
         let kind = layout.topics.get(&*topic.name).and_then(|it| uploader.samples.kind(it.id));
-        topic.is_secret |= kind == Some(Kind::ConnectConfigs);
+        topic.is_ordinary &= kind != Some(Kind::ConnectConfigs);
     }
     Ok(topics)
 }

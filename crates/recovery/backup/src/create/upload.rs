@@ -270,13 +270,18 @@ impl<'a> Uploader<'a> {
     async fn flush(&mut self) -> Result<bytes::Bytes, Error> {
         self.upload_all().await?;
         self.keep_lock().await?;
-        Some(self.manifest.encode()).filter(|it| it.len() as u64 <= MANIFEST_BYTES_MAX).ok_or_else(
-            || {
-                Error::Rejected(
-                    "the manifest would be larger than 1 GiB; take a backup with --full".to_owned(),
-                )
-            },
-        )
+        let key = self.key.as_ref().filter(|_| self.manifest.summary.is_sealed());
+        let private = key.map(|key| self.manifest.contents.seal(self.cluster.env(), key));
+        let private = private.transpose()?;
+        let bytes = self.manifest.encode();
+        if let Some(private) = private {
+            self.manifest.contents.put_back(private);
+        }
+        Some(bytes).filter(|it| it.len() as u64 <= MANIFEST_BYTES_MAX).ok_or_else(|| {
+            Error::Rejected(
+                "the manifest would be larger than 1 GiB; take a backup with --full".to_owned(),
+            )
+        })
     }
 
     async fn save(&mut self) -> Result<(), Error> {
@@ -319,7 +324,7 @@ impl<'a> Uploader<'a> {
 
 /// The keys of a topic's chunks, in the order of encryption.
 fn keys_of<'a>(topic: &Topic, secrets: Option<&'a Key>, topic_keys: &'a TopicKeys) -> Vec<&'a Key> {
-    secrets.filter(|_| topic.is_secret).into_iter().chain(topic_keys.get(&topic.id)).collect()
+    secrets.filter(|_| topic.is_encrypted).into_iter().chain(topic_keys.get(&topic.id)).collect()
 }
 
 /// Returns whether all are gone. A prune deletes what is left.

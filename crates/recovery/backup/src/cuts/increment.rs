@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::mem::take;
 
 use bytes::Bytes;
+use env::Env;
 use serde::{Deserialize, Serialize};
 use sorting::CollectMap as _;
 use system_topics::CONSUMER_OFFSETS;
 
 use crate::manifest::{self, Contents, DecodeError, Group, Manifest, Partition, Summary, Topic};
+use crate::secrets::Key;
+use crate::{Error, sealed};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Increment {
@@ -22,6 +25,9 @@ pub(crate) struct Increment {
     pub(crate) removed_groups: Vec<String>,
     /// Everything besides logs and groups, if any of it has changed.
     pub(crate) rest: Option<Contents>,
+    /// `groups` and `removed_groups` of a [sealed](crate::sealed) cut, in which they are empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sealed: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -42,8 +48,30 @@ pub(crate) struct State {
 }
 
 impl Increment {
-    pub(crate) fn encode(&self) -> Bytes {
+    /// Seals it if its base is sealed.
+    pub(crate) fn encode(&mut self, env: &Env, key: Option<&Key>) -> Result<Bytes, Error> {
+        let Some(key) = key.filter(|_| self.summary.is_sealed()) else { return Ok(self.lines()) };
+        let changes = (take(&mut self.groups), take(&mut self.removed_groups));
+        self.sealed = Some(sealed::encrypt(env, key, &changes)?);
+        let private = self.rest.as_mut().map(|rest| rest.seal(env, key)).transpose()?;
+        let bytes = self.lines();
+        self.sealed = None;
+        (self.groups, self.removed_groups) = changes;
+        if let Some((rest, private)) = self.rest.as_mut().zip(private) {
+            rest.put_back(private);
+        }
+        Ok(bytes)
+    }
+
+    fn lines(&self) -> Bytes {
         manifest::lines([serde_json::to_vec(&self.summary), serde_json::to_vec(self)])
+    }
+
+    pub(super) fn unseal(&mut self, key: Option<&Key>) -> Result<(), DecodeError> {
+        if let Some((text, key)) = self.sealed.take().zip(key) {
+            (self.groups, self.removed_groups) = sealed::decrypt(key, &text)?;
+        }
+        self.rest.as_mut().map_or(Ok(()), |rest| rest.unseal(key))
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {

@@ -19,6 +19,7 @@ use crate::Error;
 use crate::history::History;
 use crate::manifest::{MANIFEST_BYTES_MAX, Manifest, Summary, id_at};
 use crate::repository::{self, BACKUPS, Listed, damaged, undecodable};
+use crate::secrets::Key;
 
 pub(crate) const CUTS: &str = "cuts";
 pub(crate) const CUT_DATA: &str = "cut-data";
@@ -83,9 +84,16 @@ impl StoredCut {
         Increment::decode(&bytes).map_err(|error| undecodable(store, key, error))
     }
 
-    pub(crate) async fn load(&self, store: &Store) -> Result<Manifest, Error> {
-        let mut state = read_base(store, &self.base).await?;
-        self.replay(store, &list(store).await?, &mut state).await?;
+    async fn read_with(&self, store: &Store, key: Option<&Key>) -> Result<Increment, Error> {
+        let mut increment = self.read(store).await?;
+        increment.unseal(key).map_err(|error| undecodable(store, &self.object.key, error))?;
+        Ok(increment)
+    }
+
+    /// Without a key, it leaves out what is [sealed](crate::sealed).
+    pub(crate) async fn load(&self, store: &Store, key: Option<&Key>) -> Result<Manifest, Error> {
+        let mut state = State::from(read_base(store, &self.base, key).await?);
+        self.replay(store, &list(store).await?, &mut state, key).await?;
         state.into_manifest().map_err(|error| undecodable(store, &self.object.key, error))
     }
 
@@ -95,6 +103,7 @@ impl StoredCut {
         store: &Store,
         all: &[StoredCut],
         state: &mut State,
+        key: Option<&Key>,
     ) -> Result<(), Error> {
         let by_time: BTreeMap<i64, &StoredCut> =
             all.iter().filter(|it| it.base == self.base).map(|it| (it.time_ms, it)).collect_map();
@@ -115,7 +124,7 @@ impl StoredCut {
         for some in chain.chunks(32) {
             let mut reads: Vec<BoxFuture<'_, Result<Increment, Error>>> = Vec::new();
             for cut in some {
-                reads.push(Box::pin(cut.read(store)));
+                reads.push(Box::pin(cut.read_with(store, key)));
             }
             for read in repository::all(reads).await {
                 match read {
@@ -143,8 +152,12 @@ fn last_complete_ms(by_time: &BTreeMap<i64, &StoredCut>, before_ms: i64) -> Opti
     complete.pop_last()
 }
 
-pub(crate) async fn read_base(store: &Store, id: &str) -> Result<State, Error> {
-    Ok(State::from(repository::read(store, &format!("{BACKUPS}/{id}")).await?))
+pub(crate) async fn read_base(
+    store: &Store,
+    id: &str,
+    key: Option<&Key>,
+) -> Result<Manifest, Error> {
+    repository::read(store, &format!("{BACKUPS}/{id}"), key).await
 }
 
 /// Lists the cuts by base and time, without reading any.

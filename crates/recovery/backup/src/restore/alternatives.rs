@@ -164,7 +164,7 @@ impl Comparison<'_> {
                 continue;
             }
             let loss = match newer.get(name) {
-                None if old.is_secret || !summary.covers(&older.summary.selection) => None,
+                None if old.holds_secrets() || !summary.covers(&older.summary.selection) => None,
                 None => Some(Loss::Deleted),
                 Some(new) if new.id != old.id => {
                     (!was_restored(old, new)).then_some(Loss::Recreated)

@@ -13,7 +13,7 @@ type Step<'a> = dyn Fn(&'a TopicPlan) -> BoxFuture<'a, Result<(), Error>> + Sync
 
 impl Plan {
     /// # Errors
-    /// A topic or group is in the way, so that nothing is restored.
+    /// A topic, group or user is in the way, so that nothing is restored.
     pub fn check(&self) -> Result<(), Error> {
         let conflicts = self.topics.iter().filter_map(|topic| match topic.state {
             TargetState::Conflict(reason) => Some((topic, reason)),
@@ -22,7 +22,7 @@ impl Plan {
         let conflict = conflicts.min_by_key(|(topic, _)| topic.is_internal());
         let Some((topic @ TopicPlan { name, source, .. }, reason)) = conflict else {
             // A whole restore first stops the services, which have members too.
-            return if self.is_whole { Ok(()) } else { self.check_members() };
+            return if self.is_whole { self.check_namesakes() } else { self.check_members() };
         };
         // The likely mistake is a wrong address, and then nothing must be deleted.
         if self.is_whole && (self.is_own || topic.is_internal()) {

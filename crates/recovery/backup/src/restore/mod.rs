@@ -14,6 +14,7 @@ mod gap;
 mod gates;
 mod mark;
 mod members;
+mod namesakes;
 mod offsets;
 mod origins;
 mod pace;
@@ -75,8 +76,10 @@ pub struct RestoreOptions {
     /// Topic settings that replace those of the backup.
     pub settings: Vec<(String, String)>,
     pub passphrase: Option<Passphrase>,
-    /// Leaves out what is encrypted, instead of asking for the passphrase.
+    /// Leaves out the users' credentials, and the topics and settings that hold secrets.
     pub without_secrets: bool,
+    /// The cluster's users that are the backup's users of the same names. `*` matches any characters.
+    pub same_users: Vec<String>,
     /// Needed if a topic was encrypted at rest.
     pub key_store: Option<KeyStore>,
 }
@@ -100,6 +103,8 @@ pub struct Plan {
     is_whole: bool,
     /// Whether the backup is of this cluster's own history.
     is_own: bool,
+    /// The cluster's users that would get the ACLs and jobs of others.
+    namesakes: BTreeSet<String>,
     groups: Vec<Group>,
     /// The IDs of the cluster's groups that have members.
     active_groups: BTreeSet<String>,
@@ -200,13 +205,16 @@ impl Plan {
                     .collect(),
                 is_whole: options.topics.is_empty(),
                 is_own: choice.is_own,
+                namesakes: BTreeSet::new(),
                 groups: Vec::new(),
                 active_groups: BTreeSet::new(),
                 aborted: BTreeSet::new(),
                 query_producers: commits::Producers::new(),
                 is_last_attempt: false,
             };
+            retrying(cluster.env(), &|| Box::pin(plan.check_is_as_closed())).await?;
             Box::pin(plan.unlock()).await?;
+            plan.namesakes = retrying(cluster.env(), &|| Box::pin(plan.find_namesakes())).await?;
             Box::pin(plan.select(brokers.len())).await?;
             let commits = match plan.cut_ms() {
                 Some(at_ms) => Box::pin(plan.cut_at(at_ms)).await?,

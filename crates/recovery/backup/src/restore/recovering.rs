@@ -2,18 +2,14 @@
 
 use client_core::{Admin, BoxFuture};
 use job_status::Outline;
-use wire::messages::DescribeAclsRequest;
+use wire::Str;
 use wire::offset_spec::LATEST;
-use wire::{ErrorCode, Str};
 
 use super::Plan;
 use super::source::Source;
 use crate::brokers::{self, retrying};
 use crate::fence::Record;
-use crate::{Error, Recovery, topics};
-
-/// In a filter for ACLs.
-const ANY: i8 = 1;
+use crate::{Error, Openness, Recovery, topics};
 
 impl Plan {
     pub fn recovery(&self, url: Option<&str>) -> Recovery {
@@ -39,28 +35,16 @@ impl Plan {
         })
     }
 
-    /// Whether the source had an authorizer. Of an older release, only its ACLs tell.
-    fn is_of_closed_cluster(&self) -> bool {
+    /// Rejects a whole restore into a cluster that would serve more clients than the source did.
+    pub(super) async fn check_is_as_closed(&self) -> Result<(), Error> {
         let contents = &self.latest().contents;
-        contents.has_authorizer || !contents.acls.is_empty()
-    }
-
-    /// Whether every client of this cluster could read what the source's authorizer protected.
-    pub fn opens_access(&self) -> BoxFuture<'_, Result<bool, Error>> {
-        Box::pin(async move {
-            // It matches no ACL of a cluster that has some.
-            let request = DescribeAclsRequest {
-                resource_type_filter: ANY,
-                pattern_type_filter: ANY,
-                principal_filter: Some(Str::new()),
-                operation: ANY,
-                permission_type: ANY,
-                ..DescribeAclsRequest::default()
-            };
-            Ok(self.is_of_closed_cluster()
-                && self.cluster.call(&request).await?.error_code
-                    == ErrorCode::SecurityDisabled.code())
-        })
+        // Of an older release, only its ACLs tell.
+        let has_authorizer = contents.has_authorizer || !contents.acls.is_empty();
+        if !self.is_whole || !has_authorizer {
+            return Ok(());
+        }
+        let source = if contents.denies_by_default { Openness::Nothing } else { Openness::Unknown };
+        Openness::read(&self.cluster).await?.check_copy_of(source)
     }
 
     /// The jobs that are restored. Backups of older releases list none.

@@ -16,7 +16,7 @@ use super::part::{Part, Piece};
 use super::transactions::marker_of;
 use super::{Plan, TargetState, TopicPlan};
 use crate::repository::damaged;
-use crate::{Error, SavedHeader, SavedLine, SavedState};
+use crate::{Error, SavedCipher, SavedHeader, SavedLine, SavedState, saved_lines};
 
 /// By producer ID and offset of a marker: the first offset of the transaction that it commits.
 type Committed = BTreeMap<(i64, i64), i64>;
@@ -68,6 +68,7 @@ impl Plan {
         }
         let (file, mut size) =
             (files.open(&partial, OpenOptions::create_private()).map_err(failed)?, 0);
+        let mut cipher = SavedCipher::new(self.cluster.env(), self.options.passphrase.clone());
         for topic in &self.topics {
             if topic.row.is_some() || jobs::is_of_streams(&topic.source) {
                 continue;
@@ -80,7 +81,8 @@ impl Plan {
                 let first = committed.values().fold(part.cut, |first, it| first.min(*it));
                 for piece in &part.pieces {
                     if piece.chunk.end > first && piece.from < part.saved_end {
-                        let lines = self.lines(topic, index, piece, &committed).await?;
+                        let lines =
+                            self.lines(topic, index, piece, &committed, &mut cipher).await?;
                         file.write_all_at(lines.as_bytes(), size).map_err(failed)?;
                         size += lines.len() as u64;
                     }
@@ -89,7 +91,7 @@ impl Plan {
         }
         file.sync_all().map_err(failed)?;
         drop(file);
-        publish(self.cluster.env(), &partial, path).map_err(failed)
+        publish(self.cluster.env(), &partial, path, &mut cipher).map_err(failed)
     }
 
     /// These include the transactions that were open at the cut, which the restore aborts.
@@ -129,6 +131,7 @@ impl Plan {
         index: usize,
         piece: &Piece,
         committed: &Committed,
+        cipher: &mut SavedCipher,
     ) -> Result<String, Error> {
         let (bytes, part) = (self.read(topic, piece).await?, &topic.parts[index]);
         let damage = |it: records::Error| damaged(&self.store, &piece.chunk.key(), &it.to_string());
@@ -136,6 +139,8 @@ impl Plan {
         let is_output =
             self.sources.iter().any(|it| it.contents.source_outputs.contains(&topic.source));
         let state = if is_output { SavedState::JobOutput } else { SavedState::Committed };
+        let mut copies = topic.origins.iter().map(|it| self.copy_at(*it));
+        let is_protected = copies.any(|it| it.holds_secrets() || it.data_key.is_some());
         let mut lines = String::new();
         for batch in records::batches(&bytes) {
             let batch = batch.map_err(damage)?;
@@ -144,7 +149,12 @@ impl Plan {
                 && is_after_cut(&batch, part.cut, committed)
             {
                 for record in batch.records(BATCH_BYTES_MAX).map_err(damage)?.iter() {
-                    lines += &line(&topic.name, index, &record.map_err(damage)?, state);
+                    let mut line = line(&topic.name, index, &record.map_err(damage)?, state);
+                    if is_protected {
+                        cipher.protect(&mut line)?;
+                    }
+                    lines += &json!(line).to_string();
+                    lines.push('\n');
                 }
             }
         }
@@ -153,10 +163,10 @@ impl Plan {
 }
 
 /// Gives the complete file its name. An interrupted restore may have done that already.
-fn publish(env: &Env, partial: &str, path: &str) -> io::Result<()> {
+fn publish(env: &Env, partial: &str, path: &str, cipher: &mut SavedCipher) -> io::Result<()> {
     let files = env.files();
     if files.exists(path)? {
-        let is_same = have_same_bytes(env, partial, path);
+        let is_same = have_same_records(env, partial, path, cipher);
         files.remove_file(partial)?;
         if !is_same? {
             return Err(io::Error::other("it exists with other content; name a new file"));
@@ -168,24 +178,25 @@ fn publish(env: &Env, partial: &str, path: &str) -> io::Result<()> {
     files.sync_dir(parent.unwrap_or_else(|| Path::new(".")))
 }
 
-fn have_same_bytes(env: &Env, left: &str, right: &str) -> io::Result<bool> {
-    const BLOCK: usize = 1 << 20;
-    let left = env.files().open(left, OpenOptions::read())?;
-    let right = env.files().open(right, OpenOptions::read())?;
-    let size = left.len()?;
-    if size != right.len()? {
-        return Ok(false);
-    }
-    for offset in (0..size).step_by(BLOCK) {
-        let count = (size - offset).min(BLOCK as u64) as usize;
-        let (mut ours, mut theirs) = (vec![0; count], vec![0; count]);
-        left.read_exact_at(&mut ours, offset)?;
-        right.read_exact_at(&mut theirs, offset)?;
-        if ours != theirs {
+/// Each encryption of a record has other bytes.
+fn have_same_records(
+    env: &Env,
+    left: &str,
+    right: &str,
+    cipher: &mut SavedCipher,
+) -> io::Result<bool> {
+    let mut open = |text: &str| {
+        let mut line: SavedLine = serde_json::from_str(text).ok()?;
+        cipher.decrypt(&mut line).ok().map(|()| line)
+    };
+    let mut others = saved_lines(env, right)?;
+    for ours in saved_lines(env, left)? {
+        let Some(theirs) = others.next() else { return Ok(false) };
+        if open(&ours?) != open(&theirs?) {
             return Ok(false);
         }
     }
-    Ok(true)
+    Ok(others.next().is_none())
 }
 
 fn is_after_cut(batch: &BatchView<'_>, cut: i64, committed: &Committed) -> bool {
@@ -199,13 +210,13 @@ fn is_after_cut(batch: &BatchView<'_>, cut: i64, committed: &Committed) -> bool 
     }
 }
 
-fn line(topic: &str, partition: usize, record: &RecordView<'_>, state: SavedState) -> String {
+fn line(topic: &str, partition: usize, record: &RecordView<'_>, state: SavedState) -> SavedLine {
     let encode = |bytes: Option<&[u8]>| bytes.map(|it| STANDARD.encode(it));
     let headers = record.headers().map(|(key, value)| SavedHeader {
         key: String::from_utf8_lossy(key).into_owned(),
         value: encode(value),
     });
-    let saved = SavedLine {
+    SavedLine {
         topic: topic.to_owned(),
         partition: partition as i32,
         offset: record.offset,
@@ -215,6 +226,6 @@ fn line(topic: &str, partition: usize, record: &RecordView<'_>, state: SavedStat
         headers: headers.collect(),
         state,
         is_result: false,
-    };
-    format!("{}\n", json!(saved))
+        encrypted: None,
+    }
 }

@@ -17,7 +17,7 @@ use crate::{Error, topics};
 impl RestoreOptions {
     /// The names under which a topic of the backup is restored.
     pub(super) fn names_of<'a>(&'a self, topic: &'a Topic) -> Vec<&'a str> {
-        if self.excluded.contains(&topic.name) || (topic.is_secret && self.without_secrets) {
+        if self.excluded.contains(&topic.name) || (topic.holds_secrets() && self.without_secrets) {
             return Vec::new();
         }
         let named = self.topics.iter().filter(|(source, _)| *source == topic.name);

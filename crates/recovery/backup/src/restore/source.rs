@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use object_storage::Store;
 use wire::extensions::ExportCredentialsResponse;
 
 use super::part::Piece;
@@ -41,6 +42,15 @@ impl Source {
             locked: BTreeMap::new(),
         }
     }
+
+    /// A backup is chosen without the key, so what is sealed needs a second reading.
+    async fn open(&mut self, store: &Store, key: Key) -> Result<(), Error> {
+        if self.summary.is_sealed() {
+            self.contents = load_again(store, &self.summary, Some(&key)).await?;
+        }
+        self.key = Some(key);
+        Ok(())
+    }
 }
 
 impl Plan {
@@ -68,7 +78,7 @@ impl Plan {
         let (source, copy) = (&self.sources[origin.source], self.copy_at(origin));
         let stored = piece.chunk.read(&self.store).await?;
         let of_topic = copy.data_key.as_ref().map(|_| source.topic_keys.get(&copy.id));
-        let mut keys = of_topic.into_iter().chain(copy.is_secret.then_some(source.key.as_ref()));
+        let mut keys = of_topic.into_iter().chain(copy.is_encrypted.then_some(source.key.as_ref()));
         let plain = keys.try_fold(stored, |stored, key| key?.decrypt(&stored));
         plain.ok_or_else(|| damaged(&self.store, &piece.chunk.key(), "it cannot be decrypted"))
     }
@@ -94,7 +104,7 @@ impl Plan {
                     Err(error) if options.key_store.is_none() && !is_commits => return Err(error),
                     Err(error) => _ = source.locked.insert(topic.id.clone(), error),
                 }
-                if topic.is_secret && source.key.is_none() {
+                if topic.is_encrypted && source.key.is_none() {
                     source.locked.insert(topic.id.clone(), wrong_passphrase(&source.summary));
                 }
             }
@@ -102,30 +112,39 @@ impl Plan {
         Ok(())
     }
 
-    /// The passphrase may have changed between two backups. It must fit the first that needs one.
+    /// The passphrase may have changed between two backups. It must fit the first that needs one, and
+    /// each that is encrypted as a whole.
     async fn unlock_secrets(&mut self) -> Result<(), Error> {
         let (options, mut has_key) = (&self.options, false);
         for source in &mut self.sources {
-            let is_wanted = |topic: &Topic| topic.is_secret && !options.names_of(topic).is_empty();
-            let is_needed = self.is_whole || source.contents.topics.iter().any(is_wanted);
-            let secrets = source.contents.secrets.as_ref();
-            let Some(secrets) = secrets.filter(|_| is_needed && !options.without_secrets) else {
-                continue;
+            let contents = &source.contents;
+            let is_wanted = |it: &Topic| it.is_encrypted && !options.names_of(it).is_empty();
+            let is_all_encrypted =
+                source.summary.is_sealed() || contents.logs().any(|it| it.is_ordinary);
+            let is_needed = is_all_encrypted
+                || (self.is_whole && !options.without_secrets)
+                || contents.topics.iter().any(is_wanted);
+            let Some(secrets) = contents.secrets.as_ref().filter(|_| is_needed) else { continue };
+            let Some(passphrase) = &options.passphrase else {
+                return Err(no_passphrase(&source.summary, is_all_encrypted));
             };
-            let passphrase = options.passphrase.as_ref().ok_or_else(|| {
-                Error::Rejected(format!(
-                    "backup {} has encrypted secrets: give its passphrase in OTTLA_BACKUP_PASSPHRASE \
-                     or with --passphrase-file, or leave them out with --without-secrets",
-                    source.summary.id
-                ))
-            })?;
             match Key::unlock(self.cluster.env(), passphrase, secrets).await {
                 Some((key, credentials)) => {
-                    source.credentials = metadata::decode_credentials(credentials)?;
-                    metadata::add_secret_settings(&mut source.contents, &source.credentials);
-                    (source.key, has_key) = (Some(key), true);
+                    Box::pin(source.open(&self.store, key)).await?;
+                    if !options.without_secrets {
+                        source.credentials = metadata::decode_credentials(credentials)?;
+                        metadata::add_secret_settings(&mut source.contents, &source.credentials);
+                    }
+                    has_key = true;
                 }
-                None if has_key => {}
+                None if has_key && !is_all_encrypted => {}
+                None if has_key => {
+                    return Err(Error::Rejected(format!(
+                        "the passphrase has changed before backup {}, so --at cannot combine it \
+                         with the one before; name either with --backup, without --at",
+                        source.summary.id
+                    )));
+                }
                 None => return Err(wrong_passphrase(&source.summary)),
             }
         }
@@ -136,13 +155,7 @@ impl Plan {
     pub(super) async fn reload(&mut self) -> Result<(), Error> {
         let mut has_moved = false;
         for Source { summary, contents, .. } in &self.sources {
-            let listed = repository::find(&self.store, &summary.id).await?.ok_or_else(|| {
-                Error::Rejected(format!(
-                    "backup {} was deleted after the plan was made",
-                    summary.id
-                ))
-            })?;
-            let now = listed.load(&self.store).await?.contents;
+            let now = load_again(&self.store, summary, None).await?;
             has_moved |= !now.logs().eq(contents.logs());
         }
         if has_moved {
@@ -153,6 +166,25 @@ impl Plan {
         }
         Ok(())
     }
+}
+
+async fn load_again(store: &Store, backup: &Summary, key: Option<&Key>) -> Result<Contents, Error> {
+    let listed = repository::find(store, &backup.id).await?.ok_or_else(|| {
+        Error::Rejected(format!("backup {} was deleted after the plan was made", backup.id))
+    })?;
+    Ok(listed.load_with(store, key).await?.contents)
+}
+
+fn no_passphrase(backup: &Summary, is_all_encrypted: bool) -> Error {
+    let way_out = "give its passphrase in OTTLA_BACKUP_PASSPHRASE or with --passphrase-file";
+    Error::Rejected(if is_all_encrypted {
+        format!("backup {} is encrypted: {way_out}", backup.id)
+    } else {
+        format!(
+            "backup {} has encrypted secrets: {way_out}, or leave them out with --without-secrets",
+            backup.id
+        )
+    })
 }
 
 fn wrong_passphrase(backup: &Summary) -> Error {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use client_core::{Admin, DeletedTopic};
 use system_topics::{jobs, settings};
-use wire::{Str, Uuid};
 
 use super::{Plan, TopicPlan};
 use crate::cluster_settings::OMITTED_SETTING;
@@ -44,24 +43,11 @@ impl Plan {
                     copy.replication_factor
                 ));
             }
-            let is_known = topic.row.is_some_and(|row| row.holds_secrets);
-            if self.is_whole && copy.is_secret && !is_known {
-                let how = if copy.data_key.is_some() {
-                    "under its topic key alone"
-                } else {
-                    "unencrypted"
-                };
-                warnings.push(format!(
-                    "topic {name} was backed up as a secret, but no service of this cluster uses that \
-                     name; new backups store it {how} unless it has connector configs, or a setting or \
-                     --secret-topic names it"
-                ));
-            }
         }
         self.warnings.append(&mut warnings);
     }
 
-    /// Warns of what the cluster has: running consumers, the deleted topics, and users of the same names.
+    /// Warns of what the cluster has: running consumers, and the deleted topics.
     pub(super) async fn warn_of_cluster(&mut self) {
         let admin = Admin::new(&self.cluster);
         let active = self.groups_with_members(|_, _| true);
@@ -81,18 +67,6 @@ impl Plan {
                 listed(&trashed)
             ));
         }
-        if !self.is_whole {
-            return;
-        }
-        match admin.user_ids().await.map(|users| self.namesakes(&users)) {
-            Ok(users) if users.is_empty() => {}
-            Ok(users) => self.warnings.push(format!(
-                "these users of this cluster keep their passwords, and get the ACLs and jobs of the \
-                 backup's users of the same names; delete them first if they are other people: {}",
-                listed(&users)
-            )),
-            Err(error) => self.warnings.push(format!("cannot compare the users with the backup's: {error}")),
-        }
     }
 
     fn trashed(&self, trash: &[DeletedTopic]) -> BTreeSet<String> {
@@ -100,25 +74,6 @@ impl Plan {
         let ids: BTreeSet<String> = complete.map(|it| it.id.to_string()).collect();
         let topics = self.topics.iter().filter(|it| ids.contains(&self.copy_at(it.origins[0]).id));
         topics.map(|it| it.source.clone()).collect()
-    }
-
-    fn namesakes(&self, users: &[(Str, Uuid)]) -> BTreeSet<String> {
-        let (contents, mut namesakes) = (&self.sources[0].contents, BTreeSet::new());
-        for (name, id) in users {
-            let is_namesake = match contents.user_ids.get(name.as_str()) {
-                Some(old) => *old != id.to_string(),
-                // An older backup has no IDs, and neither has a user from a directory or certificate.
-                None => {
-                    contents
-                        .acls
-                        .iter()
-                        .any(|it| it.principal.strip_prefix("User:") == Some(name.as_str()))
-                        || self.credentials().credentials.iter().any(|it| it.user == *name)
-                }
-            };
-            namesakes.extend(is_namesake.then(|| name.to_string()));
-        }
-        namesakes
     }
 
     fn about_backups(&self, brokers: usize) -> Vec<String> {

@@ -45,7 +45,13 @@ impl SavedRecord {
             headers: record.headers.iter().map(header).collect(),
             state,
             is_result: false,
+            encrypted: None,
         })
+    }
+
+    /// For a [`backup::SavedCipher`].
+    pub fn line_mut(&mut self) -> &mut SavedLine {
+        &mut self.0
     }
 
     #[must_use]

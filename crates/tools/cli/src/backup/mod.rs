@@ -48,7 +48,11 @@ pub enum BackupCommand {
         /// Leaves out this topic. `*` matches any characters. Can be repeated.
         #[arg(long = "exclude", value_name = "TOPIC", value_delimiter = ',')]
         excluded: Vec<String>,
-        /// Another topic that holds secrets. Can be repeated.
+        /// Accepts a backup without a passphrase, which is not encrypted, and lacks the users,
+        /// connectors and other secrets.
+        #[arg(long)]
+        without_secrets: bool,
+        /// Another topic that holds secrets, and is left out without a passphrase. Can be repeated.
         #[arg(long = "secret-topic", value_name = "TOPIC")]
         secret_topics: Vec<String>,
         /// Uploads everything again, so that the backup shares no data with earlier ones.
@@ -125,20 +129,27 @@ pub struct Location {
 #[derive(Debug, Args)]
 pub struct Job {
     /// For a periodic job, in both `create` and `prune`: its retention then spares the backups that
-    /// were created without this (or OTTLA_BACKUP_PERIODIC=true).
+    /// were created without this. A backup that could not recover its cluster is then taken, and the
+    /// exit code is 1 (or OTTLA_BACKUP_PERIODIC=true).
     #[arg(long, env = "OTTLA_BACKUP_PERIODIC", hide_env = true)]
     periodic: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Secrets {
-    /// A file with the passphrase that encrypts users and connectors (or OTTLA_BACKUP_PASSPHRASE).
-    #[arg(long, value_name = "FILE")]
-    passphrase_file: Option<String>,
+    #[command(flatten)]
+    passphrase: PassphraseFile,
     /// A properties file with the encryption.* settings of the key store, such as a broker's. It is
     /// needed for topics that are encrypted at rest.
     #[arg(long, value_name = "FILE")]
     key_store: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct PassphraseFile {
+    /// A file with the passphrase that encrypts backups and saved records (or OTTLA_BACKUP_PASSPHRASE).
+    #[arg(long, value_name = "FILE")]
+    passphrase_file: Option<String>,
 }
 
 impl BackupCommand {
@@ -180,6 +191,12 @@ impl Secrets {
     }
 
     fn passphrase(&self, env: &Env) -> Result<Option<Passphrase>, Error> {
+        self.passphrase.read(env)
+    }
+}
+
+impl PassphraseFile {
+    pub(crate) fn read(&self, env: &Env) -> Result<Option<Passphrase>, Error> {
         let Some(path) = &self.passphrase_file else {
             return Ok(process_variables(env)(PASSPHRASE).map(Passphrase));
         };
@@ -199,12 +216,22 @@ impl Secrets {
 pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Result<(), Error> {
     let env = context.env.clone();
     match command {
-        BackupCommand::Create { location, secrets, topics, excluded, secret_topics, full, job } => {
+        BackupCommand::Create {
+            location,
+            secrets,
+            topics,
+            excluded,
+            without_secrets,
+            secret_topics,
+            full,
+            job,
+        } => {
             let (passphrase, key_store) = (secrets.passphrase(&env)?, secrets.key_store(&env)?);
             let selection = Selection { topics, excluded };
             let options = CreateOptions {
                 selection,
                 passphrase,
+                without_secrets,
                 secret_topics,
                 full,
                 is_periodic: job.periodic,
@@ -254,20 +281,14 @@ async fn create(
     for what in &created.omitted {
         warn(context, &format!("the backup lacks {what}"));
     }
-    if created.summary.lacks_secrets {
-        warn(
-            context,
-            &format!(
-                "secrets are only stored encrypted: set {PASSPHRASE}, or give --passphrase-file"
-            ),
-        );
-    }
     created.warnings.iter().for_each(|text| warn(context, text));
     show(context, &[created.summary])?;
-    for topic in &created.failed {
-        note(context, &format!("ottla: {topic}"))?;
+    let failed = created.failed.iter().map(ToString::to_string);
+    let errors = Vec::from_iter(failed.chain(created.shortcomings));
+    for text in &errors {
+        note(context, &format!("ottla: {text}"))?;
     }
-    if created.failed.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
+    if errors.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
 }
 
 async fn list(context: &mut Context<'_>, store: &Store) -> Result<(), Error> {
@@ -458,7 +479,7 @@ pub(super) fn warn(context: &mut Context<'_>, text: &str) {
     _ = note(context, &format!("warning: {text}"));
 }
 
-fn failed(error: backup::Error) -> Error {
+pub(crate) fn failed(error: backup::Error) -> Error {
     match error {
         // It names the topic or the permission, which the general advice would replace.
         backup::Error::Cluster(client_core::Error::Refused { message, .. }) => {

@@ -15,6 +15,7 @@ use super::fence::{self, Consent};
 use super::inherit::{self, Takeover};
 use super::restore::{self, Restore};
 use super::{DRY_RUN, Location, failed, note, patient, showing, warn};
+use crate::mirror::Saved;
 use crate::show::{Cell, counted, duration, table};
 use crate::{Context, Format, take_over};
 
@@ -30,15 +31,11 @@ const OMITTED: &str = "that needs its service's topic, from a backup with a pass
 const LACKS_SECRETS: &str = "the backup was taken without a passphrase, so it lacks the users, \
     connectors and other secrets of its cluster; set backup.passphrase there, or accept that with \
     --without-secrets";
-const IS_OPEN: &str = "the source had an authorizer and the restored cluster has none, so every \
-    client can read what is restored; start it with --secure";
-const WITHHELD: &str = "this drill leaves out users, connectors and other secrets";
-const EXPOSED: &str = "that includes the secrets of its connectors; --without-secrets omits them";
 const HELD: &str = "All jobs are held. To replace the source, run `ottla recover --activate`.";
 const TARGETS: &str = "SQL sinks repair their tables, and keep the rows that they remove. The targets \
     of other sinks keep what the source wrote after the recovered time. `ottla copy verify NAME \
     --repair` repairs the copy of a database.";
-const OF_BACKUP: [&str; 9] = [
+const OF_BACKUP: [&str; 10] = [
     "at",
     "backup",
     "drill_interval",
@@ -46,6 +43,7 @@ const OF_BACKUP: [&str; 9] = [
     "excluded_groups",
     "replicas",
     "reuse_offsets",
+    "same_users",
     "settings",
     "without_secrets",
 ];
@@ -111,7 +109,9 @@ impl Recover {
                 return Box::pin(inherit::alone(context, &cluster, url, &options, execute)).await;
             }
             (Some(url), _) => Box::pin(self.with_backup(context, &cluster, url, &options)).await?,
-            (_, Some(name)) => Box::pin(self.with_link(context, &cluster, name, &status)).await?,
+            (_, Some(name)) => {
+                Box::pin(self.with_link(context, &cluster, name, &status, &options)).await?
+            }
             _ if self.activate => {
                 return Box::pin(self.start_jobs(context, &cluster, &options)).await;
             }
@@ -135,9 +135,9 @@ impl Recover {
         options: &RestoreOptions,
     ) -> Result<(), Error> {
         let (store, began_ms) = (open(context, url)?, context.env.clock().wall_ms());
-        let planned = Box::pin(self.plan(context, cluster, &store, options)).await;
+        let planning = Plan::new(cluster, &store, options);
+        let planned = showing(context, &Progress::default(), planning).await;
         let mut lacks_secrets = false;
-        let mut is_open_drill = false;
         let result = match planned {
             Ok(mut plan) => {
                 show_plan(context, &plan)?;
@@ -150,8 +150,6 @@ impl Recover {
                     return plan.check_topics().map_err(failed);
                 }
                 lacks_secrets = plan.backup.lacks_secrets && !options.without_secrets;
-                is_open_drill =
-                    self.drill_interval.is_some() && plan.opens_access().await.map_err(failed)?;
                 self.restore_held(context, cluster, &mut plan, url).await
             }
             Err(error) => Err(error),
@@ -159,8 +157,6 @@ impl Recover {
         if self.restore.execute && !self.activate {
             let time_ms = context.env.clock().wall_ms();
             let failure = result.as_ref().err().map(ToString::to_string);
-            // Nobody reads the warnings of a scheduled drill, so production has to raise a problem.
-            let failure = failure.or_else(|| is_open_drill.then(|| IS_OPEN.to_owned()));
             let drill = Drill {
                 time_ms,
                 duration_ms: time_ms - began_ms,
@@ -181,43 +177,23 @@ impl Recover {
         result
     }
 
-    /// A drill must not serve the secrets of its source to more clients than the source did.
-    async fn plan(
-        &self,
-        context: &mut Context<'_>,
-        cluster: &Cluster,
-        store: &Store,
-        options: &RestoreOptions,
-    ) -> Result<Plan, Error> {
-        let progress = Progress::default();
-        let plan = showing(context, &progress, Plan::new(cluster, store, options)).await?;
-        if !plan.opens_access().await.map_err(failed)? {
-            return Ok(plan);
-        }
-        warn(context, IS_OPEN);
-        if options.without_secrets || plan.backup.lacks_secrets {
-            return Ok(plan);
-        }
-        // Without an interval it may be a real recovery, which needs them.
-        if self.drill_interval.is_none() {
-            warn(context, EXPOSED);
-            return Ok(plan);
-        }
-        warn(context, WITHHELD);
-        let options = RestoreOptions { without_secrets: true, ..options.clone() };
-        showing(context, &progress, Plan::new(cluster, store, &options)).await
-    }
-
     async fn with_link(
         &self,
         context: &mut Context<'_>,
         cluster: &Cluster,
         name: &str,
         status: &RecoveryStatus,
+        options: &RestoreOptions,
     ) -> Result<(), Error> {
         let links = Links::open(cluster).await.map_err(refused)?;
         let mut link = links.report(name).map_err(refused)?;
+        let mut saved = None;
         if !link.phase.has_ended() {
+            if let Some(path) = &self.restore.cut_all_topics {
+                let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
+                let passphrase = options.passphrase.clone();
+                saved = Some(Saved::new(cluster, path, passphrase, &topics).await?);
+            }
             let scope = Scope { fence: self.fence, ..Scope::default() };
             let plan = match self.restore.cut_all_topics {
                 Some(_) => links.plan_cut_of_all_topics(name, self.fence).map_err(refused)?,
@@ -242,8 +218,7 @@ impl Recover {
         };
         recovery.hold(cluster).await.map_err(failed)?;
         if !link.phase.has_ended() {
-            let file = self.restore.cut_all_topics.as_deref();
-            link = crate::mirror::fail_over(context, &links, name, self.fence, file).await?;
+            link = crate::mirror::fail_over(context, &links, name, self.fence, saved).await?;
         }
         link.problems.iter().chain(&link.inexact).for_each(|text| warn(context, text));
         link.not_copied.iter().for_each(|text| warn(context, &format!("not copied: {text}")));

@@ -48,9 +48,13 @@ pub struct Restore {
     settings: Vec<String>,
     #[command(flatten)]
     secrets: Secrets,
-    /// Leaves out the users and connectors, so that no passphrase is needed.
+    /// Leaves out the users, connectors and other secrets.
     #[arg(long)]
     without_secrets: bool,
+    /// Confirms that this user of the cluster is the backup's user of the same name, and may have its
+    /// ACLs and jobs. `*` matches any characters. Can be repeated.
+    #[arg(long = "same-user", value_name = "USER")]
+    same_users: Vec<String>,
     /// Leaves no gap in offsets or schema IDs. New records and schemas may then get those of lost ones.
     #[arg(long)]
     reuse_offsets: bool,
@@ -90,6 +94,7 @@ impl Restore {
             passphrase: self.secrets.passphrase(&context.env)?,
             key_store: self.secrets.key_store(&context.env)?,
             without_secrets: self.without_secrets,
+            same_users: self.same_users.clone(),
         })
     }
 

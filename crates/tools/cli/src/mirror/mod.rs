@@ -2,6 +2,7 @@
 
 mod replay;
 mod reverse;
+mod saved;
 mod status;
 mod switch;
 mod verify;
@@ -14,6 +15,7 @@ use kafka_tools::properties::Properties;
 use mirror::{Command, Filter, LinkOptions, Links, Phase, Source};
 use sorting::CollectMap as _;
 
+pub(crate) use self::saved::Saved;
 pub(crate) use self::switch::fail_over;
 use super::Context;
 use super::backup::{note, patient};
@@ -277,9 +279,7 @@ pub(super) async fn run(command: MirrorCommand, context: &mut Context<'_>) -> Re
             verify::run(context, &links, &name, &topics, &from).await
         }
         MirrorCommand::Promote(switch) => switch.run(context, &links, Command::Promote, None).await,
-        MirrorCommand::Failover(switch::Failover { switch, cut_all_topics }) => {
-            switch.run(context, &links, Command::Failover, cut_all_topics.as_deref()).await
-        }
+        MirrorCommand::Failover(failover) => Box::pin(failover.run(context, &links)).await,
         MirrorCommand::Replay(replay) => replay.run(context, &cluster).await,
         MirrorCommand::Reverse(reverse) => reverse.run(context, &links).await,
     }

@@ -1,16 +1,17 @@
 //! `ottla mirror replay`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufRead as _, BufReader, Read};
+use std::io;
 
+use backup::SavedCipher;
 use clap::Args;
 use client_core::{Cluster, Producer, ProducerConfig, ProducerRecord};
-use env::{Env, File, OpenOptions};
+use env::Env;
 use kafka_tools::error::Error;
 use mirror::SavedRecord;
 
 use crate::Context;
-use crate::backup::{DRY_RUN, note, warn};
+use crate::backup::{DRY_RUN, PassphraseFile, note, warn};
 use crate::show::{Cell, counted, table};
 
 const RECORD_BYTES_MAX: usize = 16 << 20;
@@ -26,6 +27,8 @@ pub struct Replay {
     /// Leaves out the results of exactly-once applications, also those that they do not write again.
     #[arg(long)]
     skip_results: bool,
+    #[command(flatten)]
+    passphrase: PassphraseFile,
     /// Applies the plan.
     #[arg(long)]
     execute: bool,
@@ -46,8 +49,10 @@ impl Replay {
     ) -> Result<(), Error> {
         let (layout, mut counts) = (cluster.snapshot(None).await?, BTreeMap::<_, i64>::new());
         let mut warnings = BTreeSet::new();
+        let passphrase = self.passphrase.read(cluster.env())?;
+        let mut cipher = SavedCipher::new(cluster.env(), passphrase);
         // The whole file is checked before anything is written.
-        for line in self.lines(cluster.env())? {
+        for line in self.lines(cluster.env(), &mut cipher)? {
             let Line { record: ProducerRecord { topic, partition, .. }, skipped, warning } = line?;
             warnings.extend(warning.map(|text| format!("topic {topic}: {text}")));
             let (index, count) =
@@ -80,15 +85,15 @@ impl Replay {
         if !self.execute {
             return note(context, DRY_RUN);
         }
-        let written = self.write(cluster).await?;
+        let written = self.write(cluster, &mut cipher).await?;
         note(context, &format!("wrote {}", counted(written, "record")))
     }
 
-    async fn write(&self, cluster: &Cluster) -> Result<u64, Error> {
+    async fn write(&self, cluster: &Cluster, cipher: &mut SavedCipher) -> Result<u64, Error> {
         let config =
             ProducerConfig { request_size_max: RECORD_BYTES_MAX, ..ProducerConfig::default() };
         let (producer, mut lines) =
-            (Producer::new(cluster, config), self.lines(cluster.env())?.peekable());
+            (Producer::new(cluster, config), self.lines(cluster.env(), cipher)?.peekable());
         let (mut deliveries, mut written) = (Vec::new(), 0_u64);
         while let Some(line) = lines.next() {
             if let Line { record, skipped: None, .. } = line? {
@@ -111,34 +116,36 @@ impl Replay {
         Ok(written)
     }
 
-    fn lines(&self, env: &Env) -> Result<impl Iterator<Item = Result<Line, Error>>, Error> {
-        let file = env.files().open(&self.file, OpenOptions::read());
-        let file =
-            file.map_err(|error| Error::Refused(format!("cannot read {}: {error}", self.file)))?;
-        let lines = (1..).zip(BufReader::new(Sequential { file, position: 0 }).lines());
-        Ok(lines.filter_map(|(number, line)| {
-            let parsed = parse(line, self)
-                .map_err(|error| Error::Refused(format!("{}, line {number}: {error}", self.file)));
-            let is_selected = |it: &Line| {
-                self.topics.is_empty()
-                    || self.topics.iter().any(|topic| topic == it.record.topic.as_str())
-            };
-            parsed.map(|line| line.filter(is_selected)).transpose()
+    fn lines(
+        &self,
+        env: &Env,
+        cipher: &mut SavedCipher,
+    ) -> Result<impl Iterator<Item = Result<Line, Error>>, Error> {
+        let lines = backup::saved_lines(env, &self.file)
+            .map_err(|error| Error::Refused(format!("cannot read {}: {error}", self.file)))?;
+        Ok((1..).zip(lines).filter_map(move |(number, line)| {
+            parse(line, self, cipher)
+                .map_err(|error| Error::Refused(format!("{}, line {number}: {error}", self.file)))
+                .transpose()
         }))
     }
 }
 
-/// `None` for an empty line.
+/// `None` for an empty line, and for one of a topic that is not selected.
 fn parse(
     line: io::Result<String>,
     replay: &Replay,
+    cipher: &mut SavedCipher,
 ) -> Result<Option<Line>, Box<dyn std::error::Error>> {
     let line = line?;
     let text = line.trim_start_matches('\u{feff}').trim();
     if text.is_empty() {
         return Ok(None);
     }
-    let saved: SavedRecord = serde_json::from_str(text)?;
+    let mut saved: SavedRecord = serde_json::from_str(text)?;
+    if !replay.topics.is_empty() && !replay.topics.contains(&saved.line_mut().topic) {
+        return Ok(None);
+    }
     let (skipped, warning) = if saved.is_job_output() && !replay.topics.is_empty() {
         (None, None)
     } else if saved.is_result() && replay.skip_results {
@@ -146,16 +153,9 @@ fn parse(
     } else {
         (saved.skip_reason(), saved.warning())
     };
-    Ok(Some(Line { record: saved.into_record()?, skipped, warning }))
-}
-
-struct Sequential {
-    file: File,
-    position: u64,
-}
-
-impl Read for Sequential {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.file.read_at(buffer, self.position).inspect(|count| self.position += *count as u64)
+    match skipped {
+        Some(_) => saved.line_mut().clear(),
+        None => cipher.decrypt(saved.line_mut())?,
     }
+    Ok(Some(Line { record: saved.into_record()?, skipped, warning }))
 }

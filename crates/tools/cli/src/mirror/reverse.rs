@@ -1,19 +1,14 @@
 //! `ottla mirror reverse`.
 
-use std::io;
-
 use clap::Args;
-use env::{File, Files, OpenOptions};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
-use mirror::{Links, Reversal, SavedRecord};
+use mirror::{Links, Reversal};
 
-use super::{From, failed, first_report, source};
+use super::{From, Saved, failed, first_report, source};
 use crate::Context;
-use crate::backup::{DRY_RUN, note, warn};
-use crate::show::counted;
+use crate::backup::{DRY_RUN, PassphraseFile, note, warn};
 
-const BUFFER_BYTES: usize = 1 << 20;
 const NEEDS_CONFIG: &str = "if the old source uses TLS or SASL, give the client properties of its \
     administrator with --to-config FILE";
 
@@ -34,6 +29,8 @@ pub struct Reverse {
     /// NAME-unmirrored-TIME.jsonl.
     #[arg(long, value_name = "FILE")]
     save: Option<String>,
+    #[command(flatten)]
+    passphrase: PassphraseFile,
     /// Applies the plan.
     #[arg(long)]
     execute: bool,
@@ -82,66 +79,14 @@ impl Reverse {
         )?;
         plan.steps().iter().try_for_each(|step| note(context, &format!("  {step}")))?;
         plan.skipped.iter().for_each(|text| warn(context, text));
+        let topics = Vec::from_iter(plan.surplus.iter().map(|it| it.topic.as_str()));
+        let mut saved = Saved::new(&old, &path, self.passphrase.read(&env)?, &topics).await?;
         if !self.execute {
             return note(context, DRY_RUN);
         }
-        let mut saved = Saved::new(env.files(), &path);
         let result = plan.execute(links, &new, &mut |record| saved.add(record)).await;
         saved.announce(context)?;
         result.map_err(failed)?;
         first_report(context, &Links::open(&old).await.map_err(failed)?, &self.name).await
-    }
-}
-
-/// A file of records, which is created with the first.
-pub(super) struct Saved<'a> {
-    files: &'a Files,
-    path: &'a str,
-    file: Option<File>,
-    count: u64,
-    written: u64,
-    buffer: Vec<u8>,
-}
-
-impl<'a> Saved<'a> {
-    pub(super) fn new(files: &'a Files, path: &'a str) -> Self {
-        Saved { files, path, file: None, count: 0, written: 0, buffer: Vec::new() }
-    }
-
-    pub(super) fn announce(&self, context: &mut Context<'_>) -> Result<(), Error> {
-        if self.written == 0 {
-            return Ok(());
-        }
-        let (count, path) = (counted(self.count, "record"), self.path);
-        note(
-            context,
-            &format!("saved {count} to {path}; to write them again: ottla mirror replay {path}"),
-        )
-    }
-
-    /// `None` makes the file durable.
-    pub(super) fn add(&mut self, record: Option<&SavedRecord>) -> io::Result<()> {
-        if let Some(record) = record {
-            self.create()?;
-            serde_json::to_writer(&mut self.buffer, record)?;
-            self.buffer.push(b'\n');
-            self.count += 1;
-        }
-        let Some(file) = &self.file else { return Ok(()) };
-        if record.is_none() || self.buffer.len() >= BUFFER_BYTES {
-            file.write_all_at(&self.buffer, self.written)?;
-            self.written += std::mem::take(&mut self.buffer).len() as u64;
-        }
-        if record.is_none() { file.sync_all() } else { Ok(()) }
-    }
-
-    pub(super) fn create(&mut self) -> io::Result<()> {
-        if self.file.is_none() {
-            let opened = self.files.open(self.path, OpenOptions::create_private());
-            self.file = Some(opened.map_err(|error| {
-                io::Error::other(format!("cannot create {}: {error}", self.path))
-            })?);
-        }
-        Ok(())
     }
 }

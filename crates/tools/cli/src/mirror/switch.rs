@@ -6,10 +6,9 @@ use clap::Args;
 use kafka_tools::error::Error;
 use mirror::{Command, LinkReport, Links, Phase, Scope, SwitchPlan};
 
-use super::reverse::Saved;
 use super::status::{seconds, show, unfinished};
-use super::{POLL_INTERVAL, failed};
-use crate::backup::{DRY_RUN, note, warn};
+use super::{POLL_INTERVAL, Saved, failed};
+use crate::backup::{DRY_RUN, PassphraseFile, note, warn};
 use crate::show::{Cell, counted, printable, table};
 use crate::take_over;
 use crate::{Context, Format};
@@ -38,11 +37,26 @@ pub struct Switch {
 #[derive(Debug, Args)]
 pub struct Failover {
     #[command(flatten)]
-    pub(super) switch: Switch,
+    switch: Switch,
     /// Ends all topics at the last exact cut, and not only those of queries. The later records are saved
     /// to this new file, for `mirror replay`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["topics", "groups"])]
-    pub(super) cut_all_topics: Option<String>,
+    cut_all_topics: Option<String>,
+    #[command(flatten)]
+    passphrase: PassphraseFile,
+}
+
+impl Failover {
+    pub(super) async fn run(self, context: &mut Context<'_>, links: &Links) -> Result<(), Error> {
+        let mut saved = None;
+        if let Some(path) = &self.cut_all_topics {
+            let link = links.report(&self.switch.name).map_err(failed)?;
+            let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
+            let passphrase = self.passphrase.read(&context.env)?;
+            saved = Some(Saved::new(context.admin.cluster(), path, passphrase, &topics).await?);
+        }
+        self.switch.run(context, links, Command::Failover, saved).await
+    }
 }
 
 impl Switch {
@@ -51,7 +65,7 @@ impl Switch {
         context: &mut Context<'_>,
         links: &Links,
         command: Command,
-        cut_file: Option<&str>,
+        cut_file: Option<Saved>,
     ) -> Result<(), Error> {
         let Switch { name, topics, groups, fence, execute } = self;
         let (link, scope) = (links.report(&name).map_err(failed)?, Scope { topics, groups, fence });
@@ -115,7 +129,7 @@ pub(crate) async fn fail_over(
     links: &Links,
     name: &str,
     fence: bool,
-    cut_file: Option<&str>,
+    cut_file: Option<Saved>,
 ) -> Result<LinkReport, Error> {
     let scope = Scope { fence, ..Scope::default() };
     carry_out(context, links, name, Command::Failover, &scope, cut_file).await
@@ -127,11 +141,9 @@ async fn carry_out(
     name: &str,
     command: Command,
     scope: &Scope,
-    cut_file: Option<&str>,
+    cut_file: Option<Saved>,
 ) -> Result<LinkReport, Error> {
-    if let Some(path) = cut_file {
-        let env = context.env.clone();
-        let mut saved = Saved::new(env.files(), path);
+    if let Some(mut saved) = cut_file {
         links.plan_cut_of_all_topics(name, scope.fence).map_err(failed)?;
         // A wrong path must not leave the topics frozen.
         saved.create().map_err(|error| Error::Refused(error.to_string()))?;

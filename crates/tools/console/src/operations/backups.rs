@@ -77,7 +77,7 @@ fn plan(store: &Store, options: &CreateOptions) -> Plan {
         "Take a consistent cut of the topics, group offsets, settings and ACLs.".to_owned(),
         format!("Upload {upload} to {store}."),
     ];
-    let warning = "Users and connectors are left out, because `backup.passphrase` is not set.";
+    let warning = "Without `backup.passphrase`, the backup is not encrypted, and cannot have users and connectors.";
     let warnings = options.passphrase.is_none().then(|| warning.to_owned()).into_iter().collect();
     Plan { steps, warnings, ..Plan::default() }
 }

@@ -13,8 +13,8 @@ use crate::error::Error;
 use crate::words::count;
 
 const GAP: &str = "Leave a gap in the offsets, so that no new record gets that of a lost one.";
-const WITHOUT_SECRETS: &str = "Users, connectors and encrypted topics are not restored: the node's \
-    passphrase and keys require the 'cluster action' permission on the cluster.";
+const WITHOUT_SECRETS: &str = "Users, connectors and encrypted topics are not restored: they \
+    require the 'cluster action' permission on the cluster.";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,9 +53,9 @@ pub(super) async fn restore(mut call: Call, mode: Mode) -> Result<Response, Erro
     if location.has_secrets() && !has(&call, Right::ClusterAction).await? {
         options.without_secrets = true;
     } else {
-        options.passphrase = location.options.passphrase;
         options.key_store = location.options.key_store;
     }
+    options.passphrase = location.options.passphrase;
     let mut plan = backup::Plan::new(&job_client(&call), &location.store, &options).await?;
     if options.without_secrets && options.topics.is_empty() {
         plan.warnings.push(WITHOUT_SECRETS.to_owned());
