@@ -72,3 +72,37 @@ def test_schema_id_that_is_registered_after_a_stray_record(node: SqlNode) -> Non
     schema = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "int"}]}
     assert registry.post("/subjects/other/versions", json={"schema": json.dumps(schema)}).json()["id"] == next_id
     eventually(lambda: is_copied(3), True)
+
+
+def test_dropped_field(node: SqlNode) -> None:
+    api, producer = Api(node.url), Producer({"bootstrap.servers": node.bootstrap})
+    registry = httpx.Client(base_url=str(node.settings["schema.registry.listeners"]), trust_env=False)
+
+    def register(subject: str, record: str, *names: str) -> bytes:
+        fields = [{"name": name, "type": "long"} for name in names]
+        body = {"schema": json.dumps({"type": "record", "name": record, "fields": fields})}
+        number: int = registry.post(f"/subjects/{subject}/versions", json=body).raise_for_status().json()["id"]
+        return b"\0" + number.to_bytes(4)
+
+    def write(header: bytes, *numbers: int) -> None:
+        producer.produce("orders", header + bytes(2 * it for it in numbers))
+        assert producer.flush(30) == 0
+
+    registry.put("/config", json={"compatibility": "NONE"}).raise_for_status()
+    # The version that drops the field has another name, and the lowest ID.
+    register("other-value", "Purchase", "id")
+    first = register("orders-value", "Order", "id")
+    second = register("orders-value", "Order", "id", "total")
+    api.execute("CREATE STREAM orders WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');" + COPY)
+    write(second, 1, 5)
+    write(first, 2)
+    eventually(lambda: api.rows("SELECT * FROM copy;"), [[1, 5], [2, None]])
+
+    # A deleted subject has no compatibility level to pass, but its versions still count.
+    registry.delete("/subjects/orders-value").raise_for_status()
+    write(register("orders-value", "Purchase", "id"), 3)
+    eventually(lambda: 'field "total" was dropped or renamed' in state(api), True)
+    assert api.rows("SELECT * FROM copy;") == [[1, 5], [2, None]]
+
+    registry.delete("/subjects/orders-value/versions/latest").raise_for_status()
+    eventually(lambda: api.rows("SELECT * FROM copy WHERE id = 3;"), [[3, None]])

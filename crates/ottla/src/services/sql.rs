@@ -180,6 +180,7 @@ fn options_alone(
         peer_tls: is_tls.then(connector),
         nodes: None,
         roster: None,
+        are_nodes_upgraded: None,
         state_dirs: vec![config.state_dir().unwrap_or_else(temporary_dir)],
         config,
     })
@@ -383,6 +384,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             .map(|_| own_connector(node, false)),
         nodes: None,
         roster: None,
+        are_nodes_upgraded: Some(sql_roster::upgrade_check(host.view)),
         state_dirs: config.state_dir().map_or_else(defaults, |dir| vec![dir]),
         config,
     };

@@ -1,11 +1,13 @@
-//! Tells a node's SQL servers which other nodes have one.
+//! Tells a node's SQL servers which other nodes have one, and whether those are upgraded.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Backoff, Env};
+use metadata::features::{JOB_TRANSACTIONS, TRASH};
 use node::BrokerView;
 use service::OtherNodes;
-use sql_server::{NodeServer, Roster};
+use sql_server::{NodeServer, Roster, UpgradeCheck};
 use web::client::Target;
 use wire::Uuid;
 
@@ -30,6 +32,17 @@ fn active_brokers(view: &BrokerView) -> Vec<ActiveBroker> {
         is_cordoned: !it.has_uncordoned_directory(),
     });
     brokers.collect()
+}
+
+/// A broker that is down counts too: it may come back as it was. Apache Kafka's have neither feature,
+/// and run no views.
+pub(super) fn upgrade_check(view: &BrokerView) -> UpgradeCheck {
+    let view = view.clone();
+    Arc::new(move || {
+        let Some(image) = view.image() else { return false };
+        let mut nodes = image.cluster.brokers.values().filter(|it| it.features.contains_key(TRASH));
+        nodes.all(|it| it.features.contains_key(JOB_TRANSACTIONS))
+    })
 }
 
 /// Keeps the roster up to date from its first use on.

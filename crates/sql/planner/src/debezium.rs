@@ -9,7 +9,7 @@ use crate::error::{Result, reject};
 use crate::format::Part;
 use crate::planner::Context;
 use crate::state::find_change;
-use crate::{Column, Source, undeclared};
+use crate::{Column, InputRecord, Role, Source, undeclared};
 
 /// Returns the columns of one part that `columns` lacks. A row repeats its key, so a value column
 /// that turns out to be in the key is moved there.
@@ -47,6 +47,57 @@ pub(crate) fn check_scales(context: &Context<'_>, old: &Source, new: &Source) ->
         );
     }
     Ok(())
+}
+
+/// Returns the timestamp of the newest change event, if that has the `wanted` columns of the source's
+/// rows. So none of those was dropped before it. A stored query keeps what its statement has found.
+pub(crate) fn columns_at_ms(
+    context: &Context<'_>,
+    source: &Source,
+    wanted: &[bool],
+) -> Result<Option<i64>> {
+    if !source.value.is_debezium() {
+        return Ok(None);
+    }
+    let topic = &source.topic;
+    let columns = source.columns.iter().zip(&wanted[source.first_column()..]);
+    let columns = columns.filter(|(column, is_wanted)| **is_wanted && column.role == Role::Value);
+    let needed: Vec<_> = columns.map(|(column, _)| column.name.as_str()).collect();
+    let find = || {
+        if context.command.is_some() || context.facts.topic(topic)?.is_none() {
+            return Ok(String::new());
+        }
+        for record in context.facts.sample(topic)?.iter().rev() {
+            let Some(names) = column_names(context, record)? else { continue };
+            let has = |column: &&str| names.iter().any(|it| it.eq_ignore_ascii_case(column));
+            let found = needed.iter().all(has).then(|| record.timestamp.to_string());
+            return Ok(found.unwrap_or_default());
+        }
+        Ok(String::new())
+    };
+    Ok(context.facts.finding(&format!("{topic} columns at"), find)?.parse().ok())
+}
+
+/// Returns `None` if the record does not tell, as a tombstone or a bad record.
+fn column_names(context: &Context<'_>, record: &InputRecord) -> Result<Option<Vec<String>>> {
+    let header = record.headers.iter().rfind(|(name, _)| name == framing::Part::Value.header());
+    let header = header.and_then(|(_, id)| id.as_deref());
+    let fields = match record.value.as_deref().map(|bytes| Event::parse(bytes, header)) {
+        Some(Ok(Event::Plain(json))) => {
+            let row = debezium::plain_row(json, true).ok().flatten();
+            let members: Option<serde_json::Map<String, serde_json::Value>> =
+                row.and_then(|it| serde_json::from_str(it).ok());
+            return Ok(members.map(|it| it.keys().cloned().collect()));
+        }
+        Some(Ok(Event::Described { schema, .. })) => debezium::described_columns(schema, true).ok(),
+        Some(Ok(Event::Registered(framing::Frame { id: SchemaId::Id(id), .. })))
+            if context.facts.has_registry() =>
+        {
+            context.facts.schema(id)?.and_then(|it| debezium::registered_columns(it, true).ok())
+        }
+        _ => None,
+    };
+    Ok(fields.map(|all| all.iter().map(|it| it.name.to_string()).collect()))
 }
 
 fn fields(context: &Context<'_>, part: Part, topic: &str, name: &str) -> Result<Vec<Field>> {

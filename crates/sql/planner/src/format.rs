@@ -294,6 +294,15 @@ impl Encoding {
         Ok(Reader { reader: Arc::new(reader.with_strictness(strictness)) })
     }
 
+    /// Returns a reader for which a column that a change event lacks is NULL.
+    pub(crate) fn lenient_reader(
+        &self,
+        wanted: &[bool],
+        schemas: &Arc<dyn Schemas>,
+    ) -> Result<Reader> {
+        Ok(Reader { reader: Arc::new(self.layout().reader(wanted, Arc::clone(schemas))?) })
+    }
+
     /// For a format without a registry.
     pub(crate) fn plain_reader(&self) -> Result<Reader> {
         self.reader(&[], false, &(Arc::new(NoSchemas) as _))

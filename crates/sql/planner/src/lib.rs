@@ -47,7 +47,7 @@ pub use query::PersistentQuery;
 pub use results::{Merger, ResultColumn, ResultRow};
 pub use run::{
     Comparison, DUE_ENTRY, EPOCH_ENTRIES, Hooks, Ledger, ProcessingLog, ReadPosition, RecordError,
-    RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules,
+    RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules, UpgradeCheck, ViewStopped,
 };
 pub use settings::{SETTINGS, Setting, Settings};
 pub use source::{Column, Role, Source, WindowInfo, WindowType};

@@ -52,6 +52,10 @@ pub(crate) struct Read {
     pub(crate) wanted: Vec<bool>,
     /// If only some of those are used: a record is still read if one of the others is invalid.
     pub(crate) required: Option<Vec<bool>>,
+    /// Those of `wanted` that the result depends on. A table stores the others for a replacement.
+    pub(crate) used: Vec<bool>,
+    /// A change event up to this timestamp that lacks a column is older than that column.
+    pub(crate) columns_at_ms: Option<i64>,
     pub(crate) timestamp: Option<TimestampReader>,
     /// The query returns `*` or a struct, so inferred columns must cover all that a record holds.
     pub(crate) is_whole: bool,

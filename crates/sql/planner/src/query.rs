@@ -184,6 +184,11 @@ impl PersistentQuery {
         if let Body::Materialized(dataflow, _) = &self.body { Some(dataflow) } else { None }
     }
 
+    /// Names what a materialized view uses that a node of 0.3.0 could not run correctly.
+    pub fn new_feature(&self) -> Option<&'static str> {
+        self.dataflow()?.new_feature
+    }
+
     pub(crate) fn maintenance(&self) -> Option<&Maintenance> {
         if let Body::Materialized(_, maintenance) = &self.body { Some(maintenance) } else { None }
     }

@@ -180,12 +180,6 @@ impl Settings {
         given.map(String::as_str).or(setting.default)
     }
 
-    /// Returns `ksql.fail.on.deserialization.error` if somebody has set it.
-    pub fn given_failure_on_unreadable(&self) -> Option<bool> {
-        let name = FAIL_ON_DESERIALIZATION.name;
-        self.overrides.get(name).or_else(|| self.server.get(name)).map(|text| text == "true")
-    }
-
     pub(crate) fn is_overridden(&self, setting: &Setting) -> bool {
         self.overrides.contains_key(setting.name)
     }

@@ -44,4 +44,5 @@ pub use config::{Config, SETTINGS, Setting};
 pub use error::StartError;
 pub use roster::{NodeServer, Roster};
 pub use server::{Endpoint, MakeRegistry, Options, Router, SqlServer};
+pub use sql::UpgradeCheck;
 pub use tenancy::TenantNames;

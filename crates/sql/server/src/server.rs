@@ -78,6 +78,8 @@ pub struct Options {
     /// In a node: the servers that persistent queries are spread over. Without it, this server takes
     /// part in every query.
     pub roster: Option<Roster>,
+    /// In a node: tells whether the cluster has no node of an earlier release.
+    pub are_nodes_upgraded: Option<sql::UpgradeCheck>,
     /// The first of these directories that can be created holds the state stores.
     pub state_dirs: Vec<PathBuf>,
 }
@@ -99,6 +101,7 @@ pub(crate) struct Server {
     pub(crate) topic_list: TopicList,
     pub(crate) writable_schemas: WritableSchemas,
     pub(crate) read_rules: Arc<schema_client::ReadRules>,
+    pub(crate) schema_versions: Arc<crate::queries::VersionCache>,
     pub(crate) connect: Option<Endpoint>,
     pub(crate) commands: CommandLog,
     /// Held from planning a command until it is applied, so that only other servers can be first.
@@ -110,6 +113,7 @@ pub(crate) struct Server {
     pub(crate) limits: Limits,
     pub(crate) peers: Peers,
     pub(crate) roster: Option<Roster>,
+    pub(crate) are_nodes_upgraded: sql::UpgradeCheck,
     /// The command topic. It gives tenants' queries with the same ID different nodes.
     pub(crate) placement_key: String,
     pub(crate) log: Arc<LogWriter>,
@@ -282,6 +286,8 @@ impl Server {
                 is_of_tenant.then(|| commands.servers()),
             ),
             roster: options.roster,
+            schema_versions: Arc::default(),
+            are_nodes_upgraded: options.are_nodes_upgraded.unwrap_or_else(|| Arc::new(|| true)),
             placement_key: command_topic,
             log: LogWriter::new(&own.cluster, config.log.clone()),
             counters: Counters::default(),

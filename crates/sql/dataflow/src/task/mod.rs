@@ -13,6 +13,7 @@ mod indexes;
 mod progress;
 mod results;
 mod time;
+mod upgrade;
 
 use std::sync::Arc;
 
@@ -62,8 +63,13 @@ pub trait Host: Store {
     fn skip(&mut self, message: &str) -> Result<()>;
 
     /// Adds the way out to the error of a row that nothing can correct.
-    fn stop(&self, error: Error) -> Error {
+    fn stop(&mut self, error: Error) -> Error {
         error
+    }
+
+    /// Whether no node of an earlier release can take the task over.
+    fn are_nodes_upgraded(&self) -> bool {
+        true
     }
 
     /// Sets the epoch of the rows that are published from now on.
@@ -210,7 +216,10 @@ impl Task {
 
     /// Takes a batch from the stage before.
     pub fn receive(&mut self, batch: &[u8], host: &mut dyn Host) -> Result<()> {
-        if self.plan.has_epochs || self.is_busy() {
+        // Until the nodes are upgraded, no batch waits in the store for dead letters to be written.
+        if self.plan.has_epochs
+            || self.is_busy() && (self.epochs.has_backlog() || host.are_nodes_upgraded())
+        {
             self.admit(batch, host)
         } else {
             self.apply_batch(batch, host)
@@ -284,6 +293,7 @@ impl Task {
             self.save_time(host)?;
             self.record_failures(host)?;
             self.skip_failures(host)?;
+            self.check_upgraded(host)?;
             self.send_all(host)?;
             if self.plan.has_epochs || self.epochs.done > 0 || self.epochs.has_backlog() {
                 self.epochs.save(&mut self.graph.state(host))?;

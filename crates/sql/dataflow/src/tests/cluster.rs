@@ -27,6 +27,7 @@ pub(super) struct Durable {
     pub(super) skipped: Vec<String>,
     sent: Vec<(i32, Vec<u8>)>,
     pub(super) now_ms: i64,
+    pub(super) has_older_node: bool,
     /// The calls of the store, and the entries that scans returned.
     pub(super) accesses: usize,
 }
@@ -82,6 +83,10 @@ impl Host for Durable {
     fn skip(&mut self, message: &str) -> Result<()> {
         self.skipped.push(message.to_owned());
         Ok(())
+    }
+
+    fn are_nodes_upgraded(&self) -> bool {
+        !self.has_older_node
     }
 
     fn log(&mut self, _: &str) {}

@@ -99,3 +99,29 @@ fn a_row_that_the_topic_rejects_holds_back_all_others() {
         assert_eq!(failing(&mut cluster), Failing::default());
     }
 }
+
+#[test]
+fn beside_an_older_node_a_view_stops_at_a_failing_row_unless_it_skips() {
+    let mut stops = 0;
+    for seed in seeds() {
+        let random = Random::new(seed);
+        let (rel, parallelism) = (with_division(random.narrow(seed % 3)), random.pick([1, 3]));
+        let mut log = Log::new();
+        (0..3).for_each(|_| random.write(&mut log));
+        let (expected, has_failed) = naive::evaluate(&rel, &log);
+        for skips in [false, true] {
+            let mut cluster = Cluster::new(&rel, parallelism, 40);
+            cluster.set_skipping(&rel, skips);
+            cluster.hosts.iter_mut().for_each(|it| it.has_older_node = true);
+            cluster.log.clone_from(&log);
+            if let Err(error) = cluster.settle() {
+                assert!(!skips, "seed {seed}: {error}\n{rel}");
+                stops += usize::from(error.message.contains("once all nodes are upgraded"));
+                continue;
+            }
+            assert!(skips || !has_failed, "seed {seed}\n{rel}");
+            assert_eq!(bag(cluster.rows()), bag(expected.clone()), "seed {seed}\n{rel}");
+        }
+    }
+    assert!(stops > 0);
+}

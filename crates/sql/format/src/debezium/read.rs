@@ -126,7 +126,7 @@ impl Decoder {
 
 pub(super) fn missing_column(column: &Field) -> Error {
     let reason = "a change event lacks this column, which was dropped or renamed, or added after \
-                  the event; leave it out, or read the topic with standard SQL";
+                  the query began; leave it out, or replace the query once new events have it";
     Error::invalid(reason).inside(&column.name)
 }
 

@@ -8,6 +8,7 @@ mod text;
 mod write;
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use convert::{Payload, SchemaType};
@@ -41,6 +42,15 @@ pub trait Schemas: Send + Sync {
     /// # Errors
     /// [`Error::Invalid`] if the registry has no such schema, else [`Error::Unavailable`].
     fn by_id(&self, id: SchemaId) -> Result<RegistrySchema>;
+
+    /// Returns the versions of the subject under which a topic's values have the schema with this ID,
+    /// from the oldest to the newest, with the deleted ones. None if that schema itself was deleted.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    fn versions(&self, _topic: &str, _id: i32) -> Result<Arc<[RegistrySchema]>> {
+        Ok(Arc::default())
+    }
 
     /// Applies the rules for readers to a key or value, and returns its replacement if they have
     /// changed it. `header` is the value of the record's [`Part::header`].
@@ -112,7 +122,7 @@ impl RegistrySchema {
 
 /// Returns the field of a schema that stands for a column: by its name, or else as inference and
 /// Avro change names.
-fn find_field(fields: &[connector::Field], name: &str) -> Option<usize> {
+pub(crate) fn find_field(fields: &[connector::Field], name: &str) -> Option<usize> {
     let folded = |name: &str| generate::avro_name(name).to_uppercase();
     let exact = fields.iter().position(|field| &*field.name == name);
     exact.or_else(|| {

@@ -79,7 +79,8 @@ impl ConnectRows {
             (connector::Value::Bytes(bytes), _) => {
                 let json =
                     str::from_utf8(bytes).map_err(|_| Error::invalid("the value is not JSON"))?;
-                json_read::object(json.trim_ascii(), target, Convention::Own, &mut row)?;
+                let others = super::OtherMembers::default();
+                json_read::object(json.trim_ascii(), target, Convention::Own, others, &mut row)?;
             }
             (connector::Value::Struct(values), Some(schema)) => {
                 self.members.take_if(|it| !Arc::ptr_eq(&it.0, schema));

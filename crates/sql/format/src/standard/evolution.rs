@@ -1,45 +1,102 @@
 //! Finds the fields that a later version of a schema has dropped.
 //!
-//! A record with an earlier schema may lack a field too, which is then NULL. A registry gives each
-//! new schema a higher ID, so that tells the two apart, unless another subject had the schema first.
+//! A record with an earlier version may lack a field too, which is then NULL. The two are told apart
+//! by the relation's *own* version: the newest one of the subject among those with the most of its
+//! fields. So nothing is stored, and a relation that declares both names of a renamed field reads both.
 
 use connector::{Kind, Schema};
 use schema::framing::SchemaId;
+use sql_scalar::{Field, Type};
 
 use super::find_name;
-use super::json_read::Target;
 use super::lineage::NEW_SCHEMA;
+use crate::registry::find_field;
 use crate::{Error, RegistrySchema, Result, Schemas};
 
 /// The messages of a Protobuf schema that are compared.
 const MESSAGES_MAX: usize = 256;
 
-/// Fails if `new` follows the schema `known`, and lacks one of its fields that is wanted.
-pub(super) fn check(
-    new: &RegistrySchema,
-    known: Option<i32>,
-    schemas: &dyn Schemas,
-    target: Target<'_>,
-) -> Result<()> {
-    let Some(known) = known.filter(|id| *id < new.id) else { return Ok(()) };
-    let old = match schemas.by_id(SchemaId::Id(known)) {
-        Ok(old) => records(&old),
-        // It was deleted, which is not the fault of this record.
-        Err(Error::Invalid(_)) => return Ok(()),
-        Err(error) => return Err(error),
-    };
-    let is_wanted = |name: &str| target.find(name).is_some_and(|at| target.slot(at).is_some());
-    for later in records(new) {
-        // A topic can hold records of several types, which have other fields.
-        let is_version =
-            |it: &&Schema| simple_name(it) == simple_name(&later) || new.schema_type == "JSON";
-        if let Some(path) = old.iter().find(is_version).and_then(|it| lost(it, &later, &is_wanted))
-        {
-            let message = format!("{NEW_SCHEMA}: field \"{path}\" was dropped or renamed");
-            return Err(Error::Invalid(message));
+/// The columns in the values of a relation, and the fields of those that are records.
+#[derive(Default)]
+pub struct RelationFields(Vec<Path>);
+
+struct Path {
+    names: Vec<String>,
+    is_wanted: bool,
+}
+
+impl RelationFields {
+    /// Adds a column. All parts of a wanted column are wanted.
+    pub fn add(&mut self, column: &Field, is_wanted: bool) {
+        self.add_below(&[], column, is_wanted);
+    }
+
+    fn add_below(&mut self, parent: &[String], field: &Field, is_wanted: bool) {
+        let names = [parent, &[field.name.to_string()]].concat();
+        self.0.push(Path { names: names.clone(), is_wanted });
+        let mut ty = &field.ty;
+        while let Type::Array(item) = ty {
+            ty = item;
+        }
+        if let Type::Record(fields) = ty {
+            fields.iter().for_each(|it| self.add_below(&names, it, is_wanted));
         }
     }
-    Ok(())
+
+    /// Fails if a schema follows the relation's own version, and lacks a wanted field of that.
+    ///
+    /// # Errors
+    /// A [schema change](super::is_schema_change), or an error of `schemas`.
+    pub fn check(&self, topic: &str, id: SchemaId, schemas: &dyn Schemas) -> Result<()> {
+        let schema = schemas.by_id(id)?;
+        let wanted = || self.0.iter().filter(|it| it.is_wanted);
+        let later = records(&schema);
+        if later.iter().all(|record| wanted().all(|it| has(record, &it.names))) {
+            return Ok(());
+        }
+        let versions = schemas.versions(topic, schema.id)?;
+        let position = versions.iter().rposition(|it| it.id == schema.id);
+        let Some((_, own)) = self.own_version(&versions).filter(|(at, _)| Some(*at) < position)
+        else {
+            return Ok(());
+        };
+        // A subject can have records of several types. A relation that has fields of more than one
+        // expects NULL for the others, so only a record of the same name counts for it.
+        let same_name = later.iter().find(|it| simple_name(it) == simple_name(&own));
+        let may_be_renamed = self.count(&own) == self.0.len() || schema.schema_type == "JSON";
+        let closest = || later.iter().max_by_key(|it| self.count(it)).filter(|_| may_be_renamed);
+        let Some(new) = same_name.or_else(closest) else { return Ok(()) };
+        match wanted().find(|it| has(&own, &it.names) && !has(new, &it.names)) {
+            Some(lost) => Err(Error::Invalid(format!(
+                "{NEW_SCHEMA}: field \"{}\" was dropped or renamed",
+                lost.names.join(".")
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns its position, and its record with the most fields of the relation.
+    fn own_version(&self, versions: &[RegistrySchema]) -> Option<(usize, Schema)> {
+        let mut best = None;
+        let mut most = 0;
+        for (at, version) in versions.iter().enumerate().rev() {
+            for record in records(version) {
+                let count = self.count(&record);
+                if count > most {
+                    most = count;
+                    best = Some((at, record));
+                }
+            }
+            if most == self.0.len() {
+                break;
+            }
+        }
+        best
+    }
+
+    fn count(&self, record: &Schema) -> usize {
+        self.0.iter().filter(|it| has(record, &it.names)).count()
+    }
 }
 
 /// A new version may move its record to another namespace.
@@ -56,21 +113,14 @@ fn records(schema: &RegistrySchema) -> Vec<Schema> {
     (0..count).map_while(record).collect()
 }
 
-/// Returns the path of a field of `old` that `new` lacks. All parts of a wanted field are wanted.
-fn lost(old: &Schema, new: &Schema, is_wanted: &dyn Fn(&str) -> bool) -> Option<String> {
-    match (&old.kind, &new.kind) {
-        (Kind::Array(old), Kind::Array(new)) | (Kind::Map(_, old), Kind::Map(_, new)) => {
-            lost(old, new, &|_| true)
-        }
-        (Kind::Struct(old), Kind::Struct(new)) => {
-            old.iter().filter(|it| is_wanted(&it.name)).find_map(|field| {
-                let Some(at) = find_name(new.iter().map(|it| &*it.name), &field.name) else {
-                    return Some(field.name.to_string());
-                };
-                let inner = lost(&field.schema, &new[at].schema, &|_| true)?;
-                Some(format!("{}.{inner}", field.name))
-            })
-        }
-        _ => None,
+/// Whether a schema has a field. A part with another type counts, since its reader reports that.
+fn has(schema: &Schema, names: &[String]) -> bool {
+    let Some((name, rest)) = names.split_first() else { return true };
+    match &schema.kind {
+        Kind::Array(item) => has(item, names),
+        Kind::Struct(fields) => find_name(fields.iter().map(|it| &*it.name), name)
+            .or_else(|| find_field(fields, &name.to_uppercase()))
+            .is_some_and(|at| has(&fields[at].schema, rest)),
+        _ => true,
     }
 }

@@ -6,7 +6,7 @@ use sql_scalar::{Field, Type};
 use sql_types::{Decimal, Value};
 
 use super::text::{self, Unit, invalid};
-use super::{Convention, EpochUnit, find_name, ksql_type};
+use super::{Convention, EpochUnit, OtherMembers, find_name, ksql_type};
 use crate::json::{each_member, members, parse, string};
 use crate::number::{BASE64, parse_decimal, unread, unscaled_decimal};
 use crate::{Error, Result, debezium};
@@ -44,14 +44,17 @@ pub(super) fn object(
     json: &str,
     target: Target<'_>,
     convention: Convention,
+    others: OtherMembers,
     row: &mut [Value],
 ) -> Result<usize> {
+    let mut rest = others.collector(target);
     // Members usually come in the order of the fields.
     let (mut next, mut wanted) = (0, 0);
     each_member(json, &mut |name, raw| {
         let is_next = target.fields.get(next).is_some_and(|field| field.name == name);
-        let Some(at) = is_next.then_some(next).or_else(|| target.find(name)) else {
-            return if target.is_key { Err(unread(name)) } else { Ok(()) };
+        let found = is_next.then_some(next).or_else(|| target.find(name));
+        let Some(at) = found.filter(|at| Some(*at) != others.field) else {
+            return if target.is_key { Err(unread(name)) } else { rest.add(name, raw) };
         };
         next = at + 1;
         let field = &target.fields[at];
@@ -67,6 +70,7 @@ pub(super) fn object(
         }
         Ok(())
     })?;
+    rest.finish(row)?;
     Ok(wanted)
 }
 
@@ -102,7 +106,8 @@ pub(super) fn value(
         }
         (b'{', Type::Record(fields)) => {
             let mut values = vec![Value::Null; fields.len()];
-            object(raw, Target { unit, ..Target::all(fields) }, convention, &mut values)?;
+            let target = Target { unit, ..Target::all(fields) };
+            object(raw, target, convention, OtherMembers::default(), &mut values)?;
             Ok(Value::Struct(values.into()))
         }
         (b'{', Type::Numeric(_)) if is_debezium => {

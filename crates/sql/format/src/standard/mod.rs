@@ -30,6 +30,7 @@ pub use self::avro::avro_schema;
 pub use self::collation::ColumnCollation;
 pub use self::connect::ConnectRows;
 pub use self::epoch::EpochUnit;
+pub use self::evolution::RelationFields;
 pub use self::infer::{Inference, SourceTable, is_mostly_framed, primitive};
 pub use self::key::canonical;
 pub use self::ksql::{from_standard, ksql_type, sql_error, standard_type, to_ksql, to_standard};

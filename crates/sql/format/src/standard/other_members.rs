@@ -5,7 +5,6 @@ use sql_types::Value;
 
 use super::json_read::Target;
 use super::text;
-use crate::json::each_member;
 use crate::{Error, Result};
 
 /// The name of the column that has them, as in an Iceberg table.
@@ -19,34 +18,43 @@ pub struct OtherMembers {
     pub are_wanted: bool,
 }
 
+/// Those of one record.
+pub(super) struct Collector {
+    /// The position of [`REST`] in the row, if that is read.
+    slot: Option<usize>,
+    are_wanted: bool,
+    members: Vec<String>,
+}
+
 impl OtherMembers {
-    /// Fills [`REST`] if that is read. Otherwise a wanted member fails the record.
-    pub(super) fn read(self, object: &str, target: Target<'_>, row: &mut [Value]) -> Result<()> {
+    pub(super) fn collector(self, target: Target<'_>) -> Collector {
         let slot = self.field.and_then(|at| target.slot(at));
-        if slot.is_none() && !self.are_wanted {
+        Collector { slot, are_wanted: self.are_wanted, members: Vec::new() }
+    }
+}
+
+impl Collector {
+    /// Keeps a member if [`REST`] is read. Otherwise a wanted member fails the record.
+    pub(super) fn add(&mut self, name: &str, raw: &str) -> Result<()> {
+        if raw == "null" {
             return Ok(());
         }
-        let mut members = Vec::new();
-        each_member(object, &mut |name, raw| {
-            if raw == "null" || target.find(name).is_some_and(|at| Some(at) != self.field) {
-                return Ok(());
-            }
-            if slot.is_none() {
-                return Err(Error::Invalid(format!(
-                    "* would leave out the member \"{name:.64}\", which the sampled records of the \
-                     topic lack; select {REST} too, which has such members, or name the columns"
-                )));
-            }
-            members.push(format!("{}:{raw}", serde_json::Value::from(name)));
-            Ok(())
-        })?;
-        match slot {
-            Some(slot) if members.is_empty() => row[slot] = Value::Null,
-            Some(slot) => {
-                let rest = text::parse(&format!("{{{}}}", members.join(",")), &Type::Jsonb);
-                row[slot] = rest.map_err(|error| error.inside(REST))?;
-            }
-            None => {}
+        if self.slot.is_some() {
+            self.members.push(format!("{}:{raw}", serde_json::Value::from(name)));
+        } else if self.are_wanted {
+            return Err(Error::Invalid(format!(
+                "* would leave out the member \"{name:.64}\", which the sampled records of the \
+                 topic lack; select {REST} too, which has such members, or name the columns"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Fills [`REST`].
+    pub(super) fn finish(self, row: &mut [Value]) -> Result<()> {
+        if let Some(slot) = self.slot.filter(|_| !self.members.is_empty()) {
+            let rest = text::parse(&format!("{{{}}}", self.members.join(",")), &Type::Jsonb);
+            row[slot] = rest.map_err(|error| error.inside(REST))?;
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use topic_rows::detect::is_unframed;
 use super::json_read::{self, Target};
 use super::lineage::{self, SourceColumn};
 use super::schema_read::{Conversion, Members};
-use super::{Codec, Convention, EpochUnit, Form, OtherMembers, evolution, text};
+use super::{Codec, Convention, EpochUnit, Form, OtherMembers, text};
 use crate::debezium::{self, Event};
 use crate::{Error, RegistrySchema, Result, Schemas, json};
 
@@ -26,8 +26,6 @@ pub struct RowReader {
     unit: Option<EpochUnit>,
     /// The header that values without a schema ID would have.
     unframed: Option<[u8; 5]>,
-    /// See [`Self::with_known_schema`].
-    known_schema: Option<i32>,
     fields: Vec<Field>,
     /// `None` for a key, all of whose fields are read.
     slots: Option<Vec<Option<usize>>>,
@@ -88,7 +86,6 @@ impl RowReader {
             codec,
             unit: None,
             unframed: None,
-            known_schema: None,
             columns: vec![SourceColumn::default(); fields.len()],
             fields,
             slots,
@@ -128,11 +125,6 @@ impl RowReader {
     /// Sets the ID of the schema for binary values that name none.
     pub fn with_unframed(self, id: Option<i32>) -> Self {
         RowReader { unframed: id.map(prefix), ..self }
-    }
-
-    /// Makes it an error, and not NULL, if a schema with a higher ID lacks a wanted field of this one.
-    pub fn with_known_schema(self, known_schema: Option<i32>) -> Self {
-        RowReader { known_schema, ..self }
     }
 
     /// Reads into `row`, which has a null in each slot. Returns false if the bytes stand for no row.
@@ -242,8 +234,7 @@ impl RowReader {
         if !text.starts_with('{') {
             return Err(Error::invalid("the record has no schema ID, and is not a JSON object"));
         }
-        let found = json_read::object(text, self.target(), convention, row)?;
-        self.others.read(text, self.target(), row)?;
+        let found = json_read::object(text, self.target(), convention, self.others, row)?;
         if self.required.iter().any(|it| how.timestamp > it.1)
             && how.image != Image::Before
             && found < self.slots.iter().flatten().flatten().count()
@@ -284,11 +275,7 @@ impl RowReader {
     }
 
     fn framed(&self, how: Reading, frame: &Frame<'_>, row: &mut [Value]) -> Result<bool> {
-        let fetch = |id| {
-            let schema = self.schemas.by_id(id)?;
-            evolution::check(&schema, self.known_schema, &*self.schemas, self.target())?;
-            Ok(schema)
-        };
+        let fetch = |id| self.schemas.by_id(id);
         let (decoder, payload) =
             self.decoders.registered(frame, fetch, |it, message| self.compile(it, message))?;
         self.decode(how, &decoder, payload, row)

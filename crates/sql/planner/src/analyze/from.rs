@@ -146,7 +146,8 @@ impl Analyzer<'_> {
                     wanted.fill(true);
                 }
                 let reference = |name: &Name| scope.reference(input, name, Position::START);
-                let relation = self.read_source(&source, wanted, required, reference)?;
+                let relation =
+                    self.read_source(&source, wanted, required, input.used(), reference)?;
                 if is_stored && !scope.is_join() { self.gathered(relation) } else { Ok(relation) }
             }
             Origin::Subquery(mut relation, names) => {
@@ -164,7 +165,7 @@ impl Analyzer<'_> {
     pub(crate) fn materialize(&self, source: &Arc<Source>) -> Result<Relation> {
         let wanted = vec![true; source.first_column() + source.columns.len()];
         let reference = |name: &Name| super::scope::column(None, name.clone(), Position::START);
-        self.gathered(self.read_source(source, wanted, None, reference)?)
+        self.gathered(self.read_source(source, wanted.clone(), None, wanted, reference)?)
     }
 
     fn read_source(
@@ -172,9 +173,12 @@ impl Analyzer<'_> {
         source: &Arc<Source>,
         wanted: Vec<bool>,
         required: Option<Vec<bool>>,
+        used: Vec<bool>,
         reference: impl Fn(&Name) -> syntax::Expr,
     ) -> Result<Relation> {
         let timestamp = TimestampReader::of(source, &self.compiler)?;
+        let needed = required.as_ref().unwrap_or(&wanted);
+        let columns_at_ms = crate::debezium::columns_at_ms(self.context, source, needed)?;
         let key = source.key.fields.iter();
         let key =
             key.map(|f| KeyColumn { sql_type: f.ty.clone(), names: vec![reference(&f.name)] });
@@ -192,6 +196,8 @@ impl Analyzer<'_> {
                 source: Arc::clone(source),
                 wanted,
                 required,
+                used,
+                columns_at_ms,
                 timestamp,
                 is_whole: false,
             }),

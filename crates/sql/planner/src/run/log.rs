@@ -30,7 +30,11 @@ pub struct Hooks {
     pub skips_unreadable: bool,
     /// The sentence that tells how a materialized view can skip failing rows.
     pub skip_hint: Arc<str>,
+    pub are_nodes_upgraded: UpgradeCheck,
 }
+
+/// Returns whether no node of an earlier release can take over a query.
+pub type UpgradeCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// The data contract rules of the schemas that a query writes with.
 pub trait SinkRules: Send + Sync {
@@ -110,6 +114,7 @@ impl Hooks {
             rules: None,
             skips_unreadable: false,
             skip_hint: Arc::default(),
+            are_nodes_upgraded: Arc::new(|| true),
         }
     }
 
@@ -118,7 +123,7 @@ impl Hooks {
     pub fn processing_handler(&self) -> impl ErrorHandler + use<> {
         let log = Arc::clone(&self.log);
         move |error: &streams_core::Error| {
-            if error.message().starts_with("panicked") {
+            if error.is_panic() {
                 return ErrorResponse::Fail;
             }
             log.log(RecordError::without_record("Process", RecordErrorKind::Processing, error));

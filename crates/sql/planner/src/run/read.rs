@@ -4,14 +4,16 @@ use std::sync::Arc;
 
 use schema::framing::Part;
 use smallvec::SmallVec;
+use sql_format::standard::is_schema_change;
 use sql_format::{Error as ReadError, FormatKind, Schemas};
 use sql_syntax::SourceKind;
 use sql_types::Value;
 use streams_core::{
-    BoxError, Consumed, FixedKeyContext, FixedKeyProcessor, Header, Headers, KStream, OffsetReset,
-    Record, RecordMetadata, Serde, StreamsBuilder,
+    BoxError, Consumed, ErrorKind, FixedKeyContext, FixedKeyProcessor, Header, Headers, KStream,
+    OffsetReset, Record, RecordMetadata, Serde, StreamsBuilder,
 };
 
+use super::binary::fatal;
 use super::key::Suffix;
 use super::{Hooks, Key, KeyRef, Log, Row, TimestampReader};
 use crate::Role;
@@ -19,9 +21,15 @@ use crate::error::Result;
 use crate::format::Reader;
 use crate::logical::Read;
 use crate::source::PSEUDO_COLUMNS;
+use crate::table::SchemaCheck;
 
 /// The position of ROWTIME.
 const TIME: usize = 0;
+/// The position of ROWPARTITION. A serde does not know the timestamp of its record, so until the row is
+/// [complete](Complete), this has the error of a change event that lacks a column.
+const MISSING_COLUMN: usize = 1;
+const DROPPED_REMEDY: &str = "Replace the query with one that does not read it. If it was renamed, \
+    add its new name to the source, and read both columns";
 
 pub(super) fn stream(
     builder: &StreamsBuilder,
@@ -36,7 +44,11 @@ pub(super) fn stream(
         .with_name(name)
         .with_offset_reset(reset)
         .with_timestamp_extractor(move |record: &Record<&Key, &Row>, _: &RecordMetadata| {
-            Ok(extractor.timestamp(record))
+            extractor.timestamp(record).map_err(|message| {
+                extractor.log.processing("Source", &message, record.value.map_or(&[], |row| row));
+                // This kind gets a dead letter, or fails the query.
+                BoxError::from(streams_core::Error::new(ErrorKind::Deserialization, message))
+            })
         });
     let stream = builder.stream(read.source.topic.as_str(), consumed);
     Ok(stream.process_values(move || Complete(Arc::clone(&decoder)), &[]))
@@ -48,6 +60,9 @@ struct Decoder {
     values: Reader,
     /// See [`Read::required`].
     required_values: Option<Reader>,
+    /// See [`Read::columns_at_ms`].
+    older_values: Option<Reader>,
+    schema_check: Option<SchemaCheck>,
     /// The positions in a row of the value's fields, if header columns lie between them.
     scattered: Option<Vec<usize>>,
     /// The wanted header columns: position, and name unless it holds all headers.
@@ -65,11 +80,13 @@ impl Decoder {
             |at: usize| read.timestamp.as_ref().is_some_and(|t| first + t.column == at);
         let positions: Vec<_> =
             columns().filter(|(c, _)| c.role == Role::Value).map(|(_, at)| at).collect();
-        let values = |wanted: &[bool]| {
-            let wanted: Vec<_> =
-                positions.iter().map(|&at| wanted[at] || is_timestamp(at)).collect();
-            source.value.reader(&wanted, read.is_whole, &hooks.schemas)
+        let of_values = |wanted: &[bool]| -> Vec<bool> {
+            positions.iter().map(|&at| wanted[at] || is_timestamp(at)).collect()
         };
+        let values = |wanted: &[bool]| {
+            source.value.reader(&of_values(wanted), read.is_whole, &hooks.schemas)
+        };
+        let older_values = || source.value.lenient_reader(&of_values(&read.wanted), &hooks.schemas);
         let header = |(column, at): (&crate::Column, usize)| match &column.role {
             Role::Headers => Some((at, None)),
             Role::Header(name) => Some((at, Some(name.clone()))),
@@ -83,6 +100,8 @@ impl Decoder {
             )?,
             values: values(&read.wanted)?,
             required_values: read.required.as_deref().map(values).transpose()?,
+            older_values: read.columns_at_ms.is_some().then(older_values).transpose()?,
+            schema_check: SchemaCheck::in_ksql(source, &of_values(&read.used)),
             scattered: source.columns.iter().any(crate::Column::is_header).then_some(positions),
             headers: columns().filter(|(_, at)| read.wanted[*at]).filter_map(header).collect(),
             read: read.clone(),
@@ -114,8 +133,21 @@ impl Decoder {
         let topic = &self.read.source.topic;
         let changed = self.schemas.apply_rules(topic, Part::Value, bytes, schema_id)?;
         let bytes = changed.as_deref().unwrap_or(bytes);
-        match (self.row_by(&self.values, bytes, schema_id), &self.required_values) {
+        if let Some(check) = &self.schema_check {
+            check.check(bytes, schema_id, &*self.schemas)?;
+        }
+        let row = match (self.row_by(&self.values, bytes, schema_id), &self.required_values) {
             (Err(ReadError::Invalid(_)), Some(required)) => self.row_by(required, bytes, schema_id),
+            (row, _) => row,
+        };
+        match (row, &self.older_values) {
+            (Err(ReadError::Invalid(message)), Some(older)) => {
+                let mut row = self.row_by(older, bytes, schema_id)?;
+                if let Some(row) = &mut row {
+                    row[MISSING_COLUMN] = Value::string(message);
+                }
+                Ok(row)
+            }
             (row, _) => row,
         }
     }
@@ -155,8 +187,14 @@ impl Decoder {
         self.read.timestamp.as_ref().filter(|reader| reader.column < self.read.source.key_count())
     }
 
-    /// Returns a negative number for a record that is to be dropped.
-    fn timestamp(&self, record: &Record<&Key, &Row>) -> i64 {
+    /// Fails for a bad record. One that has no row and deletes none is dropped by a negative number.
+    fn timestamp(&self, record: &Record<&Key, &Row>) -> Result<i64, String> {
+        if let Some(Value::String(message)) = record.value.map(|row| &row[MISSING_COLUMN])
+            && Some(record.timestamp) > self.read.columns_at_ms
+        {
+            return Err(message.to_string());
+        }
+        let is_table = self.read.source.kind == SourceKind::Table;
         let timestamp = match (&self.read.timestamp, self.key_timestamp(), record.value) {
             (None, ..) if record.timestamp < 0 => {
                 Err("The record has a negative timestamp".to_owned())
@@ -165,20 +203,24 @@ impl Decoder {
             (_, Some(reader), _) => reader.read(&KeyRef::of(record.key).column(reader.column)),
             (Some(reader), None, Some(row)) => reader.read(&row[TIME]),
             // A tombstone has no columns, but must still delete its row.
-            (Some(_), None, None) if self.read.source.kind == SourceKind::Table => {
-                Ok(record.timestamp.max(0))
-            }
+            (Some(_), None, None) if is_table => Ok(record.timestamp.max(0)),
             (Some(reader), None, None) => reader.read(&Value::Null),
         };
-        timestamp.unwrap_or_else(|message| {
-            self.log.processing("Source", &message, record.value.map_or(&[], |row| row));
-            -1
-        })
+        let changes_nothing = if is_table { record.key.is_none() } else { record.value.is_none() };
+        match timestamp {
+            Err(message) if changes_nothing => {
+                self.log.processing("Source", &message, &[]);
+                Ok(-1)
+            }
+            other => other,
+        }
     }
 
     fn failure(&self, error: ReadError, topic: &str, is_key: bool, bytes: &[u8]) -> BoxError {
         match error {
             ReadError::Unavailable(_) => Box::new(streams_core::Error::unavailable(error)),
+            // To skip it would leave out all later records too.
+            _ if is_schema_change(&error) => fatal(format!("{error}. {DROPPED_REMEDY}")),
             ReadError::Invalid(message) => {
                 self.log.deserialization(&message, topic, is_key, bytes);
                 message.into()

@@ -19,6 +19,7 @@ mod rebind;
 mod replace;
 mod resolver;
 mod routines;
+mod show_create;
 mod stored;
 mod upgrade;
 

@@ -143,7 +143,8 @@ fn with_all_members(
     bind_once(context, request)
 }
 
-fn reads_further_member(
+/// Whether the statement would read one more column of a topic with this shape.
+pub(super) fn reads_further_member(
     context: &Context<'_>,
     request: &Request<'_>,
     topic: &str,

@@ -269,7 +269,8 @@ impl<'a> Replaced<'a> {
             let register = sink.register.clone();
             Outcome { register, ..self.view.kind.outcome(&self.view.name, "alter") }
         };
-        let sources: &[Arc<Source>] = &old.sources;
+        // Those of the plan have been upgraded.
+        let sources: &[Arc<Source>] = &old.plan()?.sources;
         let query = plan.assemble(context, &|at, _| nth(sources, at), sink, maintenance)?;
         if is_replacement {
             self.check(&query)?;

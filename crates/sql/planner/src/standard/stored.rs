@@ -40,7 +40,7 @@ pub(super) struct RunOptions {
 pub(crate) struct StoredPlan {
     rel: String,
     output: String,
-    options: RunOptions,
+    pub(super) options: RunOptions,
 }
 
 impl StoredPlan {
@@ -88,8 +88,10 @@ impl ViewPlan {
         let plan = if dead_letter_topic.is_some() { plan.skipping() } else { plan };
         maintenance.fingerprint = plan.fingerprint();
         let sources = plan.inputs().iter().enumerate().map(|(at, input)| source_of(at, input));
+        let sources: Vec<_> = sources.collect::<Result<_>>()?;
         let dataflow = Dataflow {
-            sources: sources.collect::<Result<_>>()?,
+            new_feature: super::upgrade::new_feature(&self.rel, &sources, plan.inputs()),
+            sources,
             plan: Arc::new(plan),
             sink: Arc::new(sink.source),
             encoder: sink.encoder,
@@ -121,8 +123,8 @@ pub(crate) fn load(
     let sources: Vec<_> = query.sources.iter().map(StoredSource::load).collect();
     let sink = Source { statement: statement.to_owned(), ..Arc::unwrap_or_clone(sink.load()) };
     let (plan, sink) = (plan.load(context)?, table::finish(context, sink, None)?);
-    let source_of = |at: usize, input: &Input| {
-        nth(&sources, at).map(|it| super::upgrade::input(it, &input.columns, statement))
+    let source_of = |at: usize, input: &Input| -> Result<Arc<Source>> {
+        Ok(super::upgrade::input(context, &sources, nth(&sources, at)?, &input.columns))
     };
     let query = plan.assemble(context, &source_of, sink, maintenance.clone())?;
     Ok(Some(Outcome { changes: vec![Change::Start(Arc::new(query))], ..Outcome::default() }))

@@ -93,7 +93,7 @@ impl LabelCheck {
     }
 
     /// Whether a record may be from before the inference, and have a label that was renamed since.
-    pub(crate) fn is_history(&self, timestamp: i64) -> bool {
+    pub fn is_history(&self, timestamp: i64) -> bool {
         self.shape.observed.columns_at_ms.is_some_and(|at_ms| timestamp <= at_ms)
     }
 }

@@ -11,7 +11,7 @@ use sql_format::{Error as ReadError, FormatKind, Schemas};
 use sql_types::{SqlType, Value};
 
 use super::shape::Place;
-use super::{Shape, headers, to_standard};
+use super::{SchemaCheck, Shape, headers, to_standard};
 use crate::error::Result;
 use crate::format::Reader;
 use crate::run::Suffix;
@@ -53,6 +53,7 @@ pub struct Decoder {
     wanted: Vec<usize>,
     keys: KeyDecoder,
     values: PartReader,
+    schema_check: Option<SchemaCheck>,
     /// For each field of the value, its position in the row if it is wanted.
     value_slots: Vec<Option<usize>>,
     /// The wanted parts of the key, with their positions in the row.
@@ -170,20 +171,20 @@ impl Decoder {
         let slot = |column: &usize| wanted.iter().position(|it| it == column);
         let columns = shape.columns_in(Place::Value);
         let value_slots: Vec<_> = columns.iter().map(slot).collect();
+        let is_read: Vec<_> = value_slots.iter().map(Option::is_some).collect();
+        let schema_check = SchemaCheck::new(source, &shape.fields(&columns), &is_read);
         let values = if let Some([_, codec]) = shape.codecs {
             let (fields, slots) = (shape.fields(&columns), Some(value_slots.clone()));
             PartReader::Standard(Box::new(
                 RowReader::new(codec, fields, slots, Arc::clone(schemas))
                     .with_unframed(shape.unframed)
                     .with_other_members(shape.other_members())
-                    .with_known_schema(shape.observed.schema_id)
                     .with_source_columns(&shape.observed.source_columns)
                     .with_required(&shape.observed.required_after_ms)
                     .with_unit(shape.timestamp_unit),
             ))
         } else {
-            let wanted: Vec<_> = value_slots.iter().map(Option::is_some).collect();
-            PartReader::Ksql(source.value.reader(&wanted, false, schemas)?)
+            PartReader::Ksql(source.value.reader(&is_read, false, schemas)?)
         };
         let key_slots = shape
             .record_key()
@@ -192,7 +193,15 @@ impl Decoder {
             .filter_map(|(part, at)| Some((part, slot(at)?)))
             .collect();
         let keys = KeyDecoder::new(source, schemas)?;
-        Ok(Decoder { shape, wanted: wanted.to_vec(), keys, values, value_slots, key_slots })
+        Ok(Decoder {
+            shape,
+            wanted: wanted.to_vec(),
+            keys,
+            values,
+            schema_check,
+            value_slots,
+            key_slots,
+        })
     }
 
     /// # Errors
@@ -332,6 +341,9 @@ impl Decoder {
         let changed =
             self.keys.schemas.apply_rules(&source.topic, Part::Value, bytes, schema_id)?;
         let bytes = changed.as_deref().unwrap_or(bytes);
+        if let Some(check) = &self.schema_check {
+            check.check(bytes, schema_id, &*self.keys.schemas)?;
+        }
         let outside = |at: &usize| match self.shape.columns[*at].place {
             Place::Value | Place::Key => Value::Null,
             Place::Header if self.shape.columns[*at].is_hidden => headers::object(record),

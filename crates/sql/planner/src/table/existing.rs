@@ -30,7 +30,6 @@ pub(super) fn codecs(
     let mut codec = value_codec(topic, options.format, value.as_ref())?;
     if let Some(value) = value.as_ref().filter(|it| has_schema(it) && it.codec.form == codec.form) {
         place_columns(topic, shape, value)?;
-        shape.observed.schema_id = super::evolution::newest_schema(context, topic, value.codec)?;
     }
     shape.unframed = value.and_then(|it| it.unframed);
     let is_envelope = codec.form.is_envelope();

@@ -29,6 +29,7 @@ pub(crate) use self::define::{
 };
 pub(crate) use self::encode::Encoder;
 pub use self::encode::WritePlan;
+pub(crate) use self::evolution::SchemaCheck;
 pub use self::filter::RecordFilter;
 pub(crate) use self::headers::{HEADERS, with_headers};
 pub(crate) use self::record_keys::record_keys;

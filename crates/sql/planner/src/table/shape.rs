@@ -51,10 +51,6 @@ pub struct Observed {
     /// By name, the columns of which change events have told more than that and their type.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) source_columns: BTreeMap<String, SourceColumn>,
-    /// The newest schema of its values, unless those are change events. No later one may drop a
-    /// field that is read.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) schema_id: Option<i32>,
     #[serde(skip_serializing_if = "Collations::is_empty")]
     pub(crate) collations: Collations,
     /// Its columns are those of a sample of plain JSON, and the statement takes them with `*`.

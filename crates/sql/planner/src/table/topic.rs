@@ -12,21 +12,28 @@ use crate::{Source, undeclared};
 
 /// Returns the topic as a relation, if it exists. A stored view keeps the columns that it found.
 pub(crate) fn topic(context: &Context<'_>, topic: &str) -> Result<Option<Source>> {
+    let chosen = context.shapes.borrow().get(topic).cloned();
+    // The upgrade of a stored view binds it with other columns than its command has.
+    let is_given = chosen.is_some() && context.command.is_some();
     if !crate::statement::is_valid_topic(topic)
         || context.catalog.is_former_name(topic)
-        || context.facts.topic(topic)?.is_none()
+        || !is_given && context.facts.topic(topic)?.is_none()
     {
         return Ok(None);
     }
     let broken =
         || error(code::INTERNAL_ERROR, format!("the columns of topic \"{topic}\" are invalid"));
-    let find = || {
-        let chosen = context.shapes.borrow().get(topic).cloned();
-        let shape = chosen.map_or_else(|| infer(context, topic), Ok)?;
-        serde_json::to_string(&shape).map_err(|_| broken())
+    let mut shape = match chosen {
+        Some(shape) if is_given => shape,
+        chosen => {
+            let find = || {
+                let shape = chosen.map_or_else(|| infer(context, topic), Ok)?;
+                serde_json::to_string(&shape).map_err(|_| broken())
+            };
+            let found = context.facts.finding(&format!("{topic} relation"), find)?;
+            serde_json::from_str::<Shape>(&found).map_err(|_| broken())?
+        }
     };
-    let found = context.facts.finding(&format!("{topic} relation"), find)?;
-    let mut shape: Shape = serde_json::from_str(&found).map_err(|_| broken())?;
     shape.observed.counts_copies &= !context.reads_only_inserts.get();
     let codecs = shape.codecs.ok_or_else(broken)?;
     Ok(Some(Source {
@@ -55,7 +62,6 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
     let columns = value.fields.iter().map(|it| Attribute::new(&*it.name, it.ty.clone())).collect();
     let mut shape = Shape { unframed: value.unframed, ..Shape::new(columns) };
     shape.observe_columns(&value);
-    shape.observed.schema_id = super::evolution::newest_schema(context, topic, value.codec)?;
     let key = match observe(context, topic, Part::Key)? {
         Some(key) if is_envelope && key.codec.form == Form::Record => {
             add_primary_key(&mut shape, &key);

@@ -16,7 +16,7 @@ use streams_core::RawRecord;
 use crate::replay::replay;
 use crate::world::World;
 
-const STORED: &str = include_str!("commands_v3.jsonl");
+pub(crate) const STORED: &str = include_str!("commands_v3.jsonl");
 
 const STATEMENTS: &[&str] = &[
     "CREATE TABLE t (id int PRIMARY KEY, g text DEFAULT 'a', n numeric CHECK (n > 0), at timestamptz)",
@@ -40,7 +40,7 @@ fn defined() -> World {
     define(world, STATEMENTS)
 }
 
-fn define(mut world: World, statements: &[&str]) -> World {
+pub(crate) fn define(mut world: World, statements: &[&str]) -> World {
     let zone = "Asia/Tokyo";
     let env = &Env::default().with_zone(zone).expect("a zone");
     for text in statements {
@@ -197,5 +197,28 @@ fn a_field_of_one_subject_does_not_change_the_columns_of_another_topic() {
         let statement = format!("CREATE VIEW v AS {query}");
         let stored = define(world, &[statement.as_str()]).commands.concat();
         assert_eq!(stored.matches("unframed").count(), by_subject, "{stored}");
+    }
+}
+
+#[test]
+fn the_shown_create_has_what_alter_has_set_and_changes_nothing() {
+    let query = "AS SELECT g, count(*) AS n FROM t GROUP BY g";
+    for (options, shown) in [
+        ("", " WITH (dead_letter_topic = 'new')"),
+        (" WITH (parallelism = '2')", " WITH (parallelism = '2', dead_letter_topic = 'new')"),
+        (" WITH (DEAD_LETTER_TOPIC='old')", " WITH (DEAD_LETTER_TOPIC='new')"),
+    ] {
+        let create = |options| format!("CREATE OR REPLACE MATERIALIZED VIEW m{options} {query}");
+        let alter = "ALTER MATERIALIZED VIEW m SET (dead_letter_topic = 'new')";
+        let world = define(World::new(), &[STATEMENTS[0], &create(options), alter]);
+        let text = world.catalog.create_statement(world.catalog.declaration("M").expect("m"));
+        assert_eq!(text, create(shown));
+
+        let parsed = &sql_binder::parse(&text, Dialect::Postgres).expect("parses").expect("one");
+        let env = &Env::default();
+        let zone = "Asia/Tokyo";
+        let request = Request { parsed, parameters: Parameters::None, env, zone, system: None };
+        let plan = world.with_facts(|planner| planner.plan_command(&request));
+        assert!(matches!(plan, Ok(Plan::Unchanged(_))), "{text}");
     }
 }

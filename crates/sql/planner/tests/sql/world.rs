@@ -21,7 +21,8 @@ static FUNCTIONS: LazyLock<Arc<Functions>> = LazyLock::new(|| Arc::new(Functions
 #[derive(Default)]
 pub(crate) struct Registry {
     schemas: Mutex<Vec<RegistrySchema>>,
-    subjects: Mutex<BTreeMap<String, i32>>,
+    /// The IDs of their versions.
+    subjects: Mutex<BTreeMap<String, Vec<i32>>>,
 }
 
 impl Registry {
@@ -44,7 +45,7 @@ impl Registry {
                 references,
             });
         }
-        self.subjects.lock().expect("lock").insert(subject.to_owned(), id);
+        self.subjects.lock().expect("lock").entry(subject.to_owned()).or_default().push(id);
         id
     }
 
@@ -53,7 +54,7 @@ impl Registry {
     }
 
     pub(crate) fn latest(&self, subject: &str) -> Option<RegistrySchema> {
-        self.schema(*self.subjects.lock().expect("lock").get(subject)?)
+        self.schema(*self.subjects.lock().expect("lock").get(subject)?.last()?)
     }
 }
 
@@ -61,6 +62,11 @@ impl Schemas for Registry {
     fn by_id(&self, id: SchemaId) -> Result<RegistrySchema, sql_format::Error> {
         let found = if let SchemaId::Id(id) = id { self.schema(id) } else { None };
         found.ok_or_else(|| sql_format::Error::Invalid("no such schema".into()))
+    }
+
+    fn versions(&self, topic: &str, _: i32) -> Result<Arc<[RegistrySchema]>, sql_format::Error> {
+        let ids = self.subjects.lock().expect("lock").get(&format!("{topic}-value")).cloned();
+        Ok(ids.into_iter().flatten().filter_map(|id| self.schema(id)).collect())
     }
 }
 

@@ -10,7 +10,7 @@ use ottla_streams::{
 use sql::{Hooks, PersistentQuery};
 use wire::Str;
 
-use super::bad_records::Skipping;
+use super::bad_records::{Skipping, skips_unreadable};
 use super::hooks::hooks;
 use crate::commands::Origin;
 use crate::error::Result;
@@ -18,7 +18,7 @@ use crate::peers::address_text;
 use crate::processing_log::QueryLog;
 use crate::schema_rules::QueryRules;
 use crate::server::Server;
-use crate::standard::{skip_hint, skips_unreadable};
+use crate::standard::skip_hint;
 
 /// ksqlDB's default, which differs from that of Streams.
 pub(super) const CACHE_BYTES: usize = 10_000_000;
@@ -115,6 +115,7 @@ fn configure_view(config: &mut StreamsConfig, query: &PersistentQuery, in_memory
 fn add_view_hooks(hooks: &mut Hooks, server: &Server, query: &PersistentQuery, origin: &Origin) {
     hooks.skips_unreadable = skips_unreadable(server, query, origin);
     hooks.skip_hint = skip_hint(&server.commands.snapshot().catalog, &query.id).into();
+    hooks.are_nodes_upgraded = Arc::clone(&server.are_nodes_upgraded);
     hooks.indexes = Arc::new(indexed_columns(server, query));
 }
 

@@ -2,12 +2,12 @@
 //! fails, unless it keeps a copy in a dead letter topic, or the user has asked to skip it.
 
 use ottla_streams::{ErrorKind, StreamsError};
-use sql::PersistentQuery;
+use sql::{PersistentQuery, ViewStopped};
 
+use super::written_topics;
 use crate::commands::Origin;
 use crate::facts;
 use crate::server::Server;
-use crate::standard::SKIP_HINT;
 
 const FAIL_ON_DESERIALIZATION: &str = "ksql.fail.on.deserialization.error";
 const FAIL_ON_PRODUCTION: &str = "ksql.fail.on.production.error";
@@ -29,14 +29,7 @@ impl Skipping {
         }
         let has_dead_letters = query.streams_properties.contains_key(DEAD_LETTER_TOPIC)
             || server.config.settings.streams_properties().contains_key(DEAD_LETTER_TOPIC);
-        let snapshot = server.commands.snapshot();
-        // A command holds the defaults of its release, so only a value that somebody has set counts.
-        let is_off = |name: &str| {
-            let of_server = snapshot.settings.list().into_iter().find(|(known, ..)| *known == name);
-            let given = origin.properties.get(name).map(String::as_str);
-            let value = given.or_else(|| of_server.and_then(|(_, value, _)| value));
-            value.is_some_and(|value| value.trim().eq_ignore_ascii_case("false"))
-        };
+        let is_off = |name: &str| is_off(server, origin, name);
         Self {
             unreadable: Some(has_dead_letters || is_off(FAIL_ON_DESERIALIZATION)),
             failed: has_dead_letters,
@@ -55,15 +48,29 @@ impl Skipping {
     }
 }
 
+/// Whether a materialized view leaves out the records that it cannot read.
+pub(super) fn skips_unreadable(server: &Server, view: &PersistentQuery, origin: &Origin) -> bool {
+    let has_dead_letters = written_topics(view).count() > 1;
+    has_dead_letters || is_off(server, origin, FAIL_ON_DESERIALIZATION)
+}
+
+/// A command holds the defaults of its release, so only a value that somebody has set counts.
+fn is_off(server: &Server, origin: &Origin, name: &str) -> bool {
+    let snapshot = server.commands.snapshot();
+    let of_server = snapshot.settings.list().into_iter().find(|(known, ..)| *known == name);
+    let given = origin.properties.get(name).map(String::as_str);
+    let value = given.or_else(|| of_server.and_then(|(_, value, _)| value));
+    value.is_some_and(|value| value.trim().eq_ignore_ascii_case("false"))
+}
+
 /// Describes why a query has stopped, with the way past a bad record.
 pub(super) fn describe(query: &PersistentQuery, error: &StreamsError) -> String {
     let StreamsError::Task(cause) = error else { return error.to_string() };
-    // It has its own position, and ends with a statement that the user may copy.
-    if cause.message().contains(SKIP_HINT) {
+    if cause.cause().is_some_and(|it| it.is::<ViewStopped>()) {
         return cause.message().to_owned();
     }
     let remedy = match cause.kind() {
-        _ if query.exchange_depth().is_some() || cause.message().starts_with("panicked") => {
+        _ if query.exchange_depth().is_some() || cause.is_panic() => {
             return error.to_string();
         }
         // The query of a SOURCE table has no WITH clause of its own.

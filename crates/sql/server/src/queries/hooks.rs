@@ -12,6 +12,7 @@ use schema_client::{CachedRules, Part, ReadError, ReadRules, RecordRules, Record
 use sql::{Hooks, Host};
 use sql_format::{Error, RegistrySchema, SchemaId, Schemas};
 
+use super::VersionCache;
 use crate::facts;
 use crate::processing_log::QueryLog;
 use crate::server::Server;
@@ -50,6 +51,7 @@ pub(crate) fn writer_schemas(server: &Server, user: &Arc<User>) -> Arc<dyn Schem
         own: Arc::clone(&server.own),
         rules: Arc::clone(&server.read_rules),
         is_refreshing: Arc::default(),
+        versions: Arc::clone(&server.schema_versions),
     })
 }
 
@@ -65,10 +67,12 @@ pub(crate) enum Lookup {
 struct WriterSchemas {
     env: Env,
     user: Arc<User>,
-    /// Looks up the rules for readers, so that they also bind a user who may not see them.
+    /// Looks up the rules for readers and the versions of schemas, so that they also bind a user who may
+    /// not see them.
     own: Arc<User>,
     rules: Arc<ReadRules>,
     is_refreshing: Arc<AtomicBool>,
+    versions: Arc<VersionCache>,
 }
 
 impl WriterSchemas {
@@ -139,6 +143,28 @@ impl Schemas for WriterSchemas {
         let env = self.env.clone();
         let user = Arc::clone(&self.user);
         self.wait_for(id, async move { fetch(&env, &user, id).await })
+    }
+
+    fn versions(&self, topic: &str, id: i32) -> Result<Arc<[RegistrySchema]>, Error> {
+        let env = self.env.clone();
+        let own = Arc::clone(&self.own);
+        let cache = Arc::clone(&self.versions);
+        let name = topic.to_owned();
+        let fetching = async move {
+            let registry = own.registry().map_err(|error| unavailable(&error.message))?;
+            cache.fetch(&env, registry, name, id).await.map_err(|error| unavailable(&error.message))
+        };
+        let Some((versions, is_due)) = self.versions.get(topic, id, self.env.now()) else {
+            return self.wait_for(SchemaId::Id(id), fetching);
+        };
+        if is_due {
+            drop(self.env.spawn("sql schema", async move {
+                if let Err(error) = fetching.await {
+                    tracing::debug!("cannot list the versions of schema {id}: {error}");
+                }
+            }));
+        }
+        Ok(versions)
     }
 
     fn apply_rules(

@@ -21,6 +21,7 @@ mod scans;
 mod standby;
 mod topics;
 mod transient;
+mod versions;
 mod warnings;
 
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ pub(crate) use report::{ClusterReport, HostReport, QueryReport};
 pub(crate) use rows::{Batches, Ending, Rows, RowsKind, not_a_query};
 pub(crate) use topics::written_topics;
 pub(crate) use transient::{PREFIX, Transient, Transients, is_transient_id};
+pub(crate) use versions::VersionCache;
 
 use crate::config::Config;
 use crate::server::Server;

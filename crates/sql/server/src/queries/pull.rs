@@ -23,7 +23,6 @@ use crate::http::PULL_PATH;
 use crate::peers::Address;
 use crate::server::Server;
 use crate::session::Session;
-use crate::standard::Severity;
 use crate::visibility::REDACTED;
 
 /// The pause before a partition without an available copy is tried again.
@@ -321,7 +320,7 @@ impl Pull {
             };
         let is_held = part.scan.is_some() && chunk.cursor.is_some();
         self.holder = is_held.then(|| Box::new((session.clone(), address)));
-        self.check_continuity(session, &chunk)?;
+        self.check_continuity(&chunk)?;
         let Chunk { rows, cursor, .. } = chunk;
         self.found = self.found.map(|found| found + rows.len());
         if cursor.is_some() {
@@ -339,16 +338,14 @@ impl Pull {
     }
 
     /// A scan that has lost its snapshot can go on if the view has not changed since.
-    fn check_continuity(&mut self, session: &Session, chunk: &Chunk) -> Result<()> {
-        if self.epoch.is_some() && self.epoch != chunk.epoch {
+    fn check_continuity(&mut self, chunk: &Chunk) -> Result<()> {
+        let has_changed = self.epoch.is_some() && self.epoch != chunk.epoch;
+        // A view without epochs cannot tell.
+        if has_changed || chunk.lacks_snapshot && chunk.epoch.is_none() {
             let message = "the scan has lost its snapshot: the view has moved to another server, \
                            or has changed too much since";
             let error = Error::new(code::SERIALIZATION_FAILURE, message);
             return Err(error.with_hint("Run the query again.").into());
-        }
-        if chunk.lacks_snapshot && chunk.epoch.is_none() {
-            let message = "the rows may be of different times: the scan has lost its snapshot";
-            session.notices.push(Severity::Warning, message.to_owned());
         }
         self.epoch = chunk.epoch;
         Ok(())

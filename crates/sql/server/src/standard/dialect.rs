@@ -85,7 +85,7 @@ impl Session {
         let declared = scope.first_named();
         let source = declared.map_or_else(|| scope.sources().first(), |it| catalog.source(it));
         let statement = declared.and_then(|name| match catalog.declaration(name) {
-            Some(declaration) => Some(declaration.annotated(&declaration.statement)),
+            Some(declaration) => Some(catalog.create_statement(declaration)),
             None => source.map(|it| it.statement.clone()),
         });
         Ok(Relation {

@@ -7,25 +7,20 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
-use sql::{Catalog, PersistentQuery, QueryDefinition, Source};
+use sql::{Catalog, QueryDefinition, Source};
 use sql_dataflow::{Failing, UNKNOWN_FAILURE};
 use sql_scalar::{Error, Value, code, quote_ident};
 
 use super::progress::Pace;
 use super::reads::unless_closed;
-use crate::commands::Origin;
 use crate::epochs;
 use crate::error::Result;
-use crate::queries::{Pull, Subject, written_topics};
-use crate::server::Server;
+use crate::queries::{Pull, Subject};
 use crate::session::Session;
 use crate::visibility::REDACTED;
 
 pub(crate) const CORRECTION_HINT: &str =
     "The view keeps its last true result until the row is corrected or deleted.";
-/// How [`skip_hint`] begins.
-pub(crate) const SKIP_HINT: &str = "To skip failing rows";
-const FAIL_ON_UNREADABLE: &str = "ksql.fail.on.deserialization.error";
 
 /// Returns the sentence that tells how the view of a query can skip failing rows.
 pub(crate) fn skip_hint(catalog: &Catalog, query_id: &str) -> String {
@@ -34,20 +29,10 @@ pub(crate) fn skip_hint(catalog: &Catalog, query_id: &str) -> String {
     let Some((view, name)) = view else { return String::new() };
     let option = format!("dead_letter_topic = '{}_dead_letters'", view.topic);
     if catalog.replaced_view(query_id).is_some() {
-        return format!("{SKIP_HINT}, replace the view WITH ({option})");
+        return format!("To skip failing rows, replace the view WITH ({option})");
     }
     let name = quote_ident(&name);
-    format!("{SKIP_HINT}, run ALTER MATERIALIZED VIEW {name} SET ({option})")
-}
-
-/// Whether ksqlDB's properties tell a view to skip unreadable records. Commands also hold defaults,
-/// so only a value that somebody has set counts.
-pub(crate) fn skips_unreadable(server: &Server, query: &PersistentQuery, origin: &Origin) -> bool {
-    let given = origin.properties.get(FAIL_ON_UNREADABLE);
-    let fails = given.map(|value| value.trim().eq_ignore_ascii_case("true"));
-    let fails = fails.or_else(|| server.commands.snapshot().settings.given_failure_on_unreadable());
-    let has_dead_letters = written_topics(query).count() > 1;
-    has_dead_letters || fails == Some(false)
+    format!("To skip failing rows, run ALTER MATERIALIZED VIEW {name} SET ({option})")
 }
 
 /// Returns a stored SQLSTATE as an error needs it. There are only as many as the program has.

@@ -33,7 +33,7 @@ pub(crate) use call::{Call, Planned};
 pub(crate) use databases::{CopyCache, Database, SOURCE_SUFFIX, source_of};
 pub(crate) use dialect::is_administration;
 pub(crate) use execute::{Columns, columns, is_change, is_definition, tag};
-pub(crate) use failing::{CORRECTION_HINT, SKIP_HINT, skip_hint, skips_unreadable};
+pub(crate) use failing::{CORRECTION_HINT, skip_hint};
 pub(crate) use freshness::Writes;
 pub(crate) use json::write_json;
 pub(crate) use notices::{Notices, Severity};

@@ -140,7 +140,7 @@ impl Runner {
                         && let Some(rows) = store.next(&self.session).await?
                     {
                         let index = self.inputs[input].index;
-                        self.check_stored_labels(input, &rows);
+                        self.check_stored_labels(input, &rows)?;
                         rows.into_iter().for_each(|row| self.executor.insert(index, row));
                         self.work(&out).await?;
                     }
@@ -346,13 +346,14 @@ impl Runner {
     }
 
     /// A view's store has whole rows.
-    fn check_stored_labels(&self, input: usize, rows: &[Vec<Value>]) {
-        let Some(first) = rows.first().filter(|_| !self.ordered_enums.is_empty()) else { return };
+    fn check_stored_labels(&self, input: usize, rows: &[Vec<Value>]) -> Result<()> {
+        let Some(first) = rows.first().filter(|_| !self.ordered_enums.is_empty()) else {
+            return Ok(());
+        };
         let columns = Vec::from_iter(0..first.len());
         let labels = LabelCheck::new(&self.inputs[input].source, &columns, &self.ordered_enums);
-        if let Some(column) = rows.iter().find_map(|row| labels.unknown(row)) {
-            self.session.notices.push(Severity::Warning, unknown_label(column));
-        }
+        let unknown = rows.iter().find_map(|row| labels.unknown(row));
+        unknown.map_or(Ok(()), |column| Err(new_label(column)))
     }
 
     fn push(&mut self, input: usize, record: &InputRecord) -> Result<()> {
@@ -364,7 +365,10 @@ impl Runner {
             Ok(None) => {}
             Ok(Some(Decoded { key, row })) => {
                 if let Some(column) = row.as_ref().and_then(|row| labels.unknown(row)) {
-                    self.session.notices.push(Severity::Warning, unknown_label(column));
+                    if !labels.is_history(time_ms) {
+                        return Err(new_label(column));
+                    }
+                    self.session.notices.push(Severity::Warning, former_label(column));
                 }
                 self.executor.push(*index, upsert(key, row));
             }
@@ -469,11 +473,16 @@ impl Runner {
     }
 }
 
-fn unknown_label(column: &str) -> String {
-    format!(
-        "the order may be wrong: column \"{column}\" has a label whose place in its enum is unknown, \
-         and which sorts last; a materialized view learns new labels when it is replaced"
-    )
+fn new_label(column: &str) -> ApiError {
+    let message = format!("column \"{column}\" has a label whose place in its enum is unknown");
+    let hint = "Run the query again. If it reads a materialized view, first run its CREATE OR \
+                REPLACE again, by which it learns new labels.";
+    Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_hint(hint).into()
+}
+
+/// A later record of its key may have replaced the row.
+fn former_label(column: &str) -> String {
+    format!("column \"{column}\" has a label that its enum no longer has, and which sorts last")
 }
 
 fn unreadable(record: &InputRecord, error: &sql_format::Error) -> String {

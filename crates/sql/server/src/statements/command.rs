@@ -9,6 +9,7 @@ use security::Operation;
 use serde_json::{Value as Json, json};
 use sorting::SharedSort as _;
 use sql::{Catalog, CommandPlan, Facts, Plan, Registration, TopicOrigin};
+use sql_scalar::code;
 use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
 use web::audit::ChangeRecorder;
@@ -149,11 +150,20 @@ async fn commit(session: &Session, definition: &Definition) -> Result<Outcome> {
     outcome
 }
 
-/// Fails if a query cannot apply the rules of the schemas that it writes.
-pub(super) async fn check_written_rules(
+/// Fails if a node could not run a query, or if that cannot apply the rules of the schemas that it
+/// writes.
+pub(super) async fn check_runnable(
     session: &Session,
     started: Option<&sql::PersistentQuery>,
 ) -> Result<()> {
+    if let Some(feature) = started.and_then(sql::PersistentQuery::new_feature)
+        && !(session.server.are_nodes_upgraded)()
+    {
+        let message = format!("a materialized view can use {feature} once all nodes are upgraded");
+        let hint = "Finish the rolling upgrade, and unregister the brokers that will not return.";
+        let error = sql_scalar::Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+        return Err(error.with_hint(hint).into());
+    }
     let written = started.map(sql::PersistentQuery::schema_ids).unwrap_or_default();
     Box::pin(facts::check_rules(session, written)).await.map(drop)
 }
@@ -203,7 +213,7 @@ async fn append(
             }
             continue;
         }
-        check_written_rules(session, started).await?;
+        check_runnable(session, started).await?;
         create_topics(server, user, &plan, created).await?;
         if !claim_topic(server, &mut plan, created, &mut facts).await? {
             continue;

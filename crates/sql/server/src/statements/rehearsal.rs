@@ -8,7 +8,7 @@ use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::{ErrorCode, Str};
 
-use super::command::{check_limit, check_ownership, check_written_rules, permissions};
+use super::command::{check_limit, check_ownership, check_runnable, permissions};
 use super::dropped_topics::check_unprotected;
 use super::sinks::check_columns;
 use crate::commands::{Action, Entry, Snapshot};
@@ -63,7 +63,7 @@ pub(crate) async fn rehearse(
         after.catalog.check_reader(query)?;
     }
     session.owner_for(started).await?;
-    check_written_rules(session, started).await?;
+    check_runnable(session, started).await?;
     for topic in &plan.create_topics {
         Box::pin(check_creatable(&user.cluster, topic)).await?;
     }

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use super::{Api, World, simulate};
 
 /// Fills the topic `t`, whose column `name` has this collation.
-async fn fill(world: &World, collation: &str, names: &[&str]) {
+pub(super) async fn fill(world: &World, collation: &str, names: &[&str]) {
     world.create("t", 1, &[]).await;
     let fields = json!([
         {"field": "id", "type": "int32"},

@@ -38,7 +38,7 @@ fn a_fraction_for_an_integer_column_fails_the_query() {
 }
 
 #[test]
-fn a_dropped_column_of_a_change_event_fails_the_query() {
+fn a_dropped_column_of_a_change_event_fails_the_query_and_an_added_one_does_not() {
     let plain = |row: Json| json!({"before": null, "after": row, "source": {}, "op": "c"});
     let described = |row: Json| {
         let column = |name: &String| json!({"field": name, "type": "string", "optional": true});
@@ -53,7 +53,8 @@ fn a_dropped_column_of_a_change_event_fails_the_query() {
         simulate(async |world| {
             let api = world.start("a", &[]);
             world.create("t", 1, &[]).await;
-            world.append("t", &records(&[event(json!({"a": null, "b": "x"}))])).await;
+            let rows = [json!({"b": "w"}), json!({"a": null, "b": "x"})];
+            world.append("t", &records(&rows.map(event))).await;
             let created = api
                 .execute(
                     "CREATE SOURCE TABLE t (id INT PRIMARY KEY, a STRING, b STRING)
@@ -63,6 +64,7 @@ fn a_dropped_column_of_a_change_event_fails_the_query() {
                 .await;
             world.sleep(10).await;
             assert!(!explained(&api, &created).await.contains("lacks this column"));
+            assert_eq!(api.rows("SELECT a, b FROM copied;").await, json!([[null, "x"]]));
 
             world.append("t", &records(&[event(json!({"b": "y"}))])).await;
             world.sleep(10).await;

@@ -27,9 +27,11 @@ mod size;
 mod standard;
 mod statements;
 mod time;
+mod upgrade;
 mod warnings;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client_core::{
@@ -58,6 +60,8 @@ struct World {
     cluster: Cluster,
     broker: Env,
     broker_node: SimNode,
+    /// What the servers are told.
+    has_older_node: Arc<AtomicBool>,
 }
 
 /// Runs a test with a broker.
@@ -96,7 +100,8 @@ fn simulate_seed(seed: u64, test: impl AsyncFnOnce(&World)) {
     let options =
         NodeOptions { config, cluster_id: None, data_threads: 1, loggers: Loggers::none() };
     let cluster = Cluster::new(&env, ClientConfig::new("broker:9092", "test").unwrap());
-    let world = World { sim, env, cluster, broker: broker.clone(), broker_node };
+    let has_older_node = Arc::default();
+    let world = World { sim, env, cluster, broker: broker.clone(), broker_node, has_older_node };
     world.sim.block_on(async {
         let _node = Node::start(&broker, options).await.unwrap();
         test(&world).await;
@@ -126,6 +131,7 @@ impl World {
         let (config, unknown) = Config::new(defaults.iter().chain(properties).copied()).unwrap();
         assert_eq!(unknown, Vec::<String>::new());
         let connect = config.connect_url().and_then(web::client::Target::parse);
+        let has_older_node = Arc::clone(&self.has_older_node);
         let options = Options {
             config,
             client: self.cluster.config().clone(),
@@ -137,6 +143,7 @@ impl World {
             peer_tls: None,
             nodes: None,
             roster,
+            are_nodes_upgraded: Some(Arc::new(move || !has_older_node.load(Ordering::Relaxed))),
             state_dirs: vec!["/state".into()],
         };
         SqlServer::new(env, options).unwrap()

@@ -117,7 +117,7 @@ fn a_query_sees_one_time_under_constant_writes() {
 }
 
 #[test]
-fn a_block_keeps_its_time_and_a_paused_view_warns() {
+fn a_block_keeps_its_time_and_a_query_that_joins_a_paused_view_fails() {
     simulate(async |world| {
         let (api, [session, mut block]) = start(world, 7).await;
         api.execute(
@@ -136,9 +136,10 @@ fn a_block_keeps_its_time_and_a_paused_view_warns() {
         api.execute(&format!("PAUSE {id};")).await;
         world.settle().await;
         api.execute(RAISE).await;
-        let warnings =
-            api.warnings("VALUES ((SELECT max(n) FROM t), (SELECT n FROM summed));").await;
-        assert!(warnings.contains("different times"), "{warnings}");
+        let error =
+            api.query_error("VALUES ((SELECT max(n) FROM t), (SELECT n FROM summed));").await;
+        assert!(error.contains("different times: view summed is paused"), "{error}");
+        assert!(api.warnings("SELECT n FROM summed;").await.contains("is paused"));
     });
 }
 

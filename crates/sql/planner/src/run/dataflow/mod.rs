@@ -21,7 +21,7 @@ use streams_core::{
 pub use self::comparison::Comparison;
 pub use self::ledger::{Ledger, ReadPosition};
 use self::stage::Stage;
-pub use self::stage::{DUE_ENTRY, EPOCH_ENTRIES, STALLED_ENTRY};
+pub use self::stage::{DUE_ENTRY, EPOCH_ENTRIES, STALLED_ENTRY, ViewStopped};
 use self::store::Entries;
 use super::{Hooks, Key, Row};
 use crate::error::{Error, Result};
@@ -41,6 +41,8 @@ pub(crate) struct Dataflow {
     pub(crate) env: Env,
     /// The enums on whose order its result depends.
     pub(crate) ordered_enums: Vec<Type>,
+    /// See [`crate::PersistentQuery::new_feature`].
+    pub(crate) new_feature: Option<&'static str>,
     /// Set exactly if the plan skips failing rows.
     pub(crate) dead_letter_topic: Option<String>,
 }

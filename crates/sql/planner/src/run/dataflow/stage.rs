@@ -23,7 +23,7 @@ use super::store::to_sql;
 use super::{Dataflow, Ledger, ReadPosition};
 use crate::run::binary::fatal;
 use crate::run::log::IndexedColumns;
-use crate::run::{Hooks, Log, SinkRules};
+use crate::run::{Hooks, Log, SinkRules, UpgradeCheck};
 
 /// By default, brokers reject a timestamp that is further ahead.
 const AHEAD_MAX_MS: i64 = 3_600_000;
@@ -42,6 +42,12 @@ const MESSAGE_HEADER: &str = "__streams.errors.message";
 
 type Context<'a> = ProcessorContext<'a, Vec<u8>, Vec<u8>>;
 
+/// The cause of the error with which a view stops at a failing row. Its message has the position of
+/// the record, and ends with a statement that the user may copy.
+#[derive(Debug, thiserror::Error)]
+#[error("the view has stopped at its last true result")]
+pub struct ViewStopped;
+
 struct Setup {
     view: Arc<Dataflow>,
     number: usize,
@@ -52,6 +58,7 @@ struct Setup {
     rules: Option<Arc<dyn SinkRules>>,
     skips_unreadable: bool,
     skip_hint: Arc<str>,
+    are_nodes_upgraded: UpgradeCheck,
 }
 
 pub(super) struct Stage {
@@ -99,6 +106,7 @@ impl Stage {
                 rules: hooks.rules.clone(),
                 skips_unreadable: hooks.skips_unreadable,
                 skip_hint: Arc::clone(&hooks.skip_hint),
+                are_nodes_upgraded: Arc::clone(&hooks.are_nodes_upgraded),
             },
             task: None,
             ledger: Ledger::default(),
@@ -123,6 +131,7 @@ impl Stage {
             ledger: &mut self.ledger,
             cx,
             failure: None,
+            has_stopped: false,
             headers: Headers::default(),
         };
         let result = match &mut self.task {
@@ -134,6 +143,9 @@ impl Stage {
         };
         result.map_err(|error| match host.failure {
             Some(failure) if failure.kind() == ErrorKind::Storage => failure.into(),
+            _ if host.has_stopped => {
+                Error::new(ErrorKind::Store, &error.message).with_cause(ViewStopped).into()
+            }
             _ => fatal(&error.message),
         })
     }
@@ -352,6 +364,8 @@ struct Runtime<'a, 'b> {
     cx: &'a mut Context<'b>,
     /// The original of the last error, whose kind decides whether the runtime retries.
     failure: Option<Error>,
+    /// Whether the error is one of [`Host::stop`].
+    has_stopped: bool,
     /// Of the records that it forwards.
     headers: Headers,
 }
@@ -516,9 +530,13 @@ impl Host for Runtime<'_, '_> {
         self.cx.forward(letter).map_err(|error| to_sql(self.failure.insert(error)))
     }
 
-    fn stop(&self, error: sql_scalar::Error) -> sql_scalar::Error {
+    fn stop(&mut self, error: sql_scalar::Error) -> sql_scalar::Error {
+        self.has_stopped = true;
         let hint = &self.setup.skip_hint;
-        let message = format!("{error}; the view has stopped at its last true result. {hint}");
-        sql_scalar::Error::new(error.code, message)
+        sql_scalar::Error::new(error.code, format!("{error}; {ViewStopped}. {hint}"))
+    }
+
+    fn are_nodes_upgraded(&self) -> bool {
+        (self.setup.are_nodes_upgraded)()
     }
 }

@@ -59,17 +59,14 @@ pub(crate) async fn open(
         },
     };
     match outcome {
-        Ok(()) => {}
-        Err(Stop::Failed(error)) => return Err(error),
+        Ok(()) => Ok((inputs.origins, inputs.room)),
+        Err(Stop::Failed(error)) => Err(error),
         Err(Stop::Stalled(reason)) => {
-            if let Some(block) = &session.snapshot {
-                block.get_or_init(Position::default);
-            }
-            let message = format!("the rows may be of different times: {reason}");
-            session.notices.push(Severity::Warning, message);
+            let message = format!("the rows would be of different times: {reason}");
+            let error = Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+            Err(error.with_hint("Run the query again once that has ended.").into())
         }
     }
-    Ok((inputs.origins, inputs.room))
 }
 
 fn snapshot_lost(source: &Source) -> Stop {

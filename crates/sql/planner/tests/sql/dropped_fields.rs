@@ -1,0 +1,116 @@
+//! A field that a later version of a schema lacks is an error for those who read it, in both languages.
+
+use serde_json::{Value as Json, json};
+use streams_core::RawRecord;
+
+use crate::standard::define;
+use crate::world::World;
+
+const DROPPED: &str = "field \"total\" was dropped or renamed";
+const VIEW: &str = "CREATE MATERIALIZED VIEW v AS SELECT shop, sum(total) FROM sales GROUP BY 1";
+
+/// An Avro record of numbers.
+fn avro(name: &str, fields: &[&str]) -> Json {
+    let fields: Vec<_> = fields.iter().map(|it| json!({"name": it, "type": "long"})).collect();
+    json!({"type": "record", "name": name, "fields": fields})
+}
+
+fn register(world: &World, subject: &str, schema: &Json) -> i32 {
+    let schema_type = if schema["type"] == "record" { "AVRO" } else { "JSON" };
+    world.registry.register(subject, schema_type, &schema.to_string(), Vec::new())
+}
+
+/// Writes a record with a schema, and lets the queries read it. Each of its numbers is 1.
+fn write(world: &mut World, id: i32, payload: &[u8]) -> Result<(), String> {
+    let value = Some([&[0][..], &id.to_be_bytes(), payload].concat().into());
+    world.append("sales", RawRecord { key: Some("k".into()), value, ..RawRecord::default() });
+    world.settle()
+}
+
+/// Has a record of the second version, which has added `total`. Returns the ID of the first too.
+fn sales() -> (World, i32) {
+    let mut world = World::new();
+    // The ID of this schema is lower than those of the topic.
+    register(&world, "other-value", &avro("Sale", &["shop", "tax"]));
+    let first = register(&world, "sales-value", &avro("Sale", &["shop"]));
+    let second = register(&world, "sales-value", &avro("Sale", &["shop", "total"]));
+    write(&mut world, second, &[2, 2]).expect("no query");
+    (world, first)
+}
+
+fn with_ksql(mut world: World, source: &str, format: &str, query: &str) -> World {
+    let with = format!("WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='{format}')");
+    for statement in [format!("CREATE {source} {with};"), format!("CREATE {query};")] {
+        world.execute(&statement).expect(&statement);
+    }
+    world
+}
+
+#[test]
+fn a_query_stops_at_a_later_version_whatever_its_id_and_its_name() {
+    let readers: [fn(World) -> World; 4] = [
+        |world| define(world, &[VIEW]),
+        |world| with_ksql(world, "STREAM s", "AVRO", "STREAM o AS SELECT total FROM s"),
+        |world| {
+            let query = "STREAM o WITH (DEAD_LETTER_TOPIC='d') AS SELECT total FROM s";
+            with_ksql(world, "STREAM s (shop BIGINT, total BIGINT)", "AVRO", query)
+        },
+        |world| define(with_ksql(world, "STREAM sales", "AVRO", "TYPE n AS INT"), &[VIEW]),
+    ];
+    let later = [("Sale", "amount"), ("Sale", "tax"), ("Purchase", "amount")];
+    for (number, start) in readers.into_iter().enumerate() {
+        for (name, field) in later {
+            let (world, first) = sales();
+            let mut world = start(world);
+            // A producer that has not learned of the field yet has dropped nothing.
+            write(&mut world, first, &[2]).expect("NULL");
+            let id = register(&world, "sales-value", &avro(name, &["shop", field]));
+            let error = write(&mut world, id, &[2, 2]).expect_err("it stops");
+            assert!(error.contains(DROPPED), "{number}, {name}.{field}: {error}");
+        }
+    }
+}
+
+#[test]
+fn a_query_goes_on_if_it_does_not_read_the_field_or_declares_both_of_its_names() {
+    for (source, query) in [
+        ("STREAM s", "STREAM o AS SELECT shop FROM s"),
+        ("TABLE s (k STRING PRIMARY KEY)", "TABLE o AS SELECT k, shop FROM s"),
+        (
+            "STREAM s (shop BIGINT, total BIGINT, amount BIGINT)",
+            "STREAM o AS SELECT COALESCE(amount, total) n FROM s",
+        ),
+    ] {
+        let mut world = with_ksql(sales().0, source, "AVRO", query);
+        let id = register(&world, "sales-value", &avro("Sale", &["shop", "amount"]));
+        write(&mut world, id, &[2, 2]).expect(query);
+        assert_eq!(world.topics["O"].records.len(), 2, "{query}");
+    }
+}
+
+#[test]
+fn a_stream_may_have_the_fields_of_several_types_of_record() {
+    let source = "STREAM s (shop BIGINT, total BIGINT, refund BIGINT)";
+    let mut world = with_ksql(sales().0, source, "AVRO", "STREAM o AS SELECT * FROM s");
+    let id = register(&world, "sales-value", &avro("Refund", &["refund"]));
+    write(&mut world, id, &[2]).expect("NULL");
+}
+
+#[test]
+fn only_the_declared_parts_of_a_struct_count_also_in_json_schema() {
+    let schema = |parts: &[&str]| {
+        let parts: serde_json::Map<_, _> =
+            parts.iter().map(|it| ((*it).to_owned(), json!({"type": "integer"}))).collect();
+        json!({"type": "object", "properties": {"sale": {"type": "object", "properties": parts}}})
+    };
+    let mut world = World::new();
+    let id = register(&world, "sales-value", &schema(&["shop", "tax", "total"]));
+    write(&mut world, id, b"{}").expect("no query");
+    let source = "STREAM s (sale STRUCT<shop BIGINT, total BIGINT>)";
+    let mut world = with_ksql(world, source, "JSON_SR", "STREAM o AS SELECT sale->total FROM s");
+    let id = register(&world, "sales-value", &schema(&["shop", "total"]));
+    write(&mut world, id, b"{}").expect("it has no tax");
+    let id = register(&world, "sales-value", &schema(&["shop"]));
+    let error = write(&mut world, id, b"{}").expect_err("it stops");
+    assert!(error.to_lowercase().contains("field \"sale.total\" was dropped"), "{error}");
+}
