@@ -21,7 +21,8 @@ OTTLA = "ottla.io/v1"
 
 
 def secret(name: str, entries: dict[str, str]) -> Object:
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": entries}
+    metadata = {"name": name, "labels": {"ottla.io/shared": "true"}}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": entries}
 
 
 def certificate_secret(name: str, files: dict[str, bytes]) -> Object:

@@ -204,6 +204,7 @@ def start_standby(space: Namespace, source: Cluster, standby: Cluster) -> None:
 def test_mirror_link(bed: Bed, binary: Path) -> None:
     with bed.namespace("link") as space:
         source, standby = Cluster(space, binary), Cluster(space, binary, STANDBY, "root")
+        space.kubectl("label", "secret/admin", "ottla.io/shared=true")
         start_standby(space, source, standby)
         keys = {"secretName": f"{CLUSTER}-cluster-operator-certs", "password": "tls.key"}
         standby.change(LINKS, "dr", {"source": {"authentication": {"passwordSecret": keys}}}, "NotReady", "not allowed")

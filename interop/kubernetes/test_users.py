@@ -88,6 +88,16 @@ def certificates(space: Namespace) -> None:
     space.wait(USERS, "service")
     expect_write(client_of(space, "service"), "other", "ok")
     expect_write(first, "other", DENIED)
+    # A new user does not inherit the certificate of a deleted one.
+    space.apply(resource("KafkaUser", "again", spec))
+    space.wait(USERS, "again")
+    deleted = client_of(space, "again")
+    expect_write(deleted, "other", "ok")
+    space.kubectl("delete", "kafkauser/again")
+    space.apply(resource("KafkaUser", "again", spec))
+    space.wait(USERS, "again")
+    expect_write(client_of(space, "again"), "other", "ok")
+    expect(write(deleted, "other") != "ok", "the certificate of a deleted user works")
 
 
 def start(space: Namespace, *topics: str) -> None:

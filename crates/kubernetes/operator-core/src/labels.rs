@@ -11,6 +11,8 @@ pub const KIND: &str = "strimzi.io/kind";
 pub const NAME: &str = "strimzi.io/name";
 /// The label that gives a resource to this operator (`true`) or keeps it away (`false`).
 pub const MANAGED: &str = "ottla.io/managed";
+/// The label that lets connectors, queues and mirror links use a Secret, with the value `true`.
+pub const SHARED: &str = "ottla.io/shared";
 
 /// The annotation that names the resource that an object was created for.
 pub const OWNER: &str = "ottla.io/owner";

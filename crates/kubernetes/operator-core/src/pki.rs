@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use crate::{Call, Pass, Step};
 
 pub const DAY_MS: i64 = 86_400_000;
+/// Certificates are valid from this long ago, since the clocks of clients may be behind.
+pub const CLOCK_SKEW_MS: i64 = 3_600_000;
 
 /// A certificate, possibly with its chain, and its private key, in PEM.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

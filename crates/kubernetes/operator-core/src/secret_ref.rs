@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::connect::files;
 use crate::kinds::SECRET;
-use crate::{Field, Pass, Step, json};
+use crate::{Field, Object, Pass, Step, json};
 
 /// The name of a Secret in the resource's namespace, and one of its keys.
 pub(crate) type SecretRef = (String, String);
@@ -21,10 +21,20 @@ pub(crate) struct Secrets(Vec<Value>);
 
 impl Secrets {
     /// Returns a value. The keys of a cluster and tokens of service accounts are refused.
-    pub(crate) fn get(&mut self, pass: &Pass<'_>, (name, key): &SecretRef) -> Step<String> {
+    pub(crate) fn get(&mut self, pass: &Pass<'_>, source: &SecretRef) -> Step<String> {
+        self.read(pass, source).map(|(_, value)| value)
+    }
+
+    /// Like [`Self::get`], for a value that goes to a server which the resource names.
+    pub(crate) fn get_shared(&mut self, pass: &Pass<'_>, source: &SecretRef) -> Step<String> {
+        let (secret, value) = self.read(pass, source)?;
+        files::check_shared(secret).map(|()| value)
+    }
+
+    fn read<'a>(&mut self, pass: &Pass<'a>, (name, key): &SecretRef) -> Step<(&'a Object, String)> {
         let (secret, value) = files::look_up(pass, SECRET, &format!("{name}:{key}"))?;
         self.0.push(json!([secret.uid(), value]));
-        Ok(value)
+        Ok((secret, value))
     }
 
     /// A hash for the status, which changes with the values and with `usage`: a cluster cannot be

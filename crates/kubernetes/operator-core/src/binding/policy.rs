@@ -79,10 +79,17 @@ impl Policy {
             let message = format!("Kafka {} has no listener {name}", cluster.kafka.name());
             return Err(Stop::not_ready("ListenerNotFound", message));
         };
-        let is_restricted = !self.acls.is_empty() || !self.quotas.is_null();
+        if request.acls.is_some() && !cluster.has_authorization() {
+            let kafka = cluster.kafka.name();
+            return Err(Stop::invalid(format!(
+                "spec.acls needs spec.kafka.authorization in Kafka {kafka}"
+            )));
+        }
+        let has_acls = !self.acls.is_empty() || request.acls.is_some();
+        let is_restricted = has_acls || !self.quotas.is_null();
         if is_restricted && listener.authentication.is_none() {
             let message = format!(
-                "listener {} has no authentication, which the policy's ACLs and quotas need",
+                "listener {} has no authentication, which ACLs and quotas need",
                 listener.name
             );
             return Err(Stop::not_ready("NotAllowed", message));

@@ -152,7 +152,7 @@ impl Connection {
         pass: &Pass<'_>,
         secrets: &mut Secrets,
     ) -> Step<BTreeMap<String, String>> {
-        self.resolve(|entry| secrets.get(pass, entry))
+        self.resolve(|entry| secrets.get_shared(pass, entry))
     }
 
     fn resolve(

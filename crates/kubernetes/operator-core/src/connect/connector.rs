@@ -25,7 +25,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     connector.keep_warnings(pass);
     pass.accept(&reader)?;
     let connect = connect_of(pass)?;
-    let mut files = Files::default();
+    let mut files = Files::of_connectors(None);
     for value in connector.config.values_mut() {
         *value = files.resolve(pass, &connect.spec()["config"], value)?;
     }

@@ -5,7 +5,7 @@
 //! shows in its API. The config names a file, whose name changes with the value, so that the tasks
 //! restart with the new one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -33,9 +33,28 @@ pub(super) struct Files {
     pub(super) contents: BTreeMap<String, String>,
     /// What must not appear in a status, the longest first.
     hidden: Vec<String>,
+    access: Access,
+}
+
+/// Which Secrets the references may name.
+#[derive(Default)]
+enum Access {
+    /// Whoever may create workers can mount any Secret in their pods anyway.
+    #[default]
+    Any,
+    /// Those with [`labels::SHARED`], and the values in the files with these names.
+    Shared(BTreeSet<String>),
 }
 
 impl Files {
+    /// For KafkaConnectors. The files in `current`, the workers' Secret, stay although their Secrets
+    /// lack the label: a running connector needs them at its next restart, and has their values.
+    pub(super) fn of_connectors(current: Option<&Object>) -> Self {
+        let data = current.and_then(|secret| secret.json["data"].as_object());
+        let names = data.into_iter().flatten().map(|(name, _)| name.clone());
+        Self { access: Access::Shared(names.collect()), ..Self::default() }
+    }
+
     /// Adds a file, and returns its path.
     pub(super) fn add(&mut self, name: &str, content: String) -> String {
         self.contents.insert(name.to_owned(), content);
@@ -45,7 +64,7 @@ impl Files {
     /// Adds a value, and returns what stands for it in a connector's config. The salt keeps those
     /// who can read the config from guessing the value.
     pub(super) fn refer(&mut self, salt: &str, value: String) -> String {
-        let name = format!("value-{}", json::hash(&json!([salt, value])));
+        let name = file_name(salt, &value);
         self.add(&name, value);
         format!("${{{PROVIDER}:{DIRECTORY}:{name}}}")
     }
@@ -81,6 +100,11 @@ impl Files {
             };
             let (object, value) = look_up(pass, kind, place)?;
             if kind == SECRET {
+                if let Access::Shared(kept) = &self.access
+                    && !kept.contains(&file_name(object.uid(), &value))
+                {
+                    check_shared(object)?;
+                }
                 self.hide(&value);
             }
             resolved.push_str(&self.refer(object.uid(), value));
@@ -88,6 +112,38 @@ impl Files {
         }
         Ok(resolved + rest)
     }
+}
+
+fn file_name(salt: &str, value: &str) -> String {
+    format!("value-{}", json::hash(&json!([salt, value])))
+}
+
+/// Stops unless a resource may send a Secret's values to a server of its choice. Whoever creates
+/// such a resource need not be able to read Secrets.
+pub(crate) fn check_shared(secret: &Object) -> Step {
+    let is_public = is_of_cluster(secret) && is_ca_certificate(secret);
+    if is_public || secret.label(labels::SHARED) == Some("true") {
+        return Ok(());
+    }
+    let name = secret.name();
+    let message = format!(
+        "Secret {name} needs the label {}=true, which lets whoever may create connectors, queues or \
+         mirror links in this namespace read it",
+        labels::SHARED
+    );
+    Err(Stop::not_ready("SecretNotShared", message))
+}
+
+fn owner_kind(object: &Object) -> Option<&str> {
+    object.annotation(labels::OWNER)?.split(' ').next()
+}
+
+fn is_of_cluster(object: &Object) -> bool {
+    [owner_kind(object), object.label(labels::KIND)].contains(&Some(KAFKA.name))
+}
+
+fn is_ca_certificate(object: &Object) -> bool {
+    object.name().ends_with("-ca-cert")
 }
 
 fn provider_kind(worker: &Value, name: &str) -> Option<Kind> {
@@ -108,12 +164,11 @@ pub(crate) fn look_up<'a>(pass: &Pass<'a>, kind: Kind, place: &str) -> Step<(&'a
         return Err(invalid("is not allowed: it is in another namespace"));
     }
     let object = fetch(pass, kind, name)?;
-    let owner = object.annotation(labels::OWNER).and_then(|owner| owner.split(' ').next());
-    let is_of_cluster = [owner, object.label(labels::KIND)].contains(&Some(KAFKA.name));
+    let owner = owner_kind(object);
     // A reference to the workers' own files would change them in every pass.
     let is_of_workers = kind == SECRET
         && [super::KIND, super::mirror::KIND].iter().any(|kind| owner == Some(kind.name));
-    if (is_of_cluster && !name.ends_with("-ca-cert"))
+    if (is_of_cluster(object) && !is_ca_certificate(object))
         || is_of_workers
         || object.json["type"] == "kubernetes.io/service-account-token"
     {

@@ -22,7 +22,7 @@ use self::rest::{Api, PORT};
 use self::workers::Workers;
 use crate::cluster::Cluster;
 use crate::json::{items, text};
-use crate::kinds::KindInfo;
+use crate::kinds::{KindInfo, SECRET};
 use crate::{Controller, Kind, Pass, Reader, Step, Stop, clients, labels};
 
 pub const KIND: Kind = &KindInfo::strimzi("KafkaConnect", "kafkaconnects");
@@ -72,7 +72,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         Some(connection) => connection,
         None => Connection::to_cluster(pass, Cluster::of(pass)?, &workers.names.workers)?,
     };
-    let mut files = Files::default();
+    let mut files = Files::of_connectors(pass.get(SECRET, &workers.names.secret));
     settings.extend(connection.properties(pass, "worker", &mut files)?);
     let is_managed = pass.object.is_annotated(USE_RESOURCES);
     let connectors = is_managed.then(|| pass.members(connector::KIND, pass.name()));

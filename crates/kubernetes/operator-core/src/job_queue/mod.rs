@@ -98,6 +98,7 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
         outage::poll(pass);
     }
     let reader = PushReader { cluster, queue: &queue, topic: &topic };
+    reader.check_owner(&settings)?;
     match pass.call(&Describe { queue: queue.clone() })? {
         None if !standby.is_free() => return Ok(()),
         None => {

@@ -9,8 +9,10 @@ use super::spec::{OWNER, PUSH_URL, is_of_push};
 use crate::cluster::{Cluster, OPERATOR_NAME, ORGANIZATION};
 use crate::user::acl::Acl;
 use crate::user::calls::{Alter, Change};
-use crate::{Pass, Step};
+use crate::{Pass, Step, Stop};
 
+/// The annotation of a Kafka with the accounts that its KafkaQueues may name, separated by commas.
+const ALLOWED_OWNERS: &str = "ottla.io/queue-owners";
 const PRINCIPAL: &str = "push.principal";
 /// The address of a job without a client, for which only the ACLs for all hosts count.
 const NO_HOST: &str = "255.255.255.255";
@@ -32,7 +34,31 @@ pub(super) fn is_operators(settings: &Settings) -> bool {
     has_principal(settings, &format!("CN={OPERATOR_NAME},O={ORGANIZATION}"))
 }
 
+fn owner(settings: &Settings) -> Option<&str> {
+    settings.get(OWNER)?.as_deref().map(str::trim).filter(|owner| !owner.is_empty())
+}
+
 impl PushReader<'_> {
+    /// Stops unless the cluster's owner allows the account that the settings name. The cluster would
+    /// accept any, since the operator is a super user.
+    pub(super) fn check_owner(&self, wanted: &Settings) -> Step {
+        let Some(owner) = owner(wanted) else { return Ok(()) };
+        let account = match &self.queue.tenant {
+            Some(tenant) => format!("{tenant}/{owner}"),
+            None => owner.to_owned(),
+        };
+        let kafka = self.cluster.kafka;
+        let allowed = kafka.annotation(ALLOWED_OWNERS).unwrap_or_default();
+        if allowed.split(',').any(|name| name.trim() == account) {
+            return Ok(());
+        }
+        let message = format!(
+            "{OWNER} names {account}, which the annotation {ALLOWED_OWNERS} of Kafka {} does not list",
+            kafka.name()
+        );
+        Err(Stop::not_ready("NotAllowed", message))
+    }
+
     /// No KafkaUser can have this name.
     fn name(&self) -> String {
         format!("CN={},OU=KafkaQueue,O={ORGANIZATION}", self.queue.name)
@@ -58,8 +84,7 @@ impl PushReader<'_> {
 
     /// Names this principal in the wanted settings, if they have a subscription without an owner.
     pub(super) fn add_to(&self, wanted: &mut Settings) {
-        let owner = wanted.get(OWNER).and_then(Option::as_deref);
-        let has_owner = owner.is_some_and(|it| !it.trim().is_empty());
+        let has_owner = owner(wanted).is_some();
         if self.cluster.has_authorization() && wanted.contains_key(PUSH_URL) && !has_owner {
             wanted.insert(PRINCIPAL.to_owned(), Some(format!("User:{}", self.name())));
             wanted.insert(format!("{PRINCIPAL}.host"), Some(NO_HOST.to_owned()));

@@ -51,7 +51,7 @@ fn check_setting(field: &Field<'_>, name: &str, plain: Option<&str>) {
                 field.error(format!("is invalid: {error}"));
             }
         }
-        (Some(_), None) if !is_of_push(name) => {
+        (Some(_), None) if !is_of_push(name) || name == OWNER => {
             field.error("is not a secret; move it to spec.config")
         }
         (Some(_), None) => {}
@@ -109,7 +109,7 @@ impl Spec {
     pub(super) fn settings(&self, pass: &Pass<'_>, secrets: &mut Secrets) -> Step<Settings> {
         let mut all = self.config.clone();
         for (key, source) in &self.config_from {
-            all.insert(key.clone(), secrets.get(pass, source)?.trim().to_owned());
+            all.insert(key.clone(), secrets.get_shared(pass, source)?.trim().to_owned());
         }
         // The cluster stores the header with the URL that it is meant for.
         if let Some((url, header)) =

@@ -101,7 +101,10 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
     };
     let tenant = match pass.call(&Describe { cluster: cluster.reference(), name: name() })? {
         Some(tenant) => tenant,
-        None if standby.is_free() => create(pass, cluster, &spec)?,
+        None if standby.is_free() => {
+            check_authorization(cluster)?;
+            create(pass, cluster, &spec)?
+        }
         None => return Ok(()),
     };
     declared::bind(pass, cluster, &[]);
@@ -111,14 +114,21 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
     }
     pass.status("state", spec.state.unwrap_or(&tenant.state));
     pass.status("username", spec.login.as_str());
-    if !cluster.has_authorization() {
-        pass.warn(
-            "NoAuthorization",
-            "the Kafka has no authorization, so every client outside a tenant can access this one",
-        );
-    }
     release_password(pass, cluster, &spec);
-    set_password(pass, cluster, &spec)
+    set_password(pass, cluster, &spec)?;
+    // Last, so that a tenant that exists can still be suspended.
+    check_authorization(cluster)
+}
+
+fn check_authorization(cluster: Cluster<'_>) -> Step {
+    if cluster.has_authorization() {
+        return Ok(());
+    }
+    let message = format!(
+        "Kafka {} needs spec.kafka.authorization, or every client outside a tenant can access this one",
+        cluster.kafka.name()
+    );
+    Err(Stop::not_ready("NoAuthorization", message))
 }
 
 /// Reports a password that the resource has set and no longer manages. Clients may still use it.

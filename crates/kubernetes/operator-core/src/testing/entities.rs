@@ -54,7 +54,7 @@ fn specs() -> Vec<(&'static str, Value)> {
 fn world_of(specs: &[(&str, Value)]) -> World {
     let mut world = World::new();
     let setup = r#"cluster c
-        put Secret s {"stringData": {"k": "hunter2"}}
+        put Secret s {"metadata": {"labels": {"ottla.io/shared": "true"}}, "stringData": {"k": "hunter2"}}
         reply topic.describe null
         reply topic.create "id"
         reply user.describe [{"has_password": true}, {}]

@@ -1,4 +1,4 @@
-//! The requests about a user's ACLs, quotas and password.
+//! The requests about a user's ACLs, quotas and credentials.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,6 +49,8 @@ pub enum Change {
     /// `None` removes a quota.
     Quotas(Vec<(String, Option<f64>)>),
     SetPassword(String),
+    /// Revokes the certificates that the operator has issued for this name so far.
+    RevokeCertificates,
 }
 
 impl Call for Alter {

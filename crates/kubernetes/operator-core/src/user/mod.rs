@@ -129,6 +129,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         for (name, actual) in describe.names.iter().zip(pass.call(&describe)?) {
             alter(pass, cluster, name, changes(&actual, &User::default()))?;
         }
+        revoke_certificates(pass, cluster, &describe.names[1])?;
         return pass.set_finalizer(FINALIZER, false);
     }
     let spec = Spec::read(pass, cluster)?;
@@ -166,6 +167,18 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     }
     pass.status("username", username.as_str());
     Ok(())
+}
+
+/// Keeps the certificates of a deleted user from logging in as the next user of that name.
+fn revoke_certificates(pass: &Pass<'_>, cluster: Cluster<'_>, name: &str) -> Step {
+    if pass.object.spec()["authentication"]["type"] != "tls" {
+        return Ok(());
+    }
+    // Kubernetes deletes the Secret only later, and a new user would adopt the revoked certificate.
+    if let Some(secret) = secret::current(pass).filter(|secret| pass.owns(secret)) {
+        pass.delete(secret)?;
+    }
+    alter(pass, cluster, name, vec![Change::RevokeCertificates])
 }
 
 /// Brings the Secret up to date, and returns the password if the user has one.

@@ -15,7 +15,7 @@ use wire::messages::describe_quorum_response::ReplicaState;
 
 use super::{Io, internal, kafka_error};
 
-const BROKER_RESOURCE: i8 = 4;
+pub(super) const BROKER_RESOURCE: i8 = 4;
 /// How long the bootstrap Service may lag behind the readiness of its pods.
 const SERVICE_LAG: Duration = Duration::from_secs(3);
 

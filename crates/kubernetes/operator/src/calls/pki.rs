@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use operator_core::pki::{
-    DAY_MS, Identity, Inspect, Inspection, Issue, NewAuthority, Pkcs12, Subject,
+    CLOCK_SKEW_MS, DAY_MS, Identity, Inspect, Inspection, Issue, NewAuthority, Pkcs12, Subject,
 };
 use operator_core::{Failure, Random};
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
@@ -22,8 +22,6 @@ use x509_parser::public_key::PublicKey;
 
 use super::Io;
 
-/// Certificates are valid from this long ago, since the clocks of clients may be behind.
-const CLOCK_SKEW_MS: i64 = 3_600_000;
 const ALPHABET: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 
 fn invalid(error: impl std::fmt::Display) -> Failure {

@@ -1,16 +1,19 @@
-//! The requests about users' ACLs, quotas and passwords.
+//! The requests about users' ACLs, quotas and credentials.
 
 use std::collections::BTreeMap;
 
 use authentication::{ITERATIONS_MIN, ScramHash};
-use client_core::{AclRule, Admin, QuotaMatch, QuotaOp, ResourcePattern, ScramChange};
+use client_core::{AclRule, Admin, ConfigChange, QuotaMatch, QuotaOp, ResourcePattern, ScramChange};
 use operator_core::Failure;
+use operator_core::pki::CLOCK_SKEW_MS;
 use operator_core::user::acl::{
     Acl, FIRST_CODE, OPERATIONS, PATTERN_TYPES, PERMISSIONS, RESOURCE_TYPES,
 };
 use operator_core::user::calls::{Alter, Change, Describe, User};
+use system_topics::hidden::REVOKED_CERTIFICATES_PREFIX;
 use wire::Str;
 
+use super::kafka::BROKER_RESOURCE;
 use super::{Io, Replies, internal, kafka_error};
 
 const HASH: ScramHash = ScramHash::Sha512;
@@ -61,6 +64,13 @@ pub(super) async fn alter(io: &Io, call: Alter) -> Result<(), Failure> {
                 let salted_password = HASH.salted(&password, &salt, iterations);
                 let change = ScramChange::Upsert { mechanism, iterations, salt, salted_password };
                 admin.alter_scram(&name, vec![change]).await
+            }
+            Change::RevokeCertificates => {
+                // The validity of a certificate that is issued now begins at this time.
+                let since = (io.env.clock().wall_ms() - CLOCK_SKEW_MS) / 1_000;
+                let setting = Str::from(format!("{REVOKED_CERTIFICATES_PREFIX}{name}"));
+                let changes = vec![(setting, ConfigChange::Set(since.to_string().into()))];
+                admin.alter_configs(BROKER_RESOURCE, &Str::new(), changes).await
             }
             Change::AddAcls(acls) => change_acls(&admin, encode(&name, acls)?, true).await,
             Change::RemoveAcls(acls) => change_acls(&admin, encode(&name, acls)?, false).await,

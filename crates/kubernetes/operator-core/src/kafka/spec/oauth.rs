@@ -128,17 +128,16 @@ impl OAuth {
         oauth.finish(&field, settings)
     }
 
-    fn finish(mut self, field: &Field<'_>, settings: &mut Settings) -> Self {
+    fn finish(self, field: &Field<'_>, settings: &mut Settings) -> Self {
         if let Err(error) = self.validation(settings).and_then(|()| self.claims(settings)) {
             field.error(error);
-        }
-        if self.flag("checkAccessTokenType") == Ok(None)
-            && self.flag("checkAudience") != Ok(Some(true))
-        {
-            self.warnings.push(format!(
-                "{} accepts ID tokens too, since the claim typ is not checked; set {} to true, or {} \
-                 to false",
-                field.path(), named("checkAudience"), named("checkAccessTokenType")
+        } else if !self.checks_audience_or_waives_it() {
+            // The settings are complete, since pods are replaced from a saved spec that may lack this.
+            field.error(format!(
+                "would accept ID tokens and the tokens of other applications; set {} to true, or to \
+                 accept them, set it and {} to false",
+                named("checkAudience"),
+                named("checkAccessTokenType")
             ));
         }
         let options = self.tls.iter().map(|(name, value)| format!(" {name}=\"{}\"", quote(value)));
@@ -150,6 +149,15 @@ impl OAuth {
             settings.entry(format!("oauthbearer.{REAUTHENTICATION}")).or_insert(limit);
         }
         self
+    }
+
+    /// The claim `typ` is not checked, so only the audience keeps ID tokens out.
+    fn checks_audience_or_waives_it(&self) -> bool {
+        match self.flag("checkAudience") {
+            Ok(Some(true)) => true,
+            Ok(Some(false)) => self.flag("checkAccessTokenType") == Ok(Some(false)),
+            _ => false,
+        }
     }
 
     fn text(&self, name: &str) -> Result<&str, String> {
