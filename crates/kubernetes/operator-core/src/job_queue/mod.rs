@@ -1,7 +1,7 @@
 //! KafkaQueue: a queue with its settings and its own topics.
 //!
 //! A topic belongs either to a KafkaQueue or to a KafkaTopic, whichever had it first. A KafkaTopic
-//! would remove the settings that keep a queue's unfinished records.
+//! could override the settings that keep a queue's unfinished records.
 
 pub mod calls;
 mod reader;

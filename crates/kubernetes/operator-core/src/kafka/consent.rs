@@ -16,6 +16,15 @@ pub(super) fn reduce_to(plan: &Plan<'_>) -> Option<usize> {
     plan.pass.object.annotation(REDUCE_TO)?.trim().parse().ok()
 }
 
+/// Removes the annotation once the scale-down is over, so that it allows no later one.
+pub(super) fn consume(plan: &Plan<'_>) -> Step {
+    let brokers = plan.wanted(|roles| roles.broker).len();
+    if reduce_to(plan).is_some_and(|least| brokers <= least) {
+        return plan.pass.remove_annotation(plan.pass.object, REDUCE_TO);
+    }
+    Ok(())
+}
+
 pub(super) fn ask(plan: &Plan<'_>, problem: &str, factor: usize) -> Stop {
     let message = format!(
         "{problem}; keep more brokers, or annotate the Kafka with {REDUCE_TO}={factor} to reduce \

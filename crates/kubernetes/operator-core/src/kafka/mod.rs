@@ -154,6 +154,7 @@ fn operate(plan: &Plan<'_>, cluster: &Description) -> Step {
     roll::next(plan, cluster, |_| true)?;
     // Only now do all nodes create topics with the new factors.
     plan.save(|state| state.factors = plan.factors.clone())?;
+    consent::consume(plan)?;
     scaling::balance(plan)?;
     if !cluster.offline.is_empty() {
         let partitions = names::listed(&cluster.offline);

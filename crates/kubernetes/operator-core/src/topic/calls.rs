@@ -22,6 +22,9 @@ pub struct Topic {
     pub replicas: Vec<i32>,
     /// The settings that override the brokers' defaults.
     pub config: BTreeMap<String, String>,
+    /// The values of [`super::adoption::RETENTION_SETTINGS`], also if they are the brokers' defaults.
+    #[serde(default)]
+    pub retention: BTreeMap<String, String>,
 }
 
 impl Call for Describe {

@@ -1,8 +1,9 @@
 //! KafkaTopic: keeps a topic as its resource says, and deletes it with the resource.
 
+pub mod adoption;
 pub mod calls;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -23,6 +24,9 @@ pub const FINALIZER: &str = "ottla.io/topic";
 /// Nobody else would remove it from a resource that was taken over.
 const STRIMZI_FINALIZER: &str = "strimzi.io/topic-operator";
 const MANAGED: &str = "strimzi.io/managed";
+/// The annotation with the names of the settings that the resource has set, separated by commas. Only
+/// those are ever removed. Strimzi's CRD would drop such a field of the status.
+const SET_CONFIG: &str = "ottla.io/applied-config";
 const NAME_MAX: usize = 249;
 const POLL: Duration = Duration::from_secs(2);
 /// No watch reports the promotion of a mirror topic.
@@ -114,12 +118,16 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     let Some(found) = outage::describe(pass, &describe)? else { return Ok(()) };
     let Some(topic) = found else {
         let Spec { name, partitions, replicas, config } = spec;
+        record_settings(pass, config.keys().map(String::as_str).collect())?;
         let id = pass.call(&Create { cluster, name, partitions, replicas, config })?;
         pass.status("topicName", describe.name);
         pass.status("topicId", id);
         pass.status("replicasChange", Value::Null);
         return Ok(());
     };
+    if !has_adopted(pass.object) && mirror_link(&topic).is_none() {
+        adoption::check(&spec.config, &topic)?;
+    }
     pass.status("topicName", name);
     pass.status("topicId", topic.id.as_str());
     if let Some(link) = mirror_link(&topic) {
@@ -139,6 +147,11 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     partitions
 }
 
+/// Whether the resource has created its topic or taken it over.
+fn has_adopted(object: &Object) -> bool {
+    !object.status()["topicName"].is_null()
+}
+
 fn mirror_link(topic: &Topic) -> Option<&String> {
     topic.config.get(MIRROR_LINK).filter(|link| !link.is_empty())
 }
@@ -146,7 +159,7 @@ fn mirror_link(topic: &Topic) -> Option<&String> {
 fn delete(pass: &Pass<'_>, cluster: ClusterRef) -> Step {
     let name = topic_name(pass.object);
     // Kafka's internal topics and mirror topics outlive their resources.
-    if manager(pass).is_none() && !system_topics::is_of_coordinator(name) {
+    if has_adopted(pass.object) && manager(pass).is_none() && !system_topics::is_of_coordinator(name) {
         let topic = pass.call(&Describe { cluster: cluster.clone(), name: name.to_owned() })?;
         if topic.as_ref().and_then(mirror_link).is_none() {
             pass.call(&Delete { cluster, name: name.to_owned() })?;
@@ -165,12 +178,29 @@ fn configure(pass: &Pass<'_>, cluster: &ClusterRef, spec: &Spec, topic: &Topic) 
     }
     let mut set = spec.config.clone();
     set.retain(|name, value| topic.config.get(name) != Some(value));
-    let is_surplus = |name: &&String| !spec.config.contains_key(*name) && !is_owned(name);
-    let remove: Vec<String> = topic.config.keys().filter(is_surplus).cloned().collect();
-    if set.is_empty() && remove.is_empty() {
+    let wanted: BTreeSet<&str> = spec.config.keys().map(String::as_str).collect();
+    let recorded = pass.object.annotation(SET_CONFIG).unwrap_or_default().split(',');
+    let dropped: BTreeSet<&str> = recorded
+        .filter(|name| topic.config.contains_key(*name) && !wanted.contains(name) && !is_owned(name))
+        .collect();
+    // A name is recorded before its setting is made, and until the topic is seen without it.
+    record_settings(pass, &wanted | &dropped)?;
+    if set.is_empty() && dropped.is_empty() {
         return Ok(());
     }
+    if !dropped.is_empty() {
+        pass.wake_after(POLL);
+    }
+    let remove = dropped.into_iter().map(str::to_owned).collect();
     pass.call(&Configure { cluster: cluster.clone(), name: spec.name.clone(), set, remove })
+}
+
+fn record_settings(pass: &Pass<'_>, names: BTreeSet<&str>) -> Step {
+    if names.is_empty() {
+        return pass.remove_annotation(pass.object, SET_CONFIG);
+    }
+    let names = Vec::from_iter(names).join(",");
+    pass.patch(pass.object, json!({"metadata": {"annotations": {SET_CONFIG: names}}}))
 }
 
 fn add_partitions(pass: &Pass<'_>, cluster: &ClusterRef, spec: &Spec, topic: &Topic) -> Step {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client_core::{Admin, NewTopic, TOPIC_RESOURCE};
 use operator_core::Failure;
 use operator_core::cluster::ClusterRef;
+use operator_core::topic::adoption::RETENTION_SETTINGS;
 use operator_core::topic::calls::{
     AddPartitions, ChangeReplicas, Configure, Create, Delete, Describe, Topic,
 };
@@ -19,7 +20,6 @@ use super::{Io, Replies, internal, kafka_error};
 
 /// The source of a setting that was set for the topic.
 const TOPIC_CONFIG: i8 = 1;
-const ICEBERG_COLUMNS: &str = "iceberg.columns";
 /// The operations of IncrementalAlterConfigs.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -63,6 +63,7 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
             partitions: topic.partitions.len() as i32,
             replicas: replicas.collect::<BTreeSet<_>>().into_iter().collect(),
             config: BTreeMap::new(),
+            retention: BTreeMap::new(),
         });
         topics.insert(topic.name.unwrap_or_default(), found);
     }
@@ -73,17 +74,16 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
             admin.describe_configs(TOPIC_RESOURCE, names).await.map_err(kafka_error)?
         {
             let Some(found) = topics.get_mut(&name) else { continue };
-            let entries = match entries {
-                Ok(entries) => without_sql_columns(&admin, &name, entries).await,
-                failed => failed,
-            };
             match (entries, &mut *found) {
                 (Ok(entries), Ok(topic)) => {
-                    let own = entries.into_iter().filter(|it| it.config_source == TOPIC_CONFIG);
-                    let entry = |it: client_core::ConfigEntry| {
-                        (it.name.to_string(), it.value.unwrap_or_default().to_string())
+                    let entry = |it: &client_core::ConfigEntry| {
+                        (it.name.to_string(), it.value.as_deref().unwrap_or_default().to_owned())
                     };
+                    let own = entries.iter().filter(|it| it.config_source == TOPIC_CONFIG);
                     topic.config = own.map(entry).collect();
+                    let retention =
+                        entries.iter().filter(|it| RETENTION_SETTINGS.contains(&it.name.as_str()));
+                    topic.retention = retention.map(entry).collect();
                 }
                 (Err(error), _) => *found = Err(error),
                 (_, Err(_)) => {}
@@ -95,24 +95,6 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
         found => (name, found.map(Some)),
     });
     Ok(ordered(&names, found))
-}
-
-/// Leaves out the types that `CREATE TABLE` has set, which would be removed as surplus.
-async fn without_sql_columns(
-    admin: &Admin,
-    topic: &Str,
-    mut entries: Vec<client_core::ConfigEntry>,
-) -> Result<Vec<client_core::ConfigEntry>, client_core::Error> {
-    let is_set = |it: &client_core::ConfigEntry| {
-        it.name.as_str() == ICEBERG_COLUMNS && it.config_source == TOPIC_CONFIG
-    };
-    if entries.iter().any(is_set) {
-        let public = admin.describe_public_configs(TOPIC_RESOURCE, topic).await?;
-        if !public.iter().any(is_set) {
-            entries.retain(|it| !is_set(it));
-        }
-    }
-    Ok(entries)
 }
 
 pub(super) async fn create(io: &Io, calls: Vec<Create>) -> Replies<String> {
