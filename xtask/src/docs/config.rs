@@ -13,7 +13,7 @@ const INTRODUCTION: &str = "\
 # Settings
 
 Names, types, defaults and valid ranges match Apache Kafka 4.4.0, and its configuration files work unchanged.
-Unknown settings are kept for plugins and otherwise ignored, with a warning.
+Unknown settings are kept for plugins and otherwise ignored, with a warning. A misspelt one stops the start.
 
 Order of precedence, highest first:
 

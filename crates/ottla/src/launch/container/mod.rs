@@ -4,6 +4,7 @@
 
 mod bitnami;
 mod confluent;
+mod data_dir;
 pub(crate) mod health;
 mod jaas;
 mod keys;
@@ -14,13 +15,13 @@ mod single_node;
 mod tests;
 pub(super) mod zookeeper;
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use config::{Mapping, Origin, ServerConfig, Sources, StaticConfig};
 use node::StartError;
 use system_topics::{DECLARATIONS, Declaration};
 
+use self::data_dir::Conventions;
 use self::setup::Setup;
 use crate::launch::greeting::Greeting;
 use crate::launch::secure;
@@ -182,12 +183,8 @@ fn apply_conventions(
         single_node::complete(setup, &Origin::File(single_node::NAME.to_owned(), 1));
     }
     if setup.get("log.dirs").is_none() && setup.get("log.dir").is_none() {
-        let mut dir = data_dir(&setup.root, is_of_bitnami, is_configured);
-        // If the volume has a ZooKeeper cluster's data, the node has to find and reject it.
-        if had_zookeeper && !dir.join("meta.properties").exists() {
-            dir = wurstmeister_dir(setup)
-                .unwrap_or_else(|| data_dir(&setup.root, is_of_bitnami, true));
-        }
+        let conventions = Conventions { is_of_bitnami, had_zookeeper, is_configured };
+        let dir = data_dir::choose(setup, &conventions)?;
         setup.settings.set("log.dirs", dir.to_string_lossy(), Origin::BuiltIn);
     }
     complete(&mut setup.settings)?;
@@ -203,13 +200,6 @@ fn apply_conventions(
     Ok(())
 }
 
-/// The log directory of wurstmeister's image, if a volume is mounted for it.
-fn wurstmeister_dir(setup: &Setup<'_>) -> Option<PathBuf> {
-    let (volume, host) = (setup.root.join("kafka"), variable(setup.environment, "HOSTNAME")?);
-    let is_mounted = volume.metadata().ok()?.dev() != setup.root.metadata().ok()?.dev();
-    is_mounted.then(|| volume.join(format!("kafka-logs-{host}")))
-}
-
 /// The root of the image, three folders above the entry point's own.
 fn root_of(called: &Path) -> PathBuf {
     called.ancestors().nth(4).unwrap_or_else(|| Path::new("/")).to_owned()
@@ -221,22 +211,6 @@ const OF_BITNAMI: [&str; 3] =
 
 fn is_for_bitnami(variable: &str) -> bool {
     variable.starts_with("KAFKA_CFG_") || OF_BITNAMI.contains(&variable)
-}
-
-/// Returns the default log directory: the one in the volume of the image that the container was
-/// made for. Anywhere else, the data would be lost with the container.
-///
-/// Apache Kafka's image and Confluent's have the same variables, but Confluent's needs some.
-fn data_dir(root: &Path, is_of_bitnami: bool, is_configured: bool) -> PathBuf {
-    // Apache Kafka writes here without log.dirs. The folder exists if a volume is mounted there, or
-    // if the container already has data in it.
-    let of_apache = root.join("tmp/kafka-logs");
-    match (is_of_bitnami, is_configured) {
-        (false, false) => root.join("tmp/kraft-combined-logs"),
-        _ if of_apache.exists() => of_apache,
-        (true, _) => root.join("bitnami/kafka/data"),
-        (false, true) => root.join("var/lib/kafka/data"),
-    }
 }
 
 /// Adds the settings that the scripts of the images add.

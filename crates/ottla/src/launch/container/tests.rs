@@ -32,13 +32,12 @@ fn the_entry_point_is_known_by_its_path() {
 
 #[test]
 fn without_configuration_it_is_what_the_image_of_apache_kafka_is() {
-    let mut container = container("/etc/kafka/docker/run", &[], &[("KAFKA_MY_OWN", "6")]);
+    let mut container = in_root("MY_OWN=6", &[]).unwrap();
     open_services(&mut container.settings, DECLARATIONS);
     check(
         &container,
         &[
             ("process.roles", Some("broker,controller")),
-            ("log.dirs", Some("/tmp/kraft-combined-logs")),
             ("my.own", Some("6")),
             ("metrics.listeners", Some("http://:9404")),
         ],
@@ -98,6 +97,7 @@ fn data_goes_where_the_image_has_its_volume() {
         let dir = container.settings.get("log.dirs").unwrap();
         assert_eq!(dir.strip_prefix(&root).unwrap_or(dir), expected, "{entry} {variables:?}");
     };
+    check("/etc/kafka/docker/run", &[], "/var/lib/kafka/data");
     check("/etc/confluent/docker/run", &[roles], "/var/lib/kafka/data");
     check("/etc/kafka/docker/run", &[roles], "/var/lib/kafka/data");
     check("/etc/kafka/docker/run", &[of_bitnami], "/bitnami/kafka/data");
@@ -108,6 +108,29 @@ fn data_goes_where_the_image_has_its_volume() {
     check("/etc/kafka/docker/run", &[roles, said], "/data");
     std::fs::create_dir_all(place.path().join("tmp/kafka-logs")).unwrap();
     check("/etc/kafka/docker/run", &[roles], "/tmp/kafka-logs");
+}
+
+#[test]
+fn data_that_exists_wins_over_the_default_directory() {
+    let chosen = |variables: &str, dirs: &[&str]| {
+        let files: Vec<String> = dirs.iter().map(|dir| format!("{dir}/meta.properties")).collect();
+        let files: Vec<(&str, &str)> = files.iter().map(|file| (file.as_str(), "")).collect();
+        in_root(variables, &files).map(|it| it.settings.get("log.dirs").unwrap().to_owned())
+    };
+    let zookeeper = "ZOOKEEPER_CONNECT=zookeeper:2181";
+    for (variables, dirs) in [
+        // Where 0.3.0 has written.
+        ("", &["tmp/kraft-combined-logs"][..]),
+        ("", &["bitnami/kafka/data"]),
+        ("CFG_NUM_PARTITIONS=2", &["var/lib/kafka/data"]),
+        (zookeeper, &["kafka/kafka-logs-earlier-host"]),
+        (zookeeper, &["var/lib/kafka/data", "kafka/kafka-logs-earlier-host"]),
+    ] {
+        let dir = chosen(variables, dirs).unwrap();
+        assert!(dir.ends_with(dirs[0]), "{variables}: {dir}");
+    }
+    let error = chosen(zookeeper, &["kafka/kafka-logs-a", "kafka/kafka-logs-b"]).unwrap_err();
+    assert!(error.to_string().contains("kafka-logs-b; set KAFKA_LOG_DIRS"), "{error}");
 }
 
 #[test]

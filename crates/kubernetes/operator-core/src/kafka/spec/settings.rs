@@ -73,9 +73,8 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
         } else if row.is_some_and(|row| row.effect == Effect::Never) {
             field.ignore("it has no effect in Ottla");
             continue;
-        } else if let Some(warning) = row.is_none().then(|| unknown(name)).flatten() {
+        } else if row.is_none() && report_unknown(&field, name, &value) {
             // Left out, so that a typing error restarts nothing.
-            field.ignore(warning.replace("ignoring unknown settings:", "there is no setting"));
             continue;
         }
         settings.insert(name.to_owned(), value);
@@ -83,11 +82,18 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
     settings
 }
 
-/// Returns what a broker would say about a name that is neither its own nor a plugin's.
-fn unknown(name: &str) -> Option<String> {
+/// Reports a name that is neither a broker's own nor a plugin's, and returns whether it is one.
+fn report_unknown(field: &Field<'_>, name: &str, value: &str) -> bool {
     let mut statics = StaticConfig::without_file("data");
-    statics.set(name, "", Origin::CommandLine);
-    ServerConfig::new(statics).ok()?.warnings().pop()
+    statics.set(name, value, Origin::CommandLine);
+    let Ok(config) = ServerConfig::new(statics) else { return false };
+    if let Some(misspelling) = config.misspellings().pop() {
+        field.error(format!("is not a setting; did you mean {}?", misspelling.meant));
+        return true;
+    }
+    let Some(warning) = config.warnings().pop() else { return false };
+    field.ignore(warning.replace("ignoring unknown settings:", "there is no setting"));
+    true
 }
 
 /// Reads the value of a setting.
