@@ -6,6 +6,7 @@ pub(crate) mod free_memory;
 pub(crate) mod greeting;
 pub(crate) mod logging;
 pub(crate) mod memory_defaults;
+mod mistakes;
 mod private_dirs;
 pub(crate) mod secure;
 pub mod server_start;

@@ -20,6 +20,7 @@ use crate::launch::free_memory;
 use crate::launch::greeting::Greeting;
 use crate::launch::logging;
 use crate::launch::memory_defaults;
+use crate::launch::mistakes;
 use crate::launch::private_dirs;
 use crate::launch::secure::{self, Chosen, Secure, guard};
 use crate::launch::service_ports::{self, ConsolePort};
@@ -328,6 +329,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
 /// Rejects own settings with which the node or a required service could not start.
 fn checked_config(env: &Env, settings: &StaticConfig) -> Result<ServerConfig, StartError> {
     let config = variables::validate(settings)?;
+    mistakes::check(env.files(), &config)?;
     config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
     refusals::check(&config).and_then(|()| crate::services::check_listeners(&config))?;
     backups::open_store(env, &config)?;

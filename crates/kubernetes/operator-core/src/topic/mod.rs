@@ -159,7 +159,10 @@ fn mirror_link(topic: &Topic) -> Option<&String> {
 fn delete(pass: &Pass<'_>, cluster: ClusterRef) -> Step {
     let name = topic_name(pass.object);
     // Kafka's internal topics and mirror topics outlive their resources.
-    if has_adopted(pass.object) && manager(pass).is_none() && !system_topics::is_of_coordinator(name) {
+    if has_adopted(pass.object)
+        && manager(pass).is_none()
+        && !system_topics::is_of_coordinator(name)
+    {
         let topic = pass.call(&Describe { cluster: cluster.clone(), name: name.to_owned() })?;
         if topic.as_ref().and_then(mirror_link).is_none() {
             pass.call(&Delete { cluster, name: name.to_owned() })?;
@@ -181,7 +184,9 @@ fn configure(pass: &Pass<'_>, cluster: &ClusterRef, spec: &Spec, topic: &Topic) 
     let wanted: BTreeSet<&str> = spec.config.keys().map(String::as_str).collect();
     let recorded = pass.object.annotation(SET_CONFIG).unwrap_or_default().split(',');
     let dropped: BTreeSet<&str> = recorded
-        .filter(|name| topic.config.contains_key(*name) && !wanted.contains(name) && !is_owned(name))
+        .filter(|name| {
+            topic.config.contains_key(*name) && !wanted.contains(name) && !is_owned(name)
+        })
         .collect();
     // A name is recorded before its setting is made, and until the topic is seen without it.
     record_settings(pass, &wanted | &dropped)?;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use authentication::{ITERATIONS_MIN, ScramHash};
-use client_core::{AclRule, Admin, ConfigChange, QuotaMatch, QuotaOp, ResourcePattern, ScramChange};
+use client_core::{
+    AclRule, Admin, ConfigChange, QuotaMatch, QuotaOp, ResourcePattern, ScramChange,
+};
 use operator_core::Failure;
 use operator_core::pki::CLOCK_SKEW_MS;
 use operator_core::user::acl::{
