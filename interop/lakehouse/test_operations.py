@@ -34,7 +34,7 @@ class Secured:
             "controller.quorum.voters": f"1@{controller}", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
             "listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config": f"{module} required;",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:ANONYMOUS", "authentication.method": "BASIC",
+            "super.users": "User:ANONYMOUS", "authentication.method": "BASIC", "metrics.anonymous.names": "true",
         })
         self.admin = Cli(self.lake.bootstrap)
 

@@ -30,7 +30,6 @@ def test_a_token_is_revoked(directory: Path, stack: ExitStack, version: str, way
         "advertised.listeners": listeners,
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
         "sasl.enabled.mechanisms": "SCRAM-SHA-512",
-        "sasl.scram.revoke.on.password.change": "true",
         "delegation.token.secret.key": "of all nodes",
     }
     start(stack, node)

@@ -62,7 +62,6 @@ class AllPorts:
             "auto.create.topics.enable": "false",
             "share.coordinator.state.topic.replication.factor": 1,
             "share.coordinator.state.topic.min.isr": 1,
-            "metrics.anonymous.names": "false",
             "audit.log.topic": "audit",
         }
 

@@ -40,6 +40,7 @@ class Cluster(LocalCluster[Ottla]):
             "inter.broker.listener.name": "INTERNAL",
             "super.users": "User:ANONYMOUS;Group:admins",
             "audit.log.topic": "audit",
+            "metrics.anonymous.names": "true",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         }
         super().__init__(Ottla, directory, 1, shared)

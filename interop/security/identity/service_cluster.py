@@ -42,6 +42,8 @@ class ServiceCluster(Cluster):
             "sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER",
             "authentication.method": "BEARER",
             "sasl.oauthbearer.jwks.endpoint.url": f"file:{directory}/jwks",
+            "sasl.oauthbearer.allow.unverified.issuer": "true",
+            "sasl.oauthbearer.allow.unverified.audience": "true",
             "confluent.oauth.groups.claim.name": "groups",
             "encryption.key.file": self.keys,
             "encryption.key.check.interval.ms": 1000,

@@ -277,6 +277,8 @@ def test_doctor_before_an_upgrade(
     own = {
         "ldap.group.search.scope": 2,
         "sasl.oauthbearer.jwks.endpoint.url": f"file:{directory}/keys",
+        "sasl.oauthbearer.expected.issuer": "provider",
+        "sasl.oauthbearer.expected.audience": "kafka",
         "sasl.oauthbearer.tenant.claim.name": "org",
         "confluent.oauth.groups.claim.name": "groups",
     }

@@ -27,8 +27,7 @@ SCRAM = {"sasl.enabled.mechanisms": "SCRAM-SHA-512", "authentication.method": "B
 @pytest.fixture(scope="module")
 def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     with kept_after_failure(request.session) as directory, ExitStack() as stack:
-        settings = {**SCRAM, "sasl.scram.revoke.on.password.change": "true"}
-        cluster = Cluster(directory, [settings, settings]).start(stack)
+        cluster = Cluster(directory, [SCRAM, SCRAM]).start(stack)
         cluster.ottla("role", "grant", "SystemAdmin", "--to", "User:root")
         add_user(cluster, "root")
         yield cluster

@@ -9,6 +9,8 @@ use config::endpoint::{Endpoint, HostPort, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
 use node::settings;
+use requests::requires_certificate;
+use security::{Owner, Principal, Source};
 use sorting::SharedSort as _;
 
 use crate::Host;
@@ -174,6 +176,23 @@ pub async fn own_client(
     client_id: &str,
 ) -> Result<ClientConfig, String> {
     Listeners::of(env, config, addresses).await.own_client(client_id)
+}
+
+/// The owner of the jobs that were stored without a login, if they may not run as the node.
+///
+/// Up to 0.3.0 the services of a node with a PLAINTEXT listener had no login, and their jobs were
+/// anonymous there. With logins, a service uses the node's own principal instead.
+pub fn owner_without_login(config: &ServerConfig) -> Option<Owner> {
+    let listeners = &config.listeners;
+    let mut for_clients =
+        listeners.bound.iter().filter(|it| !listeners.is_controller(&it.listener));
+    let was_anonymous = config.products.authentication_method.is_empty()
+        && for_clients.clone().any(|it| it.protocol == SecurityProtocol::Plaintext);
+    let has_more_permissions = for_clients.any(|it| it.protocol.uses_sasl())
+        && protocol(config, &listeners.inter_broker) != SecurityProtocol::Plaintext
+        && !config.text_of("authorizer.class.name").trim().is_empty();
+    (was_anonymous && has_more_permissions)
+        .then(|| Owner::new(&Principal::ANONYMOUS.name, Source::Anonymous.name()))
 }
 
 /// The setting that may be empty.
@@ -364,12 +383,4 @@ impl<'a> Listeners<'a> {
         client.security = security.map_err(|error| error.to_string())?;
         Ok(Access::Open(client))
     }
-}
-
-/// Tells whether `ssl.client.auth` is `required` for a listener.
-pub fn requires_certificate(config: &ServerConfig, listener: &str) -> bool {
-    let statics = config.static_config();
-    let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
-    let mode = statics.get(&own).or_else(|| statics.get("ssl.client.auth"));
-    mode.is_some_and(|mode| mode.trim().eq_ignore_ascii_case("required"))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use node::BrokerView;
 use requests::{AuditLog, History, HttpExchange};
 use web::audit::{self, Outcome};
-use web::{Answering, Handler, Request};
+use web::{Answering, Handler, Request, Response};
 
 use crate::relaying::vouched_address;
 
@@ -28,13 +28,16 @@ impl HttpAudit {
     }
 
     /// The REST proxy changes things only through the Kafka port, and is on the path of records.
+    fn may_change(&self, request: &Request) -> bool {
+        request.method != web::Method::GET && self.service != system_topics::REST.name
+    }
+
     fn may_record_change(&self, request: &Request) -> bool {
-        self.history.is_enabled()
-            && request.method != web::Method::GET
-            && self.service != system_topics::REST.name
+        self.history.is_enabled() && self.may_change(request)
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Audited {
     pub(crate) audit: HttpAudit,
     pub(crate) handler: Arc<dyn Handler>,
@@ -61,6 +64,21 @@ impl Handler for Audited {
     }
 
     fn answer_from(&self, client: SocketAddr, request: Request) -> Answering {
+        if !self.audit.log.is_behind() || !self.audit.may_change(&request) {
+            return self.record(client, request);
+        }
+        let service = self.clone();
+        Box::pin(async move {
+            if !service.audit.log.catch_up(AuditLog::DELAY_MAX).await {
+                return Response::text(503, AuditLog::BEHIND);
+            }
+            service.record(client, request).await
+        })
+    }
+}
+
+impl Audited {
+    fn record(&self, client: SocketAddr, request: Request) -> Answering {
         if !self.audit.log.is_enabled()
             && !self.audit.may_record_change(&request)
             && !tracing::enabled!(target: LOGGER, tracing::Level::DEBUG)

@@ -22,7 +22,7 @@ mod tenant_instances;
 mod users;
 mod vouching;
 
-pub use access::{Access, BEARER, own_client, requires_certificate};
+pub use access::{Access, BEARER, own_client, owner_without_login};
 pub use changes::tenant_changes;
 pub use cluster_instance::{ClusterInstance, ClusterService};
 pub use contract::{Host, Interceptor, Service, start_error};

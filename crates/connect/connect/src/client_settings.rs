@@ -105,7 +105,13 @@ impl<'a> ClientSettings<'a> {
         }
         let client_id = self.get("client.id").unwrap_or(client_id);
         let is_told = ["bootstrap.servers", "security.protocol"].map(|name| self.get(name));
+        // Such a connector never has the node's login, but keeps one of its own.
+        let is_anonymous = owner.is_some() && owner == self.worker.owner_without_login;
+        let owner = owner.filter(|_| !is_anonymous || is_told == [None, None]);
         let mut config = match (&self.worker.way_to_brokers, is_told) {
+            (Some(way), [None, None]) if is_anonymous => {
+                ClientConfig { client_id: client_id.to_owned(), ..way.clone() }
+            }
             // A connector may still log in as somebody else.
             (Some(way), [None, None]) => ClientConfig {
                 client_id: client_id.to_owned(),

@@ -11,6 +11,9 @@ use crate::settings::WorkerSettings;
 pub(crate) const OWNER: &str = Owner::SETTING;
 /// [`Owner::identity`]. The worker sets it, whatever a request says.
 pub(crate) const OWNER_ID: &str = "ottla.owner.id";
+/// The [`OWNER_ID`] of an administrator's connector without an owner, where that makes a difference:
+/// see [`WorkerSettings::owner_without_login`].
+pub(crate) const OF_NODE: &str = "node";
 /// Set if the user's config did not name the owner.
 pub(crate) const OWNER_IMPLIED: &str = "ottla.owner.implied";
 
@@ -31,7 +34,11 @@ impl WorkerSettings {
     ) -> Result<Option<Owner>, SettingError> {
         let Some(tenancy) = &self.tenancy else {
             // Older releases ignored a name outside tenants, and stored no identity.
-            return Ok(get(OWNER).zip(get(OWNER_ID)).map(|(name, id)| Owner::new(name, id)));
+            return Ok(match get(OWNER_ID) {
+                None => self.owner_without_login.clone(),
+                Some(OF_NODE) => None,
+                Some(id) => get(OWNER).map(|name| Owner::new(name, id)),
+            });
         };
         match get(OWNER) {
             None | Some("" | config::tenant::SERVICE_USER) => {

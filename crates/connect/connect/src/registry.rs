@@ -38,7 +38,7 @@ impl Registry {
             [converter, &worker.all].into_iter().filter_map(|it| it.given(SCHEMA_REGISTRY.name));
         let is_of_node =
             worker.tenancy.is_some() || urls.next().is_none_or(|url| url.trim().is_empty());
-        let has_owner = owner.is_some();
+        let has_owner = owner.is_some() && owner != worker.owner_without_login;
         if let Some(owner) = owner.as_ref().filter(|_| is_of_node) {
             let at = worker.schema_registry.clone().ok_or("the node runs no Schema Registry")?;
             let login =

@@ -187,6 +187,8 @@ pub struct WorkerSettings {
     /// The tenant that the worker serves. Then `way_to_brokers` and the login of `schema_registry`
     /// are the node's, and each connector uses them to act as its owner.
     pub tenancy: Option<Tenancy>,
+    /// If set, a connector without an owner acts as this user, unless an administrator has stored it.
+    pub owner_without_login: Option<security::Owner>,
     /// Everything that was given: converters and clients have settings of their own in it.
     pub(crate) all: Settings,
 }
@@ -261,6 +263,7 @@ impl WorkerSettings {
             recovered_ms: None,
             reinstated: None,
             tenancy: None,
+            owner_without_login: None,
             all,
         })
     }

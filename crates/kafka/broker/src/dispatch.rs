@@ -166,6 +166,10 @@ pub(crate) fn serve(received: Received, request: Request) -> Call {
     let is_unordered = matches!(received.api(), ApiKey::ShareFetch | ApiKey::ShareAcknowledge)
         && request.is_multiplexed();
     let received = received.audited(&request.broker.identity.audit, &request.image);
+    let audit = &request.broker.identity.audit;
+    if let Some(delay) = requests::AuditDelay::of(audit, received.api(), &request.context) {
+        return delay.before(move || route(received, request));
+    }
     match route(received, request) {
         Call::Pending(waiting) if waits_alone => Call::Exclusive(waiting),
         Call::Pending(waiting) if is_unordered => Call::Unordered(waiting),

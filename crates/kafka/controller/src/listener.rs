@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use net::{Call, Connection, Handler, Reply};
-use requests::{Access, AuditLog, ClientConnection, Identity, Logins};
+use requests::{Access, AuditDelay, AuditLog, ClientConnection, Identity, Logins};
 use wire::ApiKey;
 
 use crate::handle::Handle;
@@ -52,12 +52,19 @@ impl Handler for ControllerHandler {
         }
         let liveness = client.is_known().then(|| self.liveness.clone());
         let received = received.audited(&self.audit, &controller.metadata().image());
-        Call::pending(received.pass_on(context, async move |context, request| {
-            if let Some(response) = liveness.and_then(|it| it.answer(&context, &request)) {
-                return Ok(Some(response));
-            }
-            Ok(controller.handle(&context, request).await)
-        }))
+        let delay = AuditDelay::of(&self.audit, received.api(), &context);
+        let serve = move || {
+            Call::pending(received.pass_on(context, async move |context, request| {
+                if let Some(response) = liveness.and_then(|it| it.answer(&context, &request)) {
+                    return Ok(Some(response));
+                }
+                Ok(controller.handle(&context, request).await)
+            }))
+        };
+        match delay {
+            Some(delay) => delay.before(serve),
+            None => serve(),
+        }
     }
 
     fn connected(&self, client: SocketAddr, listener: &str) -> Box<dyn Any + Send + Sync> {

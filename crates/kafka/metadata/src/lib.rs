@@ -11,6 +11,7 @@ mod log_report;
 mod metadata_version;
 pub mod protection;
 mod record_version;
+mod secret_readers;
 mod shared_map;
 mod shared_tree;
 #[cfg(test)]
@@ -25,5 +26,6 @@ pub use loader::{LoadError, Loader, RecordBatch};
 pub use log_report::{CopyReport, LOG_REPORTS_MAX, LogEnd, LogReport};
 pub use metadata_version::MetadataVersion;
 pub use record_version::{RecordOptions, record_version};
+pub use secret_readers::SecretReaders;
 pub use shared_map::{SharedKey, SharedMap};
 pub use shared_tree::{Difference, Entries, SharedTree};

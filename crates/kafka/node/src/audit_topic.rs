@@ -24,13 +24,17 @@ const ATTEMPTS_PER_WARNING: u32 = 30;
 /// A node that stops waits this long for its last events to be written.
 const FLUSH_MAX: Duration = Duration::from_secs(3);
 /// Of a topic that is created here, so that no cluster-wide default weakens it. The retention is 90 days.
-const SETTINGS: [(&str, &str); 5] = [
+const SETTINGS: [(&str, &str); 4] = [
     ("cleanup.policy", "delete"),
     ("retention.ms", "7776000000"),
-    ("retention.bytes", "-1"),
     ("max.message.bytes", "1048588"),
     ("unclean.leader.election.enable", "false"),
 ];
+
+const UNLIMITED: &[(&str, &str)] = &[("retention.bytes", "-1")];
+/// Nobody has planned space for the default topic, and failed logins must not fill the disk: 1 GiB.
+const LIMITED: &[(&str, &str)] =
+    &[("retention.bytes", "1073741824"), ("segment.bytes", "134217728")];
 
 /// The task that writes.
 pub(crate) struct AuditTopic {
@@ -132,9 +136,11 @@ impl Writer {
         let cluster =
             self.brokers.client(&self.env, &image, CLIENT_ID).map_err(|it| it.to_string())?;
         if image.topics.by_name(&self.queue.topic).is_none() {
+            let size = if self.queue.topic == system_topics::AUDIT { LIMITED } else { UNLIMITED };
+            let settings = SETTINGS.iter().chain(size);
             let spec = NewTopic {
                 partitions: Some(1),
-                configs: SETTINGS.map(|(name, value)| (name.into(), value.into())).into(),
+                configs: settings.map(|&(name, value)| (name.into(), value.into())).collect(),
                 ..NewTopic::default()
             };
             let topic = StateTopic::new(&cluster, Str::copy_from(&self.queue.topic));

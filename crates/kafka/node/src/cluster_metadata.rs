@@ -13,7 +13,6 @@ use net::{BoundServer, Server};
 use peers::{Peers, QuorumPeers, ToActiveController};
 use quorum_node::{QuorumNode, Status};
 use requests::ToController;
-use system_topics::PROTECT_SECRETS;
 
 use crate::active_controller::{ActiveController, keep_registered};
 use crate::error::StartError;
@@ -389,13 +388,7 @@ async fn start_controller(
     };
     let dir = settings::metadata_dir(&settings.server);
     let files = env.files().clone();
-    let mut bootstrap = env.blocking(move || preflight::read_bootstrap(&files, &dir)).await?;
-    // Only an empty metadata log gets these records, so an existing cluster stays as it is.
-    if matches!(requests::authorizer(&settings.server), Ok(Some(_)))
-        && settings.server.static_config().get(PROTECT_SECRETS).is_none()
-    {
-        bootstrap.add_setting(PROTECT_SECRETS, "true");
-    }
+    let bootstrap = env.blocking(move || preflight::read_bootstrap(&files, &dir)).await?;
     let (handle, task) =
         controller::start(env, settings, bootstrap, quorum.clone(), metadata.clone()).await;
     drop(task);

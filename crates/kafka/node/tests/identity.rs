@@ -24,7 +24,7 @@ const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLo
 pub(crate) const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 
 /// Clients log in at port 9092. Nodes, and the administrator at 9094, are anonymous super users.
-const SETTINGS: [(&str, &str); 13] = [
+const SETTINGS: [(&str, &str); 14] = [
     ("listeners", "CLIENTS://:9092,BROKERS://:9094,CONTROLLER://:9093"),
     (
         "listener.security.protocol.map",
@@ -39,6 +39,7 @@ const SETTINGS: [(&str, &str); 13] = [
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_local=own;",
     ),
     ("delegation.token.secret.key", "of all nodes"),
+    ("sasl.oauthbearer.allow.unsigned", "true"),
     ("confluent.oauth.groups.claim.name", "teams"),
     ("sasl.oauthbearer.tenant.claim.name", "org"),
     ("sasl.oauthbearer.cluster.principals", "User:*"),

@@ -5,6 +5,7 @@ mod access;
 mod alter_configs;
 mod answers;
 mod api_versions;
+mod audit_backlog;
 mod blackouts;
 mod brokers;
 mod cleanup;

@@ -34,6 +34,7 @@ const USERS: [&str; 5] = ["ann", "bob", "cy", "dee", "eve"];
 struct Directory {
     /// Each with one more attribute.
     users: Mutex<BTreeMap<&'static str, (&'static str, &'static str)>>,
+    is_active_directory: AtomicBool,
     is_down: AtomicBool,
 }
 
@@ -62,7 +63,10 @@ impl LdapClient for Directory {
             };
             let is_named = filter.contains(&format!("(uid={user})"));
             if search.base == "ou=users" && (is_named || !search.filter.contains("(uid=")) {
-                let all = [("uid", *user), *more].into_iter();
+                let of_windows = [("objectSid", "S-1-5-21-1"), ("sAMAccountName", *user)];
+                let is_of_windows = self.is_active_directory.load(Ordering::Relaxed);
+                let of_windows = of_windows.into_iter().filter(|_| is_of_windows);
+                let all = [("uid", *user), *more].into_iter().chain(of_windows);
                 let asked = all.filter(|it| search.attributes.iter().any(|name| name == it.0));
                 let attributes = asked.map(|it| (it.0.to_owned(), vec![it.1.to_owned()]));
                 entries.push(Entry { dn: format!("uid={user}"), attributes: attributes.collect() });
@@ -277,6 +281,48 @@ fn an_account_stays_in_use_while_its_connection_is_idle_or_a_job_asks() {
 }
 
 #[test]
+fn a_job_waits_for_the_first_lookup_of_its_owner() {
+    with_node(async |world| {
+        world.directory.set("dee", ("userAccountControl", "514"));
+        world.directory.is_down.store(true, Ordering::Relaxed);
+        let check = || ["cy", "dee"].map(|user| world.check_job(user, "directory"));
+        assert_eq!(check(), [Err(JobDenial::Undecided); 2]);
+        world.env.sleep(NOTICED).await;
+        assert_eq!(check(), [Err(JobDenial::Undecided); 2]);
+        world.directory.is_down.store(false, Ordering::Relaxed);
+        world.env.sleep(NOTICED).await;
+        assert_eq!(check(), [Ok(()), Err(JobDenial::OwnerDisabled)]);
+    });
+}
+
+#[test]
+fn a_delegation_token_waits_for_the_first_lookup_of_its_owner() {
+    with_node(async |world| {
+        let delegate = {
+            let (cluster, _connection) = world.connect("bob").await;
+            world.by_delegation_token(&cluster).await
+        };
+        // The node forgets an account that is not in use, as it does at a restart.
+        world.env.sleep(1_500 * SECOND).await;
+        world.directory.set("bob", ("userAccountControl", "514"));
+        assert!(delegate.metadata(None).await.is_err());
+    });
+}
+
+#[test]
+fn an_account_of_active_directory_without_its_state_is_unchecked() {
+    with_node(async |world| {
+        let _session = world.connect("bob").await;
+        world.directory.set("bob", ("description", "no state"));
+        world.env.sleep(NOTICED).await;
+        assert_eq!(world.unchecked().await, 0);
+        world.directory.is_active_directory.store(true, Ordering::Relaxed);
+        world.env.sleep(NOTICED).await;
+        assert_eq!(world.unchecked().await, 1);
+    });
+}
+
+#[test]
 fn an_outage_or_many_missing_accounts_revoke_nobody() {
     with_node(async |world| {
         let World { env, directory, .. } = &world;
@@ -325,7 +371,11 @@ fn an_account_is_looked_up_as_the_directory_spells_it() {
 
 #[test]
 fn a_disabled_account_does_not_revoke_the_kerberos_principal_of_a_super_user() {
-    with_settings(&[("super.users", "User:ANONYMOUS;User:kafka")], async |world| {
+    let settings = [
+        ("super.users", "User:ANONYMOUS;User:kafka"),
+        ("principal.shared.names", "kerberos:kafka"),
+    ];
+    with_settings(&settings, async |world| {
         let check = |user| world.check_job(user, Source::Kerberos.name());
         for user in ["fay", "kafka"] {
             world.directory.set(user, ("userAccountControl", "514"));

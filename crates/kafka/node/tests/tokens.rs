@@ -196,7 +196,12 @@ fn an_identity_provider_says_who_a_client_is() {
 #[test]
 fn tokens_without_a_signature_do_for_development_only() {
     on_a_node(1, async |broker, user| {
-        let settings = [("sasl.enabled.mechanisms", "OAUTHBEARER")];
+        // No other source could have the name of this super user.
+        let settings = [
+            ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+            ("sasl.oauthbearer.allow.unsigned", "true"),
+            ("super.users", "User:ada"),
+        ];
         let _node = start_with(&broker.start(), &[&LISTENERS, &settings[..]].concat()).await;
         let line = format!("{BEARER} unsecuredLoginStringClaim_sub=\"ada\";");
         let ada = login(
@@ -219,6 +224,30 @@ fn tokens_without_a_signature_do_for_development_only() {
         let refused = requests::check_logins(&config).expect_err("no keys").to_string();
         assert!(refused.contains("sasl.oauthbearer.jwks.endpoint.url"), "{refused}");
     });
+}
+
+#[test]
+fn tokens_need_keys_an_issuer_and_an_audience_unless_each_is_waived() {
+    let keys = ("sasl.oauthbearer.jwks.endpoint.url", "http://provider/keys");
+    let issuer = ("sasl.oauthbearer.expected.issuer", "provider");
+    let audience = ("sasl.oauthbearer.expected.audience", "kafka");
+    let any_issuer = ("sasl.oauthbearer.allow.unverified.issuer", "true");
+    let any_audience = ("sasl.oauthbearer.allow.unverified.audience", "true");
+    for (given, missing) in [
+        (&[][..], Some(keys.0)),
+        (&[keys, audience], Some(issuer.0)),
+        (&[keys, any_issuer], Some(audience.0)),
+        (&[keys, issuer, audience], None),
+        (&[keys, any_issuer, any_audience], None),
+    ] {
+        let mechanism = [("sasl.enabled.mechanisms", "OAUTHBEARER")];
+        let config = configuration(&[&LISTENERS, &mechanism[..], given].concat());
+        match (requests::check_logins(&config), missing) {
+            (Err(error), Some(name)) => assert!(error.to_string().contains(name), "{error}"),
+            (Ok(()), None) => {}
+            other => panic!("{given:?}: {other:?}"),
+        }
+    }
 }
 
 fn plain(env: &Env, user: &str) -> Cluster {

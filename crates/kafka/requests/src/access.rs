@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use arc_swap::{ArcSwap, Guard};
-use config::ServerConfig;
-use metadata::{AclsImage, Image, ResourceType, Tenant};
+use config::{ServerConfig, StaticConfig};
+use metadata::{AclsImage, Image, SecretReaders, Tenant};
 use parking_lot::Mutex;
 use security::{
     AclRules, Asked, Authorizer, Decision, InvalidPrincipal, Operation, Principal, Resource,
 };
-use system_topics::{Names, PROTECT_SECRETS};
+use system_topics::Names;
 use wire::ErrorResponse;
 
 use crate::allowed::Allowed;
@@ -54,8 +54,8 @@ struct Ordered {
     acls: Arc<AclsImage>,
     rules: AclRules,
     of_tenants: TenantRules,
-    protects_secrets: bool,
-    /// The offset of the last image in which that setting was looked up.
+    secret_readers: SecretReaders,
+    /// The offset of the last image in which those were looked up.
     confirmed: AtomicI64,
 }
 
@@ -63,20 +63,18 @@ struct Ordered {
 struct SecretTopics {
     names: Names,
     node: String,
-    is_protected: bool,
+    settings: StaticConfig,
 }
 
 impl SecretTopics {
     fn new(config: &ServerConfig) -> Self {
         let settings = config.static_config();
         let names = Names::of(|setting| settings.get(setting));
-        let is_protected = settings.get(PROTECT_SECRETS).is_some_and(is_true);
-        Self { names, node: config.node.node_id.to_string(), is_protected }
+        Self { names, node: config.node.node_id.to_string(), settings: settings.clone() }
     }
 
-    fn are_protected(&self, image: &Image) -> bool {
-        let value = |node: &str| image.configs.value(ResourceType::Broker, node, PROTECT_SECRETS);
-        value(&self.node).or_else(|| value("")).map_or(self.is_protected, |it| is_true(it))
+    fn readers(&self, image: &Image) -> SecretReaders {
+        SecretReaders::of_node(image, &self.node, &self.settings)
     }
 }
 
@@ -344,7 +342,7 @@ impl Ordered {
         }
         let offset = image.provenance.last_contained_offset;
         if self.confirmed.load(Ordering::Relaxed) != offset {
-            if self.protects_secrets != secrets.are_protected(image) {
+            if self.secret_readers != secrets.readers(image) {
                 return false;
             }
             self.confirmed.store(offset, Ordering::Relaxed);
@@ -366,13 +364,13 @@ impl Ordered {
                 of_tenants.apply(added, AclRules::add);
             }
         }
-        let protects_secrets = secrets.are_protected(image);
+        let secret_readers = secrets.readers(image);
         Self {
             number: self.number + 1,
             acls: Arc::clone(&image.acls),
-            rules: rules.protecting(protects_secrets.then(|| secrets.names.clone())),
+            rules: rules.protecting(secrets.names.clone(), secret_readers.clone()),
             of_tenants,
-            protects_secrets,
+            secret_readers,
             confirmed: AtomicI64::new(image.provenance.last_contained_offset),
         }
     }

@@ -1,7 +1,12 @@
-//! Queues audit events as JSON for `audit.log.topic`. Requests never wait for the write.
+//! Queues audit events as JSON for `audit.log.topic`.
+//!
+//! While the topic is behind, the queue passes three marks. At the first, it drops the events that
+//! anybody can cause, such as denials. At the second, [changes wait](crate::AuditDelay). The room up to
+//! the third is for the changes that are under way, and for those that repair the topic.
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use config::ServerConfig;
@@ -17,8 +22,12 @@ use crate::actions::{self, CommitRuns};
 use crate::context::RequestContext;
 use crate::login::Attempt;
 
-/// The capacity of the event queue. Further events are dropped and counted.
-const QUEUE_MAX: usize = 8_192;
+/// With so many events waiting, all but those of changes are dropped and counted.
+const OTHERS_MAX: usize = 8_192;
+/// With so many, changes wait.
+const BEHIND_MIN: usize = 2 * OTHERS_MAX;
+const QUEUE_MAX: usize = 16 * OTHERS_MAX;
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(50);
 /// Longer strings in an event are truncated.
 const TEXT_BYTES_MAX: usize = 512;
 
@@ -30,7 +39,7 @@ enum Level {
     All,
 }
 
-/// Queues audit events. Without an audit topic, which is the default, it discards them.
+/// Queues audit events. Without an audit topic it discards them.
 #[derive(Clone, Debug, Default)]
 pub struct AuditLog(Option<Arc<Sink>>);
 
@@ -89,6 +98,11 @@ fn level_of(operation: Operation) -> Level {
 }
 
 impl AuditLog {
+    /// How long a change waits for the topic.
+    pub const DELAY_MAX: Duration = Duration::from_secs(20);
+    /// Why it is rejected after that.
+    pub const BEHIND: &str = "changes are rejected until the audit topic accepts events again";
+
     /// Also returns the queue if `audit.log.topic` is set.
     pub fn new(env: &Env, config: &ServerConfig) -> (Self, Option<AuditQueue>) {
         let topic = config.text_of("audit.log.topic").to_owned();
@@ -121,6 +135,21 @@ impl AuditLog {
 
     pub fn topic(&self) -> Option<&str> {
         Some(&self.0.as_ref()?.topic)
+    }
+
+    /// Whether changes have to wait.
+    pub fn is_behind(&self) -> bool {
+        self.0.as_ref().is_some_and(|sink| sink.waiting() >= BEHIND_MIN)
+    }
+
+    /// Waits until the topic is not behind. Returns false if it still is after `limit`.
+    pub async fn catch_up(&self, limit: Duration) -> bool {
+        let Some(sink) = &self.0 else { return true };
+        let deadline = sink.env.now() + limit;
+        while self.is_behind() && sink.env.now() < deadline {
+            sink.env.sleep(CATCH_UP_INTERVAL).await;
+        }
+        !self.is_behind()
     }
 
     pub(crate) fn token_secrets(&self) -> Option<&TokenSecrets> {
@@ -162,7 +191,7 @@ impl AuditLog {
             return;
         }
         let (role, group) = deciders(decision);
-        sink.push(is_allowed, asked.host, || {
+        sink.push(level, asked.host, || {
             json!({
                 "type": "authorization",
                 "principal": cut(&principal.to_string()),
@@ -183,7 +212,7 @@ impl AuditLog {
         let Attempt { address: host, listener, mechanism, source, name, outcome } = *attempt;
         let level = if outcome.is_ok() { Level::All } else { Level::Denied };
         let Some(sink) = self.sink(level) else { return };
-        sink.push(outcome.is_ok(), host, || {
+        sink.push(level, host, || {
             json!({
                 "type": "authentication",
                 "principal": outcome.ok().map(|principal| cut(&principal.to_string()).to_owned()),
@@ -254,11 +283,10 @@ impl AuditLog {
         action: Action,
         add_sender: impl FnOnce(&mut Value),
     ) {
-        let is_allowed = !matches!(action.outcome, Outcome::Denied(_));
-        let Some(sink) = self.sink(if is_allowed { Level::Changes } else { Level::Denied }) else {
-            return;
-        };
-        sink.push(is_allowed, host, || {
+        let is_denied = matches!(action.outcome, Outcome::Denied(_));
+        let level = if is_denied { Level::Denied } else { Level::Changes };
+        let Some(sink) = self.sink(level) else { return };
+        sink.push(level, host, || {
             let mut event = actions::event(service, action);
             add_sender(&mut event);
             event
@@ -273,7 +301,9 @@ impl AuditLog {
             _ => Level::Changes,
         };
         let Some(sink) = self.sink(level) else { return };
-        sink.push(level != Level::Denied, host, || {
+        // A POST can be a produce or a query. One that changes something has an action too.
+        let level = if level == Level::Changes { Level::All } else { level };
+        sink.push(level, host, || {
             json!({
                 "type": "http",
                 "principal": user.map(|name| format!("User:{}", cut(name))),
@@ -308,8 +338,13 @@ fn deciders<'a>(decision: &Decision<'a>) -> (Option<&'a str>, Option<&'a str>) {
 }
 
 impl Sink {
-    fn push(&self, is_allowed: bool, host: IpAddr, event: impl FnOnce() -> Value) {
-        let Ok(place) = self.queue.try_reserve() else {
+    fn waiting(&self) -> usize {
+        QUEUE_MAX - self.queue.capacity()
+    }
+
+    fn push(&self, level: Level, host: IpAddr, event: impl FnOnce() -> Value) {
+        let has_room = level == Level::Changes || self.waiting() < OTHERS_MAX;
+        let Some(Ok(place)) = has_room.then(|| self.queue.try_reserve()) else {
             self.dropped.add(1);
             if self.dropped.get().is_power_of_two() {
                 let (dropped, topic) = (self.dropped.get(), &self.topic);
@@ -321,7 +356,7 @@ impl Sink {
         event["time"] = time_ms.into();
         event["node"] = self.node_id.into();
         event["host"] = host.to_canonical().to_string().into();
-        event["allowed"] = is_allowed.into();
+        event["allowed"] = (level != Level::Denied).into();
         // The long field comes last, so that a preview has all others.
         let details = event.as_object_mut().and_then(|it| it.remove("details"));
         let mut text = event.to_string();

@@ -42,6 +42,11 @@ pub enum TokenSettingsError {
          set {JWKS_URL}, or for development {UNSIGNED}=true"
     )]
     Unsigned,
+    #[error(
+        "OAUTHBEARER would accept tokens that were issued for another service: set \
+         sasl.oauthbearer.expected.{0}, or sasl.oauthbearer.allow.unverified.{0}=true"
+    )]
+    Unverified(&'static str),
     #[error(transparent)]
     Mapping(#[from] InvalidMapping),
 }
@@ -119,7 +124,7 @@ impl TokenSettings {
             None if handler.is_some_and(|class| class.ends_with(SIGNED)) => {
                 return Err(TokenSettingsError::NoKeys);
             }
-            _ if !is_true(get(UNSIGNED).or(Some("true"))) => {
+            _ if !is_true(get(UNSIGNED)) => {
                 return Err(TokenSettingsError::Unsigned);
             }
             _ => return Ok(Self::Unsecured(UnsecuredRules::new(module)?)),
@@ -139,12 +144,11 @@ impl TokenSettings {
                 prefix: text("sasl.oauthbearer.fallback.prefix", "client-"),
             }),
         };
-        for (claim, allowance) in unverified_claims(&rules, is_true(get(ANY_ISSUER))) {
-            tracing::warn!(
-                "{prefix}sasl.oauthbearer.expected.{claim} is not set, so tokens that were issued \
-                 for another service may be accepted, and Apache Kafka 4.4 would not start; set \
-                 it, or set {allowance}=true"
-            );
+        if rules.expected_issuer.is_none() && !is_true(get(ANY_ISSUER)) {
+            return Err(TokenSettingsError::Unverified("issuer"));
+        }
+        if rules.expected_audience.is_empty() && !rules.allow_unverified_audience {
+            return Err(TokenSettingsError::Unverified("audience"));
         }
         let millis =
             |name: &str| Duration::from_millis(u64::try_from(number(name)).unwrap_or(0).max(1));
@@ -163,13 +167,7 @@ impl TokenSettings {
     /// Starts fetching the JWKS if tokens are signed.
     pub(crate) fn start(self, env: &Env, listener: &str, sources: &KeySources) -> TokenCheck {
         match self {
-            Self::Unsecured(rules) => {
-                tracing::warn!(
-                    "listener {listener} accepts unsigned OAUTHBEARER tokens, so clients can \
-                     claim any principal; set {JWKS_URL}"
-                );
-                TokenCheck::Unsecured(rules)
-            }
+            Self::Unsecured(rules) => TokenCheck::Unsecured(rules),
             Self::Signed(rules, keys) => {
                 TokenCheck::Signed { rules, keys: sources.of(env, listener, *keys) }
             }
@@ -179,14 +177,6 @@ impl TokenSettings {
 
 fn is_true(value: Option<&str>) -> bool {
     value.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
-}
-
-/// Returns the claims that are neither expected nor waived, with the settings that waive them.
-fn unverified_claims(rules: &TokenRules, any_issuer: bool) -> Vec<(&'static str, &'static str)> {
-    let audience = rules.expected_audience.is_empty() && !rules.allow_unverified_audience;
-    let issuer = rules.expected_issuer.is_none() && !any_issuer;
-    let audience = audience.then_some(("audience", ANY_AUDIENCE));
-    audience.into_iter().chain(issuer.then_some(("issuer", ANY_ISSUER))).collect()
 }
 
 impl TokenCheck {
@@ -202,31 +192,5 @@ impl TokenCheck {
     pub(crate) fn outdated_keys(&self, token: &str) -> Option<Arc<KeySource>> {
         let Self::Signed { keys, .. } = self else { return None };
         keys.keys().may_lack_key_of(token).then(|| Arc::clone(keys))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_claim_that_is_neither_expected_nor_waived_is_named_with_its_setting() {
-        let mut rules = TokenRules {
-            clock_skew_ms: 0,
-            expected_audience: Vec::new(),
-            allow_unverified_audience: false,
-            expected_issuer: None,
-            scope_claim: String::new(),
-            sub_claim: String::new(),
-            fallback: None,
-        };
-        let audience = ("audience", "sasl.oauthbearer.allow.unverified.audience");
-        let issuer = ("issuer", "sasl.oauthbearer.allow.unverified.issuer");
-        assert_eq!(unverified_claims(&rules, false), [audience, issuer]);
-        assert_eq!(unverified_claims(&rules, true), [audience]);
-        rules.allow_unverified_audience = true;
-        assert_eq!(unverified_claims(&rules, false), [issuer]);
-        rules.expected_issuer = Some("provider".to_owned());
-        assert_eq!(unverified_claims(&rules, false), []);
     }
 }

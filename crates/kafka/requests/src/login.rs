@@ -22,7 +22,7 @@ use wire::{ApiKey, ErrorCode, ErrorResponse, Frame, Str};
 
 use crate::client_groups::ClientGroups;
 use crate::identity;
-use crate::logins::{Known, Offer};
+use crate::logins::{Known, Offer, source_of};
 use crate::principals::{OpenSession, Origin, Peer, Registration, Session};
 use crate::received::{Answering, Received};
 use crate::token_keys::KeySource;
@@ -433,6 +433,12 @@ impl Login {
                 _ => source_of(mechanism),
             };
             self.begin_session(proven, mechanism, source)?;
+            if mechanism == Mechanism::Plain
+                && let Some((keys, password)) = self.offer.node_password(message)
+                && let Some(session) = self.session.lock().as_mut()
+            {
+                session.rely_on(keys, password);
+            }
         }
         Ok(answer)
     }
@@ -546,15 +552,6 @@ impl Login {
             env.sleep(delay).await;
             reply.then_close(why)
         }
-    }
-}
-
-/// The source of a mechanism's users, apart from LDAP and delegation tokens.
-fn source_of(mechanism: Mechanism) -> Source {
-    match mechanism {
-        Mechanism::Plain | Mechanism::Scram(_) => Source::Local,
-        Mechanism::OAuthBearer => Source::Token,
-        Mechanism::Gssapi => Source::Kerberos,
     }
 }
 

@@ -13,8 +13,8 @@ use kerberos::{Acceptor, Identity, KerberosError};
 use ldap::Directory;
 use metadata::Image;
 use security::{
-    BadToken, ClaimMapping, JaasError, KerberosContext, LoginModule, Mechanism, Proven,
-    ScramCredential, ScramHash, Secret, TokenSecrets, UnknownMechanism, Users,
+    BadToken, ClaimMapping, JaasError, KerberosContext, LoginModule, Mechanism, PlainMessage,
+    Proven, ScramCredential, ScramHash, Secret, Source, TokenSecrets, UnknownMechanism, Users,
 };
 use sorting::CollectMap as _;
 use wire::Str;
@@ -112,6 +112,23 @@ pub enum LoginsError {
          user_NAME=\"PASSWORD\"; (only the container image reads JAAS files)"
     )]
     NoUsers { listener: String, setting: String },
+}
+
+/// The source of a mechanism's users, apart from LDAP and delegation tokens.
+pub(crate) fn source_of(mechanism: Mechanism) -> Source {
+    match mechanism {
+        Mechanism::Plain | Mechanism::Scram(_) => Source::Local,
+        Mechanism::OAuthBearer => Source::Token,
+        Mechanism::Gssapi => Source::Kerberos,
+    }
+}
+
+/// Tells whether `ssl.client.auth` is `required` for a listener.
+pub fn requires_certificate(config: &ServerConfig, listener: &str) -> bool {
+    let statics = config.static_config();
+    let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
+    let mode = statics.get(&own).or_else(|| statics.get("ssl.client.auth"));
+    mode.is_some_and(|mode| mode.trim().eq_ignore_ascii_case("required"))
 }
 
 /// The names of the SASL listeners.
@@ -328,8 +345,11 @@ impl Offer {
         i64::try_from(passed.as_millis()).unwrap_or(i64::MAX)
     }
 
-    pub(crate) fn has_unsigned_tokens(&self) -> bool {
-        matches!(self.tokens, Some(TokenCheck::Unsecured(..)))
+    /// The keys and the password, if a PLAIN message is a login with the nodes' generated password.
+    pub(crate) fn node_password(&self, message: &[u8]) -> Option<(&NodeKeys, String)> {
+        let keys = self.find(Mechanism::Plain.name())?.node_keys.as_ref()?;
+        let plain = PlainMessage::parse(message).ok()?;
+        (plain.user == NodeKeys::USER).then_some((keys, plain.password))
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<&Offered> {

@@ -81,6 +81,7 @@ pub(crate) struct NodeSettings {
     /// The node's own registry, with the node's login.
     schema_registry: Option<SchemaRegistry>,
     local_registry: Option<LocalRegistry>,
+    owner_without_login: Option<security::Owner>,
     view: node::BrokerView,
 }
 
@@ -169,6 +170,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         client,
         schema_registry,
         local_registry,
+        owner_without_login: service::owner_without_login(config),
         view: host.view.clone(),
     };
     let own = OwnWorker { node: node.clone(), plugins, loggers: ConnectLoggers::new(loggers) };
@@ -326,6 +328,7 @@ impl Beside {
             read.nodes.clone_from(&node.nodes);
             read.advertised = Some(node.advertised.clone());
             read.tenancy.clone_from(&tenancy);
+            read.owner_without_login.clone_from(&node.owner_without_login);
             Ok::<_, String>(read)
         };
         let mut alone = values.clone();

@@ -19,17 +19,14 @@ pub(crate) const SERVICE: Service = Service {
 
 async fn start(host: Host<'_>, running: &Running) -> Result<(), StartError> {
     let port = host.view.metrics.clone();
-    let access = Access::beside_broker(host, CLIENT_ID).await;
-    // What needs a login at the ports of Connect and SQL is anonymous here only by choice.
-    let is_chosen = host.config.static_config().get("metrics.anonymous.names").is_some();
-    if !port.needs_logins() && (is_chosen || !matches!(access, Ok(Access::Users { .. }))) {
-        port.show_jobs();
+    if !port.needs_logins() {
         return Ok(());
     }
-    let Ok(Access::Users { users, logins, .. }) = access else {
-        tracing::warn!(
-            "/metrics shows no names of topics or groups: metrics.anonymous.names is false, and \
-             no user can log in (see authentication.method)"
+    let Ok(Access::Users { users, logins, .. }) = Access::beside_broker(host, CLIENT_ID).await
+    else {
+        tracing::info!(
+            "/metrics shows no names of topics or groups, since no user can log in there; \
+             metrics.anonymous.names=true shows them to everybody"
         );
         return Ok(());
     };

@@ -174,6 +174,7 @@ fn options_alone(
         client,
         logins,
         check_owner: None,
+        owner_without_login: None,
         realm: statics.get("authentication.realm").unwrap_or(REALM).to_owned(),
         registry: registry_at(&config, statics).unwrap_or_else(|| Arc::new(|_, _| Ok(None))),
         connect: Some(endpoint(config.connect_url().unwrap_or(CONNECT), connector)?),
@@ -373,6 +374,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let defaults = || beside_logs.map(PathBuf::from).into_iter().chain([temporary_dir()]).collect();
     let options = Options {
         check_owner: logins.is_some().then(|| check_owner(host.view, None)),
+        owner_without_login: service::owner_without_login(node),
         client,
         logins,
         realm: REALM.to_owned(),
@@ -509,6 +511,7 @@ fn options_of_tenants(host: Host<'_>, of_node: &Options) -> Result<Options, Star
         config: sql_tenants::config(given).map_err(start_error)?,
         logins: None,
         check_owner: None,
+        owner_without_login: None,
         registry: registry_here(host),
         connect: connect_here(host),
         ..of_node.clone()

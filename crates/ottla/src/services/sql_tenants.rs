@@ -106,6 +106,7 @@ impl TenantService for SqlTenants {
         let options = Options {
             registry,
             check_owner: Some(check_owner(&self.view, Some(tenant))),
+            owner_without_login: None,
             state_dirs: self.state_dirs(tenant),
             ..self.options.clone()
         };

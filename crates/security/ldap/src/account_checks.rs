@@ -6,7 +6,9 @@ use std::time::Duration;
 use env::Env;
 use tokio::sync::{Notify, Semaphore};
 
-use crate::accounts::{AccountState, Accounts, Lookup, STATE_ATTRIBUTES, VANISHED_MAX};
+use crate::accounts::{
+    AccountState, Accounts, Lookup, STATE_ATTRIBUTES, VANISHED_MAX, unreadable_attribute,
+};
 use crate::client::{LdapClient, LdapError, Purpose};
 use crate::settings::Entries;
 
@@ -119,6 +121,7 @@ impl AccountChecks {
                     |it: &&mut Lookup| it.name == name && it.found != AccountState::Active;
                 if let Some(lookup) = lookups.iter_mut().find(is_open) {
                     lookup.found = state;
+                    lookup.unreadable = unreadable_attribute(&entry);
                 }
             }
         }

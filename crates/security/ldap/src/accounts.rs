@@ -11,6 +11,7 @@ use std::time::Duration;
 use env::Instant;
 use parking_lot::Mutex;
 
+use crate::active_directory::SID;
 use crate::client::Entry;
 
 /// Further accounts are not looked up, and count as unchecked.
@@ -28,9 +29,10 @@ const ACCOUNT_CONTROL: &str = "userAccountControl";
 const ACCOUNT_EXPIRES: &str = "accountExpires";
 const LOCKED_TIME: &str = "pwdAccountLockedTime";
 const ACCOUNT_LOCK: &str = "nsAccountLock";
-/// The attributes that [`AccountState::of`] reads.
-pub(crate) const STATE_ATTRIBUTES: [&str; 4] =
-    [ACCOUNT_CONTROL, ACCOUNT_EXPIRES, LOCKED_TIME, ACCOUNT_LOCK];
+const ACCOUNT_NAME: &str = "sAMAccountName";
+/// The attributes that [`AccountState::of`] and [`unreadable_attribute`] read.
+pub(crate) const STATE_ATTRIBUTES: [&str; 6] =
+    [ACCOUNT_CONTROL, ACCOUNT_EXPIRES, LOCKED_TIME, ACCOUNT_LOCK, ACCOUNT_NAME, SID];
 
 /// Active Directory's flag ACCOUNTDISABLE.
 const DISABLE_FLAG: i64 = 2;
@@ -62,6 +64,25 @@ impl AccountState {
     }
 }
 
+/// Returns an attribute of the state that a user of Active Directory lacks. Every such user has both,
+/// and the server leaves out what the search account may not read, without an error.
+pub(crate) fn unreadable_attribute(entry: &Entry) -> Option<&'static str> {
+    let has = |name: &'static str| entry.values(name).next().is_some();
+    let is_of_active_directory = has(SID) && has(ACCOUNT_NAME);
+    [ACCOUNT_CONTROL, ACCOUNT_EXPIRES].into_iter().find(|it| is_of_active_directory && !has(it))
+}
+
+fn unreadable_accounts(lookups: &[Lookup]) -> Option<UncheckedAccounts> {
+    let active = lookups.iter().filter(|it| it.found == AccountState::Active);
+    let mut attributes = active.filter_map(|it| it.unreadable);
+    let attribute = attributes.next()?;
+    let reason = format!(
+        "Active Directory does not show {attribute}; give the search account the permission to \
+         read it, and use a domain controller's port, not the global catalog's"
+    );
+    Some(UncheckedAccounts { count: 1 + attributes.count(), reason })
+}
+
 /// Accounts in use that keep their access although the directory has not confirmed them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncheckedAccounts {
@@ -74,6 +95,8 @@ struct Account {
     spelling: String,
     state: AccountState,
     is_held: bool,
+    /// Whether `state` is from the directory.
+    is_known: bool,
     asked: Instant,
     /// A login during a round is newer than what that round has read.
     logins: u64,
@@ -87,6 +110,8 @@ pub(crate) struct Lookup {
     was_held: bool,
     pub(crate) before: AccountState,
     pub(crate) found: AccountState,
+    /// See [`unreadable_attribute`].
+    pub(crate) unreadable: Option<&'static str>,
     logins: u64,
 }
 
@@ -123,14 +148,18 @@ impl Accounts {
             return Some(state);
         }
         let spelling = name.to_owned();
-        in_use.insert(key, Account { spelling, state, is_held: false, asked: now, logins: 0 });
+        let account =
+            Account { spelling, state, is_held: false, is_known: false, asked: now, logins: 0 };
+        in_use.insert(key, account);
         None
     }
 
     /// The directory has accepted the account's password, and spells its name so.
     pub(crate) fn note_login(&self, name: &str, now: Instant) {
-        self.ask(name, now);
+        let is_new = self.ask(name, now).is_none();
         if let Some(account) = self.in_use.lock().get_mut(&name.to_lowercase()) {
+            // Nobody waits for it, so that is no change.
+            account.is_known |= is_new;
             name.clone_into(&mut account.spelling);
             account.logins += 1;
             account.is_held = false;
@@ -147,6 +176,10 @@ impl Accounts {
         let in_use = self.in_use.lock();
         let account = in_use.get(&name.to_lowercase());
         account.is_some_and(|it| it.state == AccountState::Active && !it.is_held)
+    }
+
+    pub(crate) fn awaits(&self, name: &str) -> bool {
+        self.in_use.lock().get(&name.to_lowercase()).is_some_and(|it| !it.is_known)
     }
 
     pub(crate) fn is_held(&self, name: &str) -> bool {
@@ -174,6 +207,7 @@ impl Accounts {
             was_held: account.is_held,
             before: account.state,
             found: AccountState::Deleted,
+            unreadable: None,
             logins: account.logins,
         });
         lookups.collect()
@@ -217,10 +251,14 @@ impl Accounts {
         let remainder = || "none of the accounts that vanished at once has returned".to_owned();
         let reason = reason.or_else(|| (held > 0).then(remainder));
         let reason = reason.or_else(|| is_full.then(overflow));
-        self.set_unchecked(reason.map(|reason| UncheckedAccounts { count: held.max(1), reason }));
+        let unchecked = reason.map(|reason| UncheckedAccounts { count: held.max(1), reason });
+        self.set_unchecked(unchecked.or_else(|| unreadable_accounts(lookups)));
     }
 
     fn set_state(&self, name: &str, account: &mut Account, state: AccountState) {
+        if !std::mem::replace(&mut account.is_known, true) {
+            self.generation.fetch_add(1, Ordering::Release);
+        }
         if account.state == state {
             return;
         }
@@ -301,6 +339,19 @@ mod tests {
         assert_eq!(accounts.peek("ann"), Some(AccountState::Active));
         assert_eq!(accounts.peek("dee"), Some(AccountState::Deleted));
         assert_eq!(accounts.unchecked().map(|it| it.count), Some(1));
+    }
+
+    #[test]
+    fn accounts_that_are_missing_from_the_start_stay_awaited() {
+        let (accounts, now) = (Accounts::default(), Instant::now());
+        for name in ["ann", "bob", "cy", "dee"] {
+            accounts.ask(name, now);
+        }
+        assert!(accounts.awaits("ann"));
+        let mut lookups = accounts.begin_round(now);
+        lookups[0].found = AccountState::Active;
+        accounts.end_round(&lookups, true);
+        assert!(!accounts.awaits("ann") && accounts.awaits("bob"));
     }
 
     #[test]

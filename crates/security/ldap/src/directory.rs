@@ -110,6 +110,11 @@ impl Directory {
         self.checks.accounts.peek(name)
     }
 
+    /// Whether an account is in use, and the directory has not yet said what its state is.
+    pub fn awaits(&self, name: &str) -> bool {
+        self.checks.accounts.awaits(name)
+    }
+
     /// Changes whenever [`account_state`](Self::account_state) may have another answer.
     pub fn account_generation(&self) -> u64 {
         self.checks.accounts.generation()

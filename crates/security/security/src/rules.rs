@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use metadata::{Acl, Cidr, SharedMap};
+use metadata::{Acl, Cidr, SecretReaders, SharedMap};
 use system_topics::Names;
 use wire::Str;
 
@@ -31,8 +31,9 @@ pub struct AclRules {
     types: [OfType; TYPES],
     /// The ACLs that make users and groups members of custom roles.
     memberships: OfPattern,
-    /// Present if the topics that hold secrets are outside the wildcard.
-    pub(crate) secrets: Option<Names>,
+    /// Tells which topics hold secrets.
+    pub(crate) secret_topics: Names,
+    pub(crate) secret_readers: SecretReaders,
 }
 
 /// Everything that ACLs can name a client by.
@@ -122,10 +123,11 @@ impl AclRules {
         }
     }
 
-    /// With `Some`, ACLs for all topics let only administrators read and write those with secrets.
+    /// Takes the topics with secrets out of the ACLs for all topics, except for administrators and
+    /// for `secret_readers`.
     #[must_use]
-    pub fn protecting(self, secrets: Option<Names>) -> Self {
-        Self { secrets, ..self }
+    pub fn protecting(self, secret_topics: Names, secret_readers: SecretReaders) -> Self {
+        Self { secret_topics, secret_readers, ..self }
     }
 
     /// Finds the custom roles of a client.

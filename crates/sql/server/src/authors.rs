@@ -33,6 +33,10 @@ pub(crate) struct AuthorCheck {
     has_warned: AtomicBool,
 }
 
+fn owner_of<'a>(server: &'a Server, origin: &'a Origin) -> Option<&'a Owner> {
+    origin.user.as_ref().or(server.owner_without_login.as_ref())
+}
+
 fn uses(query: &PersistentQuery) -> Vec<(Operation, &String)> {
     let reads = query.sources.iter().map(|it| (Operation::Read, &it.topic));
     reads.chain(written_topics(query).map(|topic| (Operation::Write, topic))).collect()
@@ -112,8 +116,11 @@ impl Session {
             })?;
             web::audit::detail("owner", owner.name.as_str());
         }
-        // This node may not yet know an owner that another broker has just described.
-        let is_unknown = || check(&owner, Operation::Describe, "") == Err(JobDenial::OwnerDeleted);
+        // This node may not yet know an owner that another broker has just described, or its account.
+        let is_unknown = || {
+            let answer = check(&owner, Operation::Describe, "");
+            matches!(answer, Err(JobDenial::OwnerDeleted | JobDenial::Undecided))
+        };
         let deadline = self.server.env.now() + METADATA_LAG_MAX;
         while is_unknown() && self.server.env.now() < deadline {
             self.server.env.sleep(METADATA_LAG_MAX / 100).await;
@@ -138,7 +145,7 @@ impl AuthorCheck {
         query: &PersistentQuery,
         origin: &Origin,
     ) -> Result<(), String> {
-        let (Some(check), Some(user)) = (&server.check_owner, &origin.user) else {
+        let (Some(check), Some(user)) = (&server.check_owner, owner_of(server, origin)) else {
             return Ok(());
         };
         let answer = ask(check, user, query);
@@ -166,7 +173,7 @@ impl AuthorCheck {
         query: &PersistentQuery,
         origin: &Origin,
     ) {
-        let owner = origin.user.as_ref().filter(|_| server.check_owner.is_some());
+        let owner = owner_of(server, origin).filter(|_| server.check_owner.is_some());
         let Some(denial) = owner.and_then(|owner| self.last_denial(owner)) else {
             return std::future::pending().await;
         };
@@ -185,7 +192,7 @@ impl AuthorCheck {
         query: &PersistentQuery,
         origin: &Origin,
     ) -> String {
-        while server.check_owner.is_some() && origin.user.is_some() {
+        while server.check_owner.is_some() && owner_of(server, origin).is_some() {
             server.env.sleep(CHECK_INTERVAL).await;
             if let Err(denial) = self.check(server, query, origin) {
                 return denial;

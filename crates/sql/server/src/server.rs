@@ -67,6 +67,8 @@ pub struct Options {
     pub logins: Option<(ClientConfig, UserLogins)>,
     /// Without it, the permissions of a persistent query's author are only checked at its statement.
     pub check_owner: Option<CheckOwner>,
+    /// If set, a query that was created without a login has only this user's permissions.
+    pub owner_without_login: Option<security::Owner>,
     /// The realm of HTTP Basic authentication.
     pub realm: String,
     pub registry: MakeRegistry,
@@ -98,6 +100,7 @@ pub(crate) struct Server {
     pub(crate) realm: String,
     pub(crate) make_registry: MakeRegistry,
     pub(crate) check_owner: Option<CheckOwner>,
+    pub(crate) owner_without_login: Option<security::Owner>,
     pub(crate) topic_list: TopicList,
     pub(crate) writable_schemas: WritableSchemas,
     pub(crate) read_rules: Arc<schema_client::ReadRules>,
@@ -304,6 +307,7 @@ impl Server {
             realm: options.realm,
             make_registry: registry,
             check_owner: options.check_owner,
+            owner_without_login: options.owner_without_login,
             topic_list: TopicList::default(),
             writable_schemas: WritableSchemas::default(),
             read_rules: Arc::new(schema_client::ReadRules::for_rows(env)),

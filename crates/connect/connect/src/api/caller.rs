@@ -8,7 +8,7 @@ use web::Method;
 use crate::Properties;
 use crate::error::ApiError;
 use crate::herder::Herder;
-use crate::owner::{OWNER, OWNER_ID};
+use crate::owner::{OF_NODE, OWNER, OWNER_ID};
 use crate::tenancy::SafeSettings;
 
 /// Every operation, as a bit field.
@@ -241,6 +241,9 @@ impl Caller {
             match config.get(OWNER).or_else(|| kept.as_ref().map(|it| it.1)).map(String::as_str) {
                 None | Some("") if self.is_administrator() && !self.is_of_tenant() => {
                     config.shift_remove(OWNER_ID);
+                    if herder.worker().settings().owner_without_login.is_some() {
+                        config.insert(OWNER_ID.to_owned(), OF_NODE.to_owned());
+                    }
                     return Ok(());
                 }
                 None if previous.is_some() => {

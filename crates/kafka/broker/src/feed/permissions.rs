@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use change_index::Version;
 use metadata::{Acl, Image, ResourceType, Update};
-use system_topics::PROTECT_SECRETS;
 
 use crate::request::Request;
 
@@ -56,8 +55,10 @@ impl PermissionChanges {
         let Update { before, after, changes } = update;
         let has_new_protection = changes.configs.iter().any(|it| {
             it.resource_type == ResourceType::Broker
-                && before.configs.value(ResourceType::Broker, &it.name, PROTECT_SECRETS)
-                    != after.configs.value(ResourceType::Broker, &it.name, PROTECT_SECRETS)
+                && metadata::SecretReaders::SETTINGS.iter().any(|setting| {
+                    before.configs.value(ResourceType::Broker, &it.name, setting)
+                        != after.configs.value(ResourceType::Broker, &it.name, setting)
+                })
         });
         if has_new_protection {
             self.shared.fetch_add(1, Ordering::AcqRel);

@@ -10,7 +10,7 @@ use super::error::{Error, Reason, Result};
 use super::{Controller, Decision};
 use crate::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, bootstrap_levels};
 use crate::image::ResourceType;
-use crate::{MetadataVersion, ReplayError};
+use crate::{MetadataVersion, ReplayError, SecretReaders};
 
 /// The first records of a new cluster: from `bootstrap.checkpoint`, or generated.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,16 +53,6 @@ impl Bootstrap {
         let metadata_version = MetadataVersion::from_level(level)
             .ok_or_else(|| ReplayError::unknown("metadata.version", level))?;
         Ok(Self { records, metadata_version })
-    }
-
-    /// Adds a cluster-wide broker setting.
-    pub fn add_setting(&mut self, name: &'static str, value: &'static str) {
-        self.records.push(MetadataRecord::Config(ConfigRecord {
-            resource_type: ResourceType::Broker.code(),
-            name: Str::from_static(name),
-            value: Some(Str::from_static(value)),
-            ..ConfigRecord::default()
-        }));
     }
 
     pub fn records(&self) -> &[MetadataRecord] {
@@ -114,6 +104,7 @@ impl Controller {
             }));
         }
         if current.is_some() {
+            records.extend(self.secret_readers_record());
             return Ok(Decision::atomic(records, ()));
         }
         if has_transactions {
@@ -123,6 +114,7 @@ impl Controller {
             }));
         }
         records.extend(bootstrap.records.iter().cloned());
+        records.extend(self.secret_readers_record());
         if feature_level(&bootstrap.records, ELIGIBLE_LEADER_REPLICAS_VERSION) > Some(0) {
             records.push(MetadataRecord::Config(ConfigRecord {
                 resource_type: ResourceType::Broker.code(),
@@ -137,5 +129,15 @@ impl Controller {
             return Ok(Decision::of(records, ()));
         }
         Ok(Decision::atomic(records, ()))
+    }
+
+    fn secret_readers_record(&self) -> Option<MetadataRecord> {
+        let config = &self.settings.server;
+        if config.text_of("authorizer.class.name").trim().is_empty() {
+            return None;
+        }
+        let node_id = config.node.node_id.to_string();
+        SecretReaders::of_node(&self.image, &node_id, config.static_config())
+            .first_list(&self.image)
     }
 }

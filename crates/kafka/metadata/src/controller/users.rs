@@ -33,7 +33,11 @@ impl Controller {
                     if users.user_id(&set.name).is_none() && !users.ids.contains_key(&set.name) {
                         records.push(id_record(&set.name, Some(random.uuid())));
                     }
-                    changed.insert(&*set.name);
+                    // A mirror link or an operator can store the same credential again.
+                    let stored = users.credentials.get(&(set.mechanism, set.name.clone()));
+                    if stored.is_none_or(|it| it.stored_key[..] != set.stored_key[..]) {
+                        changed.insert(&*set.name);
+                    }
                 }
                 MetadataRecord::RemoveUserScramCredential(removal)
                     if users.mechanisms(&removal.name).all(|it| it == removal.mechanism) =>

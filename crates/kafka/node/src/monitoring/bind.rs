@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use config::endpoint::{SecurityProtocol, is_loopback};
 use config::{Origin, ServerConfig};
 use env::{Env, ListenOptions, Listener, Task};
 use web::Options;
@@ -46,11 +47,7 @@ impl Monitoring {
         let rules = Rules::load(env, config).await?;
         let mut watch = Self {
             port: MetricsPort {
-                shows_all_names: !matches!(
-                    config.value("metrics.anonymous.names"),
-                    Some(config::Value::Boolean(false))
-                ),
-                shows_jobs: Arc::default(),
+                shows_all_names: shows_all_names(config),
                 logins: Arc::default(),
                 env: env.clone(),
                 phase: Arc::default(),
@@ -159,6 +156,35 @@ impl Drop for Monitoring {
         self.port.services.lock().clear();
         *self.port.logins.lock() = None;
     }
+}
+
+/// Unless the setting decides, names need a login if a listener does, like everything else on the node.
+fn shows_all_names(config: &ServerConfig) -> bool {
+    const NAMES: &str = "metrics.anonymous.names";
+    if config.static_config().get(NAMES).is_some() {
+        return config.value(NAMES) == Some(&config::Value::Boolean(true));
+    }
+    let is_broker = config.node.process_roles.broker;
+    let mut needs_certificate = false;
+    let mut is_open_to_network = false;
+    for endpoint in &config.listeners.bound {
+        if config.listeners.is_controller(&endpoint.listener) == is_broker {
+            continue;
+        }
+        if endpoint.protocol.uses_sasl() {
+            return config.products.authentication_method == "NONE";
+        }
+        if endpoint.protocol == SecurityProtocol::Ssl
+            && requests::requires_certificate(config, &endpoint.listener)
+        {
+            needs_certificate = true;
+        } else {
+            is_open_to_network |= !endpoint.host.as_deref().is_some_and(is_loopback);
+        }
+    }
+    // Certificates only between the nodes, as under the operator, hide no name from anybody.
+    let is_public = is_open_to_network && matches!(requests::authorizer(config), Ok(None));
+    !needs_certificate || is_public || config.products.authentication_method == "NONE"
 }
 
 /// Takes the ports of `metrics.listeners`. Nobody who did not ask for it shall be kept from starting

@@ -52,30 +52,6 @@ const JOB_LABELS: &[&str] = &[
     "task",
 ];
 
-/// The prefixes of the series that can name a connector or query.
-const JOB_SERIES: &[&str] = &[
-    "debezium_",
-    "kafka_connect_",
-    "kafka_consumer_connection_",
-    "kafka_consumer_incoming_",
-    "kafka_consumer_outgoing_",
-    "kafka_producer_",
-    "ottla_connect_",
-    "ottla_problem{type=\"Connector",
-    "ottla_problem{type=\"Job",
-    "ottla_problem{type=\"Other",
-    "ottla_problem{type=\"Query",
-    "ottla_problem{type=\"Slot",
-    "ottla_sql_",
-];
-
-/// The series whose names need a login.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Guarded {
-    All,
-    Jobs,
-}
-
 /// The stored names that a client may see. By default there are none.
 #[derive(Debug, Default)]
 pub struct VisibleNames {
@@ -89,12 +65,9 @@ pub struct VisibleNames {
 
 impl VisibleNames {
     /// Filters whole lines of the exposition format.
-    pub(super) fn filter(&self, lines: &[u8], guarded: Guarded) -> Vec<u8> {
+    pub(super) fn filter(&self, lines: &[u8]) -> Vec<u8> {
         let lines = String::from_utf8_lossy(lines);
-        let is_guarded = |line: &str| {
-            guarded == Guarded::All || JOB_SERIES.iter().any(|it| line.starts_with(it))
-        };
-        let is_shown = |line: &&str| !is_guarded(line) || self.shows_sample(line);
+        let is_shown = |line: &&str| self.shows_sample(line);
         lines.split_inclusive('\n').filter(is_shown).collect::<String>().into_bytes()
     }
 
@@ -123,16 +96,11 @@ mod tests {
 
     #[test]
     fn alert_rules_get_their_series_without_a_login() {
-        for (line, expected) in [
-            (r#"ottla_problems{type="ConnectorFailed",severity="critical"} 1"#, [true, true]),
-            (r#"ottla_problem{type="BrokerDown",subject="2"} 1"#, [true, false]),
-            (r#"ottla_problem{type="GroupLate",subject="g"} 1"#, [true, false]),
-            (r#"ottla_problem{type="ConnectorFailed",subject="c"} 1"#, [false, false]),
-            (r#"ottla_problem{type="QueryFailed",subject="q"} 1"#, [false, false]),
-            (r#"ottla_problem{type="JobBehind",subject="q"} 1"#, [false, false]),
+        for (line, is_shown) in [
+            (r#"ottla_problems{type="ConnectorFailed",severity="critical"} 1"#, true),
+            (r#"ottla_problem{type="GroupLate",subject="g"} 1"#, false),
         ] {
-            let is_shown = |it| !VisibleNames::default().filter(line.as_bytes(), it).is_empty();
-            assert_eq!([Guarded::Jobs, Guarded::All].map(is_shown), expected, "{line}");
+            assert_eq!(VisibleNames::default().shows_sample(line), is_shown, "{line}");
         }
     }
 

@@ -6,7 +6,7 @@ use metrics::{Metric, Text};
 use tokio::sync::mpsc;
 
 use super::jmx::Rules;
-use super::names::{Guarded, VisibleNames};
+use super::names::VisibleNames;
 
 /// Bytes that are sent together. Writing as much takes well below a millisecond, after which others
 /// of the thread have their turn.
@@ -16,7 +16,7 @@ pub(crate) struct Page {
     pub(crate) text: Text,
     sender: mpsc::Sender<Bytes>,
     /// `None` for all.
-    names: Option<(VisibleNames, Guarded)>,
+    names: Option<VisibleNames>,
     rules: Option<Rules>,
     exported: Scrape,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Page {
 impl Page {
     pub(crate) fn new(
         sender: mpsc::Sender<Bytes>,
-        names: Option<(VisibleNames, Guarded)>,
+        names: Option<VisibleNames>,
         rules: Option<Rules>,
     ) -> Self {
         let text = if rules.is_some() { Text::with_statistics() } else { Text::default() };
@@ -46,7 +46,7 @@ impl Page {
     async fn send(&mut self, is_last: bool) {
         let lines = self.text.take();
         let mut piece = match &self.names {
-            Some((names, guarded)) => names.filter(&lines, *guarded),
+            Some(names) => names.filter(&lines),
             None => lines,
         };
         // After the filter, since a rule can put a name anywhere.

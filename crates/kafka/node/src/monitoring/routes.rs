@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
@@ -13,7 +12,7 @@ use web::{Answering, BodyStream, Handler, Request, Response, ready as now};
 use super::control::Control;
 use super::health::Life;
 use super::jmx::Rules;
-use super::names::{Guarded, VisibleNames};
+use super::names::VisibleNames;
 use super::page::Page;
 use super::phase::Phase;
 use super::phase::State;
@@ -30,7 +29,6 @@ use crate::progress::Progress;
 pub struct MetricsPort {
     /// `metrics.anonymous.names`.
     pub(crate) shows_all_names: bool,
-    pub(super) shows_jobs: Arc<AtomicBool>,
     pub(crate) logins: Arc<Mutex<Option<Arc<dyn Handler>>>>,
     pub(crate) env: Env,
     pub(crate) phase: Arc<Phase>,
@@ -56,11 +54,6 @@ impl MetricsPort {
         !self.shows_all_names
     }
 
-    /// Makes the names of connectors and queries as visible as those of topics. Until then, they need a login.
-    pub fn show_jobs(&self) {
-        self.shows_jobs.store(true, Ordering::Relaxed);
-    }
-
     /// Sets what answers the requests for `/metrics` that have credentials. Until then, they are anonymous.
     pub fn set_logins(&self, handler: Arc<dyn Handler>) {
         *self.logins.lock() = Some(handler);
@@ -74,11 +67,7 @@ impl MetricsPort {
     /// The metrics for a client that may see these names.
     pub fn page(&self, names: VisibleNames) -> Response {
         let (port, rules) = (self.clone(), self.rules.clone());
-        let names = if self.needs_logins() {
-            Some((names, Guarded::All))
-        } else {
-            (!self.shows_jobs.load(Ordering::Relaxed)).then_some((names, Guarded::Jobs))
-        };
+        let names = self.needs_logins().then_some(names);
         let make = move |sender| write(port, Page::new(sender, names, rules));
         Response::new(200, EXPOSITION, BodyStream::made_by(make))
     }
@@ -89,18 +78,6 @@ impl MetricsPort {
             && request.headers.contains_key(web::header::AUTHORIZATION);
         let logins = self.logins.lock().clone().filter(|_| logs_in);
         match logins {
-            // Where most names need no login, a failed one must not cost the scrape.
-            Some(logins) if self.shows_all_names => {
-                let (port, answering) = (self.clone(), logins.answer_from(client, request));
-                Box::pin(async move {
-                    let response = answering.await;
-                    if response.status == 200 {
-                        response
-                    } else {
-                        port.page(VisibleNames::default())
-                    }
-                })
-            }
             Some(logins) => logins.answer_from(client, request),
             None => self.answer(request),
         }

@@ -130,13 +130,9 @@ fn an_identity_survives_a_new_password_but_not_a_deletion() {
 }
 
 #[test]
-fn a_new_password_can_revoke_sessions_but_not_those_of_nodes() {
+fn a_new_password_revokes_sessions_but_not_those_of_nodes() {
     let of_nodes = format!("{SCRAM} username=peer password=pw;");
-    let settings = [
-        TOKENS,
-        ("sasl.scram.revoke.on.password.change", "true"),
-        ("listener.name.clients.scram-sha-256.sasl.jaas.config", &of_nodes),
-    ];
+    let settings = [TOKENS, ("listener.name.clients.scram-sha-256.sasl.jaas.config", &of_nodes)];
     with_tenants(&settings, async |world| {
         let (eve, peer) = (world.scram_user("eve").await, world.scram_user("peer").await);
         let job = world.with_token(&token_of(&eve).await);
@@ -273,7 +269,7 @@ fn a_token_has_a_name_of_another_source_only_if_it_is_shared() {
             AUTHORIZER[0],
             ("super.users", "User:node;User:ANONYMOUS;User:root"),
             ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER"),
-            ("principal.super.users.local", "true"),
+            ("sasl.oauthbearer.allow.unsigned", "true"),
             ("principal.shared.names", shared),
         ];
         with_tenants(&settings, async |world| {

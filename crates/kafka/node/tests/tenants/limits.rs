@@ -146,7 +146,7 @@ fn the_users_of_a_tenant_share_its_rates() {
 
 #[test]
 fn storage_and_connections_are_limited_and_measured() {
-    with_tenants(&[], async |world| {
+    with_tenants(&[("metrics.anonymous.names", "true")], async |world| {
         world.set("acme", &[("max.storage.bytes", "5000"), ("max.connections", "1")]).await;
         let (acme, globex) = (world.user("acme/admin"), world.user("globex/admin"));
         for by in [&acme, &globex] {

@@ -111,7 +111,7 @@ impl Principals {
             _ if settings.is_shared(source, name) => return Ok(()),
             Source::Token => "a token",
             Source::Directory => "LDAP",
-            Source::Kerberos if settings.are_super_users_local => "Kerberos",
+            Source::Kerberos => "Kerberos",
             _ => return Ok(()),
         };
         let owner = if settings.is_plain_user(name) {
@@ -120,10 +120,7 @@ impl Principals {
             "a SCRAM user"
         } else if Principal::ANONYMOUS.name == name {
             "the name of unauthenticated clients"
-        } else if settings.is_super_user(name)
-            && (settings.are_super_users_local || name.contains('='))
-        {
-            // A distinguished name is a certificate's, such as that of the nodes under Strimzi.
+        } else if settings.is_foreign_super_user(source, name) {
             "a super user"
         } else if source == Source::Token && self.logs_in_with_directory(image, name) {
             "an LDAP user"

@@ -84,6 +84,9 @@ impl Principals {
         if self.revocation(image, &owner.name, stored_source).is_some() {
             return Err(JobDenial::OwnerDisabled);
         }
+        if self.check_confirmed(image, &owner.name, stored_source).is_err() {
+            return Err(JobDenial::Undecided);
+        }
         let tenant = image.tenants.of_user(&owner.name);
         let (source, groups) = match self.describe(image, &owner.name, &owner.identity) {
             Some(user) => (user.source, user.groups),

@@ -1,5 +1,6 @@
 //! Ends a SASL session when the user, password or delegation token behind it is gone or disabled.
 
+use config::NodeKeys;
 use metadata::Image;
 use security::{Proven, Secret, Source};
 use wire::{Str, Uuid};
@@ -13,6 +14,7 @@ pub(crate) struct Session {
     /// For a delegation token, that of its owner, if the token has it.
     source: Source,
     secret: Option<Secret>,
+    node_password: Option<(NodeKeys, String)>,
     /// The SCRAM user that last had `secret`.
     user_id: Option<Uuid>,
     /// When the delegation token was to expire at the login.
@@ -38,8 +40,16 @@ impl Session {
             offer.principals.check_name(&offer.image.load(), &name, source)?;
         }
         let (secret, expires_ms) = (proven.secret.clone(), proven.expires_ms);
-        let mut session =
-            Self { name, source, secret, user_id: None, expires_ms, is_exempt, checked: None };
+        let mut session = Self {
+            name,
+            source,
+            secret,
+            node_password: None,
+            user_id: None,
+            expires_ms,
+            is_exempt,
+            checked: None,
+        };
         session.check_enabled(&offer.principals, &offer.image.load())?;
         // Any other failure closes the connection at its first request, which clients retry.
         _ = session.check(offer);
@@ -62,19 +72,22 @@ impl Session {
         }
     }
 
-    /// Unsigned tokens are for development, and a new user of another source must not lock out the nodes.
+    /// The rules for names must not lock out the nodes.
     pub(crate) fn is_exempt(offer: &Offer, name: &str, source: Source) -> bool {
-        let settings = &offer.principals.settings;
-        let is_node =
-            settings.node_token_listeners.contains(&offer.listener) && settings.is_super_user(name);
-        source == Source::Token
-            && !settings.are_super_users_local
-            && (offer.has_unsigned_tokens() || is_node)
+        offer.principals.settings.may_be_node(&offer.listener, source, name)
+    }
+
+    /// Makes the session end when a rotation retires the nodes' password that it has used.
+    pub(crate) fn rely_on(&mut self, keys: &NodeKeys, password: String) {
+        self.node_password = Some((keys.clone(), password));
     }
 
     /// # Errors
     /// Why the connection has to be closed.
     pub(crate) fn check(&mut self, offer: &Offer) -> Result<(), String> {
+        if self.node_password.as_ref().is_some_and(|(keys, password)| !keys.accepts(password)) {
+            return Err("the password of the nodes was rotated".to_owned());
+        }
         let (principals, image) = (&offer.principals, offer.image.load());
         let version = Some(principals.version(&image));
         if self.checked == version {
@@ -98,6 +111,7 @@ impl Session {
                 if token.is_none_or(|it| it.expiration_timestamp < passed_ms) {
                     return Err(format!("the delegation token of {} has expired", self.name));
                 }
+                principals.check_confirmed(&image, &self.name, self.source)?;
             }
             None => {}
         }
@@ -121,10 +135,8 @@ impl Session {
             Ok(())
         } else if self.user_id.is_none() || self.user_id != image.scram.user_id(name) {
             Err(format!("user {name} was deleted"))
-        } else if settings.revokes_on_change {
-            Err(format!("the password of user {name} was changed"))
         } else {
-            Ok(())
+            Err(format!("the password of user {name} was changed"))
         }
     }
 

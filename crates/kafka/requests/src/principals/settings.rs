@@ -3,7 +3,7 @@
 use config::{ServerConfig, Value};
 use security::{LoginModule, Mechanism, PlainMessage, Source};
 
-use crate::logins::{LoginsError, Offered};
+use crate::logins::{LoginsError, Offered, source_of};
 
 const ANY_NAME: &str = "*";
 
@@ -21,19 +21,16 @@ pub(crate) struct NameSettings {
     pub(super) node_users: Vec<String>,
     /// The SCRAM and PLAIN users as which this node logs in to others.
     pub(crate) node_logins: Vec<String>,
-    /// The listeners on which nodes log in with tokens.
-    pub(super) node_token_listeners: Vec<String>,
-    /// `principal.super.users.local`
-    pub(super) are_super_users_local: bool,
-    /// `sasl.scram.revoke.on.password.change`
-    pub(super) revokes_on_change: bool,
+    /// The listeners on which nodes log in with a token or with Kerberos, each with that source.
+    node_listeners: Vec<(Source, String)>,
+    /// The sources of the names with which clients can log in at this node.
+    sources: Vec<Source>,
     /// Whether a listener checks passwords with LDAP.
     pub(super) has_directory_logins: bool,
 }
 
 impl NameSettings {
     pub(crate) fn read(config: &ServerConfig) -> Result<Self, LoginsError> {
-        let is_on = |name| config.value(name) == Some(&Value::Boolean(true));
         let shared = match config.value("principal.shared.names") {
             Some(Value::List(entries)) => {
                 entries.iter().map(|it| shared_name(it)).collect::<Result<_, _>>()?
@@ -47,21 +44,15 @@ impl NameSettings {
                 .filter_map(|it| Some(it.trim().strip_prefix(kind)?.to_owned()))
                 .collect()
         };
-        let uses_tokens = |setting| config.text_of(setting) == Mechanism::OAuthBearer.name();
-        let mut node_token_listeners = Vec::new();
-        if uses_tokens("sasl.mechanism.inter.broker.protocol") {
-            node_token_listeners.push(config.listeners.inter_broker.clone());
-        }
-        if uses_tokens("sasl.mechanism.controller.protocol") {
-            node_token_listeners.extend_from_slice(&config.listeners.controller_names);
-        }
+        // Without such rules a certificate has a distinguished name, which no other source may use.
+        let mut names = config.static_config().iter().map(|(name, _)| name);
+        let maps_certificates = names.any(|it| it.ends_with("ssl.principal.mapping.rules"));
         Ok(Self {
             shared,
             super_users: named("User:"),
             super_groups: named("Group:"),
-            node_token_listeners,
-            are_super_users_local: is_on("principal.super.users.local"),
-            revokes_on_change: is_on("sasl.scram.revoke.on.password.change"),
+            node_listeners: node_listeners(config),
+            sources: Vec::from_iter(maps_certificates.then_some(Source::Certificate)),
             ..Self::default()
         })
     }
@@ -69,6 +60,12 @@ impl NameSettings {
     /// Adds the users of a listener's mechanism.
     pub(crate) fn add(&mut self, offered: &Offered) {
         self.has_directory_logins |= offered.uses_ldap;
+        if offered.uses_ldap {
+            self.sources.push(Source::Directory);
+        }
+        if !offered.uses_ldap || offered.users.is_some() {
+            self.sources.push(source_of(offered.mechanism));
+        }
         match (offered.mechanism, &offered.users) {
             (Mechanism::Plain, Some(users)) => self.plain.push(users.clone()),
             (Mechanism::Scram(_), Some(own)) => {
@@ -92,6 +89,19 @@ impl NameSettings {
         self.super_users.iter().any(|user| user == name)
     }
 
+    /// Whether a name in `super.users` can stand for a user of another source than `source`.
+    pub(super) fn is_foreign_super_user(&self, source: Source, name: &str) -> bool {
+        // A distinguished name is a certificate's, such as that of the nodes under Strimzi.
+        self.is_super_user(name)
+            && (name.contains('=') || self.sources.iter().any(|it| *it != source))
+    }
+
+    /// Whether a login can be that of a node. The source chooses its name, so any super user's counts.
+    pub(super) fn may_be_node(&self, listener: &str, source: Source, name: &str) -> bool {
+        self.node_listeners.iter().any(|(of, at)| *of == source && at == listener)
+            && self.is_super_user(name)
+    }
+
     /// Whether a group is in `super.users`, and not listed as the same in tokens and LDAP.
     pub(super) fn is_unshared_super_group(&self, group: &str) -> bool {
         let is_listed = |(source, name): &(Source, String)| {
@@ -106,6 +116,21 @@ impl NameSettings {
         let mut of_source = self.shared.iter().filter(|(of, _)| *of == source);
         of_source.any(|(_, shared)| shared == name || takes_wildcard && shared == ANY_NAME)
     }
+}
+
+fn node_listeners(config: &ServerConfig) -> Vec<(Source, String)> {
+    let listeners = &config.listeners;
+    let mut found = Vec::new();
+    for (setting, names) in [
+        ("sasl.mechanism.inter.broker.protocol", std::slice::from_ref(&listeners.inter_broker)),
+        ("sasl.mechanism.controller.protocol", &listeners.controller_names[..]),
+    ] {
+        let source = config.text_of(setting).parse().map(source_of).unwrap_or_default();
+        if source.is_external() {
+            found.extend(names.iter().map(|name| (source, name.clone())));
+        }
+    }
+    found
 }
 
 fn shared_name(entry: &str) -> Result<(Source, String), LoginsError> {

@@ -45,6 +45,7 @@ impl Impersonated {
         let (version, mut known) = (Some(principals.version(&image)), self.groups.lock());
         if known.0 != version {
             principals.check_enabled(&image, name, self.source)?;
+            principals.check_confirmed(&image, name, self.source)?;
             let user = principals.describe(&image, name, &self.identity);
             *known = (version, user.ok_or_else(|| deleted(name))?.groups);
         }

@@ -35,7 +35,7 @@ const WATCHED: [&str; 11] = [
 pub(crate) fn is_anonymous(config: &ServerConfig, listener: &str) -> bool {
     match config.listeners.protocol(listener) {
         Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) => false,
-        Some(SecurityProtocol::Ssl) => !service::requires_certificate(config, listener),
+        Some(SecurityProtocol::Ssl) => !requests::requires_certificate(config, listener),
         Some(SecurityProtocol::Plaintext) | None => true,
     }
 }
@@ -103,6 +103,11 @@ fn watched(name: &str) -> Option<&'static str> {
     WATCHED.into_iter().find(|it| name == *it || is_of_listener && name.ends_with(it))
 }
 
+/// The settings without the defaults of `--secure`, which replace nothing that the user had chosen.
+fn given(settings: &StaticConfig) -> impl Iterator<Item = (&str, &str)> {
+    settings.iter().filter(|(name, _)| settings.origin(name) != Some(&Origin::BuiltIn))
+}
+
 /// # Errors
 /// A watched setting of the last start is neither set nor explicitly empty.
 pub(crate) fn check_dropped(files: &Files, settings: &StaticConfig) -> Result<(), StartError> {
@@ -116,7 +121,7 @@ pub(crate) fn check_dropped(files: &Files, settings: &StaticConfig) -> Result<()
     if last.get("version") != Some(VERSION) {
         return Err(StartError::Unsupported(format!("{shown} is damaged, or of a newer release")));
     }
-    let present: Vec<_> = settings.iter().filter_map(|(name, _)| watched(name)).collect();
+    let present: Vec<_> = given(settings).filter_map(|(name, _)| watched(name)).collect();
     let dropped = last.iter().filter(|it| watched(it.0).is_some_and(|it| !present.contains(&it)));
     let dropped: Vec<String> = dropped.map(|(name, origin)| format!("{name} ({origin})")).collect();
     if dropped.is_empty() {
@@ -135,7 +140,7 @@ pub(crate) fn remember(files: &Files, settings: &StaticConfig) -> Result<(), Sta
         "# Written by Ottla: the security settings of the last start, with their origins.\n\
          version={VERSION}\n"
     );
-    for (name, _) in settings.iter().filter(|it| watched(it.0).is_some() && !it.1.trim().is_empty())
+    for (name, _) in given(settings).filter(|it| watched(it.0).is_some() && !it.1.trim().is_empty())
     {
         let origin = settings.origin(name).map(Origin::to_string).unwrap_or_default();
         _ = writeln!(text, "{name}={}", origin.replace(['\\', '\n'], " "));

@@ -10,9 +10,11 @@ use serde_json::{Value, json};
 
 use super::*;
 
-const WITH_TOKENS: [(&str, &str); 6] = [
+const WITH_TOKENS: [(&str, &str); 8] = [
     ("sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER"),
     ("sasl.oauthbearer.jwks.endpoint.url", "file:/keys"),
+    ("sasl.oauthbearer.allow.unverified.issuer", "true"),
+    ("sasl.oauthbearer.allow.unverified.audience", "true"),
     ("confluent.oauth.groups.claim.name", "groups"),
     ("authentication.listener.name", "clients"),
     ("audit.log.topic", "audit"),

@@ -7,11 +7,14 @@ mod peer;
 use client_core::{Admin, ClientConfig, Cluster, NewTopic, ScramChange};
 use env::Sim;
 use security::ScramHash;
+use serde_json::json;
 use web::Method;
 use wire::Str;
 
 use self::peer::Peer;
-use super::{PLAINTEXT, USERS, World, check_connectors, produce, start};
+use super::permissions::super_user;
+use super::tenant_services::expect;
+use super::{LIMIT, PLAINTEXT, USERS, World, allow, check_connectors, produce, start};
 
 /// Users log in at LOGIN. The node itself has no password, and is anonymous at CLIENTS.
 const MIXED: [(&str, &str); 7] = [
@@ -93,6 +96,55 @@ fn every_service_authenticates_if_one_listener_does() {
 fn a_connector_uses_the_registry_of_a_node_without_a_password() {
     check_connectors(&MIXED, "");
     check_connectors(&MIXED, "http://localhost:8081");
+}
+
+/// The node logs in at CLIENTS, and anybody is anonymous at OPEN.
+const NODE_WITH_PASSWORD: [(&str, &str); 3] = [
+    ("listeners", "CLIENTS://:9092,CONTROLLER://:9093,OPEN://:9094"),
+    ("advertised.listeners", "CLIENTS://broker:9092,CONTROLLER://broker:9093,OPEN://broker:9094"),
+    (
+        "listener.security.protocol.map",
+        "CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT,OPEN:PLAINTEXT",
+    ),
+];
+
+#[test]
+fn jobs_from_before_the_logins_keep_the_permissions_of_the_anonymous_user() {
+    const NODE: &str = "node:of node";
+    let sim = Sim::new(1);
+    let broker = sim.node("broker");
+    let source = |topic: &str| json!({"connector.class": "FileStreamSource", "file": format!("/{topic}"), "topic": topic});
+    sim.block_on(async {
+        let settings = [&super::OF_USERS[..], &NODE_WITH_PASSWORD].concat();
+        let open = [("authentication.method", "NONE"), ("super.users", "User:node;User:ANONYMOUS")];
+        let world = start(broker.start(), &[&settings[..], &open].concat(), None).await;
+        for topic in ["allowed", "denied"] {
+            world.env.files().write_atomically(format!("/{topic}"), b"").unwrap();
+            let put = format!("PUT /connectors/{topic}/config");
+            expect(&world, (NODE, &put), source(topic), (201, "")).await;
+        }
+        let script = "CREATE STREAM a (id INT) WITH (kafka_topic='a', value_format='JSON', \
+                      partitions=1); CREATE STREAM b AS SELECT * FROM a;";
+        expect(&world, (NODE, "POST /ksql"), json!({"ksql": script}), (200, "")).await;
+        allow(&super_user(&world.env), "ANONYMOUS", 2, "allowed").await;
+        let World { env, node, services, .. } = world;
+        services.stop().await;
+        node.stop().await;
+
+        let world = start(env, &settings, None).await;
+        for topic in ["allowed", "denied", "new"] {
+            world.env.files().write_atomically(format!("/{topic}"), b"one\n").unwrap();
+        }
+        expect(&world, (NODE, "PUT /connectors/new/config"), source("new"), (201, "")).await;
+        world.env.sleep(4 * LIMIT).await;
+        for (name, has_written) in [("allowed", true), ("denied", false), ("new", true)] {
+            let offsets = format!("/connectors/{name}/offsets");
+            let (_, text) = world.ask(8083, Some(NODE), (Method::GET, &offsets), "").await;
+            assert_eq!(text.contains("\"position\":4"), has_written, "{name}: {text}");
+        }
+        let explain = json!({"ksql": "EXPLAIN CSAS_B_1;"});
+        expect(&world, (NODE, "POST /ksql"), explain, (200, "for ANONYMOUS")).await;
+    });
 }
 
 #[test]

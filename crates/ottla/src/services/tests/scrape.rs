@@ -20,7 +20,7 @@ fn names_that_need_a_login_at_their_service_need_one_here() {
         world.env.sleep(LIMIT).await;
         for user in [admin, None, Some("bob:of bob"), Some("bob:mistyped")] {
             let (_, page) = world.ask(9404, user, (Method::GET, "/metrics"), "").await;
-            assert!(page.contains("{topic="), "{user:?}: {page}");
+            assert_eq!(page.contains("{topic="), user == admin, "{user:?}: {page}");
             assert_eq!(page.contains("payroll"), user == admin, "{user:?}: {page}");
         }
     });

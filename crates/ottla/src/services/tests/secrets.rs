@@ -11,7 +11,7 @@ use quorum_node::bootstrap::{FRESH_FEATURES, feature_records};
 use quorum_node::{FormatOptions, InitialVoters};
 use security::Operation::{Create, Describe, Read, Write};
 use serde_json::json;
-use system_topics::{ALERTS, PROTECT_SECRETS};
+use system_topics::{ALERTS, SECRET_READERS};
 use web::client::ClientRequest;
 use web::{Handler, HeaderMap, Method, Route};
 use wire::{Str, Uuid};
@@ -47,7 +47,7 @@ async fn sql(world: &World, user: &str, text: &str, expected: (u16, &str)) {
 }
 
 #[test]
-fn a_new_cluster_keeps_secrets_outside_the_wildcard_until_the_setting_changes() {
+fn the_wildcard_reaches_secrets_only_for_a_listed_reader() {
     simulate(async |world, admin| {
         fill(&admin, ALERTS).await;
         allow(&admin, "alice", Read.code(), "*").await;
@@ -58,10 +58,11 @@ fn a_new_cluster_keeps_secrets_outside_the_wildcard_until_the_setting_changes() 
             asked.await.1.contains("sesame")
         };
         assert!(reads(NODE).await && !reads(ALICE).await);
-        for value in ["false", "true"] {
-            let change = (Str::from(PROTECT_SECRETS), ConfigChange::Set(Str::from(value)));
+        let listed = ConfigChange::Set(Str::from("User:bob;User:alice"));
+        for (change, is_listed) in [(listed, true), (ConfigChange::Delete, false)] {
+            let change = (Str::from(SECRET_READERS), change);
             Admin::new(&admin).alter_configs(4, &Str::new(), vec![change]).await.unwrap();
-            assert_eq!(reads(ALICE).await, value == "false");
+            assert_eq!(reads(ALICE).await, is_listed);
         }
     });
 }

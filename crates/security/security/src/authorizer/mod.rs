@@ -117,6 +117,7 @@ impl Authorizer {
         }
         let client = rules.client(asked.principal, asked.groups, asked.host);
         let (mut has_acls, mut allowing) = (false, None);
+        let mut reaches_secrets = false;
         for pattern in rules.of(asked.resource.type_code(), asked.resource.name()) {
             has_acls = true;
             for Rule { acl, .. } in pattern.of(&client) {
@@ -127,11 +128,11 @@ impl Authorizer {
                     return Decision::Acl(acl);
                 }
                 allowing.get_or_insert(&**acl);
+                reaches_secrets |= !is_wildcard(acl) || rules.secret_readers.includes(acl);
             }
         }
         match allowing {
-            // The wildcard's ACLs come last, so no other one allows it.
-            Some(acl) if is_wildcard(acl) && self.withholds(rules, asked) => Decision::SecretTopic,
+            Some(_) if !reaches_secrets && self.withholds(rules, asked) => Decision::SecretTopic,
             Some(acl) => Decision::Acl(acl),
             None if has_acls => Decision::NotAllowed,
             None => Decision::WithoutAcls { allowed: self.allows_without_acls },
@@ -141,15 +142,13 @@ impl Authorizer {
     /// Whether the wildcard leaves this out. With Alter on the cluster a user could grant itself the
     /// permission, and with ClusterAction it could fetch as a follower.
     fn withholds(&self, rules: &AclRules, asked: &Asked<'_>) -> bool {
-        let (Some(names), Resource::Topic(topic)) = (&rules.secrets, asked.resource) else {
-            return false;
-        };
+        let Resource::Topic(topic) = asked.resource else { return false };
         let on_cluster = |operation| {
             let asked = Asked { operation, resource: Resource::Cluster, ..*asked };
             self.decide(rules, &asked).is_allowed()
         };
         matches!(asked.operation, Operation::Read | Operation::Write)
-            && names.holds_secrets(topic)
+            && rules.secret_topics.holds_secrets(topic)
             && ![Operation::Alter, Operation::ClusterAction].into_iter().any(on_cluster)
     }
 

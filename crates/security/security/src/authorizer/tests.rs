@@ -310,16 +310,19 @@ fn the_wildcard_leaves_out_the_records_of_secret_topics() {
     let rules = rules(&[
         "allow User:* * all topic *",
         "allow User:named * read topic pipe…",
+        "allow User:worker * read topic *",
         "allow User:admin * alter cluster kafka-cluster",
         "allow User:node * cluster-action cluster kafka-cluster",
     ])
-    .protecting(Some(names));
+    .protecting(names, metadata::SecretReaders::Only(["User:worker".to_owned()].into()));
     for (user, operation, topic, is_allowed) in [
         ("ann", Read, "pipelines", false),
         ("ann", Write, system_topics::ALERTS, false),
         ("ann", Describe, "pipelines", true),
         ("ann", Read, system_topics::SCHEMAS, true),
         ("named", Read, "pipelines", true),
+        ("worker", Read, "pipelines", true),
+        ("worker", Write, "pipelines", false),
         ("admin", Read, "pipelines", true),
         ("node", Write, "pipelines", true),
     ] {

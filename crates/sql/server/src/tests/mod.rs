@@ -137,6 +137,7 @@ impl World {
             client: self.cluster.config().clone(),
             logins: None,
             check_owner: None,
+            owner_without_login: None,
             realm: String::new(),
             registry: Arc::new(|_, _| Ok(None)),
             connect: connect.map(|url| crate::server::Endpoint::Url(url, None)),

@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use client_core::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
-use metadata::Acl;
+use metadata::{Acl, SecretReaders};
 use security::{
     AclRules, Asked, Authorizer, Decision, Groups, Operation, Principal, Resource, RoleBinding,
 };
-use system_topics::{Names, PROTECT_SECRETS};
+use system_topics::Names;
 use wire::{ErrorCode, Str};
 
 use super::Context;
@@ -30,6 +30,8 @@ pub(super) use why_denied::Denial;
 
 /// The type of brokers in requests about settings.
 pub(super) const BROKER: i8 = 4;
+/// The source of a setting that nobody has set.
+const DEFAULT_CONFIG: i8 = 5;
 /// The permission of an ACL that allows.
 pub(super) const ALLOW: i8 = 3;
 const PREFIXED: i8 = 4;
@@ -59,13 +61,14 @@ impl Rights {
 
     fn new(acls: Vec<Acl>, settings: Settings) -> Result<Self, Error> {
         let acls: Vec<_> = acls.into_iter().map(Arc::new).collect();
-        let Settings { super_users: users, allows_without_acls, is_complete, secrets } = settings;
+        let Settings { super_users: users, allows_without_acls, is_complete, names, readers } =
+            settings;
         let authorizer = Authorizer::new(&users, allows_without_acls);
         let authorizer = authorizer.map_err(|error| Error::Refused(error.to_string()))?;
         let users = users.split(';').filter_map(|user| user.trim().parse().ok());
         Ok(Self {
             authorizer,
-            rules: AclRules::new(&acls).protecting(secrets),
+            rules: AclRules::new(&acls).protecting(names, readers),
             acls,
             super_users: users.collect(),
             knows_settings: is_complete,
@@ -137,8 +140,9 @@ struct Settings {
     super_users: String,
     allows_without_acls: bool,
     is_complete: bool,
-    /// Present if the topics that hold secrets are outside the wildcard.
-    secrets: Option<Names>,
+    /// Tells which topics hold secrets.
+    names: Names,
+    readers: SecretReaders,
 }
 
 impl Settings {
@@ -158,13 +162,17 @@ impl Settings {
         let super_users = value("super.users");
         let allows = value("allow.everyone.if.no.acl.found");
         let allows_without_acls = allows.trim().eq_ignore_ascii_case("true");
-        let is_protected = value(PROTECT_SECRETS).trim().eq_ignore_ascii_case("true");
-        let secrets = if is_protected && admin.cluster().tenant().await?.is_none() {
-            Some(admin.system_topic_names().await?)
-        } else {
-            None
+        let of_tenant = admin.cluster().tenant().await?.is_some();
+        let readers = SecretReaders::read(|name| {
+            let mut set =
+                entries.iter().filter(|it| !of_tenant && it.config_source != DEFAULT_CONFIG);
+            set.find(|it| it.name == name)?.value.as_deref()
+        });
+        let names = match readers {
+            SecretReaders::All => Names::default(),
+            SecretReaders::Only(_) => admin.system_topic_names().await?,
         };
-        Ok(Self { super_users, allows_without_acls, is_complete, secrets })
+        Ok(Self { super_users, allows_without_acls, is_complete, names, readers })
     }
 }
 

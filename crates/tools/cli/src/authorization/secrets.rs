@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use client_core::Admin;
 use kafka_tools::error::Error;
+use metadata::SecretReaders;
 use security::{AclRules, Asked, Decision, Operation, Principal, Resource, Role};
 use system_topics::Names;
 
 use super::{Rights, Settings, acls_of, groups_of};
 
-/// Returns the principals who would lose Read on such a topic if these were protected.
+/// Returns the principals who read such a topic until an administrator confirms the upgrade.
 pub(crate) async fn readers(admin: &Admin) -> Result<BTreeSet<String>, Error> {
     if admin.cluster().tenant().await?.is_some() {
         return Ok(BTreeSet::new());
@@ -20,18 +21,16 @@ pub(crate) async fn readers(admin: &Admin) -> Result<BTreeSet<String>, Error> {
         acls => acls?,
     };
     let settings = Settings::read(admin).await?;
-    if settings.secrets.is_some() {
-        return Ok(BTreeSet::new());
-    }
-    Ok(by_wildcard(Rights::new(acls, settings)?))
+    let readers = settings.readers.clone();
+    Ok(by_wildcard(Rights::new(acls, settings)?, &readers))
 }
 
-fn by_wildcard(mut rights: Rights) -> BTreeSet<String> {
-    rights.rules = AclRules::new(&rights.acls).protecting(Some(Names::default()));
+fn by_wildcard(mut rights: Rights, readers: &SecretReaders) -> BTreeSet<String> {
+    rights.rules = AclRules::new(&rights.acls).protecting(Names::default(), SecretReaders::NONE);
     let secret = system_topics::all().filter(|row| row.holds_secrets);
     let topics: Vec<_> = secret.map(|row| row.name.replace('*', "default_")).collect();
     let mut found = BTreeSet::new();
-    for acl in rights.acls.iter().filter(|acl| acl.resource_name == "*") {
+    for acl in rights.acls.iter().filter(|acl| acl.resource_name == "*" && readers.includes(acl)) {
         let name = Role::split(&acl.principal).1;
         let Ok(principal) = name.parse::<Principal>() else { continue };
         let groups = groups_of(&principal, &[]);
@@ -65,9 +64,14 @@ mod tests {
             RoleBinding::new(Role::named(role).unwrap(), who, scope).unwrap().acls()
         });
         let super_users = "User:root".to_owned();
-        let settings =
-            Settings { super_users, allows_without_acls: false, is_complete: true, secrets: None };
-        let found = by_wildcard(Rights::new(acls.concat(), settings).unwrap());
+        let settings = Settings {
+            super_users,
+            allows_without_acls: false,
+            is_complete: true,
+            names: Names::default(),
+            readers: SecretReaders::All,
+        };
+        let found = by_wildcard(Rights::new(acls.concat(), settings).unwrap(), &SecretReaders::All);
         assert_eq!(Vec::from_iter(found), ["Group:analysts"]);
     }
 }

@@ -54,8 +54,13 @@ mod tests {
         let orders = Scope::Topic("orders".to_owned());
         let acls = [grant("DeveloperWrite", orders), grant("Operator", Scope::Cluster)].concat();
         let super_users = String::new();
-        let settings =
-            Settings { super_users, allows_without_acls: false, is_complete: true, secrets: None };
+        let settings = Settings {
+            super_users,
+            allows_without_acls: false,
+            is_complete: true,
+            names: system_topics::Names::default(),
+            readers: metadata::SecretReaders::All,
+        };
         let rights = Rights::new(acls, settings).unwrap();
         let (ann, groups) = ("User:ann".parse::<Principal>().unwrap(), Groups::NONE);
         for (operation, name, is_allowed) in [

@@ -42,7 +42,8 @@ impl Rights {
             allows_without_acls: value("allow.everyone.if.no.acl.found")
                 .eq_ignore_ascii_case("true"),
             is_complete: true,
-            secrets: None,
+            names: system_topics::Names::default(),
+            readers: metadata::SecretReaders::All,
         };
         Self::new(acls, settings)
     }
@@ -63,8 +64,13 @@ mod tests {
         };
         let acls = [grant("Group:billing", "*"), grant("User:acme/bob", "acme.orders")].concat();
         let super_users = "User:root".to_owned();
-        let settings =
-            Settings { super_users, allows_without_acls: true, is_complete: true, secrets: None };
+        let settings = Settings {
+            super_users,
+            allows_without_acls: true,
+            is_complete: true,
+            names: system_topics::Names::default(),
+            readers: metadata::SecretReaders::All,
+        };
         let cluster = Rights::new(acls, settings).unwrap();
         let tenants = Tenants(vec![TenantDescription {
             name: "acme".to_owned(),

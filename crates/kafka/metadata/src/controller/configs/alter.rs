@@ -141,6 +141,11 @@ impl Controller {
         results: AlterConfigsResult,
         validate_only: bool,
     ) -> Result<Decision<AlterConfigsResult>> {
+        for record in &mut records {
+            if let MetadataRecord::Config(record) = record {
+                crate::SecretReaders::keep_list(record);
+            }
+        }
         records.extend(self.clear_elr_records(&records));
         check_record_count(&records)?;
         self.follow_deleted_tenants(&mut records);

@@ -44,9 +44,9 @@ fn of_secrets(readers: Result<BTreeSet<String>, Error>) -> Findings {
         "an ACL for all topics gives the passwords of connectors and other stored secrets to",
         readers.iter().map(String::as_str),
         &format!(
-            "Grant those topics by name to whoever needs them, then set the cluster-wide broker \
-             config {}=true.",
-            system_topics::PROTECT_SECRETS
+            "Grant those topics by name to whoever needs them, then run `ottla config unset \
+             broker all {}`.",
+            system_topics::SECRET_READERS
         ),
     );
     secrets

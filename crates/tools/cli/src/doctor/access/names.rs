@@ -5,16 +5,13 @@ use security::Role;
 use super::{Access, Findings, JWKS_URL};
 
 pub(super) fn look(access: &Access<'_>, findings: &mut Findings) {
-    let is_strict =
-        access.settings("principal.super.users.local").any(|it| it.eq_ignore_ascii_case("true"));
     let has_kerberos = access.settings("sasl.enabled.mechanisms").any(|it| it.contains("GSSAPI"));
     for (source, login, is_used) in [
         ("token", "a token", access.has(JWKS_URL)),
         ("directory", "an LDAP password", access.has_ldap_logins()),
-        ("kerberos", "Kerberos", has_kerberos && is_strict),
+        ("kerberos", "Kerberos", has_kerberos),
     ] {
         let super_users = access.super_users().filter_map(|user| user.strip_prefix("User:"));
-        let super_users = super_users.filter(|name| is_strict || name.contains('='));
         let super_users = super_users.filter(|name| !access.local_users.contains(*name));
         // LDAP logins never had the names of local users.
         let local = access.local_users.iter().map(String::as_str).filter(|_| source != "directory");
