@@ -8,12 +8,13 @@ use std::io::{self, BufRead, BufReader, Read};
 use client_core::{BoxFuture, Cluster};
 use env::{Env, File, OpenOptions};
 use serde::{Deserialize, Serialize};
+use wire::Str;
 
 use crate::manifest::Secrets;
 use crate::metadata::TopicSettings;
 use crate::secrets::{Key, Passphrase};
 use crate::topic_keys::ENCRYPTION_KEY;
-use crate::{Error, brokers, topics};
+use crate::{Error, topics};
 
 /// The value of an encrypted line. It is not Base64, so no reader takes it for the record's.
 const ENCRYPTED: &str = "(encrypted)";
@@ -143,9 +144,9 @@ impl SavedCipher {
 pub fn protected_topics(cluster: &Cluster) -> BoxFuture<'_, Result<BTreeSet<String>, Error>> {
     Box::pin(async move {
         let system = topics::names(cluster).await?;
-        let layout = brokers::snapshot(cluster, None).await?;
+        let layout = cluster.snapshot(None).await?;
         let names = Vec::from_iter(layout.topics.keys().cloned());
-        let mut protected = BTreeSet::new();
+        let mut protected = BTreeSet::from_iter(layout.errors.keys().map(Str::to_string));
         for (name, settings) in TopicSettings::of_each(cluster, None, &names).await? {
             let partitions = layout.topics.get(&name).map_or(0, |it| it.partitions.len());
             let is_ordinary = settings.is_ok_and(|settings| {

@@ -10,7 +10,7 @@ use super::base::Base;
 use super::upload::Uploader;
 use crate::cut::Cut;
 use crate::manifest::{Acl, Contents, Manifest};
-use crate::{Error, Selection};
+use crate::{Error, Selection, metadata};
 
 /// Completes the prefix or the wildcard of an ACL to the name of a topic that does not exist.
 const PROBE: &str = "ottla-backup-permission-check";
@@ -43,10 +43,7 @@ impl Shortcomings {
         };
         let texts = found.texts();
         if summary.is_manual && !texts.is_empty() {
-            return Err(Error::Rejected(format!(
-                "no backup was taken: {}",
-                texts.join(". Also, ")
-            )));
+            return Err(not_taken(&texts.join(". Also, ")));
         }
         Ok(found)
     }
@@ -54,6 +51,31 @@ impl Shortcomings {
     pub(super) fn texts(&self) -> Vec<String> {
         self.passphrase.iter().chain(&self.hidden_topics).cloned().collect()
     }
+}
+
+/// Rejects a manual backup that plainly needs a passphrase, before it uploads Iceberg tables in
+/// clear. Those are copied before the cut, which [`Shortcomings::find`] needs.
+pub(super) async fn check_passphrase(
+    cluster: &Cluster,
+    options: &CreateOptions,
+    base: &Base,
+) -> Result<(), Error> {
+    if options.passphrase.is_some() || options.without_secrets {
+        return Ok(());
+    }
+    let names = system_topics::Names::default();
+    let layout = cluster.snapshot(None).await?;
+    let is_secret = |name: &Str| names.holds_secrets(name) && options.selection.includes(name);
+    let has_secrets =
+        layout.topics.keys().any(is_secret) || !metadata::users(cluster).await?.is_empty();
+    match lack_of_passphrase(options, has_secrets, base.secrets.is_some()) {
+        Some(text) => Err(not_taken(&text)),
+        None => Ok(()),
+    }
+}
+
+fn not_taken(reason: &str) -> Error {
+    Error::Rejected(format!("no backup was taken: {reason}"))
 }
 
 /// The warning of the first encrypted backup in a location that has others.

@@ -144,6 +144,10 @@ async fn attempt(
     }
     let is_scheduled =
         uploader.lock.as_ref().is_some_and(|it| matches!(it.purpose, Purpose::Scheduled { .. }));
+    if !is_scheduled && !options.is_periodic {
+        let check = || completeness::check_passphrase(cluster, options, &base);
+        retrying(cluster.env(), &|| Box::pin(check())).await?;
+    }
     if is_scheduled
         && !full
         && let Err(error) = Box::pin(adopt::cuts_of(&mut base, uploader)).await
