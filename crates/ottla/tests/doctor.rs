@@ -99,7 +99,7 @@ fn a_directory_of_another_node_and_a_typo_are_named() {
 }
 
 #[test]
-fn an_enforcing_java_class_is_a_problem_also_where_the_node_would_start() {
+fn an_enforcing_java_class_is_a_problem_whoever_has_run_on_the_directory() {
     let place = env::TempDir::new().expect("a directory");
     let dir = place.path().join("data");
     std::fs::create_dir(&dir).expect("a directory");

@@ -65,7 +65,8 @@ pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> StorageReport
     report
 }
 
-/// Includes the dynamic settings that Apache Kafka or an earlier release has stored.
+/// A class in the file stops the start. One that Apache Kafka has stored as a dynamic setting can only
+/// be removed while the cluster runs.
 fn unenforced_classes(broker: &Broker) -> Vec<UnenforcedClass> {
     let (mut settings, image) = (broker.config().static_config().clone(), broker.image());
     for resource in ["", &broker.node_id.to_string()] {

@@ -9,7 +9,7 @@ pub enum StartError {
     /// The configuration is not acceptable.
     #[error(transparent)]
     Config(#[from] config::Error),
-    /// The configuration relies on Java classes, and Ottla has not run on these directories.
+    /// The configuration relies on Java classes.
     #[error("{}", lines(.0))]
     JavaClasses(Vec<config::UnenforcedClass>),
     /// The configuration file cannot be read.

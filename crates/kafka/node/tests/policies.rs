@@ -5,12 +5,10 @@ use std::time::Duration;
 use client_core::{Admin, ClientConfig, Cluster, ConfigChange, Connection, Error, NewTopic};
 use env::{Env, Sim};
 use node::Node;
-use wire::extension::report::STORAGE;
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::{ErrorCode, Str};
 
-use crate::support::logging::logged;
 use crate::support::{
     LIMIT, client, on_a_node, set_for_all_brokers, set_request, start, start_together, start_with,
     try_to_start,
@@ -225,21 +223,11 @@ fn an_enforcing_class_stops_the_first_start_however_often_it_is_tried() {
 }
 
 #[test]
-fn a_node_that_has_run_before_starts_with_an_enforcing_class_and_reports_it() {
-    on_a_node(1, async |broker, user| {
+fn an_enforcing_class_also_stops_a_node_that_has_run_before() {
+    on_a_node(1, async |broker, _| {
         start(&broker.start()).await.stop().await;
         broker.kill();
-        // The first releases did not write this file.
-        _ = broker.disk().files().remove_file("/data/__cluster_metadata-0/voter-state");
-        let (lines, _guard) = logged();
-        let _node = start_with(&broker.start(), &CLASSES).await;
-        let text = String::from_utf8(lines.lock().expect("the lines").clone()).expect("text");
-        let report = Admin::new(&client(&user.start())).report(1, STORAGE).await.expect("a report");
-        for (setting, _) in CLASSES {
-            let is_reported =
-                report.iter().any(|it| it.0.starts_with("unenforced.") && it.1.contains(setting));
-            assert!(is_reported, "{report:?}");
-            assert!(text.lines().any(|it| it.contains("ERROR") && it.contains(setting)), "{text}");
-        }
+        let error = try_to_start(&broker.start(), &CLASSES).await.err().expect("an error");
+        assert!(CLASSES.iter().all(|(setting, _)| error.to_string().contains(setting)), "{error}");
     });
 }

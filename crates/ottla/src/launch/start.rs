@@ -203,7 +203,7 @@ fn prepare(
     mut settings: StaticConfig,
 ) -> Result<(Option<Secure>, Option<String>, StaticConfig), StartError> {
     // The node checks this too, but only after --secure has written keys and --join has registered.
-    node::check_java_classes(env.files(), &settings)?;
+    node::check_java_classes(&settings)?;
     let preparing = env.clone();
     env.block_on(async move {
         // Until the join, the settings are those of a single node, which has a fixed ID.
