@@ -144,6 +144,12 @@ fn a_new_user_gets_prefixes_and_client_settings() {
 #[test]
 fn a_new_tenant_gets_an_administrator_and_takes_over_nothing() {
     with_console(&[], async |console, _| {
+        let answer = ask(console, "POST /api/tenants", r#"{"name": "acme"}"#).await;
+        assert!(answer.starts_with("409") && answer.contains("no authorizer"), "{answer}");
+    });
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let settings = [("authorizer.class.name", authorizer), ("super.users", "User:ANONYMOUS")];
+    with_console(&settings, async |console, _| {
         ask(console, "POST /api/topics", r#"{"name": "used.t", "partitions": 1}"#).await;
         let created = json(console, "POST /api/tenants", r#"{"name": "acme"}"#).await;
         assert!(created["user"] == "acme/admin" && created["password"].is_string(), "{created}");

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client_core::{AclRule, Admin, ResourcePattern};
+use client_core::{AclRule, Admin, Error as ClientError, ResourcePattern};
 use security::Role;
+use wire::ErrorCode;
 
 use crate::contents::Contents;
 use crate::{Changes, DELETED, Error, alter, find, state, tables};
@@ -33,9 +34,10 @@ impl Creation {
     /// Plans the creation, and changes nothing.
     ///
     /// # Errors
-    /// The name is not valid, or it or its prefix is in use.
+    /// The name is not valid, it or its prefix is in use, or the cluster has no authorizer.
     pub async fn plan(admin: &Admin, new: &NewTenant<'_>) -> Result<Self, Error> {
         config::tenant::check_name(new.name).map_err(Error::Rejected)?;
+        check_authorizer(admin, new.name).await?;
         let (name, contents) = (new.name, Contents::read(admin, new.name).await?);
         let state = find(admin, name).await?.map(|tenant| tenant.state);
         let example = match contents.example() {
@@ -110,6 +112,21 @@ impl NewTenant<'_> {
                 format!("existing ACLs would give {holders} access to it; remove them, {advice}")
             }
         })
+    }
+}
+
+async fn check_authorizer(admin: &Admin, name: &str) -> Result<(), Error> {
+    let cluster =
+        ResourcePattern { resource_type: 4, name: "kafka-cluster".into(), pattern_type: 3 };
+    match admin.describe_acls(Some(&cluster)).await {
+        Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+            Err(Error::Rejected(format!(
+                "cannot create tenant {name}: the cluster has no authorizer, so every client outside \
+                 a tenant could read its topics; set authorizer.class.name, or start the node with \
+                 --secure"
+            )))
+        }
+        described => Ok(described.map(drop)?),
     }
 }
 

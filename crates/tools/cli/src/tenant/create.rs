@@ -1,9 +1,7 @@
 //! `ottla tenant create`.
 
-use client_core::Error as ClientError;
 use kafka_tools::error::Error;
 use tenant_admin::{Creation, NewTenant};
-use wire::ErrorCode;
 
 use super::{Limits, failed};
 use crate::Context;
@@ -68,23 +66,16 @@ impl Create {
                 "warning: existing ACLs give {holders} access to tenant {name}"
             ));
         }
-        warn_of_open_cluster(context).await;
+        warn_of_listener(context);
         Ok(())
     }
 }
 
-async fn warn_of_open_cluster(context: &mut Context<'_>) {
+fn warn_of_listener(context: &mut Context<'_>) {
     if !context.properties.get("security.protocol").is_some_and(|it| it.starts_with("SASL")) {
         context.terminal.print_error(
             "warning: this command did not connect with SASL; set bootstrap.servers in the client \
              properties to a listener that enables SCRAM-SHA-512",
-        );
-    }
-    let acls = context.admin.describe_acls(None).await;
-    if matches!(acls, Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. })) {
-        context.terminal.print_error(
-            "warning: the cluster has no authorizer, so every client outside a tenant can access \
-             all tenants; set authorizer.class.name, or start the node with --secure",
         );
     }
 }
