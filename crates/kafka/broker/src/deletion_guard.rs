@@ -22,6 +22,11 @@ pub(crate) async fn forward(
     mut message: wire::Request,
     context: RequestContext,
 ) -> Result<Response, NoController> {
+    if let wire::Request::CreateAcls(creation) = &message
+        && let Some(response) = crate::restrictions::reject_acls(request, creation)
+    {
+        return Ok(Response::CreateAcls(response));
+    }
     let mut rejected = Vec::new();
     if let wire::Request::DeleteTopics(deletion) = &mut message {
         rejected = Box::pin(take_used(request, deletion)).await;

@@ -41,6 +41,7 @@ mod push;
 mod remote_metadata_topic;
 mod replica_log;
 mod request;
+mod restrictions;
 mod schemas;
 mod service_registry;
 mod share;

@@ -40,6 +40,9 @@ pub const TOPIC_CHANGES: &str = "ottla.topic.changes";
 /// worker runs sources exactly-once by default.
 pub const JOB_TRANSACTIONS: &str = "ottla.job.transactions";
 
+/// Like [`TENANTS`]: the broker keeps the DENY ACLs of disabled users apart from the others.
+pub const LOCKOUTS: &str = "ottla.lockouts";
+
 /// A range of feature levels. Both ends are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelRange {
@@ -146,7 +149,7 @@ pub fn check_supported(name: &str, level: i16) -> Result<(), UnsupportedFeature>
 /// Returns the features with which a broker registers.
 pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
     supported().chain(
-        [ENCRYPTION, JOB_TRANSACTIONS, TENANTS, TOPIC_CHANGES, TRASH]
+        [ENCRYPTION, JOB_TRANSACTIONS, LOCKOUTS, TENANTS, TOPIC_CHANGES, TRASH]
             .map(|name| (name, LevelRange { min: 0, max: 1 })),
     )
 }

@@ -194,12 +194,8 @@ pub(super) async fn add_leftovers(
     if !sender.may_unlogged(Operation::Describe, Resource::Cluster) {
         return;
     }
-    // The ACLs that somebody has inherited come first.
-    let inherited = image.left_acls().filter(|it| it.has_namesake);
-    let unused = image.left_acls().filter(|it| !it.has_namesake);
-    for it in inherited.chain(unused).take(LEFTOVERS_MAX) {
-        let left = LeftAcls { count: it.acls.len(), has_namesake: it.has_namesake };
-        condition.left_acls.insert(it.user.to_string(), left);
+    for (user, count) in image.left_acls().take(LEFTOVERS_MAX) {
+        condition.left_acls.insert(user.to_string(), LeftAcls { count });
     }
     let ownerless = view.command(sender, wire::extension::tag::OWNED).await;
     for it in job_status::Owned::decode_all(&ownerless).unwrap_or_default() {

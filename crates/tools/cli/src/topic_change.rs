@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use client_core::{Admin, Cluster};
 use kafka_tools::error::Error;
+use schema_client::Part;
 use topic_admin::{KeyHash, Options, Outcome, Plan, Report, Stage};
 use wire::Str;
 
+use crate::record::schemas::RegistryOption;
 use crate::show::{counted, printable};
 use crate::topic::no_such_topic;
 use crate::{Context, Format, units};
@@ -25,6 +27,8 @@ pub struct RenameArguments {
     /// Renames the topic.
     #[arg(long)]
     execute: bool,
+    #[command(flatten)]
+    registry: RegistryOption,
 }
 
 /// The options of `ottla topic repartition`.
@@ -115,7 +119,15 @@ pub(super) async fn rename(
     let admin = context.admin.clone();
     let old = Str::from(arguments.old);
     let new = Str::from(arguments.new);
-    let plan = topic_admin::plan_rename(&admin, &old, &new).await.map_err(failure)?;
+    let mut plan = topic_admin::plan_rename(&admin, &old, &new).await.map_err(failure)?;
+    for part in [Part::Key, Part::Value] {
+        let registry = &arguments.registry;
+        let found = Box::pin(async {
+            let has_old = registry.has_subject(context, &old, part).await?;
+            Ok::<_, Error>([has_old, has_old && registry.has_subject(context, &new, part).await?])
+        });
+        plan.add_subject(&part.subject(&old), &part.subject(&new), found.await);
+    }
     show(context, &plan, arguments.execute)?;
     topic_admin::rename(&admin, &old, &new).await.map_err(failure)?;
     announce(context, format!("renamed {old} to {new}"))

@@ -74,8 +74,6 @@ pub struct LostEnd {
 #[serde(default)]
 pub struct LeftAcls {
     pub count: usize,
-    /// Whether a new SCRAM user has its name.
-    pub has_namesake: bool,
 }
 
 /// A lasting fault that only the broker's log tells of.

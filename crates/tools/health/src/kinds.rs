@@ -518,14 +518,9 @@ kinds! {
         impact: Unaffected, command: "ottla job adopt", is_risk: true;
     AclsOfDeletedUser: Warning in "user" after 0, rules [] by "",
         "The deleted user {} still has ACLs or roles",
-        "They apply to whoever gets its name. Remove them with ottla user delete, or keep them with \
-         ottla user adopt.",
+        "They apply to an LDAP, OAuth or certificate user of its name. Remove them with ottla user \
+         delete, or keep them with ottla user adopt.",
         impact: Unaffected, command: "ottla user access {}", is_risk: true;
-    AclsInherited: Warning in "user" after 0, rules [] by "",
-        "User {} has the ACLs or roles of a deleted user of the same name",
-        "Keep them with ottla user adopt. To remove them, run ottla user delete and create the user \
-         again, or use ottla role revoke and kafka-acls.sh --remove.",
-        impact: Unaffected, command: "ottla user access {}";
     OffsetsOfDeletedConnector: Warning in "offsets" after 0, rules [] by "",
         "The deleted connector {} still has offsets",
         "A new connector of this name would resume at them. Remove them with ottla connector \

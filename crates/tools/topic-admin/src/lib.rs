@@ -59,10 +59,15 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// Why the change is rejected, each with the way out.
     pub obstacles: Vec<String>,
+    /// Whether the topic's last records look like those of Schema Registry's serializers.
+    #[serde(skip)]
+    has_schema_ids: bool,
 }
 
 impl Plan {
-    fn ensure_possible(&self) -> Result<(), Error> {
+    /// # Errors
+    /// The plan has obstacles.
+    pub fn ensure_possible(&self) -> Result<(), Error> {
         if self.obstacles.is_empty() {
             return Ok(());
         }

@@ -41,15 +41,9 @@ pub(crate) async fn add_names(
         }
     }
     plan.warnings.push(format!(
-        "a backup or mirror link that selects topics by name may not select {new}; a mirror link \
-         that does copies it anew"
+        "a mirror link of another cluster copies {new} anew, and only if it selects that name"
     ));
-    if Sample::of_last_records(admin, topic).await?.has_schema_ids {
-        plan.warnings.push(format!(
-            "subjects such as {old}-value keep their names; register the schemas as {new}-value \
-             unless producers do"
-        ));
-    }
+    plan.has_schema_ids = Sample::of_last_records(admin, topic).await?.has_schema_ids;
     add_acls(admin, old, new, plan).await
 }
 
@@ -104,16 +98,21 @@ pub(crate) async fn add_copy_readers(
     Ok(())
 }
 
+/// The controller moves the ACLs that name the topic, and has rejected a name that widens access.
 async fn add_acls(admin: &Admin, old: &str, new: &str, plan: &mut Plan) -> Result<(), Error> {
     let acls = acls(admin, new, plan).await?;
-    for (name, other, verb) in [(old, new, "no longer apply"), (new, old, "begin to apply")] {
-        let differing = acls.iter().filter(|it| matches(&it.0, name) && !matches(&it.0, other));
-        let principals = BTreeSet::from_iter(differing.map(|it| it.1.principal.as_str()));
-        if !principals.is_empty() {
-            let principals = Vec::from_iter(principals).join(", ");
-            plan.warnings.push(format!("ACLs or roles of these principals {verb}: {principals}"));
-        }
-    }
+    let principals = |pattern_type: i8| {
+        let of_old = acls.iter().filter(|(pattern, _)| {
+            pattern.pattern_type == pattern_type && matches(pattern, old) && !matches(pattern, new)
+        });
+        let principals = BTreeSet::from_iter(of_old.map(|(_, rule)| rule.principal.as_str()));
+        (!principals.is_empty()).then(|| Vec::from_iter(principals).join(", "))
+    };
+    let moved = principals(LITERAL);
+    plan.steps.extend(moved.map(|it| format!("move the ACLs and roles of these principals: {it}")));
+    plan.warnings.extend(principals(PREFIXED).map(|it| {
+        format!("ACLs or roles for a prefix no longer apply, of these principals: {it}")
+    }));
     Ok(())
 }
 

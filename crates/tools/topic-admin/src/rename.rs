@@ -1,5 +1,7 @@
 //! Gives a topic another name.
 
+use std::fmt::Display;
+
 use client_core::{Admin, BoxFuture};
 use wire::Str;
 use wire::topic_change::Action;
@@ -9,7 +11,7 @@ use crate::seal::Seal;
 use crate::topic::Topic;
 use crate::{Error, Plan, references};
 
-/// Plans a rename without changing anything.
+/// Plans a rename without changing anything. The caller [adds the subjects](Plan::add_subject).
 ///
 /// # Errors
 /// The topic does not exist, or the cluster's state cannot be read.
@@ -48,6 +50,23 @@ pub fn plan_rename<'a>(
         Box::pin(references::add_names(admin, &topic, new, &mut plan)).await?;
         Ok(plan)
     })
+}
+
+impl Plan {
+    /// Rejects a rename that would leave a subject behind, and with it the rules of the topic's schema.
+    /// `found` tells whether the subjects of the old and the new name exist.
+    pub fn add_subject(&mut self, old: &str, new: &str, found: Result<[bool; 2], impl Display>) {
+        self.obstacles.extend(match found {
+            Ok([true, false]) => Some(format!(
+                "the topic would lose its subject {old}; register that schema as {new} first, with \
+                 `ottla schema create`"
+            )),
+            Err(error) if self.has_schema_ids => {
+                Some(format!("cannot tell whether the topic would lose a subject {old}: {error}"))
+            }
+            _ => None,
+        });
+    }
 }
 
 /// Renames a topic. Its writes pause meanwhile.

@@ -68,11 +68,7 @@ fn a_tenant_changes_its_own_topics_and_a_user_needs_the_permissions() {
         allow(&b, 2).await;
         allow(&a, 6).await;
         assert_rejected(topic_admin::rename(&bob, &a, &b).await, "needs Read and Delete");
-        let plan = topic_admin::plan_rename(&world.admin, &a, &b).await.expect("a plan");
-        assert!(
-            plan.warnings.iter().any(|it| it.ends_with("begin to apply: User:bob")),
-            "{plan:?}"
-        );
+        assert_rejected(world.rename("a", "b").await, "would give User:bob more access");
         allow(&a, 3).await;
         assert!(topic_admin::repartition(&bob, &options("a", 4), &mut |_| {}).await.is_err());
         topic_admin::rename(&bob, &a, &b).await.expect("a rename");
@@ -187,6 +183,93 @@ fn the_plan_names_who_could_read_the_copy_but_not_the_topic() {
         let plan = topic_admin::plan_repartition(&world.admin, &options).await.expect("a plan");
         let is_named = plan.warnings.iter().any(|it| it.ends_with("not the topic: User:bob"));
         assert!(is_named && plan.obstacles.is_empty(), "{plan:?}");
+    });
+}
+
+const AUTHORIZER: [(&str, &str); 2] = [
+    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("super.users", "User:ANONYMOUS"),
+];
+
+/// `acl` is a permission to read, such as `deny User:bob shop.*`.
+async fn add_acl(world: &World<'_>, acl: &str) {
+    let words = Vec::from_iter(acl.split(' '));
+    let (name, pattern_type) = words[2].strip_suffix('*').map_or((words[2], 3), |it| (it, 4));
+    let pattern = ResourcePattern { resource_type: 2, name: Str::copy_from(name), pattern_type };
+    let permission = if words[0] == "deny" { 2 } else { 3 };
+    let rule =
+        AclRule { principal: Str::copy_from(words[1]), host: "*".into(), operation: 3, permission };
+    world.admin.create_acls(&pattern, &[rule]).await.expect("an ACL");
+    world.env.sleep(SECOND).await;
+}
+
+async fn literal_acls(world: &World<'_>) -> Vec<String> {
+    let acls = world.admin.describe_acls(None).await.expect("ACLs").into_iter();
+    let literal = acls.filter(|(pattern, _)| pattern.pattern_type == 3);
+    let mut shown =
+        Vec::from_iter(literal.map(|(it, rule)| format!("{} {}", rule.principal, it.name)));
+    shown.sort();
+    shown
+}
+
+#[test]
+fn a_rename_takes_its_acls_along_or_is_rejected() {
+    run(1, &AUTHORIZER, async |world| {
+        world.create("shop.cards", 1, &[]).await;
+        for acl in [
+            "allow User:bob shop.*",
+            "deny User:bob shop.cards",
+            "allow DeveloperRead@User:ann shop.cards",
+            "deny User:cat shop.c*",
+            "allow User:dan shop.cards-public*",
+        ] {
+            add_acl(world, acl).await;
+        }
+        assert_rejected(world.rename("shop.cards", "shop.pay").await, "lift a DENY for User:cat");
+        let widening = world.rename("shop.cards", "shop.cards-public").await;
+        assert_rejected(widening, "would give User:dan more access");
+
+        world.rename("shop.cards", "shop.cards-v2").await.expect("a rename");
+        let denials = ["User:bob shop.cards", "User:bob shop.cards-v2"];
+        let moved = [&["DeveloperRead@User:ann shop.cards-v2"][..], &denials].concat();
+        assert_eq!(literal_acls(world).await, moved);
+        world.undo().await.expect("an undo");
+        let back = [&["DeveloperRead@User:ann shop.cards"][..], &denials].concat();
+        assert_eq!(literal_acls(world).await, back);
+    });
+}
+
+#[test]
+fn a_restore_under_another_name_widens_no_access() {
+    run(1, &AUTHORIZER, async |world| {
+        world.create("cards", 1, &[]).await;
+        add_acl(world, "deny User:bob cards").await;
+        add_acl(world, "allow User:dan public*").await;
+        let (id, _) = world.topic("cards").await.expect("a topic");
+        world.admin.delete_topics(&["cards".into()]).await.expect("a deletion");
+        let widening = world.admin.restore_topic(id, &"public".into(), false).await;
+        assert_rejected(widening, "would give User:dan more access");
+        world.admin.restore_topic(id, &"cards-old".into(), false).await.expect("a restore");
+        world.env.sleep(SECOND).await;
+        assert_eq!(literal_acls(world).await, ["User:bob cards", "User:bob cards-old"]);
+    });
+}
+
+#[test]
+fn a_rename_neither_opens_a_topic_to_everybody_nor_ends_its_backups() {
+    let more = [
+        ("allow.everyone.if.no.acl.found", "true"),
+        ("backup.url", "file:///backups"),
+        ("backup.topics", "shop.*, pay"),
+        ("backup.exclude.topics", "*.tmp"),
+    ];
+    run(1, &[&AUTHORIZER[..], &more].concat(), async |world| {
+        world.create("shop.a", 1, &[]).await;
+        assert_rejected(world.rename("shop.a", "a").await, "backup.topics leaves out a.");
+        assert_rejected(world.rename("shop.a", "shop.tmp").await, "backup.exclude.topics");
+        add_acl(world, "allow User:ann shop.*").await;
+        assert_rejected(world.rename("shop.a", "pay").await, "open the topic to everybody");
+        world.rename("shop.a", "shop.b").await.expect("a rename");
     });
 }
 

@@ -39,6 +39,7 @@ pub(crate) async fn handle(
             ResourceType::Broker if broker_settings::confine_marks(&request, resource) => Ok(()),
             ResourceType::Broker => {
                 broker_settings::check_sender(&request, &any_changes(resource))?;
+                crate::restrictions::check_disabling(&request, resource)?;
                 if uncordons_fenced_broker(&request, resource) {
                     Ok(())
                 } else {

@@ -6,7 +6,6 @@ use metadata::controller::Error;
 use metadata::{Acl, AclFilter};
 use requests::Operation::Alter;
 use requests::{RequestContext, error_map};
-use wire::messages::create_acls_request::AclCreation;
 use wire::messages::create_acls_response::AclCreationResult;
 use wire::messages::delete_acls_request::DeleteAclsFilter;
 use wire::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
@@ -35,9 +34,12 @@ impl Handle {
                     Some(tenant) => tenant.stored_acl(acl),
                     None => acl,
                 };
-                let acls: Vec<Acl> = request.creations.iter().map(acl).map(stored).collect();
-                let created =
-                    self.ask(None, move |ctx| ctx.machine.create_acls(&acls, &mut ctx.random));
+                let acls: Vec<Acl> = request.creations.iter().map(Acl::from).map(stored).collect();
+                let is_relevant = acls.iter().any(Acl::denies_group);
+                let voter_ids = if is_relevant { self.voter_ids().await } else { Vec::new() };
+                let created = self.ask(None, move |ctx| {
+                    ctx.machine.create_acls(&acls, &voter_ids, &mut ctx.random)
+                });
                 match created.await {
                     Ok(results) => results.iter().map(error_map::result_to_wire).collect(),
                     Err(error) => vec![error_map::to_wire(&error); count],
@@ -102,18 +104,6 @@ fn refusal(context: &RequestContext) -> Option<Told> {
         return None;
     };
     Some((error.code(), Some(Str::from_static(text))))
-}
-
-fn acl(creation: &AclCreation) -> Acl {
-    Acl {
-        resource_type: creation.resource_type,
-        resource_name: creation.resource_name.detach(),
-        pattern_type: creation.resource_pattern_type,
-        principal: creation.principal.detach(),
-        host: creation.host.detach(),
-        operation: creation.operation,
-        permission_type: creation.permission_type,
-    }
 }
 
 fn filter(filter: &DeleteAclsFilter) -> AclFilter {

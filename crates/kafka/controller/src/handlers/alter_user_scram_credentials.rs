@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use metadata::ScramCredential;
-use metadata::controller::AlterScram;
+use metadata::controller::{Administrator, AlterScram};
 use requests::Operation::Alter;
 use requests::{RequestContext, error_map};
 use security::ScramHash;
@@ -37,8 +37,10 @@ impl Handle {
             users.iter().cloned().map(refuse).collect::<Vec<_>>()
         };
         let results = if context.may_on_own_cluster(Alter) {
+            let principal = Str::from(context.principal.to_string());
+            let by = Administrator { principal, now_ms: self.env().clock().wall_ms() };
             match self
-                .ask(None, move |ctx| ctx.machine.alter_scram(&changes, &mut ctx.random))
+                .ask(None, move |ctx| ctx.machine.alter_scram(&changes, &by, &mut ctx.random))
                 .await
             {
                 Ok(results) => results

@@ -1,6 +1,6 @@
 //! The extension of CreateTopics that renames and repartitions topics.
 
-use metadata::controller::{ChangeTopic, CreatedTopic, Error, Reason};
+use metadata::controller::{ChangeTopic, CreatedTopic, Error, Reason, Renamer};
 use requests::Operation::{self, Alter, Create, Delete, Describe, Read, Write};
 use requests::{RequestContext, Resource};
 use wire::Str;
@@ -25,7 +25,18 @@ pub(super) fn requested(request: &CreateTopicsRequest) -> Option<(Step, Str)> {
     Some((step, topic.name.detach()))
 }
 
+pub(super) fn renamer(context: &RequestContext) -> Renamer {
+    let principal = Str::from(context.principal.to_string());
+    Renamer { principal, may_list_acls: context.may_on_own_cluster_unlogged(Describe) }
+}
+
 impl Handle {
+    /// Empty on a controller that is not active, which rejects every change.
+    pub(super) async fn voter_ids(&self) -> Vec<i32> {
+        let quorum = self.quorum().describe_quorum().await;
+        quorum.iter().flat_map(|it| &it.voters).map(|it| it.key.id).collect()
+    }
+
     /// The caller has checked that the client may create `name`.
     pub(super) async fn change_topic(
         &self,
@@ -38,10 +49,8 @@ impl Handle {
             let text = "With delete.topic.enable=false, no topic can be renamed or repartitioned.";
             return Err(Error::new(Reason::TopicDeletionDisabled, text));
         }
-        let by = Str::from(context.principal.to_string());
-        // This fails only on a controller that is not active, which then rejects the step.
-        let quorum = self.quorum().describe_quorum().await;
-        let voter_ids = quorum.iter().flat_map(|it| &it.voters).map(|it| it.key.id).collect();
+        let by = renamer(context);
+        let voter_ids = self.voter_ids().await;
         let now_ms = self.env().clock().wall_ms();
         let change =
             ChangeTopic { request, name, last_batches, voter_ids, validate_only, by, now_ms };

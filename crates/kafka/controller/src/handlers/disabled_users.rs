@@ -64,7 +64,8 @@ pub(super) fn take_rejected(
             let Some(value) = value else { return nodes.check_enabling(image, context, user) };
             check_form(resource, user, value)?;
             added += usize::from(image.scram.disabled.since_ms(user).is_none());
-            nodes.check_disabling(image, context, user)
+            nodes.check_disabling(image, context, user)?;
+            image.check_disables(user)
         });
         let result = result.and_then(|()| check_tenant_limit(context, image, added));
         let is_allowed = result.is_ok();

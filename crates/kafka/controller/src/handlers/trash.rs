@@ -37,9 +37,14 @@ impl Handle {
         validate_only: bool,
     ) -> Result<CreatedTopic, Error> {
         let (context, now_ms) = (context.clone(), self.env().clock().wall_ms());
-        let request = RestoreTopic { id, name: name.clone(), validate_only, now_ms };
+        let by = super::change_topic::renamer(&context);
+        let request = RestoreTopic { id, name: name.clone(), by, validate_only, now_ms };
         let step = self.ask(None, move |ctx| {
-            ctx.machine.restore_topic(&request, &|old| authorize(&context, old, &request.name))
+            ctx.machine.restore_topic(
+                &request,
+                &|old| authorize(&context, old, &request.name),
+                &mut ctx.random,
+            )
         });
         let RestoreStep { result, overdue_brokers } = step.await?;
         if !overdue_brokers.is_empty() {

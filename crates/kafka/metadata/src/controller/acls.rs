@@ -10,7 +10,8 @@ use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX, Random, check_record_count};
 use crate::MetadataVersion;
-use crate::image::{Acl, AclFilter, Cidr, Tenant};
+use crate::features::{TENANTS, TOPIC_CHANGES};
+use crate::image::{Acl, AclFilter, Cidr, Image, Tenant};
 
 /// The codes that an ACL can have; those before stand for "unknown" and "any".
 pub(super) const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = 2..=7;
@@ -27,13 +28,14 @@ pub type DeleteAclsResult = Vec<Result<Vec<Arc<Acl>>>>;
 
 impl Controller {
     /// Adds ACLs. One that exists already is not added again, which is no error. If a deleted user has
-    /// left it, it is adopted.
+    /// left it, it is adopted. `voter_ids` are the controllers that can become active.
     ///
     /// # Errors
     /// `PolicyViolation` for the whole request if it is too large.
     pub fn create_acls(
         &self,
         acls: &[Acl],
+        voter_ids: &[i32],
         random: &mut dyn Random,
     ) -> Result<Decision<CreateAclsResult>> {
         let (mut new, mut records) = (HashSet::new(), Vec::new());
@@ -43,10 +45,10 @@ impl Controller {
             let mut valid = check(acl).and_then(|()| self.check_host(&acl.host));
             if valid.is_ok() && !self.image.acls.contains(acl) && !new.contains(acl) {
                 let tenant = acl.tenant().and_then(|name| self.image.tenants.get(name));
-                valid = usage.add(tenant, &[(Counted::Acls, 1)]).map(|()| {
+                valid = self.check_enforced(acl, voter_ids);
+                valid = valid.and_then(|()| usage.add(tenant, &[(Counted::Acls, 1)])).map(|()| {
                     new.insert(acl);
-                    let record = acl.to_record(self.new_id(random));
-                    records.push(MetadataRecord::AccessControlEntry(record));
+                    records.push(self.acl_record(acl, random).1);
                 });
             }
             results.push(valid);
@@ -56,6 +58,28 @@ impl Controller {
         adoptions.truncate(RECORDS_PER_REQUEST_MAX.saturating_sub(records.len()));
         records.append(&mut adoptions);
         Ok(Decision::atomic(records, results))
+    }
+
+    /// Rejects a DENY that some node would ignore.
+    fn check_enforced(&self, acl: &Acl, voter_ids: &[i32]) -> Result<()> {
+        if !acl.denies_group() {
+            return Ok(());
+        }
+        let others: Vec<i32> =
+            voter_ids.iter().copied().filter(|id| *id != self.settings.node_id()).collect();
+        self.image.check_denies_groups(&others)
+    }
+
+    pub(super) fn has_authorizer(&self) -> bool {
+        let class = self.settings.server.static_config().get("authorizer.class.name");
+        class.is_some_and(|it| !it.trim().is_empty())
+    }
+
+    /// Whether a resource of this stored name is open to somebody if it has no ACLs.
+    pub(super) fn allows_without_acls(&self, name: &str) -> bool {
+        let value = self.settings.server.static_config().get("allow.everyone.if.no.acl.found");
+        value.is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+            || self.image.tenants.owner(name).is_some_and(|it| it.allows_without_acls)
     }
 
     fn check_host(&self, host: &str) -> Result<()> {
@@ -85,11 +109,12 @@ impl Controller {
         })
     }
 
-    fn new_id(&self, random: &mut dyn Random) -> Uuid {
+    /// The ID and the record of a new ACL.
+    pub(super) fn acl_record(&self, acl: &Acl, random: &mut dyn Random) -> (Uuid, MetadataRecord) {
         loop {
             let id = random.uuid();
             if !self.image.acls.acls.contains_key(&id) {
-                return id;
+                return (id, MetadataRecord::AccessControlEntry(acl.to_record(id)));
             }
         }
     }
@@ -138,11 +163,49 @@ impl Controller {
         let removed = deleted.iter().filter_map(|id| self.image.acls.acls.get(id));
         // A mark that does not fit into the batch stays, and names no ACL.
         let marks = self.unmark_acls(removed.map(|acl| &**acl));
-        let records = deleted.into_iter().map(|id| {
-            let removal = RemoveAccessControlEntryRecord { id, ..Default::default() };
-            MetadataRecord::RemoveAccessControlEntry(removal)
-        });
+        let records = deleted.into_iter().map(removal);
         Ok(Decision::atomic(records.chain(marks).take(RECORDS_PER_REQUEST_MAX).collect(), results))
+    }
+}
+
+pub(super) fn removal(id: Uuid) -> MetadataRecord {
+    let record = RemoveAccessControlEntryRecord { id, ..Default::default() };
+    MetadataRecord::RemoveAccessControlEntry(record)
+}
+
+impl Image {
+    /// Checks that all brokers, and these controllers, know groups and roles.
+    ///
+    /// # Errors
+    /// `PolicyViolation`, with the first node that does not.
+    pub fn check_denies_groups(&self, controller_ids: &[i32]) -> Result<()> {
+        let controller = controller_ids.iter().copied().find(|id| {
+            let registered = self.cluster.controllers.get(id);
+            registered.is_some_and(|it| !it.features.contains_key(TOPIC_CHANGES))
+        });
+        let Some(id) = self.kafka_broker().or(controller) else { return Ok(()) };
+        let text = format!(
+            "Node {id} runs Apache Kafka, which would ignore a DENY for a group or a role. Deny \
+             each user instead, or migrate the node first."
+        );
+        Err(Error::new(Reason::PolicyViolation, text))
+    }
+
+    /// Checks that all brokers reject a disabled user. A controller gets only what they forward.
+    ///
+    /// # Errors
+    /// `PolicyViolation`, with the first broker that does not.
+    pub fn check_disables(&self, user: &str) -> Result<()> {
+        let Some(id) = self.kafka_broker() else { return Ok(()) };
+        let text = format!(
+            "cannot disable {user}: broker {id} runs Apache Kafka, which would still admit the \
+             user; delete its credentials or add DENY ACLs, or migrate that broker first"
+        );
+        Err(Error::new(Reason::PolicyViolation, text))
+    }
+
+    fn kafka_broker(&self) -> Option<i32> {
+        self.cluster.brokers.values().find(|it| !it.features.contains_key(TENANTS)).map(|it| it.id)
     }
 }
 

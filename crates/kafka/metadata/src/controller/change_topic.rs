@@ -14,6 +14,7 @@ use wire::topic_change::{
 use wire::{Str, Uuid};
 
 use super::error::{Error, Reason, Result};
+use super::renamed_topic::{Grants, Renamer};
 use super::tenants::{Counted, TenantUsage};
 use super::topic_policy::TopicPolicy;
 use super::{
@@ -35,8 +36,7 @@ pub struct ChangeTopic {
     /// The controllers that can become active.
     pub voter_ids: Vec<i32>,
     pub validate_only: bool,
-    /// The principal.
-    pub by: Str,
+    pub by: Renamer,
     pub now_ms: i64,
 }
 
@@ -84,8 +84,10 @@ impl Controller {
             }
             Action::Rename { token } => {
                 self.check_rename(topic, &change.name)?;
+                self.check_access(&topic.name, &change.name, Grants::Move, &change.by)?;
                 check_seal(&mark, token, change)?;
-                self.move_records(topic, topic, &change.name, mark)
+                let acls = self.move_acls(&topic.name, &change.name, Grants::Move, random)?;
+                [self.move_records(topic, topic, &change.name, mark), acls].concat()
             }
             Action::Replace(replace) => {
                 check_seal(&mark, replace.token, change)?;
@@ -208,7 +210,7 @@ impl Controller {
                 "Topic {name} is being repartitioned. Finish or cancel that first."
             ));
         }
-        Ok(())
+        self.check_stays_backed_up(&topic.name, name)
     }
 
     fn is_copy_of(&self, id: Uuid, topic: &Topic) -> bool {
@@ -306,7 +308,8 @@ impl Controller {
         let mut records = vec![removal(topic)];
         records.extend(self.image.trash.namesake_records(name));
         if self.trash_retention_ms() > 0 {
-            let mut entry = self.image.trash_entry(topic, &change.by, change.now_ms).into_iter();
+            let mut entry =
+                self.image.trash_entry(topic, &change.by.principal, change.now_ms).into_iter();
             records.extend(self.image.trash_batch(&mut entry).records);
         }
         records.push(MarksImage::topic_change_record(topic.id, &TopicMark { seal: None, ..mark }));
@@ -479,7 +482,7 @@ mod tests {
             last_batches: LastBatches::default(),
             voter_ids: vec![10, 11],
             validate_only: true,
-            by: Str::new(),
+            by: Renamer { principal: Str::new(), may_list_acls: true },
             now_ms: 0,
         };
         let controller = Controller::new(settings, image, 0);

@@ -1,6 +1,4 @@
-//! Sets and removes the [marks](crate::MarksImage) of deleted users and of topics.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! Sets and removes the [marks](crate::MarksImage) of topics.
 
 use system_topics::origin::{self, TopicOrigin};
 use wire::stored::metadata::MetadataRecord;
@@ -8,51 +6,14 @@ use wire::{Str, Uuid};
 
 use super::Controller;
 use super::error::{Error, Reason, Result};
-use crate::image::{Acl, MarksImage};
+use crate::image::MarksImage;
 
-/// So many IDs fit into the value of a setting. The others apply, but are not listed.
-const LEFT_ACLS_MAX: usize = 1_000;
 /// A new mark removes so many of topics that are gone.
 const OBSOLETE_MARKS_MAX: usize = 2;
 /// A new origin has so many others checked for whether their topics are gone.
 const CHECKED_ORIGINS: usize = 8;
 
 impl Controller {
-    /// Marks the ACLs of users that are being deleted.
-    pub(super) fn mark_left_acls(&self, is_deleted: &dyn Fn(&str) -> bool) -> Vec<MetadataRecord> {
-        let mut left = BTreeMap::<String, Vec<Uuid>>::new();
-        for (id, acl) in self.image.acls.acls.iter() {
-            for user in acl.users().filter(|user| is_deleted(user)) {
-                let ids = left.entry(user).or_default();
-                if ids.len() < LEFT_ACLS_MAX && ids.last() != Some(id) {
-                    ids.push(*id);
-                }
-            }
-        }
-        left.iter().map(|(user, ids)| MarksImage::left_acls_record(user, ids)).collect()
-    }
-
-    /// Takes ACLs out of the marks, because they are being removed, or granted again.
-    pub(super) fn unmark_acls<'a>(
-        &self,
-        acls: impl Iterator<Item = &'a Acl>,
-    ) -> Vec<MetadataRecord> {
-        let marks = &self.image.marks.left_acls;
-        if marks.is_empty() {
-            return Vec::new();
-        }
-        let acls: BTreeSet<&Acl> = acls.collect();
-        let users: BTreeSet<String> = acls.iter().flat_map(|acl| acl.users()).collect();
-        let stays =
-            |id: &Uuid| self.image.acls.acls.get(id).is_some_and(|it| !acls.contains(&**it));
-        let records = users.iter().filter_map(|user| {
-            let before = marks.get(user.as_str())?;
-            let after: Vec<Uuid> = before.iter().copied().filter(stays).collect();
-            (after.len() < before.len()).then(|| MarksImage::left_acls_record(user, &after))
-        });
-        records.collect()
-    }
-
     /// Stores the origin of a topic that a restore or a mirror link has closed to clients.
     pub(super) fn mark_origin(
         &self,

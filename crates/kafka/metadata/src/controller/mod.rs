@@ -4,6 +4,8 @@
 //! committed. The methods for requests change nothing but the times of heartbeats, which are kept
 //! in memory only. Only [`Controller::replay`] changes the image, with the same code that loads it.
 
+#[cfg(test)]
+mod access_tests;
 mod acls;
 mod activation;
 mod alter_partition;
@@ -24,6 +26,8 @@ mod error;
 mod heartbeat;
 mod heartbeats;
 mod leadership;
+mod left_acls;
+mod lockouts;
 mod marks;
 mod names;
 mod partition_assignment;
@@ -32,6 +36,7 @@ mod placement;
 mod producer_ids;
 mod reassignment;
 mod registration;
+mod renamed_topic;
 mod restore_topic;
 mod scram;
 mod settings;
@@ -73,9 +78,11 @@ pub use directories::{AssignReplicas, AssignReplicasResult};
 pub use elections::{ELECTIONS_PER_ROUND_MAX, ElectLeaders, ElectLeadersResult, ElectionType};
 pub use error::{Error, Message, Reason, Result};
 pub use heartbeat::{BrokerHeartbeat, HeartbeatReply};
+pub use left_acls::Administrator;
 pub use names::validate_topic_name;
 pub use producer_ids::{PRODUCER_ID_BLOCK_LEN, ProducerIdBlock};
 pub use registration::{QuorumState, RegisterBroker, RegisterController};
+pub use renamed_topic::Renamer;
 pub use restore_topic::{RestoreStep, RestoreTopic, not_in_trash};
 pub use scram::{AlterScram, AlterScramResult};
 pub use settings::Settings;

@@ -9,10 +9,11 @@ use wire::stored::metadata::{MetadataRecord, TopicRecord};
 use wire::{Str, Uuid};
 
 use super::error::{Error, Reason, Result};
+use super::renamed_topic::{Grants, Renamer};
 use super::tenants::{Counted, TenantUsage};
 use super::topic_policy::TopicPolicy;
 use super::trash::state_record;
-use super::{Controller, Decision};
+use super::{Controller, Decision, Random};
 use crate::CopyReport;
 use crate::image::{Partition, TrashState, TrashedPartition, TrashedTopic};
 
@@ -23,6 +24,7 @@ const REPORT_TIMEOUT_MS: i64 = 60_000;
 pub struct RestoreTopic {
     pub id: Uuid,
     pub name: Str,
+    pub by: Renamer,
     pub validate_only: bool,
     pub now_ms: i64,
 }
@@ -51,6 +53,7 @@ impl Controller {
         &self,
         request: &RestoreTopic,
         authorize: &dyn Fn(&str) -> Result<()>,
+        random: &mut dyn Random,
     ) -> Result<Decision<RestoreStep>> {
         let RestoreTopic { id, name, now_ms, .. } = request;
         let is_done = self.image.topics.id(name) == Some(*id);
@@ -60,7 +63,7 @@ impl Controller {
         if is_done {
             return Ok(RestoreStep::read_only(Ok(())));
         }
-        self.check_restore(entry, name)?;
+        self.check_restore(entry, name, &request.by)?;
         let is_restoring = entry.state == TrashState::Restoring;
         let pending = Error::new(Reason::RequestTimedOut, "The brokers are checking their copies.");
         let has_time = now_ms.saturating_sub(entry.changed_ms) < REPORT_TIMEOUT_MS;
@@ -79,7 +82,7 @@ impl Controller {
             return Ok(RestoreStep::read_only(Ok(())));
         }
         let (mut records, state, result) = if is_restoring {
-            match self.restore_records(entry, name) {
+            match self.restore_records(entry, name, random) {
                 Ok(records) => (records, TrashState::Restored, Ok(())),
                 Err(error) => (Vec::new(), TrashState::Deleted, Err(error)),
             }
@@ -90,7 +93,7 @@ impl Controller {
         Ok(Decision::atomic(records, RestoreStep { result, overdue_brokers: awaited }))
     }
 
-    fn check_restore(&self, entry: &TrashedTopic, name: &str) -> Result<()> {
+    fn check_restore(&self, entry: &TrashedTopic, name: &Str, by: &Renamer) -> Result<()> {
         let refuse = |text: String| Err(Error::new(Reason::PolicyViolation, text));
         self.check_new_name(name)?;
         self.check_case(name, &Vec::new())?;
@@ -99,12 +102,12 @@ impl Controller {
                 "Broker {broker} has no trash: it runs Apache Kafka or an older Ottla."
             ));
         }
-        if name != entry.name.as_str() {
+        // An append adds and removes a suffix. The brokers' own topics have `__`.
+        let original = system_topics::appending::original(&entry.name);
+        let is_append =
+            system_topics::appending::original(name) == original && !name.starts_with("__");
+        if *name != entry.name {
             TopicPolicy::new(self).check_name(name)?;
-            // An append adds and removes a suffix. The brokers' own topics have `__`.
-            let original = system_topics::appending::original(&entry.name);
-            let is_append =
-                system_topics::appending::original(name) == original && !name.starts_with("__");
             let is_system =
                 system_topics::find(name).is_some() || name == system_topics::CLUSTER_METADATA;
             if is_system && !is_append {
@@ -119,6 +122,10 @@ impl Controller {
         }
         if self.image.tenant_with_topic(name) != entry.tenant {
             return refuse("A restore cannot move a topic into or out of a tenant.".to_owned());
+        }
+        // An append that has begun must be able to finish.
+        if !is_append {
+            self.check_access(&entry.name, name, Grants::Stay, by)?;
         }
         self.check_restored_key(name, &entry.configs)?;
         let added = [(Counted::Topics, 1), (Counted::Partitions, entry.partitions.len())];
@@ -144,7 +151,12 @@ impl Controller {
         awaited.into_iter().filter(|id| self.image.cluster.is_active(*id)).collect()
     }
 
-    fn restore_records(&self, entry: &TrashedTopic, name: &Str) -> Result<Vec<MetadataRecord>> {
+    fn restore_records(
+        &self,
+        entry: &TrashedTopic,
+        name: &Str,
+        random: &mut dyn Random,
+    ) -> Result<Vec<MetadataRecord>> {
         let topic = TopicRecord { name: name.clone(), topic_id: entry.id, ..Default::default() };
         let mut records = vec![MetadataRecord::Topic(topic)];
         records.extend(entry.config_records(name).into_iter().map(MetadataRecord::Config));
@@ -157,6 +169,7 @@ impl Controller {
             };
             records.push(MetadataRecord::Partition(partition.to_record(entry.id, index, options)));
         }
+        records.extend(self.move_acls(&entry.name, name, Grants::Stay, random)?);
         // An append only adds the suffix to the topic's own name.
         let own = system_topics::appending::original(&entry.name);
         if system_topics::appending::restored_name(name).is_some()

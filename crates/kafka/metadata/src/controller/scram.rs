@@ -9,7 +9,7 @@ use wire::stored::metadata::{
 
 use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
-use super::{Controller, Decision, Random, check_record_count};
+use super::{Administrator, Controller, Decision, Random, check_record_count};
 use crate::image::{MECHANISMS, ScramCredential};
 
 /// How often a password must have been hashed.
@@ -35,6 +35,7 @@ impl Controller {
     pub fn alter_scram(
         &self,
         changes: &[AlterScram],
+        by: &Administrator,
         random: &mut dyn Random,
     ) -> Result<Decision<AlterScramResult>> {
         let mut results: BTreeMap<&Str, Result<MetadataRecord>> = BTreeMap::new();
@@ -61,7 +62,7 @@ impl Controller {
             (user.clone(), result)
         });
         let told = told.collect();
-        records.extend(self.follow_credentials(&records, random));
+        records.extend(self.follow_credentials(&records, by, random));
         check_record_count(&records)?;
         Ok(Decision::atomic(records, told))
     }

@@ -168,7 +168,7 @@ impl Controller {
 
     /// The wall time at which [`Self::expire_trash`] has work.
     pub fn trash_due_ms(&self) -> Option<i64> {
-        if !self.obsolete_tombstones().is_empty() {
+        if !self.obsolete_tombstones().is_empty() || self.are_lockouts_due() {
             return Some(i64::MIN);
         }
         let due = [self.topics_due_ms(), self.trashed_records_due_ms(), self.topic_marks_due_ms()];
@@ -189,8 +189,8 @@ impl Controller {
         (due_ms < i64::MAX).then_some(due_ms)
     }
 
-    /// Removes the entries that have expired or exceed the bounds, and ends abandoned restores and
-    /// seals.
+    /// Removes the entries that have expired or exceed the bounds, ends abandoned restores and
+    /// seals, and updates the [lockouts](super::lockouts) of disabled users.
     pub fn expire_trash(&self, now_ms: i64) -> Decision<()> {
         let retention_ms = self.trash_retention_ms();
         let mut usage = TrashUsage::default();
@@ -214,6 +214,7 @@ impl Controller {
         }
         self.expire_trashed_records(now_ms, &mut records);
         self.expire_topic_marks(now_ms, &mut records);
+        records.extend(self.lockout_records());
         Decision::atomic(records, ())
     }
 

@@ -1,7 +1,7 @@
 //! The lifetime of a SCRAM user: from its first credential to the deletion of its last.
 //!
-//! What would let a user act after its deletion is removed in the same batch. ACLs and quotas stay, as
-//! in Apache Kafka.
+//! What would let a user act after its deletion is removed in the same batch. Quotas stay, as in
+//! Apache Kafka, and so do [ACLs](super::left_acls) until the name has a new user.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
 use super::error::{Error, Reason, Result};
-use super::{Controller, RECORDS_PER_REQUEST_MAX, Random, delegation_tokens, scram};
+use super::{Administrator, Controller, RECORDS_PER_REQUEST_MAX, Random, delegation_tokens, scram};
 use crate::image::{ResourceType, ScramImage, Tenant};
 
 /// Whether a user, given by its stored name, is among some.
@@ -21,14 +21,19 @@ impl Controller {
     pub(super) fn follow_credentials(
         &self,
         changes: &[MetadataRecord],
+        by: &Administrator,
         random: &mut dyn Random,
     ) -> Vec<MetadataRecord> {
         let users = &self.image.scram;
         let (mut records, mut changed, mut deleted) =
             (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        let mut created = Vec::new();
         for change in changes {
             match change {
                 MetadataRecord::UserScramCredential(set) => {
+                    if users.user_id(&set.name).is_none() {
+                        created.push(&set.name);
+                    }
                     // A restore can leave an ID for a user whose password it does not have.
                     if users.user_id(&set.name).is_none() && !users.ids.contains_key(&set.name) {
                         records.push(id_record(&set.name, Some(random.uuid())));
@@ -54,8 +59,9 @@ impl Controller {
         if !deleted.is_empty() {
             let with_id = deleted.iter().filter(|user| users.ids.contains_key(**user));
             records.extend(with_id.map(|user| id_record(user, None)));
-            records.extend(self.end_users(&|user| deleted.contains(user)));
+            records.extend(self.end_users(&|user| deleted.contains(user), Some(by)));
         }
+        records.extend(self.end_left_acls(&created, by, random));
         records
     }
 
@@ -74,7 +80,7 @@ impl Controller {
         more.extend(self.token_removals(&is_deleted));
         let with_id = self.image.scram.ids.keys().filter(|user| is_deleted(user));
         more.extend(with_id.map(|user| id_record(user, None)));
-        more.extend(self.end_users(&is_deleted));
+        more.extend(self.end_users(&is_deleted, None));
         let disabled = self.image.scram.disabled.iter().filter(|(user, _)| is_deleted(user));
         more.extend(disabled.map(|(user, _)| crate::DisabledUsers::record(user, None)));
         if records.len() + more.len() <= RECORDS_PER_REQUEST_MAX {
@@ -101,8 +107,8 @@ impl Controller {
 
     /// Removes the entries of users in `super.users` of tenants, and their ownership of the jobs
     /// that settings define. Their ACLs stay, and are marked.
-    fn end_users(&self, users: Selected<'_>) -> Vec<MetadataRecord> {
-        let mut records = self.mark_left_acls(users);
+    fn end_users(&self, users: Selected<'_>, by: Option<&Administrator>) -> Vec<MetadataRecord> {
+        let mut records = self.mark_left_acls(users, by);
         for tenant in self.image.tenants.iter() {
             let is_deleted = |entry: &&str| names(entry, &|user| users(&tenant.stored_user(user)));
             let (gone, kept): (Vec<_>, Vec<_>) =

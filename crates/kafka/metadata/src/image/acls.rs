@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use sorting::SharedSort as _;
+use wire::messages::create_acls_request::AclCreation;
 use wire::stored::metadata::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
 use wire::{Str, Uuid};
 
@@ -11,7 +12,13 @@ use super::{AclFilter, Cidr, Tenant};
 use crate::error::{ReplayError, Result};
 use crate::shared_tree::SharedTree;
 
+const TOPIC: i8 = 2;
+const ANY: i8 = 1;
+const LITERAL: i8 = 3;
+const PREFIXED: i8 = 4;
 const ALLOW: i8 = 3;
+/// The first half of the ID of every ACL that locks out a disabled user. The second half is a number.
+const LOCKOUT_ID: [u8; 8] = *b"ottla.du";
 
 /// One access control entry. Its codes are those of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -74,12 +81,30 @@ impl Acl {
     }
 }
 
+impl From<&AclCreation> for Acl {
+    fn from(creation: &AclCreation) -> Self {
+        Self {
+            resource_type: creation.resource_type,
+            resource_name: creation.resource_name.detach(),
+            pattern_type: creation.resource_pattern_type,
+            principal: creation.principal.detach(),
+            host: creation.host.detach(),
+            operation: creation.operation,
+            permission_type: creation.permission_type,
+        }
+    }
+}
+
 /// All ACLs. Clones share their memory.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AclsImage {
     pub acls: SharedTree<Uuid, Arc<Acl>>,
     /// The same ACLs, ordered by resource and principal.
     by_resource: SharedTree<(Arc<Acl>, Uuid), ()>,
+    /// Those that lock out disabled users under Apache Kafka. They are not among the others.
+    lockouts: SharedTree<Uuid, Arc<Acl>>,
+    /// How many of these each user has.
+    locked_out: SharedTree<Str, usize>,
 }
 
 impl AclsImage {
@@ -113,6 +138,52 @@ impl AclsImage {
         found
     }
 
+    /// The ACLs that apply to a topic: those for its name, for prefixes of it, and for all topics.
+    pub(crate) fn of_topic(&self, name: &str) -> Vec<(Uuid, Arc<Acl>)> {
+        let prefixes = (1..=name.len()).filter_map(|len| Some((name.get(..len)?, PREFIXED)));
+        let patterns = prefixes.chain([(name, LITERAL), ("*", LITERAL)]);
+        let filters = patterns.map(|(name, pattern_type)| AclFilter {
+            resource_type: TOPIC,
+            resource_name: Some(Str::copy_from(name)),
+            pattern_type,
+            principal: None,
+            host: None,
+            operation: ANY,
+            permission_type: ANY,
+        });
+        filters.flat_map(|filter| self.select(None, &filter)).collect()
+    }
+
+    /// The ID and the user of each ACL that locks one out.
+    pub(crate) fn lockouts(&self) -> impl Iterator<Item = (Uuid, &str)> {
+        self.lockouts.iter().map(|(id, acl)| (*id, locked_out_user(acl)))
+    }
+
+    /// The users that have such ACLs, by name, each with their number.
+    pub(crate) fn locked_out(&self) -> impl Iterator<Item = (&Str, usize)> {
+        self.locked_out.iter().map(|(user, len)| (user, *len))
+    }
+
+    pub(crate) fn lockout_len(&self, user: &str) -> usize {
+        self.locked_out.get(user).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn free_lockout_ids(&self) -> impl Iterator<Item = Uuid> {
+        let first = u128::from(u64::from_be_bytes(LOCKOUT_ID)) << 64;
+        let ids = (first..).map(|number| Uuid(number.to_be_bytes()));
+        ids.filter(|id| !self.lockouts.contains_key(id))
+    }
+
+    fn remove_lockout(&mut self, id: Uuid) -> bool {
+        let Some(acl) = self.lockouts.remove(&id) else { return false };
+        let user = locked_out_user(&acl);
+        match self.lockout_len(user) {
+            0 | 1 => self.locked_out.remove(user),
+            len => self.locked_out.insert(Str::copy_from(user), len - 1),
+        };
+        true
+    }
+
     /// The number of a tenant's ACLs for a type of resource.
     pub(crate) fn count_of(&self, tenant: &Tenant, resource_type: i8) -> usize {
         let prefix = tenant.stored("");
@@ -139,6 +210,14 @@ impl AclsImage {
             operation: record.operation,
             permission_type: record.permission_type,
         });
+        if record.id.0.starts_with(&LOCKOUT_ID) {
+            self.remove_lockout(record.id);
+            let user = locked_out_user(&acl);
+            let len = self.lockout_len(user) + 1;
+            self.locked_out.insert(Str::copy_from(user), len);
+            self.lockouts.insert(record.id, acl);
+            return;
+        }
         if let Some(replaced) = self.acls.insert(record.id, Arc::clone(&acl)) {
             self.by_resource.remove(&(replaced, record.id));
         }
@@ -146,14 +225,21 @@ impl AclsImage {
     }
 
     pub(crate) fn replay_removal(&mut self, record: &RemoveAccessControlEntryRecord) -> Result<()> {
+        if self.remove_lockout(record.id) {
+            return Ok(());
+        }
         let removed = self.acls.remove(&record.id).ok_or(ReplayError::UnknownAcl(record.id))?;
         self.by_resource.remove(&(removed, record.id));
         Ok(())
     }
 
     pub(crate) fn to_records(&self) -> impl Iterator<Item = AccessControlEntryRecord> {
-        self.acls.iter().map(|(id, acl)| acl.to_record(*id))
+        self.acls.iter().chain(self.lockouts.iter()).map(|(id, acl)| acl.to_record(*id))
     }
+}
+
+fn locked_out_user(acl: &Acl) -> &str {
+    acl.principal.strip_prefix("User:").unwrap_or_default()
 }
 
 #[cfg(test)]

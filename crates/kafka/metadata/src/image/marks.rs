@@ -24,7 +24,7 @@ const LITERAL: i8 = 3;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MarksImage {
     /// The ACLs that a user had when it was deleted, and that nobody has removed or granted again.
-    pub(crate) left_acls: SharedTree<Str, Vec<Uuid>>,
+    pub(crate) left_acls: SharedTree<Str, LeftAclsMark>,
     /// The topics that are named like a service's, but that somebody else has created.
     pub(crate) ordinary_topics: SharedTree<Uuid, ()>,
     /// The topics that are being renamed or repartitioned, or have been.
@@ -35,19 +35,40 @@ pub struct MarksImage {
     pub last_batches: SharedTree<Uuid, Arc<LastBatches>>,
 }
 
-/// The ACLs that a deleted user has left. They apply to whoever has its name.
-#[derive(Debug)]
-pub struct LeftAcls<'a> {
-    pub user: &'a Str,
-    pub acls: Vec<&'a Arc<Acl>>,
-    pub has_namesake: bool,
+/// What a deleted user has left. It is stored as `ID,ID,partial,at=MS,by=PRINCIPAL`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct LeftAclsMark {
+    pub(crate) ids: Vec<Uuid>,
+    /// The user had more ACLs than fit.
+    pub(crate) is_partial: bool,
+    /// When it was deleted, in ms since the Unix epoch, and by whom.
+    pub(crate) deletion: Option<(i64, Str)>,
+}
+
+impl LeftAclsMark {
+    fn parse(text: &str) -> Self {
+        // A principal can contain commas.
+        let (items, by) = text.split_once(",by=").unwrap_or((text, ""));
+        let at_ms = items.split(',').find_map(|it| it.strip_prefix("at=")?.parse().ok());
+        Self {
+            ids: items.split(',').filter_map(|id| id.parse().ok()).collect(),
+            is_partial: items.split(',').any(|it| it == "partial"),
+            deletion: at_ms.map(|at_ms| (at_ms, Str::copy_from(by))),
+        }
+    }
+
+    fn encode(&self) -> String {
+        let mut items: Vec<String> = self.ids.iter().map(Uuid::to_string).collect();
+        items.extend(self.is_partial.then(|| "partial".to_owned()));
+        items.extend(self.deletion.iter().map(|(at_ms, by)| format!("at={at_ms},by={by}")));
+        items.join(",")
+    }
 }
 
 impl MarksImage {
     /// Without IDs, the record removes the mark.
-    pub(crate) fn left_acls_record(user: &str, ids: &[Uuid]) -> MetadataRecord {
-        let ids: Vec<String> = ids.iter().map(Uuid::to_string).collect();
-        record(format!("{LEFT_ACLS_PREFIX}{user}"), (!ids.is_empty()).then(|| ids.join(",")))
+    pub(crate) fn left_acls_record(user: &str, mark: &LeftAclsMark) -> MetadataRecord {
+        record(format!("{LEFT_ACLS_PREFIX}{user}"), (!mark.ids.is_empty()).then(|| mark.encode()))
     }
 
     pub(crate) fn ordinary_topic_record(id: Uuid, is_marked: bool) -> MetadataRecord {
@@ -79,7 +100,7 @@ impl MarksImage {
     }
 
     pub(crate) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
-        let acls = self.left_acls.iter().map(|(user, ids)| Self::left_acls_record(user, ids));
+        let acls = self.left_acls.iter().map(|(user, mark)| Self::left_acls_record(user, mark));
         let ordinary = self.ordinary_topics.keys().map(|id| Self::ordinary_topic_record(*id, true));
         let changed = self.changed_topics.iter().map(|it| Self::topic_change_record(*it.0, it.1));
         let batches = self.last_batches.iter();
@@ -90,13 +111,12 @@ impl MarksImage {
 }
 
 impl Image {
-    /// Returns what each deleted user has left, by name.
-    pub fn left_acls(&self) -> impl Iterator<Item = LeftAcls<'_>> {
-        self.marks.left_acls.iter().filter_map(|(user, ids)| {
+    /// Returns each deleted user that has left ACLs, with their number.
+    pub fn left_acls(&self) -> impl Iterator<Item = (&Str, usize)> {
+        self.marks.left_acls.iter().filter_map(|(user, mark)| {
             // A controller that does not know the mark may have removed some.
-            let acls: Vec<_> = ids.iter().filter_map(|id| self.acls.acls.get(id)).collect();
-            let has_namesake = self.scram.user_id(user).is_some();
-            (!acls.is_empty()).then_some(LeftAcls { user, acls, has_namesake })
+            let count = mark.ids.iter().filter(|id| self.acls.acls.contains_key(*id)).count();
+            (count > 0).then_some((user, count))
         })
     }
 
@@ -163,10 +183,7 @@ impl Image {
         if let Some(user) = record.name.strip_prefix(LEFT_ACLS_PREFIX) {
             let marks = &mut Arc::make_mut(&mut self.marks).left_acls;
             match &record.value {
-                Some(ids) => {
-                    let ids = ids.split(',').filter_map(|id| id.parse().ok()).collect();
-                    marks.insert(Str::copy_from(user), ids)
-                }
+                Some(text) => marks.insert(Str::copy_from(user), LeftAclsMark::parse(text)),
                 None => marks.remove(user),
             };
             return Some(Replayed::Scram);
@@ -193,10 +210,7 @@ impl Image {
 impl Acl {
     /// The stored names of the user that holds the ACL, and of the one that it allows to act as.
     pub(crate) fn users(&self) -> impl Iterator<Item = String> {
-        // The principal of a role binding is `ROLE@User:NAME`.
-        let holder = self.principal.split_once(':');
-        let holder = holder.filter(|(kind, _)| kind.rsplit('@').next() == Some("User"));
-        let holder = holder.map(|(_, name)| name.to_owned());
+        let holder = self.holder().strip_prefix("User:").map(str::to_owned);
         holder.into_iter().chain(self.user_as_resource())
     }
 
@@ -232,7 +246,11 @@ mod tests {
         image.replay(0, &topic("t.ottla-old", 1)).expect("a record");
         assert!(!image.is_ordinary_topic("t.ottla-old") && image.left_acls().next().is_none());
         let marks = [
-            MarksImage::left_acls_record("acme/a.b", &[id(2), id(3)]),
+            record("user.left.acls.acme/a.b".to_owned(), Some(format!("{},{}", id(2), id(3)))),
+            record(
+                "user.left.acls.c".to_owned(),
+                Some(format!("{},partial,at=7,by=User:CN=a,O=b", id(2))),
+            ),
             MarksImage::ordinary_topic_record(id(1), true),
             record(format!("topic.origin.{}", id(1)), Some("event=restore".to_owned())),
         ];

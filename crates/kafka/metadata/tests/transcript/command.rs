@@ -101,7 +101,7 @@ fn acl(world: &mut World, words: &Words<'_>) -> Vec<String> {
         operation: 3,
         permission_type: 3,
     };
-    let decision = world.controller.create_acls(&[acl], &mut world.random);
+    let decision = world.controller.create_acls(&[acl], &[], &mut world.random);
     let result = decision.and_then(|decision| {
         decision.response[0].clone()?;
         Ok(decision.map(drop))

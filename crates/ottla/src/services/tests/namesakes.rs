@@ -1,4 +1,4 @@
-//! What a deleted user or connector leaves still applies, and is listed until it is adopted or removed.
+//! What a deleted user or connector leaves is listed until it is adopted or removed.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ async fn delete_credentials(admin: &Admin, user: &Str) {
 }
 
 #[test]
-fn the_acls_of_a_deleted_user_are_listed_until_they_are_adopted_or_removed() {
+fn the_acls_of_a_deleted_user_are_listed_and_never_those_of_a_new_one() {
     with_tenants(async |world| {
         let cluster = super_user(&world.env);
         let (admin, ann) = (Admin::new(&cluster), Str::from_static("ann"));
@@ -49,12 +49,22 @@ fn the_acls_of_a_deleted_user_are_listed_until_they_are_adopted_or_removed() {
         delete_credentials(&admin, &ann).await;
         assert_eq!(listed(&world).await, ["AclsOfDeletedUser ann"]);
         assert_eq!(admin.describe_acls(None).await.unwrap().len(), 3);
+        // So soon after the deletion, this changes her password.
         admin.set_password(&ann, "second").await.unwrap();
-        allow(&cluster, "ann", 3, "payments").await;
-        allow(&cluster, "ann", 3, "orders").await;
-        assert_eq!(listed(&world).await, ["AclsInherited ann"]);
-        assert_eq!(admin.adopt_acls(&ann).await.unwrap().len(), 3);
         assert_eq!(listed(&world).await, NONE);
+        assert_eq!(admin.describe_acls(None).await.unwrap().len(), 3);
+
+        delete_credentials(&admin, &ann).await;
+        world.env.sleep(Duration::from_secs(601)).await;
+        allow(&cluster, "ann", 3, "orders").await;
+        admin.set_password(&ann, "of another ann").await.unwrap();
+        assert_eq!(listed(&world).await, NONE);
+        assert_eq!(admin.describe_acls(None).await.unwrap().len(), 2);
+
+        delete_credentials(&admin, &ann).await;
+        assert_eq!(admin.adopt_acls(&ann).await.unwrap().len(), 1);
+        assert_eq!(listed(&world).await, NONE);
+        admin.set_password(&ann, "again").await.unwrap();
 
         delete_credentials(&admin, &ann).await;
         assert_eq!(listed(&world).await, ["AclsOfDeletedUser ann"]);

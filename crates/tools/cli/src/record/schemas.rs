@@ -64,7 +64,7 @@ impl RegistryOption {
 
     /// Whether the topic's subject exists. Unlike any other request, this does not make a node's
     /// unused registry create its topics.
-    pub(super) async fn has_subject(
+    pub(crate) async fn has_subject(
         &self,
         context: &Context<'_>,
         topic: &str,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use schema_client::Part;
 use serde::Deserialize;
 use topic_admin::{KeyHash, Options, Outcome};
 use web::Response;
@@ -59,13 +60,29 @@ async fn options(call: &mut Call) -> Result<Options, Error> {
 
 pub(crate) async fn plan_rename(mut call: Call) -> Result<Response, Error> {
     let new = Str::from(call.json::<Rename>().await?.name);
-    let (admin, old) = (call.admin(), Str::copy_from(call.argument(0)));
-    answer(&topic_admin::plan_rename(&admin, &old, &new).await?)
+    answer(&Box::pin(rename_plan(&call, &new)).await?)
+}
+
+async fn rename_plan(call: &Call, new: &Str) -> Result<topic_admin::Plan, Error> {
+    let old = Str::copy_from(call.argument(0));
+    let mut plan = topic_admin::plan_rename(&call.admin(), &old, new).await?;
+    let registry = call.console.registry();
+    for part in [Part::Key, Part::Value] {
+        let [old, new] = [&old, new].map(|topic| part.subject(topic));
+        let found = async {
+            let has_old = registry.by_subject(&old, None).await?.is_some();
+            let has_new = has_old && registry.by_subject(&new, None).await?.is_some();
+            Ok::<_, schema_client::Error>([has_old, has_new])
+        };
+        plan.add_subject(&old, &new, Box::pin(found).await.map_err(|error| error.message));
+    }
+    Ok(plan)
 }
 
 pub(crate) async fn rename(mut call: Call) -> Result<Response, Error> {
     let name = call.json::<Rename>().await?.name;
     let (admin, old, new) = (call.admin(), Str::copy_from(call.argument(0)), Str::copy_from(&name));
+    Box::pin(rename_plan(&call, &new)).await?.ensure_possible()?;
     // A browser that disconnects must not leave the topic sealed.
     let task = call
         .cluster()

@@ -21,10 +21,9 @@ pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations) {
     };
     for condition in conditions.known.values() {
         for (user, left) in &condition.left_acls {
-            let kind =
-                if left.has_namesake { Kind::AclsInherited } else { Kind::AclsOfDeletedUser };
             let acls = count(left.count, "ACL or role binding", "ACLs or role bindings");
-            findings.add(new(kind, user, "/access").because(format!("its deletion left {acls}")));
+            let problem = new(Kind::AclsOfDeletedUser, user, "/access");
+            findings.add(problem.because(format!("its deletion left {acls}")));
         }
         for name in &condition.deleted_connectors {
             findings.add(new(Kind::OffsetsOfDeletedConnector, name, "/connectors"));
