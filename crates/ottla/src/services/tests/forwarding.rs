@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, Cluster, ConfigChange, Security, UserLogins};
+use client_core::{
+    AclRule, Admin, ClientConfig, Cluster, ConfigChange, ResourcePattern, Security, UserLogins,
+};
 use env::{Env, Sim};
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
@@ -234,6 +236,49 @@ fn with_https(test: impl AsyncFnOnce(Vec<World>)) {
         ("ksql.listeners", "https://localhost:8088"),
     ];
     on_three_hosts(&settings, async move |worlds, _| test(worlds).await);
+}
+
+#[test]
+fn a_service_that_cannot_relay_an_address_rejects_the_clients_that_a_deny_names() {
+    let key = KeyPair::generate().unwrap();
+    let names = vec!["broker".to_owned()];
+    let certificate = CertificateParams::new(names).unwrap().self_signed(&key).unwrap().pem();
+    let key = key.serialize_pem();
+    let protocols = "CLIENTS:SASL_PLAINTEXT,USERS:SASL_SSL,CONTROLLER:PLAINTEXT";
+    let more = [
+        ("listeners", "CLIENTS://:9092,USERS://:9094,CONTROLLER://:9093"),
+        ("advertised.listeners", "CLIENTS://broker:9092,USERS://broker:9094"),
+        ("listener.security.protocol.map", protocols),
+        ("listener.name.users.plain.sasl.jaas.config", USERS),
+        ("authentication.listener.name", "USERS"),
+        ("ssl.keystore.key", &*key),
+        ("ssl.keystore.certificate.chain", &*certificate),
+        ("ssl.truststore.certificates", &*certificate),
+    ];
+    let sim = Sim::new(1);
+    let broker = sim.node("broker");
+    sim.block_on(async {
+        let world = start(broker.start(), &[&OF_USERS[..], &more].concat(), None).await;
+        let admin = Admin::new(&super_user(&world.env));
+        let pay = ResourcePattern { resource_type: 2, name: "pay".into(), pattern_type: 3 };
+        for (principal, host, status) in [
+            ("User:eve", "192.0.2.1", 200),
+            ("User:ann", "0.0.0.0/0", 200),
+            ("User:eve", "0.0.0.0/0", 403),
+        ] {
+            let denial = AclRule {
+                principal: principal.into(),
+                host: host.into(),
+                operation: 3,
+                permission: 2,
+            };
+            admin.create_acls(&pay, &[denial]).await.unwrap();
+            world.env.sleep(Duration::from_secs(7)).await;
+            let request = (Method::GET, "/subjects");
+            let (found, text) = world.ask(world.port("schemas"), Some("eve:pw"), request, "").await;
+            assert_eq!(found, status, "{text}");
+        }
+    });
 }
 
 #[test]
