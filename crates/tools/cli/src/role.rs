@@ -138,7 +138,7 @@ pub(super) async fn run(command: RoleCommand, context: &mut Context<'_>) -> Resu
     let existing = acls(context).await?;
     let rules: Vec<_> = assignments.iter().flat_map(|(_, acls)| acls).cloned().map(split).collect();
     if is_grant {
-        context.admin.create_all_acls(&rules).await?;
+        context.admin.add_entered_acls(&rules).await?;
     } else {
         let is_absent = |(_, acls): &&Assignment| !acls.iter().any(|acl| existing.contains(acl));
         if let Some((words, _)) = assignments.iter().find(is_absent) {

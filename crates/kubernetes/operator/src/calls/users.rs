@@ -98,6 +98,9 @@ async fn change_acls(
 ) -> Result<(), client_core::Error> {
     if is_added {
         for ((_, pattern), rules) in &rules {
+            rules.iter().try_for_each(|rule| client_core::check_entered_acl(pattern, rule))?;
+        }
+        for ((_, pattern), rules) in &rules {
             admin.create_acls(pattern, rules).await?;
         }
     } else {

@@ -99,6 +99,11 @@ impl Create {
             ));
         }
         let mut older = authorization::of(&existing, &principal(name));
+        if !older.is_empty() {
+            // Those of a deleted user have just ended. The user exists, so a failure changes nothing.
+            let remaining = authorization::all(context).await.unwrap_or(existing);
+            older.retain(|rule| remaining.contains(rule));
+        }
         older.retain(|rule| !rules.contains(rule));
         if rules.is_empty() && older.is_empty() {
             let hint = format!("user {name} has no ACLs yet; see `ottla role grant --help`");
@@ -137,7 +142,11 @@ impl Create {
                 }
             }
         }
-        rules.extend(self.prefix.iter().flat_map(|prefix| authorization::on_prefix(prefix, &own)));
+        for (pattern, rule) in self.prefix.iter().flat_map(|it| authorization::on_prefix(it, &own))
+        {
+            client_core::check_entered_acl(&pattern, &rule)?;
+            rules.push((pattern, rule));
+        }
         Ok((rules, ops))
     }
 

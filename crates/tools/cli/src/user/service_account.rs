@@ -87,7 +87,7 @@ impl NewAccount {
         }
         context.admin.set_password(&name, &password::random(context)).await?;
         let rules: Vec<_> = new.into_iter().map(crate::role::split).collect();
-        if let Err(error) = context.admin.create_all_acls(&rules).await {
+        if let Err(error) = context.admin.add_entered_acls(&rules).await {
             // If this fails too, nobody can log in as what is left.
             _ = context.admin.delete_user(&name).await;
             return Err(error.into());

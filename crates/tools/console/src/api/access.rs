@@ -247,7 +247,7 @@ fn add_grants(users: &mut [Value], rules: &[Rule], assignments: &[Value]) {
 
 pub(crate) async fn allow(mut call: Call) -> Result<Response, Error> {
     let (pattern, rule) = call.json::<Rule>().await?.read()?;
-    call.admin().create_acls(&pattern, &[rule]).await?;
+    call.admin().add_entered_acls(&[(pattern, rule)]).await?;
     Ok(Response::empty())
 }
 
@@ -303,6 +303,6 @@ pub(crate) async fn set_quotas(mut call: Call) -> Result<Response, Error> {
     let Quotas { entity, values } = call.json().await?;
     let entity = entity.into_iter().map(|(kind, name)| (Str::from(kind), name.map(Str::from)));
     let ops = values.into_iter().map(|(key, value)| QuotaOp { key: key.into(), value });
-    call.admin().alter_quotas(entity.collect(), ops.collect()).await?;
+    call.admin().alter_entered_quotas(entity.collect(), ops.collect()).await?;
     Ok(Response::empty())
 }

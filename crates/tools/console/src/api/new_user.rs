@@ -64,11 +64,9 @@ impl NewUser {
                 return Err(Error::new(409, text));
             }
         }
-        if !acls.is_empty() {
-            let existing = admin.describe_acls(None).await?;
-            acls.retain(|acl| !existing.contains(acl));
-        }
-        let mut stored = if acls.is_empty() { Ok(()) } else { admin.create_all_acls(&acls).await };
+        let existing = if acls.is_empty() { Vec::new() } else { admin.describe_acls(None).await? };
+        // Those that a deleted user has left are granted again, or they would end with the password.
+        let mut stored = if acls.is_empty() { Ok(()) } else { admin.add_entered_acls(&acls).await };
         let mut is_rejected = stored.is_err();
         if !is_rejected {
             stored = admin.set_password(&user, password).await;
@@ -78,6 +76,7 @@ impl NewUser {
                 Err(ClientError::Refused { code: ErrorCode::PolicyViolation, .. })
             );
         }
+        acls.retain(|acl| !existing.contains(acl));
         if is_rejected && !acls.is_empty() {
             // The first error is the one to report.
             _ = admin.delete_all_acls(&acls).await;

@@ -85,7 +85,7 @@ async fn read(call: &mut Call) -> Result<Vec<(ResourcePattern, AclRule)>, Error>
 
 pub(crate) async fn grant(mut call: Call) -> Result<Response, Error> {
     let rules = read(&mut call).await?;
-    call.admin().create_all_acls(&rules).await?;
+    call.admin().add_entered_acls(&rules).await?;
     Ok(Response::empty())
 }
 

@@ -75,6 +75,9 @@ fn lines<'a>(rules: impl IntoIterator<Item = &'a AclRule>) -> String {
 }
 
 async fn add(admin: &Admin, wanted: Wanted, terminal: &mut Terminal) -> Result<(), Error> {
+    for (resource, rules) in &wanted {
+        rules.iter().try_for_each(|rule| client_core::check_entered_acl(resource, rule))?;
+    }
     for (resource, rules) in wanted {
         let there = admin.describe_acls(Some(&resource)).await?;
         let mut new = Vec::new();

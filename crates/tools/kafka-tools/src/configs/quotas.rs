@@ -169,7 +169,7 @@ async fn alter_quotas(context: &Context<'_>, changes: Changes) -> Result<(), Err
             (Str::from(words(*kind).0), name)
         })
         .collect();
-    Ok(context.admin.alter_quotas(entity, ops).await?)
+    Ok(context.admin.alter_entered_quotas(entity, ops).await?)
 }
 
 async fn alter_scram(context: &Context<'_>, changes: &Changes) -> Result<(), Error> {

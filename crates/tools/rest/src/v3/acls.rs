@@ -143,7 +143,7 @@ async fn add(call: &Call, new: NewRule) -> Result<(), Error> {
         operation: code(OPERATIONS, "operation", &new.operation)?,
         permission: code(PERMISSIONS, "permission", &new.permission)?,
     };
-    Ok(call.proxy.admin().create_acls(&pattern, &[rule]).await?)
+    Ok(call.proxy.admin().add_entered_acls(&[(pattern, rule)]).await?)
 }
 
 pub(super) async fn create(mut call: Call) -> Result<Response, Error> {

@@ -33,11 +33,11 @@ function CreateAcls({ topic, onClose, onDone }: { topic: string | undefined; onC
   const resource = role === "custom" ? form.resource : "topic";
   const operations = OPERATIONS[resource] ?? [];
   const operation = operations.includes(form.operation) ? form.operation : (operations[0] ?? "");
-  const principal = form.principal.includes(":") ? form.principal : `User:${form.principal}`;
-  const target = resource === "cluster" ? { name: "kafka-cluster", pattern: "literal" } : { name: form.name, pattern: form.pattern };
-  const base: Acl = { principal, host: form.host, permission: "allow", operation, resource, ...target };
+  const principal = form.principal.includes(":") ? form.principal.trim() : `User:${form.principal.trim()}`;
+  const target = resource === "cluster" ? { name: "kafka-cluster", pattern: "literal" } : { name: form.name.trim(), pattern: form.pattern };
+  const base: Acl = { principal, host: form.host.trim(), permission: "allow", operation, resource, ...target };
   const acls = {
-    consumer: [{ ...base, operation: "read" }, { ...base, operation: "read", resource: "group", name: form.group, pattern: "literal" }],
+    consumer: [{ ...base, operation: "read" }, { ...base, operation: "read", resource: "group", name: form.group.trim(), pattern: "literal" }],
     producer: [{ ...base, operation: "write" }],
     custom: [{ ...base, permission: form.permission }],
   }[role];

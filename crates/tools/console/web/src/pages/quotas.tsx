@@ -27,7 +27,7 @@ function EditQuota({ quota, onClose, onDone }: { quota: Quota | undefined; onClo
   const [type, setType] = useState("user");
   const [name, setName] = useState("");
   const [values, setValues] = useState<Record<string, string | undefined>>({});
-  const entity = quota?.entity ?? { [type]: name === "" ? null : name };
+  const entity = quota?.entity ?? { [type]: name === "" ? null : name.trim() };
   const limits = LIMITS.filter((limit) => (limit.name === "connection_creation_rate") === "ip" in entity);
   // Only edited fields are sent, so that adding a quota never removes another limit of the entity.
   const changes = limits.flatMap((limit) => {

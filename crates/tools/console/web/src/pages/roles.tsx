@@ -38,8 +38,8 @@ function Grant({ predefined, onClose }: { predefined: Predefined[]; onClose: () 
     onInput: (event) => setForm({ ...form, [field]: event.currentTarget.value }),
   });
   const role = predefined.find(({ name }) => name === form.role);
-  const principal = form.principal.includes(":") ? form.principal : `User:${form.principal}`;
-  const body = role ? { principal, role: role.name, scope: role.cluster_wide ? "cluster" : `${form.kind}:${form.name}` } : { principal, role: form.custom };
+  const principal = form.principal.includes(":") ? form.principal.trim() : `User:${form.principal.trim()}`;
+  const body = role ? { principal, role: role.name, scope: role.cluster_wide ? "cluster" : `${form.kind}:${form.name.trim()}` } : { principal, role: form.custom.trim() };
   return (
     <FormDialog title="Grant role" verb="Grant" action={() => send("POST", "access/roles", body)} success={`Granted ${body.role} to ${principal}`} onClose={onClose} onDone={onClose}>
       <div class="pair">
