@@ -24,6 +24,8 @@ REQUESTS = [
     ("GET", f"/api/topics/{TOPIC}/records", None),
     ("POST", "/ksql", json.dumps({"ksql": "SHOW TOPICS;"})),
 ]
+CORRELATION_ID = (7).to_bytes(4)
+API_VERSIONS = bytes.fromhex("0000000a 0012 0000") + CORRELATION_ID + b"\xff\xff"
 #: How a server rejects a client. A timeout is not among them, since it proves nothing.
 REJECTIONS = (ConnectionError, ssl.SSLError)
 
@@ -68,21 +70,20 @@ class Stranger:
 
     def protocol(self, tls: ssl.SSLContext | None) -> Callable[[ssl.SSLContext | None], bool]:
         """Recognizes the protocol by the port's responses. A port with an unknown one fails the test."""
-        with contextlib.suppress(*REJECTIONS), self.connect(tls) as connection:
-            connection.sendall(b"GET / HTTP/1.1\r\nHost: node\r\n\r\n")
-            if known := {b"HTTP": self.http, b"AMQP": self.amqp}.get(connection.recv(4)):
-                return known
-        try:
-            with self.connect(tls) as connection:
-                # ApiVersions v0 with the correlation ID 7, which PostgreSQL takes for an unknown version.
-                connection.sendall(bytes.fromhex("0000000a 0012 0000 00000007 ffff"))
-                with connection.makefile("rb") as response:
-                    if response.read(8)[4:] == (7).to_bytes(4):
-                        return self.kafka
-        except REJECTIONS:
-            pass
+        # Kafka comes first, since its port answers a browser too.
+        if self.first_bytes(tls, API_VERSIONS)[4:] == CORRELATION_ID:
+            return self.kafka
+        start = self.first_bytes(tls, b"GET / HTTP/1.1\r\nHost: node\r\n\r\n")[:4]
+        if known := {b"HTTP": self.http, b"AMQP": self.amqp}.get(start):
+            return known
         # With TLS, this is a listener that has rejected the certificate.
         return self.kafka if tls else self.postgres
+
+    def first_bytes(self, tls: ssl.SSLContext | None, request: bytes) -> bytes:
+        with contextlib.suppress(*REJECTIONS), self.connect(tls) as connection, connection.makefile("rb") as response:
+            connection.sendall(request)
+            return response.read(8)
+        return b""
 
     def kafka(self, tls: ssl.SSLContext | None) -> bool:
         def with_plain(connection: Connection) -> None:
