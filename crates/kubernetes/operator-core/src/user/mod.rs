@@ -206,7 +206,8 @@ fn store_credentials(pass: &Pass<'_>, cluster: Cluster<'_>, spec: &Spec) -> Step
 fn changes(actual: &User, wanted: &User) -> Vec<Change> {
     let removes_password = actual.has_password && !wanted.has_password;
     // Without a password, its ACLs count as those of a deleted user until they are granted again.
-    let is_added = |acl: &&Acl| removes_password || !actual.acls.contains(*acl);
+    let grants_again = actual.has_password != wanted.has_password;
+    let is_added = |acl: &&Acl| grants_again || !actual.acls.contains(*acl);
     let added: Vec<Acl> = wanted.acls.iter().filter(is_added).cloned().collect();
     let removed: Vec<Acl> = actual.acls.difference(&wanted.acls).cloned().collect();
     let quota = |(_, name): (&str, &str)| {
