@@ -12,6 +12,8 @@ use crate::launch::secure;
 
 const GROUP: u32 = 0o070;
 const OTHERS: u32 = 0o007;
+/// Marks a directory that a group shares on purpose, such as a pod's `fsGroup`.
+const SETGID: u32 = 0o2000;
 /// Marks a directory that users share on purpose, such as `/tmp`.
 const STICKY: u32 = 0o1000;
 
@@ -28,10 +30,12 @@ pub(super) fn create(settings: &StaticConfig) {
     }
 }
 
-/// Creates a directory and its parents with mode 700, so that a power cut does not remove them.
+/// Creates a directory with mode 700, so that a power cut does not remove it.
 pub(super) fn create_durably(dir: &Path) -> io::Result<()> {
     let dir = std::path::absolute(dir)?;
     let missing: Vec<&Path> = dir.ancestors().take_while(|it| !it.exists()).collect();
+    // Others may need the parents.
+    dir.parent().map_or(Ok(()), fs::create_dir_all)?;
     DirBuilder::new().recursive(true).mode(0o700).create(&dir)?;
     let mut parents = missing.iter().filter_map(|it| it.parent());
     parents.try_for_each(|parent| File::open(parent)?.sync_all())
@@ -54,7 +58,8 @@ fn restrict_one(dir: &Path) -> io::Result<()> {
     if mode & OTHERS == 0 || mode & STICKY != 0 {
         return Ok(());
     }
-    fs::set_permissions(dir, Permissions::from_mode(mode & !(GROUP | OTHERS)))
+    let removed = if mode & SETGID == 0 { GROUP | OTHERS } else { OTHERS };
+    fs::set_permissions(dir, Permissions::from_mode(mode & !removed))
 }
 
 #[cfg(test)]
@@ -67,6 +72,7 @@ mod tests {
         let cases = [
             ("open", 0o755, 0o700),
             ("group", 0o750, 0o750),
+            ("volume", 0o2775, 0o770),
             ("shared", 0o1777, 0o1777),
             ("foreign", 0o755, 0o755),
         ];
