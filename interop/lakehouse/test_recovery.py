@@ -129,7 +129,8 @@ def test_a_standby_serves_the_table_and_writes_it_after_promotion(stack, directo
 
 
 def test_a_table_is_rebuilt_after_a_restore_without_its_warehouse(stack, directory):
-    lakes = [Lake(stack, directory / name) for name in ("old", "new")]
+    lakes = [Lake(stack, directory / name, {"iceberg.warehouse.url": (directory / f"{name}-warehouse").as_uri()})
+             for name in ("old", "new")]
     old, new = (Cli(lake.bootstrap) for lake in lakes)
     backups = (directory / "backups").as_uri()
     old(f"topic create orders {JSON_TABLE}")

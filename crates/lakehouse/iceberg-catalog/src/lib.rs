@@ -17,6 +17,7 @@ mod small_topic;
 mod warehouse;
 
 pub use built_in::BuiltInCatalog;
+pub use built_in::files::{TableDirectory, TableFiles};
 pub use built_in::moving::{Moved, move_tables};
 pub use catalog::{Call, Catalog, NewTable, Table};
 pub use error::{CommitError, Error};

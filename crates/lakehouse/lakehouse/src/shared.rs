@@ -1,11 +1,11 @@
 //! What the table writers of a node have in common.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use client_core::Cluster;
 use env::Env;
-use iceberg_catalog::{Catalog, Warehouse};
+use iceberg_catalog::{Catalog, TableFiles, Warehouse};
 
 use crate::budget::Budget;
 use crate::settings::TableSettings;
@@ -33,6 +33,7 @@ pub struct Shared {
     pub(crate) maintenance: Arc<tokio::sync::Mutex<()>>,
     /// Held by the verification that reads a table, so that only one takes memory.
     pub(crate) scanning: tokio::sync::Mutex<()>,
+    table_files: OnceLock<TableFiles>,
     memory_bytes: usize,
 }
 
@@ -59,6 +60,7 @@ impl Shared {
             keys: KeyStore::new(env, state_dir, memory_bytes / 16 * 3),
             maintenance: Arc::default(),
             scanning: tokio::sync::Mutex::default(),
+            table_files: OnceLock::new(),
             memory_bytes,
         })
     }
@@ -75,6 +77,11 @@ impl Shared {
     /// The limit of one fetch response.
     pub(crate) fn fetch_bytes(&self) -> i32 {
         (self.memory_bytes / 128).clamp(64 << 10, 8 << 20) as i32
+    }
+
+    /// The files of the built-in catalog's tables.
+    pub(crate) fn table_files(&self) -> &TableFiles {
+        self.table_files.get_or_init(|| TableFiles::new(&self.cluster, (*self.warehouse).clone()))
     }
 
     pub(crate) fn lake(&self) -> Lake {

@@ -158,7 +158,7 @@ async fn send(
     connection.call_version(&encode(command), version, timeout).await
 }
 
-fn encode(command: &Command) -> DescribeClusterRequest {
+pub(crate) fn encode(command: &Command) -> DescribeClusterRequest {
     let mut request = DescribeClusterRequest::default();
     request.unknown_tagged_fields.push(TABLES, serde_json::json!(command).to_string().into());
     request
@@ -175,7 +175,7 @@ fn decode(response: &DescribeClusterResponse) -> Result<Option<Vec<TableStatus>>
     Ok(tables)
 }
 
-fn reply<T: DeserializeOwned>(response: &DescribeClusterResponse) -> Result<Option<T>, Error> {
+pub(crate) fn reply<T: DeserializeOwned>(response: &DescribeClusterResponse) -> Result<Option<T>, Error> {
     check(response.error_code, response.error_message.as_deref())?;
     let mut tags = response.unknown_tagged_fields.as_slice().iter();
     let Some((_, bytes)) = tags.find(|(tag, _)| *tag == TABLES) else { return Ok(None) };
@@ -185,7 +185,7 @@ fn reply<T: DeserializeOwned>(response: &DescribeClusterResponse) -> Result<Opti
     }
 }
 
-fn unsupported() -> Error {
+pub(crate) fn unsupported() -> Error {
     let message = "the broker does not support this command for Iceberg tables".to_owned();
     Error::Refused { code: ErrorCode::UnsupportedVersion, message }
 }

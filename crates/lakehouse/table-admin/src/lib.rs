@@ -3,10 +3,14 @@
 //! The brokers run each command, with the permissions of its sender.
 
 mod client;
+mod files;
 mod protocol;
 mod takeover;
 
 pub use client::{adopt, check_support, drop_table, list, move_tables, offsets, restart, scan};
+pub use files::{
+    FileCommand, PIECE_BYTES_MAX, Piece, StoredTable, TableFile, WarehouseClient, WarehouseSite,
+};
 pub use protocol::{
     Cause, Command, Refusal, Replay, Reply, Request, SKIP_OR_REBUILD, Sink, TableState, TableStatus,
 };

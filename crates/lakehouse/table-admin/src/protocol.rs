@@ -26,6 +26,8 @@ pub enum Command {
     /// Checks that a sink's table can become its topic's. With `execute`, the sink has stopped, and the
     /// table gets its offsets. The reply has the table's `iceberg.partition.by`.
     Adopt { sink: Sink, execute: bool },
+    /// Copies the files of tables, for a backup or a restore.
+    Files(crate::FileCommand),
 }
 
 /// An instance of Apache Iceberg's sink connector.

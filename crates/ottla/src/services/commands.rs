@@ -151,11 +151,12 @@ impl Command for ManageTables {
     const ROW: &'static Row = table::TABLES;
 
     fn row(command: &table_admin::Command) -> &'static Row {
-        use table_admin::Command::{Adopt, Drop, List, Move, Offsets, Restart, Scan};
+        use table_admin::Command::{Adopt, Drop, Files, List, Move, Offsets, Restart, Scan};
         match command {
             Restart { request, .. } if request.take_over => table::TAKE_OVER_TABLE,
             Move { .. } => table::MOVE_TABLES,
             Adopt { .. } => table::ADOPT_TABLE,
+            Files(_) => table::COPY_TABLE_FILES,
             List { .. } | Restart { .. } | Drop { .. } | Scan { .. } | Offsets { .. } => Self::ROW,
         }
     }
@@ -177,6 +178,7 @@ impl Command for ManageTables {
                 let action = match row.name {
                     name if name == table::TAKE_OVER_TABLE.name => "taking over a table",
                     name if name == table::MOVE_TABLES.name => "moving a warehouse",
+                    name if name == table::COPY_TABLE_FILES.name => "copying the files of tables",
                     _ => "adopting a sink's table",
                 };
                 let message = format!("{action} requires Alter on the cluster");

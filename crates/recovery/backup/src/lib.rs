@@ -45,6 +45,7 @@ mod status;
 mod topic_keys;
 mod topics;
 mod verify;
+mod warehouse;
 
 pub use branch::{Branched, branch};
 pub use create::{CreateOptions, Created, create};

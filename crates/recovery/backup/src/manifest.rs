@@ -1,6 +1,7 @@
 //! The stored format of a backup: version 1, or 2 if it has topics that are encrypted at rest, or 3
-//! if it is not the whole cluster at one time, as older readers would assume. With a passphrase it
-//! is 5, and a part of it is [sealed](crate::sealed).
+//! if it is not the whole cluster at one time, as older readers would assume, or 4 if it has Iceberg
+//! tables, whose packs an older prune would delete. With a passphrase it is 5, and a part of it is
+//! [sealed](crate::sealed).
 //!
 //! A manifest is two lines, each a CRC-32C in hexadecimal, a space and JSON: the [`Summary`], which
 //! a listing reads alone, and the [`Contents`]. It names *chunks*: runs of record batches, exactly
@@ -22,6 +23,7 @@ use crate::sealed::Sealed;
 const FORMAT: u32 = 1;
 const FORMAT_WITH_DATA_KEYS: u32 = 2;
 const FORMAT_PARTIAL: u32 = 3;
+const FORMAT_WITH_TABLES: u32 = 4;
 pub(crate) const FORMAT_SEALED: u32 = 5;
 const _: () = assert!(FORMAT_SEALED == broker_reports::ServicesReport::BACKUP_FORMAT);
 /// No summary line is longer.
@@ -125,6 +127,9 @@ pub(crate) struct Contents {
     /// While it is set, the fields that it has are empty.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) sealed: Option<Sealed>,
+    /// Set if the cluster keeps its Iceberg tables in a broker's data directory.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) warehouse: Option<crate::warehouse::Warehouse>,
 }
 
 pub(crate) type Losses = BTreeMap<String, BTreeSet<String>>;
@@ -334,7 +339,7 @@ impl Topic {
 }
 
 impl Contents {
-    /// Everything that has chunks: the topics and the offset commits.
+    /// The topics and the offset commits.
     pub(crate) fn logs(&self) -> impl Iterator<Item = &Topic> {
         self.topics.iter().chain(&self.commits)
     }
@@ -343,8 +348,9 @@ impl Contents {
         self.topics.iter_mut().chain(&mut self.commits)
     }
 
+    /// Those of the topics and the Iceberg tables.
     pub(crate) fn chunks(&self) -> impl Iterator<Item = &Chunk> {
-        self.topics.iter().flat_map(Topic::chunks)
+        self.topics.iter().flat_map(Topic::chunks).chain(self.table_chunks())
     }
 
     pub(crate) fn topic(&self, name: &str) -> Option<&Topic> {
@@ -360,6 +366,8 @@ impl Manifest {
         summary.has_losses = !contents.losses.is_empty();
         summary.format = if summary.is_sealed() {
             FORMAT_SEALED
+        } else if !contents.tables().is_empty() {
+            FORMAT_WITH_TABLES
         } else if summary.has_losses || !summary.selection.is_empty() || !contents.failed.is_empty()
         {
             FORMAT_PARTIAL

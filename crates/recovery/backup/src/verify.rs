@@ -146,6 +146,10 @@ impl Verifier<'_> {
                 verified.problems.extend(found.map(|it| format!("{}-{index}: {it}", topic.name)));
             }
         }
+        for table in contents.tables() {
+            let found = table.chunks().filter_map(|it| known[it].as_ref());
+            verified.problems.extend(found.map(|it| format!("table {}: {it}", table.name)));
+        }
         verified.problems.dedup();
         if let Some(commits) = &contents.commits {
             read(self.store, commits.chunks().copied().collect(), known, &Progress::default())

@@ -3,6 +3,7 @@
 //! An entry does not change when its table does, so a backup's or a standby's copy is never stale.
 
 mod directories;
+pub(crate) mod files;
 pub(crate) mod moving;
 #[cfg(test)]
 mod tests;

@@ -36,7 +36,7 @@ pub(crate) struct Versions {
     store: Store,
 }
 
-fn key(number: u64) -> String {
+pub(super) fn key(number: u64) -> String {
     format!("{DIRECTORY}/{number:020}")
 }
 

@@ -16,7 +16,7 @@ use security::{Operation, Resource};
 use table_admin::{Command, Refusal, Reply, Request, Sink, TableState, TableStatus};
 use wire::{ErrorCode, Str};
 
-use super::{Tables, status_of, tables, transfers};
+use super::{Tables, files, status_of, tables, transfers};
 use crate::status::{State, Status};
 use crate::writer::staged_names;
 
@@ -44,6 +44,10 @@ impl Commands {
                 }
                 Command::Adopt { sink, execute } => {
                     return serde_json::to_vec(&self.adopt(&sender, sink, execute).await)
+                        .unwrap_or_default();
+                }
+                Command::Files(command) => {
+                    return serde_json::to_vec(&files::run(&self.0, sender, command).await)
                         .unwrap_or_default();
                 }
                 Command::Offsets { topic } => {
@@ -340,11 +344,11 @@ fn is_busy(status: &Status) -> bool {
     status.state == State::Starting || status.state == State::Running && has_work
 }
 
-fn group_of(topic: &str) -> Str {
+pub(super) fn group_of(topic: &str) -> Str {
     Str::copy_from(&format!("{}{topic}", system_topics::ICEBERG_GROUP_PREFIX))
 }
 
-fn name_of(table: &TopicTable<'_>) -> TableName {
+pub(super) fn name_of(table: &TopicTable<'_>) -> TableName {
     TableName::new(&table.namespace, &table.name)
 }
 
@@ -360,7 +364,7 @@ fn visible_stored(sender: &RequestContext, name: &TableName, topic: &str) -> Opt
     visible(sender, topic).filter(|_| !is_outside)
 }
 
-fn require(sender: &RequestContext, operation: Operation, topic: &str) -> Result<(), Refusal> {
+pub(super) fn require(sender: &RequestContext, operation: Operation, topic: &str) -> Result<(), Refusal> {
     if sender.may(operation, Resource::Topic(topic)) {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 mod commands;
 mod detached;
+mod files;
 mod transfers;
 
 use std::sync::Arc;

@@ -162,6 +162,8 @@ fn cases_of_services() -> Vec<Case> {
             .only(ALTER, &["moving a warehouse requires Alter"]),
         tables(table::ADOPT_TABLE, json!({"adopt": {"sink": sink, "execute": false}}))
             .only(ALTER, &["adopting a sink's table requires Alter"]),
+        tables(table::COPY_TABLE_FILES, json!({"files": "locate"}))
+            .only(ALTER, &["copying the files of tables requires Alter"]),
         open(table::JOBS, Vec::new(), NO_BYTES),
         open(table::BARRIER, text(&json!({"id": 1, "is_raised": false})), NO_BYTES)
             .only(ALTER, &[NO_BYTES]),

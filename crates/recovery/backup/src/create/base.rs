@@ -6,6 +6,7 @@ use std::sync::Arc;
 use object_storage::Store;
 use sorting::SharedSort as _;
 
+use super::tables::EarlierTable;
 use crate::Error;
 use crate::history::{History, Witnesses};
 use crate::manifest::{Chunk, FailedTopic, Losses, Manifest, Partition, Secrets, Summary, Topic};
@@ -20,6 +21,8 @@ pub(super) struct Base {
     reusable: BTreeMap<String, Arc<TopicCopy>>,
     /// By topic ID: the newest copy in a complete backup.
     complete: BTreeMap<String, Arc<TopicCopy>>,
+    /// By location: the newest copy of each Iceberg table.
+    pub(super) tables: BTreeMap<String, EarlierTable>,
     /// Of the newest backup that had a passphrase.
     pub(super) secrets: Option<Secrets>,
     losses: Losses,
@@ -70,6 +73,7 @@ impl Base {
             unfinished: Vec::new(),
             reusable: BTreeMap::new(),
             complete: BTreeMap::new(),
+            tables: BTreeMap::new(),
             secrets: None,
             losses: Losses::new(),
             pack_sizes: repository::pack_sizes(store).await?,
@@ -112,7 +116,7 @@ impl Base {
         Ok(base)
     }
 
-    fn has(&self, chunk: &Chunk) -> bool {
+    pub(super) fn has(&self, chunk: &Chunk) -> bool {
         self.pack_sizes.get(&chunk.pack) >= Some(&chunk.end_position())
     }
 
@@ -127,6 +131,10 @@ impl Base {
                 self.complete.entry(id.clone()).or_insert_with(|| Arc::clone(&copy));
             }
             self.reusable.entry(id).or_insert(copy);
+        }
+        for table in contents.warehouse.into_iter().flat_map(|it| it.tables) {
+            let secrets = contents.secrets.clone();
+            self.tables.entry(table.location.clone()).or_insert(EarlierTable { table, secrets });
         }
         for (backup, topics) in contents.losses {
             self.losses.entry(backup).or_default().extend(topics);

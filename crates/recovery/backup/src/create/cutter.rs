@@ -115,9 +115,11 @@ impl<'a> Cutter<'a> {
         &self.chain.base.id
     }
 
-    /// Backups report and retry the topics that cuts have skipped.
+    /// Backups report and retry the topics that cuts have skipped, and copy the Iceberg tables.
     pub(crate) fn needs_backup(&self) -> bool {
+        let state = &self.chain.state;
         self.chain.chunks > CHUNKS_MAX
+            || state.warehouse.as_ref().is_some_and(|it| it.is_outdated(&|it| state.topics.get(it)))
             || self.chain.state.rest.failed.len() > self.chain.base.failed_topics
     }
 

@@ -31,7 +31,8 @@ pub(super) async fn old_packs(
         return Ok(Vec::new());
     }
     let mut needed = BTreeMap::<u64, u64>::new();
-    for chunk in manifest.contents.logs().flat_map(|topic| topic.chunks()) {
+    let records = manifest.contents.logs().flat_map(|topic| topic.chunks());
+    for chunk in records.chain(manifest.contents.table_chunks()) {
         *needed.entry(chunk.pack).or_default() += u64::from(chunk.size);
     }
     needed.retain(|pack, bytes| base.pack_sizes.get(pack).is_some_and(|size| *bytes < *size));

@@ -13,6 +13,7 @@ mod reuse;
 mod samples;
 mod settings;
 mod share_groups;
+mod tables;
 mod upload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,6 +157,7 @@ async fn attempt(
     }
     // A held cluster takes no scheduled backups.
     let is_trial = !is_scheduled && crate::recovery::is_trial(cluster).await?;
+    let mut tables = Box::pin(tables::copy(uploader, &base, options, full)).await?;
     let mut described = Box::pin(describe::describe(uploader, options)).await?;
     let summary = &mut uploader.manifest.summary;
     summary.history.clone_from(&base.history.label);
@@ -163,6 +165,7 @@ async fn attempt(
     summary.is_manual = !is_scheduled && !options.is_periodic;
     summary.is_trial = is_trial;
     summary.new_bytes = base.adopted_bytes;
+    tables.add_to(&mut uploader.manifest);
     let shortcomings =
         Box::pin(Shortcomings::find(uploader, options, &base, &described.cut)).await?;
     let contents = &mut uploader.manifest.contents;
@@ -184,8 +187,10 @@ async fn attempt(
     described.warnings.extend(evacuated.unwrap_or_else(|error| {
         vec![format!("the backup still shares objects with deleted records: {error}")]
     }));
+    let mut of_tables = tables.risks(&mut uploader.manifest.contents);
     uploader.commit(&base.unfinished).await?;
     let mut risks = Box::pin(risks(uploader, &base, &described.cut, options)).await;
+    risks.append(&mut of_tables);
     described.warnings.extend(risks.values().cloned());
     described.warnings.extend(completeness::clear_predecessors(uploader, &base));
     risks.extend(shortcomings.hidden_topics.clone().map(|it| ("hidden topics".to_owned(), it)));

@@ -11,6 +11,7 @@ use system_topics::CONSUMER_OFFSETS;
 
 use crate::manifest::{self, Contents, DecodeError, Group, Manifest, Partition, Summary, Topic};
 use crate::secrets::Key;
+use crate::warehouse::Warehouse;
 use crate::{Error, sealed};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -44,6 +45,8 @@ pub(crate) struct State {
     /// By name, with the offset commits.
     pub(crate) topics: BTreeMap<String, Topic>,
     pub(crate) groups: BTreeMap<String, Group>,
+    /// Always the base's, in which a prune may move its chunks.
+    pub(crate) warehouse: Option<Warehouse>,
     pub(crate) rest: Contents,
 }
 
@@ -86,7 +89,7 @@ impl From<Manifest> for State {
         let logs = take(&mut rest.topics).into_iter().chain(rest.commits.take());
         let topics = logs.map(|it| (it.name.clone(), it)).collect_map();
         let groups = take(&mut rest.groups).into_iter().map(|it| (it.id.clone(), it)).collect_map();
-        State { summary: manifest.summary, topics, groups, rest }
+        State { summary: manifest.summary, topics, groups, warehouse: rest.warehouse.take(), rest }
     }
 }
 
@@ -117,13 +120,13 @@ impl State {
     }
 
     pub(super) fn into_manifest(self) -> Result<Manifest, DecodeError> {
-        let State { summary, mut topics, groups, rest } = self;
+        let State { summary, mut topics, groups, warehouse, rest } = self;
         for topic in topics.values_mut().filter(|it| it.stale_ms.is_none()) {
             topic.partitions.iter_mut().for_each(|it| it.time_ms = summary.time_ms);
         }
         let commits = topics.remove(CONSUMER_OFFSETS);
         let (topics, groups) = (topics.into_values().collect(), groups.into_values().collect());
-        let contents = Contents { topics, groups, commits, ..rest };
+        let contents = Contents { topics, groups, commits, warehouse, ..rest };
         let mut manifest = Manifest { summary, contents };
         manifest.summarize();
         manifest.checked()

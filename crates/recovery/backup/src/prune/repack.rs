@@ -33,6 +33,11 @@ impl Live {
             chunk,
         })
     }
+
+    /// The files of Iceberg tables have a lifetime that no topic has, and go by their age.
+    fn of_table(&chunk: &Chunk) -> Live {
+        Live { lifetime: (true, i64::MIN), topic_hash: 0, max_timestamp: chunk.max_timestamp, chunk }
+    }
 }
 
 /// Its steps are [`Repack::collect`], [`Repack::copy`] and [`Repack::apply`].
@@ -61,7 +66,8 @@ impl Repack {
 
     /// Adds the chunks that a manifest has in the packs.
     pub(crate) fn collect(&mut self, contents: &Contents) {
-        for live in contents.logs().flat_map(Live::of) {
+        let tables = contents.table_chunks().map(Live::of_table);
+        for live in contents.logs().flat_map(Live::of).chain(tables) {
             if self.packs.contains(&live.chunk.pack) {
                 self.chunks.entry((live.chunk.pack, live.chunk.position)).or_insert(live);
             }
@@ -124,14 +130,15 @@ impl Repack {
     /// Makes a manifest name the copies, and returns whether it has changed.
     pub(crate) fn apply(&self, contents: &mut Contents) -> bool {
         let mut has_changed = false;
-        for partition in contents.logs_mut().flat_map(|topic| &mut topic.partitions) {
-            for chunk in &mut partition.chunks {
-                if let Some(moved) = self.moves.get(&(chunk.pack, chunk.position)) {
-                    (chunk.pack, chunk.position) = *moved;
-                    has_changed = true;
-                }
+        let mut apply = |chunk: &mut Chunk| {
+            if let Some(moved) = self.moves.get(&(chunk.pack, chunk.position)) {
+                (chunk.pack, chunk.position) = *moved;
+                has_changed = true;
             }
-        }
+        };
+        let partitions = contents.logs_mut().flat_map(|topic| &mut topic.partitions);
+        partitions.flat_map(|partition| &mut partition.chunks).for_each(&mut apply);
+        contents.table_chunks_mut().for_each(apply);
         has_changed
     }
 }

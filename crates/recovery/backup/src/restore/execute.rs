@@ -92,7 +92,8 @@ impl Plan {
             progress.doing(format!("waiting for the service of {} to stop", topic.name));
             retrying(self.cluster.env(), &|| Box::pin(self.check_held(topic))).await?;
         }
-        progress.begin(self.pending(&all).map(|(_, topic)| topic.bytes).sum());
+        let record_bytes: u64 = self.pending(&all).map(|(_, topic)| topic.bytes).sum();
+        progress.begin(record_bytes + self.table_bytes());
         self.close_gates(&data).await?;
         self.fill(&data, progress).await?;
         warnings.extend(Box::pin(self.store_origins(&data)).await?);
@@ -102,9 +103,11 @@ impl Plan {
         warnings.extend(self.record_finished(&data).await);
         self.open_gates(&data).await?;
         self.fill(&services, progress).await?;
+        let failed_tables = Box::pin(self.restore_tables(progress, warnings)).await?;
         warnings.extend(self.record_finished(&all).await);
         self.open_gates(&services).await?;
         warnings.extend(self.restore_configs(Stage::Last).await?);
+        self.check_tables(&failed_tables)?;
         if is_in_use && self.check_topics().is_ok() {
             // If it exists and cannot be deleted, its offsets expire.
             _ = Admin::new(&self.cluster).delete_group(&Str::from_static(FINISHED_GROUP)).await;

@@ -26,6 +26,7 @@ mod rest;
 mod select;
 mod source;
 mod superseded;
+mod tables;
 mod target;
 mod time;
 mod transactions;

@@ -156,7 +156,7 @@ impl Plan {
         let mut has_moved = false;
         for Source { summary, contents, .. } in &self.sources {
             let now = load_again(&self.store, summary, None).await?;
-            has_moved |= !now.logs().eq(contents.logs());
+            has_moved |= !now.logs().eq(contents.logs()) || now.warehouse != contents.warehouse;
         }
         if has_moved {
             let mut options = self.options.clone();

@@ -1,0 +1,138 @@
+//! Runs the commands by which a backup reads the files of tables, and a restore writes them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client_core::Admin;
+use iceberg_catalog::{Error, TableDirectory, TableName};
+use jobs::Scheduler;
+use requests::RequestContext;
+use security::Operation;
+use serde_json::{Value, json};
+use table_admin::{
+    FileCommand, PIECE_BYTES_MAX, Piece, Refusal, StoredTable, TableFile, WarehouseSite,
+};
+use wire::{ErrorCode, Str};
+
+use super::commands::{group_of, name_of, refusal, rejected, require};
+use super::{Tables, tables};
+use crate::local_warehouse;
+use crate::shared::Shared;
+
+pub(super) async fn run(
+    scheduler: &Scheduler<Tables>,
+    sender: RequestContext,
+    command: FileCommand,
+) -> Result<Value, Refusal> {
+    let (image, config) = scheduler.host.state().ok_or_else(|| unavailable("it is stopping"))?;
+    let is_built_in = config.iceberg.catalog_uri.is_empty();
+    let is_default = is_built_in && config.iceberg.warehouse_url.is_empty();
+    let first = local_warehouse::broker(&image);
+    let site = WarehouseSite {
+        broker: first.filter(|_| is_default).unwrap_or(config.node.node_id),
+        is_default,
+        has_catalog: first.is_some(),
+    };
+    let mut written = BTreeMap::new();
+    match command {
+        // Most clusters have no tables, and their backups must not start the writers' thread.
+        FileCommand::Locate => return Ok(json!(site)),
+        _ if !is_built_in => {
+            return Err(rejected("this cluster has iceberg.catalog.uri, not the built-in catalog"));
+        }
+        _ if !site.has_catalog || site.broker != config.node.node_id => {
+            return Err(unavailable("the catalog is new, or has moved to another broker"));
+        }
+        FileCommand::Tables => {
+            written.extend(tables(&image).iter().map(|it| (name_of(it), it.topic.clone())));
+        }
+        _ => {}
+    }
+    let Tables(shared) = scheduler.runner().await.map_err(unavailable)?;
+    let transfer = Transfer { shared: Arc::clone(shared), sender, site, written };
+    let task = shared.env.spawn("table files", Box::pin(transfer.run(command)));
+    task.await.map_err(unavailable)?
+}
+
+/// One command, on the writers' thread.
+struct Transfer {
+    shared: Arc<Shared>,
+    sender: RequestContext,
+    site: WarehouseSite,
+    /// The topic of each table that is enabled.
+    written: BTreeMap<TableName, Str>,
+}
+
+impl Transfer {
+    async fn run(self, command: FileCommand) -> Result<Value, Refusal> {
+        Ok(match command {
+            FileCommand::Locate => json!(self.site),
+            FileCommand::Tables => json!(self.tables().await.map_err(failed)?),
+            FileCommand::List { location } => {
+                let directory = self.directory(&location, Operation::Describe).await?;
+                let files = directory.list().await.map_err(failed)?.into_iter();
+                json!(Vec::from_iter(files.map(|it| TableFile {
+                    key: it.key,
+                    size: it.size,
+                    modified_ms: it.modified_ms,
+                })))
+            }
+            FileCommand::Read { location, key, range } => {
+                if range.end.saturating_sub(range.start) > PIECE_BYTES_MAX {
+                    return Err(rejected(format!("a read has at most {PIECE_BYTES_MAX} bytes")));
+                }
+                let directory = self.directory(&location, Operation::Read).await?;
+                json!(directory.read(&key, range).await.map_err(failed)?.map(Piece))
+            }
+            FileCommand::Write { location, key, position, piece: Piece(bytes), is_last } => {
+                let directory = self.directory(&location, Operation::Write).await?;
+                let files = self.shared.table_files();
+                files.write(&directory, &key, position, &bytes, is_last).await.map_err(failed)?;
+                Value::Null
+            }
+        })
+    }
+
+    async fn tables(&self) -> Result<Vec<StoredTable>, Error> {
+        let admin = Admin::new(&self.shared.cluster);
+        let mut stored = Vec::new();
+        for directory in self.shared.table_files().directories().await? {
+            let mut offsets = Vec::new();
+            if self.written.get(&directory.table).is_some_and(|it| **it == *directory.topic) {
+                let committed = admin.group_offsets(&group_of(&directory.topic), None).await?;
+                offsets.extend(committed.iter().map(|((_, index), it)| (*index, it.offset)));
+            }
+            stored.push(StoredTable {
+                is_present: directory.is_present().await?,
+                name: directory.table.to_string(),
+                topic: directory.topic,
+                location: directory.location,
+                offsets,
+            });
+        }
+        Ok(stored)
+    }
+
+    /// Finds a table on whose topic the sender has the permission.
+    async fn directory(
+        &self,
+        location: &str,
+        operation: Operation,
+    ) -> Result<TableDirectory, Refusal> {
+        let found = self.shared.table_files().directory(location).await.map_err(failed)?;
+        let directory = found.ok_or_else(|| {
+            refusal(ErrorCode::ResourceNotFound, format!("there is no table at {location}"))
+        })?;
+        require(&self.sender, operation, &directory.topic)?;
+        Ok(directory)
+    }
+}
+
+fn failed(error: Error) -> Refusal {
+    if error.is_transient() { unavailable(error) } else { rejected(error) }
+}
+
+/// The client tries again.
+fn unavailable(reason: impl std::fmt::Display) -> Refusal {
+    refusal(ErrorCode::BrokerNotAvailable, format!("the warehouse is not available: {reason}"))
+}
