@@ -1,5 +1,7 @@
-//! Lists the connectors and views of a cluster of 0.3.0 that the upgrade will stop, each with its step.
+//! Lists the jobs of a cluster of 0.3.0 that the upgrade will stop, each with its step.
 
+mod jobs;
+mod readers;
 mod rules;
 
 use client_core::Admin;
@@ -35,7 +37,7 @@ pub(super) async fn look(
     }
     if let Err(reason) = list(admin, properties, &mut findings).await {
         findings.warning(
-            format!("cannot check which connectors an upgrade stops: {reason}"),
+            format!("cannot check which jobs an upgrade stops: {reason}"),
             "Run the command on a broker, or with the --config of a super user.",
         );
     }
@@ -49,14 +51,7 @@ async fn list(
 ) -> Result<(), Error> {
     let env = admin.cluster().env();
     let mut jobs = job_status::list(admin).await?.jobs;
-    // Only 0.3.0 gives this warning.
-    for job in jobs.iter().filter(|job| job.warnings.contains_key("failed-rows")) {
-        let name = job.label.as_ref().unwrap_or(&job.name);
-        findings.warning(
-            format!("after the upgrade, view {name} stops if it still leaves out failed rows"),
-            "Correct them before the upgrade, or have the view skip them with the option dead_letter_topic.",
-        );
-    }
+    Box::pin(readers::list(admin, properties, &jobs, findings)).await?;
     jobs.retain(|job| job.tenant.is_none() && matches!(&*job.kind, "source" | "sink"));
     // A request would start a worker that has not run yet.
     if jobs.is_empty() {
@@ -102,7 +97,10 @@ async fn awaits_upgrade(env: &Env, service: &Service, name: &str) -> Result<bool
 /// `None` if there is no such resource.
 async fn get(env: &Env, service: &Service, target: String) -> Result<Option<Value>, Error> {
     let (headers, body) = Default::default();
-    let request = ClientRequest { method: web::Method::GET, target, headers, body };
+    send(env, service, ClientRequest { method: web::Method::GET, target, headers, body }).await
+}
+
+async fn send(env: &Env, service: &Service, request: ClientRequest) -> Result<Option<Value>, Error> {
     let response = service.send(env, request, crate::TIMEOUT).await?;
     if response.status == 404 {
         return Ok(None);
