@@ -78,8 +78,10 @@ struct OfPart {
 pub struct ReadRules {
     env: Env,
     has_row_keys: bool,
-    topics: RwLock<HashMap<String, [OfPart; 2]>>,
+    topics: RwLock<Topics>,
 }
+
+type Topics = HashMap<String, [OfPart; 2]>;
 
 impl ReadRules {
     pub fn new(env: &Env) -> Self {
@@ -111,6 +113,29 @@ impl ReadRules {
         self.find(client, records, None).await?.map_or(Ok(None), |it| it.apply(bytes, header))
     }
 
+    /// Like [`Self::apply`], for a reader that has this cache to itself, and so needs no lock.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn apply_exclusively(
+        &mut self,
+        client: &Client,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<Option<Bytes>, ReadError> {
+        let records = Records::like(topic, part, bytes, header);
+        if records.id.is_none() {
+            return Ok(None);
+        }
+        let rules = match cached_in(self.topics.get_mut(), records, None, self.env.now()) {
+            CachedRules::Current(rules) => rules,
+            _ => Box::pin(self.fetch(client, records)).await?,
+        };
+        rules.map_or(Ok(None), |it| it.apply(bytes, header))
+    }
+
     /// Fetches the rules, unless those in the cache are current.
     ///
     /// # Errors
@@ -129,20 +154,7 @@ impl ReadRules {
 
     /// What was fetched before `since` is outdated, so that a new reader gets the newest rules.
     pub fn cached(&self, records: Records<'_>, since: Option<Instant>) -> CachedRules {
-        let topics = self.topics.read();
-        let Some(parts) = topics.get(records.topic) else { return CachedRules::Missing };
-        let known = &parts[records.part as usize];
-        let now = self.env.now();
-        match known.entries.get(&records.id) {
-            Some(it) if now < it.expires && since.is_none_or(|since| since <= it.fetched) => {
-                CachedRules::Current(it.rules.clone())
-            }
-            _ if records.id.is_some() && known.is_binary_until.is_some_and(|end| now < end) => {
-                CachedRules::Current(None)
-            }
-            Some(it) if !it.subjects.is_empty() => CachedRules::Outdated(it.rules.clone()),
-            _ => CachedRules::Missing,
-        }
+        cached_in(&self.topics.read(), records, since, self.env.now())
     }
 
     /// Whether a rule in the cache gives the readers of a topic other values than the stored ones.
@@ -295,6 +307,21 @@ impl ReadRules {
         Ok(Some(RecordRules::new(own, schema, latest, origin, self.env.clock())))
     }
 }
+
+fn cached_in(topics: &Topics, records: Records<'_>, since: Option<Instant>, now: Instant) -> CachedRules {
+        let Some(parts) = topics.get(records.topic) else { return CachedRules::Missing };
+        let known = &parts[records.part as usize];
+        match known.entries.get(&records.id) {
+            Some(it) if now < it.expires && since.is_none_or(|since| since <= it.fetched) => {
+                CachedRules::Current(it.rules.clone())
+            }
+            _ if records.id.is_some() && known.is_binary_until.is_some_and(|end| now < end) => {
+                CachedRules::Current(None)
+            }
+            Some(it) if !it.subjects.is_empty() => CachedRules::Outdated(it.rules.clone()),
+            _ => CachedRules::Missing,
+        }
+    }
 
 impl OfPart {
     fn insert(&mut self, id: Option<SchemaId>, entry: Entry) {

@@ -35,7 +35,7 @@ impl SinkRules {
 
     /// Returns what the converter reads in place of the stored bytes, if they differ.
     pub(super) async fn apply(
-        &self,
+        &mut self,
         registry: &Registry,
         topic: &str,
         part: Part,
@@ -45,7 +45,7 @@ impl SinkRules {
         if !registry.is_configured && !self.is_decoding {
             return Ok(None);
         }
-        let changed = self.known.apply(registry.client(), topic, part, bytes, schema_id).await;
+        let changed = self.known.apply_exclusively(registry.client(), topic, part, bytes, schema_id).await;
         changed.map_err(|error| match error {
             ReadError::Unavailable(why) => (Cause::Unavailable, format!("Schema Registry: {why}")),
             ReadError::Blocked(why) => (Cause::Other, why),
