@@ -6,7 +6,7 @@ use std::sync::Arc;
 use schema::framing::Frame;
 
 use crate::error::Error;
-use crate::rules::{Coverage, RuleError, Tally};
+use crate::rules::{Coverage, RuleError, Tally, UnappliedRule};
 use crate::{ParsedSchema, Registry, subject};
 
 pub(crate) struct Contract {
@@ -44,7 +44,7 @@ impl Contract {
     }
 
     /// A record's own version cannot change, so a later one with rules decides.
-    fn not_executable(&self) -> Option<&String> {
+    fn not_executable(&self) -> Option<&UnappliedRule> {
         let own = self.latest.is_empty().then_some(&self.schema);
         self.latest.iter().chain(own).find_map(|it| it.rules.as_ref()?.not_executable.as_ref())
     }
@@ -52,7 +52,7 @@ impl Contract {
     /// Returns the verdict on a record that matches its schema, and what that has cost.
     pub(crate) fn check(&self, frame: &Frame<'_>) -> (Result<Coverage, RuleError>, usize) {
         if let Some(rule) = self.not_executable() {
-            return (Err(RuleError::NotExecutable(rule.clone())), 0);
+            return (Err(rule.into()), 0);
         }
         let (mut verdict, mut cost) = self.schema.check_conditions(frame);
         for latest in &self.latest {

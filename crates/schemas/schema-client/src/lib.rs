@@ -33,4 +33,4 @@ pub use schema::Style;
 pub use schema::framing::{Frame, Part, SchemaId};
 pub use select::{SchemaSelector, SubjectVersion};
 pub use server::{LocalRegistry, SchemaRegistry};
-pub use subject::SubjectNames;
+pub use subject::{SubjectNames, topic_of_subject};

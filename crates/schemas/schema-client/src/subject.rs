@@ -42,6 +42,13 @@ pub(crate) fn within(subject: &str, referrer: &str) -> String {
     }
 }
 
+/// The topic and the part of its records that a subject is for, by the default naming strategy.
+pub fn topic_of_subject(subject: &str) -> Option<(&str, Part)> {
+    let (topic, end) = subject.rsplit_once('-')?;
+    let part = [Part::Key, Part::Value].into_iter().find(|part| part.name() == end)?;
+    Some((topic, part))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -58,7 +58,7 @@ fn a_condition_with_a_typo_is_rejected_unless_it_is_registered_already() {
 }
 
 #[test]
-fn conditions_bind_older_versions_and_an_unsupported_one_rejects_records() {
+fn conditions_bind_older_versions_and_an_unsupported_one_is_rejected_or_rejects_records() {
     let sim = Sim::new(1);
     let env = sim.node("broker").start();
     sim.block_on(async {
@@ -83,6 +83,12 @@ fn conditions_bind_older_versions_and_an_unsupported_one_rejects_records() {
             assert!(code == 87 && message.contains("rule 'c' failed"), "{message}");
         }
 
+        let (status, response) = try_register(&world, Some("unknown(message.id)")).await;
+        assert!(status == 422 && response.contains("topic orders is strict"), "{response}");
+        assert_eq!(produce(&cluster, b"\0\0\0\0\x01\x02a").await.0, 0);
+
+        let unchecked = json!({"validateRules": false}).to_string();
+        assert_eq!(world.ask(8081, None, (Method::PUT, "/config/orders-value"), &unchecked).await.0, 200);
         register(&world, Some("unknown(message.id)")).await;
         world.env.sleep(Duration::from_secs(2)).await;
         let values = [&b"\0\0\0\0\x03\x02b\x02"[..], b"\0\0\0\0\x01\x02b"];

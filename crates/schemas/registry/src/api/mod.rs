@@ -15,6 +15,7 @@ mod routes;
 mod schemas;
 mod server;
 mod settings;
+mod strict;
 mod subjects;
 mod versions;
 
@@ -118,6 +119,9 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     }
     if let Some(rights) = registry.rights() {
         access::check(rights, &store, &method, &path, &mut call).await?;
+    }
+    if writes && route.path == "/subjects/{subject}/versions" {
+        Box::pin(strict::check(registry, &store, &call)).await?;
     }
     if let Some(head) = head {
         return forward::to_leader(registry, action, &head, call).await.inspect(audit::add_id);

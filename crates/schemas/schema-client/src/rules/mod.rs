@@ -76,6 +76,12 @@ pub struct UnappliedRule {
     reason: Unsupported,
 }
 
+impl From<&UnappliedRule> for RuleError {
+    fn from(UnappliedRule { id, name, reason, .. }: &UnappliedRule) -> Self {
+        Self::NotExecutable(format!("rule '{name}' of schema {id} ({reason})"))
+    }
+}
+
 impl From<UnappliedRule> for RequestError {
     /// Not 422, which callers take for the fault of one record and may skip.
     fn from(rule: UnappliedRule) -> Self {
@@ -121,8 +127,8 @@ pub(crate) struct Rules {
     pub(crate) unapplied: Option<UnappliedRule>,
     /// Describes the conditions that a broker leaves to writers, whose transforms hide the values.
     pub(crate) unchecked: Vec<String>,
-    /// Describes the first condition that a broker must check, but cannot execute.
-    pub(crate) not_executable: Option<String>,
+    /// The first condition that a broker must check, but cannot execute.
+    pub(crate) not_executable: Option<UnappliedRule>,
     /// The tags of all field transforms, in the order of their rules. For a reader, those of the
     /// encrypted fields.
     transformed_tags: Vec<String>,
@@ -167,6 +173,12 @@ impl Rule {
 }
 
 impl Schema {
+    /// Describes the first condition that the broker of a strict topic could not execute.
+    pub fn condition_beyond_brokers(&self, clock: &Clock) -> Option<String> {
+        let UnappliedRule { name, reason, .. } = Rules::of(self, clock)?.not_executable?;
+        Some(format!("rule '{name}' ({reason})"))
+    }
+
     fn tags_by_pattern(&self) -> Vec<(String, Vec<String>)> {
         let tags = self.metadata.as_ref().and_then(|it| it.tags.clone()).unwrap_or_default();
         tags.into_iter().filter_map(|(pattern, tags)| Some((pattern, tags?))).collect()
@@ -305,7 +317,6 @@ impl Rules {
         is_for_writers: bool,
         is_for_brokers: bool,
     ) {
-        let name = rule.name.clone().unwrap_or_default();
         let (ignores_failure, rejects_success) =
             (rule.ignores_failure(), rule.succeeds_with("ERROR"));
         if !rule.is_condition() {
@@ -331,9 +342,8 @@ impl Rules {
                 later_tags: self.transformed_tags.len(),
                 ..Rule::new(rule, schema, program)
             }),
-            Err(reason) if is_for_brokers && !ignores_failure && self.not_executable.is_none() => {
-                let id = schema.id;
-                self.not_executable = Some(format!("rule '{name}' of schema {id} ({reason})"));
+            Err(reason) if is_for_brokers && self.not_executable.is_none() => {
+                self.not_executable = rule.unapplied(schema.id, reason);
             }
             Err(_) => {}
         }
