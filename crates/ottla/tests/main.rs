@@ -12,6 +12,7 @@ mod dev;
 mod doctor;
 mod failed_requests;
 mod guide;
+mod libraries;
 mod moves;
 mod operating;
 #[path = "support/process.rs"]
