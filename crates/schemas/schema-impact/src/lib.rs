@@ -9,7 +9,7 @@ use std::fmt;
 
 use client_core::Admin;
 use job_status::{JobStatus, NoReport};
-use schema_client::{Client, Part, RequestError, Schema};
+use schema_client::{Client, Part, RequestError, Schema, topic_of_subject};
 use serde::Serialize;
 use web::Method;
 
@@ -58,7 +58,7 @@ pub async fn check(
     subject: &str,
     body: &serde_json::Value,
 ) -> Result<Vec<Break>, Error> {
-    let Some((topic, part)) = topic_of(subject) else { return Ok(Vec::new()) };
+    let Some((topic, part)) = topic_of_subject(subject) else { return Ok(Vec::new()) };
     let broken = broken_fields(registry, subject, body).await?;
     if broken.is_empty() {
         return Ok(Vec::new());
@@ -68,7 +68,11 @@ pub async fn check(
         topic: topic.to_owned(),
         reason,
     };
-    let list = job_status::list(admin).await.map_err(|error| unknown(error.to_string()))?;
+    let mut list = job_status::list(admin).await.map_err(|error| unknown(error.to_string()))?;
+    let views = job_status::list_plain_views(admin).await;
+    let mut views = views.map_err(|error| unknown(error.to_string()))?;
+    list.jobs.append(&mut views.jobs);
+    list.unknown.append(&mut views.unknown);
     // A broker of Apache Kafka runs no jobs.
     let silent = list.unknown.iter().find(|(_, why)| !matches!(why, NoReport::Unsupported));
     if let Some((broker, why)) = silent {
@@ -86,12 +90,6 @@ pub async fn check(
         }
     }
     Ok(breaks)
-}
-
-fn topic_of(subject: &str) -> Option<(&str, Part)> {
-    let (topic, end) = subject.rsplit_once('-')?;
-    let part = [Part::Key, Part::Value].into_iter().find(|part| part.name() == end)?;
-    Some((topic, part))
 }
 
 async fn broken_fields(

@@ -194,15 +194,39 @@ fn the_console_shows_a_masked_record_or_none() {
 }
 
 #[test]
+fn an_agent_gets_a_masked_record_or_none() {
+    with_tenants(async |world| {
+        write(&world, register(&world, None).await).await;
+        for (expr, expected) in [(MASK, "***"), ("hash(value)", "the rule 'mask'")] {
+            register(&world, Some(expr)).await;
+            world.env.sleep(SETTLE).await;
+            for (tool, arguments) in [
+                ("read_records", json!({"topic": "t"})),
+                ("query_sql", json!({"sql": "SELECT ssn FROM t"})),
+                ("query_sql", json!({"sql": "PRINT t FROM BEGINNING LIMIT 1;", "dialect": "ksql"})),
+            ] {
+                let params = json!({"name": tool, "arguments": arguments});
+                let call =
+                    json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+                let (_, text) = world.send("console", NODE, &format!("POST /mcp {call}")).await;
+                assert!(text.contains(expected) && !text.contains("secret"), "{call}: {text}");
+            }
+        }
+    });
+}
+
+#[test]
 fn a_new_version_names_the_jobs_that_read_a_field_which_it_removes() {
     with_tenants(async |world| {
         write(&world, register(&world, None).await).await;
         create_sink(&world, "archive", "AvroConverter").await;
         create_query(&world, "city").await;
+        let view = "CREATE VIEW numbers AS SELECT count(*) AS n FROM t WHERE ssn <> '';";
+        sql(&world, "/ksql", &json!({"sql": view, "dialect": "postgres"})).await;
         world.env.sleep(SETTLE).await;
         for (fields, expected) in [
             (&["ssn", "city", "street"][..], &[][..]),
-            (&["city"], &["sink ssn"]),
+            (&["city"], &["sink ssn", "view ssn"]),
             (&["ssn", "town"], &["query city", "sink city"]),
         ] {
             let body = json!({"subject": "t-value", "schema": person(fields)});
@@ -215,5 +239,6 @@ fn a_new_version_names_the_jobs_that_read_a_field_which_it_removes() {
             });
             assert_eq!(Vec::from_iter(named), expected, "{text}");
         }
+        assert!(jobs_of(&world, NODE).await.iter().all(|it| it.kind != "view"));
     });
 }

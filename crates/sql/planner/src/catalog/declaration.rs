@@ -20,6 +20,9 @@ pub struct Declaration {
     pub statement: String,
     /// The topics that its query read when it was defined, also through other views.
     pub topics: Vec<String>,
+    /// For a plain view, the columns that it reads of each of them. Older servers did not store it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub read_columns: BTreeMap<String, Vec<String>>,
     pub(crate) kind: Kind,
     pub(crate) query: Option<ViewQuery>,
     /// The catalog's names of the relations in its query.

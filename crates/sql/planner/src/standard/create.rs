@@ -1,5 +1,6 @@
 //! CREATE TABLE, ALTER TABLE and CREATE VIEW.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sql_algebra::Rel;
@@ -250,6 +251,7 @@ pub(super) fn view(
         fail!(code::INVALID_PARAMETER_VALUE, "unrecognized parameter \"{name}\"");
     }
     let mut new = declare_view(Kind::View, scope, create, text)?;
+    new.read_columns = columns_by_topic(scope, create.query.clone().into_rel());
     match context.catalog.find(&create.name, scope.dialect).filter(|_| create.or_replace) {
         Some(found) => {
             scope.require(&CREATE_OR_REPLACE)?;
@@ -286,6 +288,18 @@ fn is_unchanged(context: &Context<'_>, new: &Declaration, create: &CreateView) -
     let Ok(query) = resolver.checked(Ok(bound))? else { return Ok(false) };
     let read = read_columns(query.into_rel());
     Ok(read.is_some() && read == read_columns(create.query.clone().into_rel()))
+}
+
+/// Returns the names of the columns that a query reads. It is empty if the query cannot be optimized.
+fn columns_by_topic(scope: &Scope, rel: Rel) -> BTreeMap<String, Vec<String>> {
+    let mut all = BTreeMap::<String, Vec<String>>::new();
+    let Ok(rel) = sql_algebra::optimize_rel(rel, &Env::default()) else { return all };
+    for scan in rel.scans() {
+        let Some(source) = scope.sources().get(scan.relation.id as usize) else { continue };
+        let names = scan.columns.iter().map(|at| scan.relation.column_names[*at].clone());
+        all.entry(source.topic.clone()).or_default().extend(names);
+    }
+    all
 }
 
 /// Returns the relation and the columns of each scan, unless the query cannot be optimized.

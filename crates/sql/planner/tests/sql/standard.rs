@@ -64,8 +64,10 @@ fn stored_views_keep_their_columns_topics_and_state_layouts() {
     }
     assert_eq!(STORED.lines().count(), STATEMENTS.len());
     let catalog = replay(STORED.lines(), &World::new()).expect("replays");
-    // The stored views have no revision.
-    let new: Vec<_> = world.commands.iter().map(|it| it.replace(r#","revision":2"#, "")).collect();
+    // The stored views have no revision, and do not say which columns they read.
+    let as_stored =
+        |it: &String| it.replace(r#","revision":2"#, "").replace("read_columns", "ignored");
+    let new: Vec<_> = world.commands.iter().map(as_stored).collect();
     let new = replay(new.iter().map(String::as_str), &World::new()).expect("replays");
     assert!(catalog.views().eq(new.views()));
     assert_eq!(catalog.queries().count(), 4);

@@ -14,8 +14,10 @@ use crate::standard::{CORRECTION_HINT, skip_hint};
 impl SqlServer {
     /// This server's part of the queries that `SHOW QUERIES` would show to the viewer.
     pub fn jobs(&self, viewer: &dyn Viewer) -> Vec<JobStatus> {
-        if viewer.only_source().is_some() {
-            return Vec::new();
+        match viewer.only_source() {
+            Some(job_status::PLAIN_VIEWS) => return self.plain_views(viewer),
+            Some(_) => return Vec::new(),
+            None => {}
         }
         let (snapshot, mut all) = (self.0.commands.snapshot(), Vec::new());
         for query in snapshot.catalog.queries() {
@@ -58,6 +60,22 @@ impl SqlServer {
             all.push(job);
         }
         all
+    }
+
+    /// The views that are not materialized, with what they read.
+    fn plain_views(&self, viewer: &dyn Viewer) -> Vec<JobStatus> {
+        let Self(server) = self;
+        let snapshot = server.commands.snapshot();
+        let visible = snapshot.catalog.views().filter(|view| {
+            view.topics.iter().all(|topic| viewer.may_on_topic(Operation::Describe, topic))
+        });
+        Vec::from_iter(visible.map(|view| JobStatus {
+            kind: "view".to_owned(),
+            name: view.standard_name.clone(),
+            reads: view.topics.iter().cloned().map(Endpoint::Topic).collect(),
+            columns: view.read_columns.clone(),
+            ..JobStatus::default()
+        }))
     }
 
     /// Has the queries without transactions commit and wait for a cut, or continue.
