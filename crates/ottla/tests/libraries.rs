@@ -42,7 +42,8 @@ async fn stored_record(node: &Process, url: &str) -> ottla_client::ConsumerRecor
     let producer = Producer::new(&config).expect("a producer");
     let delivery = producer.send(ProducerRecord::new("t").value(bytes)).await.expect("room");
     delivery.await.expect("an offset");
-    let mut consumer = Consumer::new(&config.set("auto.offset.reset", "earliest")).expect("a consumer");
+    let mut consumer =
+        Consumer::new(&config.set("auto.offset.reset", "earliest")).expect("a consumer");
     consumer.assign(&[TopicPartition::new("t", 0)]);
     consumer.recv().await.expect("a record")
 }
@@ -53,7 +54,8 @@ fn both_libraries_apply_a_mask_and_stop_at_one_that_cannot_run() {
     let url = format!("http://127.0.0.1:{}", node.schemas_port);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let record = runtime.block_on(Box::pin(stored_record(&node, &url)));
-    for (expr, expected) in [("name == 'ssn' ; '***'", Some(person("***"))), ("hash(value)", None)] {
+    for (expr, expected) in [("name == 'ssn' ; '***'", Some(person("***"))), ("hash(value)", None)]
+    {
         // A registry that is running looks for new rules only every 10 seconds.
         let of_client = runtime.block_on(Box::pin(async {
             register(&url, expr).await;
@@ -66,7 +68,10 @@ fn both_libraries_apply_a_mask_and_stop_at_one_that_cannot_run() {
         let of_streams = Serde::<Person>::deserialize(&serde, "t", record.value().unwrap());
         for read in [of_client, of_streams.map_err(|error| error.to_string())] {
             assert_eq!(read.as_ref().ok(), expected.as_ref(), "{read:?}");
-            assert!(read.as_ref().err().is_none_or(|it| it.contains("the rule 'mask'")), "{read:?}");
+            assert!(
+                read.as_ref().err().is_none_or(|it| it.contains("the rule 'mask'")),
+                "{read:?}"
+            );
         }
     }
 }

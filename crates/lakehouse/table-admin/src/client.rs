@@ -175,7 +175,9 @@ fn decode(response: &DescribeClusterResponse) -> Result<Option<Vec<TableStatus>>
     Ok(tables)
 }
 
-pub(crate) fn reply<T: DeserializeOwned>(response: &DescribeClusterResponse) -> Result<Option<T>, Error> {
+pub(crate) fn reply<T: DeserializeOwned>(
+    response: &DescribeClusterResponse,
+) -> Result<Option<T>, Error> {
     check(response.error_code, response.error_message.as_deref())?;
     let mut tags = response.unknown_tagged_fields.as_slice().iter();
     let Some((_, bytes)) = tags.find(|(tag, _)| *tag == TABLES) else { return Ok(None) };

@@ -308,20 +308,25 @@ impl ReadRules {
     }
 }
 
-fn cached_in(topics: &Topics, records: Records<'_>, since: Option<Instant>, now: Instant) -> CachedRules {
-        let Some(parts) = topics.get(records.topic) else { return CachedRules::Missing };
-        let known = &parts[records.part as usize];
-        match known.entries.get(&records.id) {
-            Some(it) if now < it.expires && since.is_none_or(|since| since <= it.fetched) => {
-                CachedRules::Current(it.rules.clone())
-            }
-            _ if records.id.is_some() && known.is_binary_until.is_some_and(|end| now < end) => {
-                CachedRules::Current(None)
-            }
-            Some(it) if !it.subjects.is_empty() => CachedRules::Outdated(it.rules.clone()),
-            _ => CachedRules::Missing,
+fn cached_in(
+    topics: &Topics,
+    records: Records<'_>,
+    since: Option<Instant>,
+    now: Instant,
+) -> CachedRules {
+    let Some(parts) = topics.get(records.topic) else { return CachedRules::Missing };
+    let known = &parts[records.part as usize];
+    match known.entries.get(&records.id) {
+        Some(it) if now < it.expires && since.is_none_or(|since| since <= it.fetched) => {
+            CachedRules::Current(it.rules.clone())
         }
+        _ if records.id.is_some() && known.is_binary_until.is_some_and(|end| now < end) => {
+            CachedRules::Current(None)
+        }
+        Some(it) if !it.subjects.is_empty() => CachedRules::Outdated(it.rules.clone()),
+        _ => CachedRules::Missing,
     }
+}
 
 impl OfPart {
     fn insert(&mut self, id: Option<SchemaId>, entry: Entry) {

@@ -45,7 +45,8 @@ impl SinkRules {
         if !registry.is_configured && !self.is_decoding {
             return Ok(None);
         }
-        let changed = self.known.apply_exclusively(registry.client(), topic, part, bytes, schema_id).await;
+        let changed =
+            self.known.apply_exclusively(registry.client(), topic, part, bytes, schema_id).await;
         changed.map_err(|error| match error {
             ReadError::Unavailable(why) => (Cause::Unavailable, format!("Schema Registry: {why}")),
             ReadError::Blocked(why) => (Cause::Other, why),

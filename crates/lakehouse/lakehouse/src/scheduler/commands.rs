@@ -364,7 +364,11 @@ fn visible_stored(sender: &RequestContext, name: &TableName, topic: &str) -> Opt
     visible(sender, topic).filter(|_| !is_outside)
 }
 
-pub(super) fn require(sender: &RequestContext, operation: Operation, topic: &str) -> Result<(), Refusal> {
+pub(super) fn require(
+    sender: &RequestContext,
+    operation: Operation,
+    topic: &str,
+) -> Result<(), Refusal> {
     if sender.may(operation, Resource::Topic(topic)) {
         return Ok(());
     }

@@ -88,7 +88,10 @@ fn conditions_bind_older_versions_and_an_unsupported_one_is_rejected_or_rejects_
         assert_eq!(produce(&cluster, b"\0\0\0\0\x01\x02a").await.0, 0);
 
         let unchecked = json!({"validateRules": false}).to_string();
-        assert_eq!(world.ask(8081, None, (Method::PUT, "/config/orders-value"), &unchecked).await.0, 200);
+        assert_eq!(
+            world.ask(8081, None, (Method::PUT, "/config/orders-value"), &unchecked).await.0,
+            200
+        );
         register(&world, Some("unknown(message.id)")).await;
         world.env.sleep(Duration::from_secs(2)).await;
         let values = [&b"\0\0\0\0\x03\x02b\x02"[..], b"\0\0\0\0\x01\x02b"];

@@ -110,7 +110,8 @@ impl Index {
         self.retain(&|key| key != stamp.key);
         let Manifest { summary, contents } = manifest;
         let name = format!("{} {} {}", summary.cluster_id, summary.history, summary.selection);
-        let chunks = contents.logs().flat_map(|topic| topic.chunks()).chain(contents.table_chunks());
+        let chunks =
+            contents.logs().flat_map(|topic| topic.chunks()).chain(contents.table_chunks());
         let chunks = chunks.map(|it| (it.pack, it.position, it.size)).collect();
         self.series.entry(name).or_default().push(stamp, chunks);
         self.is_changed = true;

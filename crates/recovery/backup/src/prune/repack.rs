@@ -36,7 +36,12 @@ impl Live {
 
     /// The files of Iceberg tables have a lifetime that no topic has, and go by their age.
     fn of_table(&chunk: &Chunk) -> Live {
-        Live { lifetime: (true, i64::MIN), topic_hash: 0, max_timestamp: chunk.max_timestamp, chunk }
+        Live {
+            lifetime: (true, i64::MIN),
+            topic_hash: 0,
+            max_timestamp: chunk.max_timestamp,
+            chunk,
+        }
     }
 }
 

@@ -93,9 +93,7 @@ const RULES: &[Rule] = &[
         step: "Correct the producer, or give the view the option dead_letter_topic.",
     },
     Rule {
-        applies: |it| {
-            it.is("view") && ["SELECT*", ",*", ".*"].iter().any(|text| it.says(text))
-        },
+        applies: |it| it.is("view") && ["SELECT*", ",*", ".*"].iter().any(|text| it.says(text)),
         effect: "stops at a member without a column, if its * reads undeclared JSON",
         step: "Name its columns before the upgrade, or add _rest after it.",
     },
@@ -109,9 +107,7 @@ const RULES: &[Rule] = &[
                with CREATE OR REPLACE after the upgrade.",
     },
     Rule {
-        applies: |it| {
-            it.is("query") && (it.collects("COLLECT_LIST") || it.collects("COLLECT_SET"))
-        },
+        applies: |it| it.is("query") && (it.collects("COLLECT_LIST") || it.collects("COLLECT_SET")),
         effect: "fails at a list of more than 1,000 values, which it now cuts off",
         step: "To cut lists off, set ksql.functions.collect_list.limit or collect_set.limit.",
     },
@@ -166,7 +162,8 @@ mod tests {
     #[test]
     fn a_view_is_listed_unless_it_may_skip_its_rows() {
         let counting = "CREATE MATERIALIZED VIEW v AS SELECT count(*), a * b FROM t";
-        let skipping = "CREATE MATERIALIZED VIEW v WITH (dead_letter_topic = 'd') AS SELECT a FROM t";
+        let skipping =
+            "CREATE MATERIALIZED VIEW v WITH (dead_letter_topic = 'd') AS SELECT a FROM t";
         for (statement, warning, expected) in [
             (counting, "", &[][..]),
             (counting, "failed-rows", &["Correct them"]),
@@ -198,7 +195,9 @@ mod tests {
 
     #[test]
     fn every_reader_is_listed_for_a_rule_that_it_has_not_applied() {
-        for (kind, warning) in [("sink", "read-rule:t"), ("push", "read-rule"), ("table", "read-rule")] {
+        for (kind, warning) in
+            [("sink", "read-rule:t"), ("push", "read-rule"), ("table", "read-rule")]
+        {
             let job = Job { status: &status(kind, warning), query: &Value::Null, table: None };
             check(&job, &["the rule is disabled"]);
         }
@@ -215,10 +214,15 @@ mod tests {
         ] {
             let (name, value) = setting;
             let table = Table {
-                status: TableStatus { mode: Some(mode.to_owned()), bad_records, ..Default::default() },
+                status: TableStatus {
+                    mode: Some(mode.to_owned()),
+                    bad_records,
+                    ..Default::default()
+                },
                 settings: BTreeMap::from([(name.to_owned(), value.to_owned())]),
             };
-            let job = Job { status: &status("table", ""), query: &Value::Null, table: Some(&table) };
+            let job =
+                Job { status: &status("table", ""), query: &Value::Null, table: Some(&table) };
             check(&job, expected);
         }
     }

@@ -100,7 +100,11 @@ async fn get(env: &Env, service: &Service, target: String) -> Result<Option<Valu
     send(env, service, ClientRequest { method: web::Method::GET, target, headers, body }).await
 }
 
-async fn send(env: &Env, service: &Service, request: ClientRequest) -> Result<Option<Value>, Error> {
+async fn send(
+    env: &Env,
+    service: &Service,
+    request: ClientRequest,
+) -> Result<Option<Value>, Error> {
     let response = service.send(env, request, crate::TIMEOUT).await?;
     if response.status == 404 {
         return Ok(None);

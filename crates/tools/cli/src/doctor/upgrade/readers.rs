@@ -80,7 +80,9 @@ async fn describe_queries(admin: &Admin, properties: &Properties) -> Result<Vec<
     let request = ClientRequest {
         method: web::Method::POST,
         target: "/ksql".to_owned(),
-        headers: [(CONTENT_TYPE, HeaderValue::from_static("application/json"))].into_iter().collect(),
+        headers: [(CONTENT_TYPE, HeaderValue::from_static("application/json"))]
+            .into_iter()
+            .collect(),
         body: json!({"ksql": "SHOW QUERIES EXTENDED;"}).to_string().into(),
     };
     let answer = super::send(admin.cluster().env(), &service.ok_or_else(hidden)?, request).await?;
@@ -97,7 +99,8 @@ async fn describe_tables(admin: &Admin) -> Result<BTreeMap<String, Table>, Error
             for (_, entries) in admin.describe_configs(TOPIC_RESOURCE, &names).await? {
                 let mut entries = entries?;
                 // The defaults of a table's settings are what the upgrade changes.
-                entries.retain(|it| it.config_source == OF_TOPIC || !it.name.starts_with("iceberg."));
+                entries
+                    .retain(|it| it.config_source == OF_TOPIC || !it.name.starts_with("iceberg."));
                 let values = entries.into_iter().filter_map(|it| Some((it.name, it.value?)));
                 settings.extend(values.map(|(name, value)| (name.to_string(), value.to_string())));
             }
