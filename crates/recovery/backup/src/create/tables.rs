@@ -21,7 +21,7 @@ use crate::manifest::{Chunk, Contents, Manifest, Secrets, format_time};
 use crate::secrets::Key;
 use crate::selection::matches_any;
 use crate::warehouse::{File, Table, Warehouse};
-use crate::{Error, topics};
+use crate::{Error, sealed, topics};
 
 /// How often one table is listed. Each listing has only the files of the last moments to add.
 const LISTINGS_MAX: usize = 8;
@@ -29,6 +29,7 @@ const LISTINGS_MAX: usize = 8;
 /// delete those records before the cut.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(5);
 const ROUNDS_MAX: usize = 3;
+const OLD_BROKER: &str = "a broker is Apache Kafka, or needs an upgrade";
 
 /// A table in an earlier backup.
 pub(super) struct EarlierTable {
@@ -102,15 +103,17 @@ impl<'a> Copier<'a, '_> {
         let locate = || async { Ok(WarehouseClient::locate(cluster).await?) };
         let client = match retrying(env, &|| Box::pin(locate())).await? {
             Some(client) if client.site.is_default => client,
-            None if !self.base.tables.is_empty() => {
-                return Ok(self.fail_all("a broker is Apache Kafka, or needs an upgrade"));
-            }
+            None if !self.base.tables.is_empty() => return Ok(self.fail_all(OLD_BROKER)),
             _ => return Ok(Copied::default()),
         };
         let mut warehouse = Warehouse { catalog_end: Some(0), tables: Vec::new() };
         let mut copied = Copied::default();
         if !client.site.has_catalog {
             return Ok(Copied { warehouse: Some(warehouse), ..copied });
+        }
+        // An earlier release could neither continue nor prune a backup with tables.
+        if !retrying(env, &|| Box::pin(sealed::is_read_by_all_brokers(cluster))).await? {
+            return Ok(self.fail_all(OLD_BROKER));
         }
         self.uploader.progress.doing("listing the Iceberg tables");
         let catalog = vec![(Str::from_static(ICEBERG_CATALOG), 0)];
