@@ -9,12 +9,13 @@ use replication::{Cleaner, Replicas, Scrubber, ToLeaders};
 
 use crate::settings;
 
-/// Compaction, the search for bit rot, the refill of missing ranges, and the check of replaced logs.
+/// Compaction, erasure, the search for bit rot, the refill of missing ranges, and the check of replaced logs.
 #[derive(Debug, Clone)]
 pub(crate) struct LogTasks {
     env: Env,
     pub(crate) cleaner: Arc<Cleaner>,
     pub(crate) scrubber: Arc<Scrubber>,
+    erasure: Arc<Task<()>>,
     refill: Arc<Task<()>>,
     replaced: Arc<Task<()>>,
 }
@@ -30,13 +31,14 @@ impl LogTasks {
     ) -> Self {
         replicas.expire_by(Box::new(PeerClocks(liveness.clone())));
         let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(env, config));
+        let erasure = Arc::new(env.spawn("erasure", Arc::clone(&cleaner).erase()));
         let refill = Arc::clone(replicas).refill(Arc::clone(&others), Arc::clone(&cleaner));
         let refill = Arc::new(env.spawn("refill", refill));
         let replaced = Arc::clone(replicas).check_replaced(Arc::clone(&others));
         let replaced = Arc::new(env.spawn("replaced replicas", replaced));
         let pace = settings::scrubber(config);
         let scrubber = Scrubber::start(env, Arc::clone(replicas), others, pace);
-        Self { env: env.clone(), cleaner, scrubber, refill, replaced }
+        Self { env: env.clone(), cleaner, scrubber, erasure, refill, replaced }
     }
 
     /// Puts settings in force that were changed.
@@ -48,6 +50,7 @@ impl LogTasks {
     pub(crate) fn stop(&self) {
         self.cleaner.stop();
         self.scrubber.stop();
+        self.erasure.abort();
         self.refill.abort();
         self.replaced.abort();
     }

@@ -22,6 +22,7 @@ use crate::isr_changes::{IsrChanges, Proposed};
 use crate::mirror_cuts::MirrorCuts;
 use crate::partition::{Following, LostEnds, Partition};
 use crate::producer_expiry::ProducerLimit;
+use crate::erasures::Erasures;
 use crate::refill::Refills;
 use crate::retention::ExpiryClock;
 use crate::scrubber::{ReadBudget, Suspects};
@@ -86,6 +87,7 @@ pub(crate) struct BrokerContext {
     pub(crate) suspects: Suspects,
     pub(crate) read_budget: ReadBudget,
     pub(crate) trash: RecordTrash,
+    pub(crate) erasures: Erasures,
     pub(crate) feed: Feed,
     pub(crate) searches: Searches,
 }
@@ -129,6 +131,7 @@ impl BrokerContext {
             suspects: Suspects::default(),
             read_budget: ReadBudget::default(),
             trash: RecordTrash::default(),
+            erasures: Erasures::default(),
             feed: Feed::default(),
             searches,
         }

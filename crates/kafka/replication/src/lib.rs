@@ -14,6 +14,7 @@ mod cleaner;
 mod closing;
 mod delete_records;
 mod digest;
+mod erasures;
 mod error;
 mod feed;
 mod fetcher;

@@ -218,7 +218,7 @@ fn delete_segments(partition: &Partition, below: i64, now_ms: i64) -> Result<Exp
         }
         let (job, generation) = (state.log.trash_job(start, bound, now_ms), partition.generation());
         drop(state);
-        partition.keep_in_trash(&job);
+        partition.keep_in_trash(job);
         state = partition.lock();
         if partition.generation() != generation {
             return Ok(Expired::default());

@@ -184,7 +184,9 @@ impl Partition {
     }
 
     /// The removal goes on after a failure, since the trash must not keep a disk full.
-    pub(crate) fn keep_in_trash(&self, job: &TrashJob) {
+    pub(crate) fn keep_in_trash(&self, mut job: TrashJob) {
+        // No erasure would reach a segment in the trash.
+        job.skip_below(self.unfinished_erasure().map_or(0, |erased| erased.offset));
         if let Err(error) = job.run() {
             tracing::warn!("cannot keep removed segments of {self:?} in the trash: {error}");
         }

@@ -52,7 +52,7 @@ impl Handle {
                     let mut decision =
                         machine.delete_topics(&asked, &rights, &|count| counted.take(count))?;
                     if erases {
-                        machine.erase_from_trash(&mut decision, &rights);
+                        machine.erase_from_trash(&mut decision, &rights, now_ms);
                     } else if holds {
                         machine.hold_in_trash(&mut decision, &by, now_ms)?;
                     } else {

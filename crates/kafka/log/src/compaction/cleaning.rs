@@ -391,7 +391,7 @@ impl Cleaning {
 }
 
 /// Marks a batch as corrupt, so that it is no longer served to readers either.
-fn rotten(segment: &Arc<Segment>, position: u64, reason: records::Error) -> Error {
+pub(super) fn rotten(segment: &Arc<Segment>, position: u64, reason: records::Error) -> Error {
     let offset = segment.base_offset;
     match rot::note(segment, position as u32, offset, reason.to_string()) {
         Ok(found) => found.iter().for_each(RottenBatch::report),
@@ -400,13 +400,8 @@ fn rotten(segment: &Arc<Segment>, position: u64, reason: records::Error) -> Erro
     Error::corrupt(segment.path(SegmentFile::Log), position, reason)
 }
 
-fn append(output: &mut Output, batch: &BatchView<'_>, kept: &Kept) -> Result<(), Error> {
-    let bytes: &[u8] = match kept {
-        Kept::Nothing => return Ok(()),
-        Kept::Whole => batch.bytes(),
-        Kept::Rebuilt(bytes) => bytes,
-        Kept::Emptied(header) => header,
-    };
+pub(super) fn append(output: &mut Output, batch: &BatchView<'_>, kept: &Kept) -> Result<(), Error> {
+    let bytes = kept.bytes(batch);
     match BatchHeader::parse(bytes)? {
         Some(header) => output.append(bytes, &header),
         None => Ok(()),

@@ -52,6 +52,18 @@ pub(crate) enum Kept {
     Emptied([u8; layout::BATCH_OVERHEAD]),
 }
 
+impl Kept {
+    /// What is written in the place of `batch`.
+    pub(crate) fn bytes<'a>(&'a self, batch: &BatchView<'a>) -> &'a [u8] {
+        match self {
+            Self::Nothing => &[],
+            Self::Whole => batch.bytes(),
+            Self::Rebuilt(bytes) => bytes,
+            Self::Emptied(header) => header,
+        }
+    }
+}
+
 /// Filters the batches of a log in order, from its start.
 #[derive(Default)]
 pub(crate) struct Filter {

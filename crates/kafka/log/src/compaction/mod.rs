@@ -18,6 +18,7 @@
 //!   puts it in place.
 //! - `progress` checkpoints how far a log was cleaned.
 //! - [`StreamCleaning`] applies the same rules to batches that come from tiered storage.
+//! - [`Erasure`] uses `output` and `swap` to remove erased records from the first segment.
 //!
 //! **Invariants.** Until a group of segments is replaced as a whole, the log is untouched; the
 //! replacement is synced first. Offsets never change. Nothing at or above the first uncleanable
@@ -25,6 +26,7 @@
 
 mod chunk;
 mod cleaning;
+mod erasure;
 mod filter;
 mod offset_map;
 pub(crate) mod output;
@@ -38,6 +40,7 @@ mod transactions;
 mod unread;
 
 pub use cleaning::{CleanError, Cleaning, CleaningOptions, CleaningSummary, Step};
+pub use erasure::{Erasure, ErasureStep, erase_from_batches};
 pub use pace::Pace;
 pub use plan::Cleanable;
 pub use stream::StreamCleaning;

@@ -4,7 +4,7 @@ use records::{Error, batches};
 use replica::AbortedTransaction;
 
 use super::cleaning::{CleaningOptions, note_keys};
-use super::filter::{self, Filter, Kept, Rules};
+use super::filter::{self, Filter, Rules};
 use super::offset_map::OffsetMap;
 use super::transactions::Transactions;
 use crate::log::Log;
@@ -89,12 +89,7 @@ impl StreamCleaning {
         for batch in batches(bytes) {
             let batch = batch?;
             let rules = rules.of_batch(&batch, self.first_unread_offset);
-            match self.filter.filter(&batch, &self.map, &rules)? {
-                Kept::Nothing => {}
-                Kept::Whole => kept.extend_from_slice(batch.bytes()),
-                Kept::Rebuilt(bytes) => kept.extend_from_slice(&bytes),
-                Kept::Emptied(header) => kept.extend_from_slice(&header),
-            }
+            kept.extend_from_slice(self.filter.filter(&batch, &self.map, &rules)?.bytes(&batch));
         }
         Ok((kept, self.filter.transactions.take_retained()))
     }

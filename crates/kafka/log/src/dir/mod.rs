@@ -10,7 +10,7 @@ pub(crate) mod space;
 pub(crate) mod stalls;
 pub(crate) mod trash;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use env::{FileLock, Files};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use wire::Uuid;
 
 use crate::dir::encryption::Encryption;
@@ -62,6 +62,8 @@ struct State {
     writes: Writes,
     replicas: AtomicUsize,
     removals: Mutex<Vec<Removal>>,
+    /// Shared while files are removed, so that a purge can wait for those of other threads.
+    removing: RwLock<()>,
     /// The truncation offsets of logs truncated since the recovery points were written. The lock is
     /// held while a checkpoint is replaced.
     cut: Mutex<HashMap<TopicPartition, i64>>,
@@ -125,6 +127,7 @@ impl LogDir {
             writes: Writes::default(),
             replicas: AtomicUsize::new(0),
             removals: Mutex::default(),
+            removing: RwLock::default(),
             cut: Mutex::default(),
             lowered_starts: Mutex::default(),
             start_lowerings: AtomicU64::new(0),
@@ -319,9 +322,28 @@ impl LogDir {
     /// Removes the files and directories that are due (`file.delete.delay.ms`). May take long. What
     /// cannot be removed is logged and left to the next start.
     pub fn remove_deleted(&self, now_ms: i64) {
+        self.remove_selected(&|removal| removal.due_ms <= now_ms);
+    }
+
+    /// Removes at once what an erasure must not leave: all deleted directories, the deleted files in
+    /// the directories `replicas`, and the journal. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// The log directory is offline.
+    pub fn purge(&self, replicas: &BTreeSet<PathBuf>) -> Result<(), Error> {
+        self.check_online()?;
+        // The deleted segments of another log may be the only sign of where that starts.
+        let is_purged = |parent: &Path| parent == self.path() || replicas.contains(parent);
+        self.remove_selected(&|removal| removal.path.parent().is_some_and(is_purged));
+        drop(self.0.removing.write());
+        self.wipe_journal()
+    }
+
+    fn remove_selected(&self, selects: &dyn Fn(&Removal) -> bool) {
+        let _removing = self.0.removing.read_recursive();
         let due: Vec<Removal> = {
             let mut removals = self.0.removals.lock();
-            removals.extract_if(.., |removal| removal.due_ms <= now_ms).collect()
+            removals.extract_if(.., |removal| selects(removal)).collect()
         };
         if !due.is_empty() {
             self.note_removal();

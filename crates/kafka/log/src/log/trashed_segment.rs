@@ -203,6 +203,11 @@ impl Removed {
 pub struct TrashJob(Vec<Removed>);
 
 impl TrashJob {
+    /// Leaves out the segments that begin below `offset`.
+    pub fn skip_below(&mut self, offset: i64) {
+        self.0.retain(|removed| removed.trashed.base_offset >= offset);
+    }
+
     /// Links the segments into the trash, unless the disk is nearly full. Blocks on disk I/O, and
     /// needs no lock.
     ///

@@ -87,13 +87,17 @@ impl Controller {
         &self,
         decision: &mut Decision<Vec<DeletedTopic>>,
         rights: &dyn Fn(&str) -> TopicRights,
+        now_ms: i64,
     ) {
+        // A broker that has just failed is not fenced yet.
+        let session_ms = self.settings.broker_session_timeout_ms();
+        let until_ms = Some(now_ms.saturating_add_unsigned(2 * session_ms));
         self.note_namesakes(decision);
         let erased = decision.response.iter().filter(|it| it.result.is_ok());
         for topic in erased.filter_map(|it| self.image.topics.by_id(it.topic.id)).take(TOPICS_MAX) {
             let mut brokers = topic.partitions().flat_map(|it| it.1.replicas.iter().copied());
             decision.records.extend(self.image.trash.removal(topic.id));
-            decision.records.extend(self.tombstone(topic.id, &mut brokers));
+            decision.records.extend(self.tombstone(topic.id, &mut brokers, until_ms));
         }
         for deleted in &mut decision.response {
             if deleted.result.as_ref().is_err_and(|it| it.reason == Reason::UnknownTopicId)
@@ -101,7 +105,7 @@ impl Controller {
             {
                 deleted.result = match rights(&entry.name) {
                     TopicRights::Delete => {
-                        decision.records.extend(self.erasure(entry));
+                        decision.records.extend(self.erasure(entry, until_ms));
                         deleted.topic.name = Some(entry.name.clone());
                         Ok(())
                     }
@@ -112,35 +116,40 @@ impl Controller {
         }
     }
 
-    fn erasure(&self, entry: &TrashedTopic) -> Vec<MetadataRecord> {
+    fn erasure(&self, entry: &TrashedTopic, until_ms: Option<i64>) -> Vec<MetadataRecord> {
         let mut records = self.image.trash.removal(entry.id);
         if entry.state != TrashState::Restored {
             let mut brokers = entry.partitions.iter().flat_map(|it| it.replicas.iter().copied());
-            records.extend(self.tombstone(entry.id, &mut brokers));
+            records.extend(self.tombstone(entry.id, &mut brokers, until_ms));
         }
         records
     }
 
-    /// Tells the brokers that are down to delete their logs, which they would keep as strays.
+    /// Tells the brokers that are down to delete their logs, which they would keep as strays. With
+    /// `until_ms` it tells all of them, which then remove their files without the usual delay.
     fn tombstone(
         &self,
         id: Uuid,
         brokers: &mut dyn Iterator<Item = i32>,
+        until_ms: Option<i64>,
     ) -> Option<MetadataRecord> {
-        let mut down = BTreeSet::new();
-        down.extend(brokers.filter(|id| self.misses_erasures(*id)));
-        let is_stored = !down.is_empty()
-            && self.image.trash.tombstone_count() < TOPICS_MAX
+        let mut told = BTreeSet::new();
+        told.extend(brokers.filter(|id| until_ms.is_some() || self.misses_erasures(*id)));
+        // Half of the room stays for the brokers that are known to be down.
+        let has_down = told.iter().any(|id| self.misses_erasures(*id));
+        let count_max = if has_down { TOPICS_MAX } else { TOPICS_MAX / 2 };
+        let is_stored = !told.is_empty()
+            && self.image.trash.tombstone_count() < count_max
             && self.image.broker_without_trash().is_none();
-        is_stored.then(|| TrashImage::tombstone(id, &down))
+        is_stored.then(|| TrashImage::tombstone(id, &told, until_ms.unwrap_or(0)))
     }
 
     fn misses_erasures(&self, broker: i32) -> bool {
         self.image.cluster.broker(broker).is_some_and(|it| !it.is_active())
     }
 
-    fn obsolete_tombstones(&self) -> Vec<Uuid> {
-        self.image.trash.obsolete_tombstones(&|id| self.misses_erasures(id))
+    fn expiring_tombstones(&self) -> Vec<(Uuid, i64)> {
+        self.image.trash.expiring_tombstones(&|id| self.misses_erasures(id))
     }
 
     /// Stores how a transaction has ended that may be open in deleted topics.
@@ -168,11 +177,12 @@ impl Controller {
 
     /// The wall time at which [`Self::expire_trash`] has work.
     pub fn trash_due_ms(&self) -> Option<i64> {
-        if !self.obsolete_tombstones().is_empty() || self.are_lockouts_due() {
+        if self.are_lockouts_due() {
             return Some(i64::MIN);
         }
+        let tombstones = self.expiring_tombstones().into_iter().map(|(_, until_ms)| until_ms);
         let due = [self.topics_due_ms(), self.trashed_records_due_ms(), self.topic_marks_due_ms()];
-        due.into_iter().flatten().min()
+        due.into_iter().flatten().chain(tombstones).min()
     }
 
     fn topics_due_ms(&self) -> Option<i64> {
@@ -195,8 +205,10 @@ impl Controller {
         let retention_ms = self.trash_retention_ms();
         let mut usage = TrashUsage::default();
         let mut records = Vec::new();
-        for id in self.obsolete_tombstones() {
-            records.extend(self.image.trash.removal(id));
+        for (id, until_ms) in self.expiring_tombstones() {
+            if until_ms <= now_ms {
+                records.extend(self.image.trash.removal(id));
+            }
         }
         for entry in by_priority(&mut self.image.trash.entries().map(|it| &**it)) {
             let is_due = self.entry_due_ms(entry, retention_ms) <= now_ms;
@@ -206,7 +218,7 @@ impl Controller {
             if is_due && entry.state == TrashState::Restoring {
                 records.push(state_record(entry, TrashState::Deleted, now_ms));
             } else if is_due || !usage.admit(entry) {
-                records.extend(self.erasure(entry));
+                records.extend(self.erasure(entry, None));
             }
             if records.len() >= RECORDS_PER_REQUEST_MAX {
                 break;

@@ -1,7 +1,7 @@
 //! Orders the removals of a partition's records, their restores and their erasure.
 
 use wire::extension::trashed_records::{
-    BY_RETENTION, ERASE, NOTE, RESTORE, STATIC_RETENTION, UNDONE,
+    BY_RETENTION, ERASE, ERASE_BELOW, NOTE, RESTORE, STATIC_RETENTION, UNDONE,
 };
 use wire::extensions::TrashedRecordsRequest;
 use wire::extensions::trashed_records_request::TrashAction;
@@ -9,7 +9,7 @@ use wire::stored::metadata::{MetadataRecord, PartitionChangeRecord};
 
 use super::error::{Error, Reason, Result};
 use super::{Controller, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::image::{Removal, RestoredStart, StaticRetention, TrashedRecords};
+use crate::image::{ErasedRecords, Removal, RestoredStart, StaticRetention, TrashedRecords};
 
 /// The most removals of a partition, and the most retention changes of a topic.
 pub(super) const ROWS_MAX: usize = 8;
@@ -43,8 +43,17 @@ impl Controller {
                     records.extend([entry.record(id, index), new_epoch]);
                 }
                 ERASE => {
-                    let of_topic = trash.iter().filter(|it| it.0 == id);
-                    records.extend(of_topic.map(|it| after(it.2, i64::MAX).record(id, it.1)));
+                    for (_, index, entry) in trash.iter().filter(|it| it.0 == id) {
+                        let rest = after(entry, i64::MAX);
+                        records.extend((rest != *entry).then(|| rest.record(id, index)));
+                    }
+                }
+                ERASE_BELOW => {
+                    // A restore, which may have lowered the log start since, begins a new epoch.
+                    self.led_in_epoch(action)?;
+                    if erase_below(&mut entry, action) {
+                        records.push(entry.record(id, index));
+                    }
                 }
                 STATIC_RETENTION => {
                     let new = StaticRetention::of_action(action);
@@ -53,7 +62,22 @@ impl Controller {
                 _ => return Err(Error::standard(Reason::InvalidRequest)),
             }
         }
+        if request.action == ERASE_BELOW {
+            // An erasure has no time at which the entries of a deleted topic would be looked at.
+            let gone = trash.iter().filter(|(id, ..)| !self.image.keeps_topic(*id));
+            let gone = gone.take(RECORDS_PER_REQUEST_MAX.saturating_sub(records.len()));
+            records.extend(gone.map(|(id, index, _)| TrashedRecords::default().record(id, index)));
+        }
         Ok(Decision { records, response: (), is_atomic: request.action == RESTORE })
+    }
+
+    /// The leader of the action's partition, if that is still in the action's epoch.
+    fn led_in_epoch(&self, action: &TrashAction) -> Result<i32> {
+        let topic = self.image.topics.by_id(action.topic_id);
+        let partition = topic.and_then(|it| it.partition(action.partition));
+        let partition =
+            partition.filter(|it| it.has_leader() && it.leader_epoch == action.leader_epoch);
+        partition.map(|it| it.leader).ok_or_else(|| Error::standard(Reason::FencedLeaderEpoch))
     }
 
     /// Undoes the removals from `first_ms` on. Returns the record of the new leader epoch.
@@ -64,10 +88,7 @@ impl Controller {
         now_ms: i64,
     ) -> Result<MetadataRecord> {
         let TrashAction { topic_id, partition: partition_id, start_offset, first_ms, .. } = *action;
-        let partition = self.image.topics.by_id(topic_id).and_then(|it| it.partition(partition_id));
-        let partition =
-            partition.filter(|it| it.has_leader() && it.leader_epoch == action.leader_epoch);
-        let partition = partition.ok_or_else(|| Error::standard(Reason::FencedLeaderEpoch))?;
+        let leader = self.led_in_epoch(action)?;
         if let Some(reason) = self.obstacle_to_restore(entry, action) {
             return Err(Error::new(Reason::PolicyViolation, reason));
         }
@@ -77,13 +98,13 @@ impl Controller {
                 removal.end_offset = UNDONE;
             }
         }
-        let (leader_epoch, epochs) = (partition.leader_epoch + 1, action.epochs.clone());
+        let (leader_epoch, epochs) = (action.leader_epoch + 1, action.epochs.clone());
         entry.restored =
             Some(RestoredStart { time_ms: now_ms, leader_epoch, start_offset, epochs });
         Ok(MetadataRecord::PartitionChange(PartitionChangeRecord {
             topic_id,
             partition_id,
-            leader: partition.leader,
+            leader,
             ..PartitionChangeRecord::default()
         }))
     }
@@ -153,6 +174,20 @@ fn after(entry: &TrashedRecords, time_ms: i64) -> TrashedRecords {
     rest
 }
 
+/// Makes the removal of all records below a leader's log start final. Returns whether that is new.
+fn erase_below(entry: &mut TrashedRecords, action: &TrashAction) -> bool {
+    let TrashAction { start_offset: offset, leader_epoch, .. } = *action;
+    if entry.erased.is_some_and(|it| it.leader_epoch == leader_epoch && it.offset >= offset) {
+        return false;
+    }
+    entry.erased = Some(ErasedRecords { offset, leader_epoch });
+    entry.removals.iter_mut().for_each(|it| it.start_offset = it.start_offset.max(offset));
+    if let Some(restored) = &mut entry.restored {
+        restored.start_offset = restored.start_offset.max(offset);
+    }
+    true
+}
+
 /// Adds a removal. Returns false if the entry has it already.
 fn note(entry: &mut TrashedRecords, action: &TrashAction, changed_ms: i64, now_ms: i64) -> bool {
     let TrashAction { start_offset, end_offset, queue_offset, leader_epoch, .. } = *action;
@@ -165,6 +200,9 @@ fn note(entry: &mut TrashedRecords, action: &TrashAction, changed_ms: i64, now_m
         return false;
     };
     let time_ms = entry.removals.last().map_or(time_ms, |it| time_ms.max(it.time_ms + 1));
+    // The leader may have reported its log start just before an earlier deletion that is erased now.
+    let erased = entry.erased.filter(|it| it.leader_epoch == leader_epoch);
+    let start_offset = start_offset.max(erased.map_or(0, |it| it.offset));
     entry.removals.push(Removal { time_ms, start_offset, end_offset, queue_offset, leader_epoch });
     if entry.removals.len() > ROWS_MAX {
         // The two oldest can then only be undone together.

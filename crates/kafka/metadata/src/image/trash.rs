@@ -15,7 +15,8 @@ use super::{ConfigMap, Image, ResourceType, TransactionOutcome, TrashState, Tras
 
 /// The most transaction outcomes of one topic.
 const OUTCOMES_MAX: usize = 1_000;
-/// The only field of a tombstone: the brokers that were down when the topic was erased.
+/// The only field of a tombstone: the brokers that must see it, and after `@` the time until which it
+/// stays in any case, separated by commas.
 const ERASED_FIELD: &str = "erased";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -102,24 +103,36 @@ impl TrashImage {
         })
     }
 
-    pub(crate) fn tombstone(id: Uuid, brokers: &BTreeSet<i32>) -> MetadataRecord {
-        let brokers = Vec::from_iter(brokers.iter().map(i32::to_string));
-        Self::record(id, ERASED_FIELD, Some(brokers.join(",").into()))
+    pub(crate) fn tombstone(id: Uuid, brokers: &BTreeSet<i32>, until_ms: i64) -> MetadataRecord {
+        let mut words = Vec::from_iter(brokers.iter().map(i32::to_string));
+        words.push(format!("@{until_ms}"));
+        Self::record(id, ERASED_FIELD, Some(words.join(",").into()))
+    }
+
+    /// The topics that were erased a moment ago, or while one of their brokers was down.
+    pub fn tombstones(&self) -> impl Iterator<Item = Uuid> {
+        self.tombstone_values().map(|(id, _)| id)
+    }
+
+    fn tombstone_values(&self) -> impl Iterator<Item = (Uuid, &Str)> {
+        let all = self.fields.iter().take_while(|_| self.tombstone_count() > 0);
+        all.filter_map(|(id, fields)| Some((*id, fields.get(ERASED_FIELD)?)))
     }
 
     pub(crate) fn tombstone_count(&self) -> usize {
         self.fields.len() - self.topics.len()
     }
 
-    /// The erased topics of which no broker `is_down` any more.
-    pub(crate) fn obsolete_tombstones(&self, is_down: &dyn Fn(i32) -> bool) -> Vec<Uuid> {
-        if self.tombstone_count() == 0 {
-            return Vec::new();
+    /// The erased topics of which no broker `is_down`, each with the time at which its tombstone may go.
+    pub(crate) fn expiring_tombstones(&self, is_down: &dyn Fn(i32) -> bool) -> Vec<(Uuid, i64)> {
+        let mut expiring = Vec::new();
+        for (id, value) in self.tombstone_values() {
+            if !value.split(',').any(|word| word.parse::<i32>().is_ok_and(is_down)) {
+                let until_ms = value.split_once('@').and_then(|(_, ms)| ms.parse().ok());
+                expiring.push((id, until_ms.unwrap_or(i64::MIN)));
+            }
         }
-        let is_obsolete =
-            |ids: &Str| !ids.split(',').any(|id| id.parse::<i32>().is_ok_and(is_down));
-        let all = self.fields.iter();
-        all.filter(|it| it.1.get(ERASED_FIELD).is_some_and(is_obsolete)).map(|it| *it.0).collect()
+        expiring
     }
 
     /// The records that remove an entry, if there is one.
@@ -206,8 +219,8 @@ impl Image {
         self.topics.by_id(id).is_some() || self.trash.contains(id)
     }
 
-    /// Whether a topic was erased while one of its brokers was down. That the image lacks a topic
-    /// does not prove this, since the metadata may be from a backup.
+    /// Whether a topic has a [tombstone](TrashImage::tombstones). That the image lacks a topic does not
+    /// prove an erasure, since the metadata may be from a backup.
     pub fn has_erased(&self, id: Uuid) -> bool {
         self.trash.fields.get(&id).is_some_and(|it| it.contains_key(ERASED_FIELD))
             && !self.keeps_topic(id)

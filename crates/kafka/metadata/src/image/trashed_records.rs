@@ -1,4 +1,4 @@
-//! What DeleteRecords and changed retention settings have removed, and what was restored.
+//! What DeleteRecords and changed retention settings have removed, and what was restored or erased.
 //!
 //! The entries are the cluster-wide broker settings `trash.records.ID.PARTITION`, with partition -1
 //! for a topic's retention changes. A value is a list of rows such as `r,1700000000000,0,500,-1,3`. The
@@ -126,6 +126,14 @@ pub struct RestoredStart {
     pub epochs: Vec<i64>,
 }
 
+/// No replica may keep the records below `offset` in its files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ErasedRecords {
+    pub offset: i64,
+    /// Records of later epochs are not affected, even if a truncation has given them lower offsets.
+    pub leader_epoch: i32,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrashedRecords {
     /// Only in the entry of a topic. The oldest first.
@@ -136,6 +144,8 @@ pub struct TrashedRecords {
     pub noted_ms: i64,
     /// Stays as long as the topic, since a replica may be down for any time.
     pub restored: Option<RestoredStart>,
+    /// The last erasure. It stays as long as the topic, too.
+    pub erased: Option<ErasedRecords>,
 }
 
 impl TrashedRecords {
@@ -177,6 +187,9 @@ impl TrashedRecords {
             let epochs: Vec<String> = epochs.iter().map(i64::to_string).collect();
             rows.push(format!("s,{time_ms},{leader_epoch},{start_offset},{}", epochs.join(",")));
         }
+        if let Some(ErasedRecords { offset, leader_epoch }) = self.erased {
+            rows.push(format!("e,{offset},{leader_epoch}"));
+        }
         (!rows.is_empty()).then(|| Str::from(rows.join(" ")))
     }
 
@@ -213,6 +226,9 @@ impl TrashedRecords {
                     let leader_epoch = epoch as i32;
                     entry.restored =
                         Some(RestoredStart { time_ms, leader_epoch, start_offset, epochs });
+                }
+                ("e", &[Some(offset), Some(epoch)]) => {
+                    entry.erased = Some(ErasedRecords { offset, leader_epoch: epoch as i32 });
                 }
                 _ => {}
             }
@@ -310,7 +326,7 @@ mod tests {
 
     #[test]
     fn an_entry_keeps_its_stored_form() {
-        let text = "c,5,-1,,1 r,6,0,500,-1,2 r,7,500,-1,510,2 n,5 s,8,3,0,0,0,2,40";
+        let text = "c,5,-1,,1 r,6,0,500,-1,2 r,7,500,-1,510,2 n,5 s,8,3,0,0,0,2,40 e,0,1";
         let entry = TrashedRecords::decode(&format!("{text} later,1"));
         assert_eq!(entry.encode().as_deref(), Some(text));
         assert_eq!([6, 7, 8].map(|time_ms| entry.deleted_before(time_ms)), [0, 500, 500]);

@@ -17,6 +17,7 @@ use wire::Str;
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
+mod erasure;
 mod metrics;
 mod on_demand;
 

@@ -109,7 +109,7 @@ impl Partition {
         if let Err(error) = state.log.detach(start_offset..end_offset, now_ms) {
             tracing::warn!("cannot keep removed segments of {self:?} in the trash: {error}");
         }
-        tiering.on_restore();
+        tiering.start_pass();
     }
 
     /// Call when a missing range has gone. Blocks on disk I/O.
@@ -148,7 +148,7 @@ impl Partition {
             self.on_log_bounds(self.lock(), Wanted::default());
             self.context.refills.add_if_incomplete(self);
             if let Some(tiering) = self.tiering() {
-                tiering.on_restore();
+                tiering.start_pass();
             }
         }
     }

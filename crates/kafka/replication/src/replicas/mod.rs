@@ -437,6 +437,7 @@ impl Replicas {
                 None => replica.assign(&assignment, &circumstances),
             }
             self.leaderless.note(topic, index, partition);
+            replica.resume_erasure();
         }
     }
 

@@ -228,6 +228,7 @@ impl Replicas {
                     || self.context.trash.is_obsolete(item)
             });
         }
+        self.follow_erasures(image);
         // An eviction can take long, and metadata must not wait for it.
         self.copies.is_unchecked.store(true, Ordering::Relaxed);
         let mut reports = Vec::new();

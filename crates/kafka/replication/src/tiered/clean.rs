@@ -4,10 +4,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use env::File;
 use log::{CleaningOptions, StreamCleaning};
 use replica::{AbortedTransaction, EpochEntry};
 use tier::compaction::Plan;
-use tier::{Cleaned, ObjectKind, Piece, RemoteLog};
+use tier::{Cleaned, ObjectKind, Piece, RemoteLog, Segments};
+use wire::FileRange;
 
 use super::cache::Batches;
 use super::copy::Source;
@@ -74,6 +76,13 @@ fn epochs_of(pieces: &[Piece]) -> Vec<EpochEntry> {
     epochs
 }
 
+/// The mark by which a rewritten segment wins over all of `segments`.
+pub(super) fn next_cleaned(segments: &Segments, term: Term, clean_offset: i64) -> Cleaned {
+    let last = segments.iter().filter_map(|segment| segment.cleaned).map(|it| it.generation).max();
+    let generation = last.unwrap_or(0).saturating_add(1);
+    Cleaned { leader_epoch: term.leader_epoch, generation, clean_offset }
+}
+
 impl Tiering {
     pub(super) async fn clean(
         &self,
@@ -98,10 +107,7 @@ impl Tiering {
         let mapping = self.map_keys(cleaning, input(&plan.pieces[first_dirty..], dirty.start));
         let (mut cleaning, is_complete) = Box::pin(mapping).await?;
         let clean_offset = if is_complete { dirty.end } else { cleaning.mapped_end() };
-        let last =
-            segments.iter().filter_map(|segment| segment.cleaned).map(|it| it.generation).max();
-        let generation = last.unwrap_or(0).saturating_add(1);
-        let cleaned = Cleaned { leader_epoch: term.leader_epoch, generation, clean_offset };
+        let cleaned = next_cleaned(&segments, term, clean_offset);
         for group in plan.groups(clean_offset, partition.settings().log.segment_bytes.into()) {
             if !partition.settings().cleanup.compact {
                 return Err(Failure::Superseded);
@@ -155,15 +161,11 @@ impl Tiering {
         mut input: Input<'_>,
         cleaned: Cleaned,
     ) -> Result<(StreamCleaning, Source), Failure> {
-        let (group, last) = (input.pieces, &input.pieces[input.pieces.len() - 1]);
-        let offsets = group[0].offsets.start..last.offsets.end;
-        let size: u64 = group.iter().map(Piece::size).sum();
-        let is_encrypted = input.partition.lock().log.data_key().is_some();
-        let create = self.temporary_file(size as usize, is_encrypted)?;
-        let file = Arc::new(self.env.blocking(create).await?);
+        let group = input.pieces;
+        let end = group[group.len() - 1].offsets.end;
+        let file = self.file_for(input.partition, group).await?;
         let (mut len, mut retained) = (0, Vec::new());
         while let Some((bytes, aborted)) = input.next().await? {
-            let end = offsets.end;
             let result;
             (result, cleaning) =
                 self.env.blocking(move || (cleaning.clean(&bytes, aborted, end), cleaning)).await;
@@ -173,25 +175,48 @@ impl Tiering {
             retained.extend(aborted);
             self.env.blocking(move || output.write_all_at(&kept, position)).await?;
         }
+        Ok((cleaning, self.replacement_of(group, file.range(0, len), retained, cleaned).await?))
+    }
+
+    /// Creates the temporary file into which a group of pieces is rewritten.
+    pub(super) async fn file_for(
+        &self,
+        partition: &Partition,
+        group: &[Piece],
+    ) -> Result<Arc<File>, Failure> {
+        let size: u64 = group.iter().map(Piece::size).sum();
+        let is_encrypted = partition.lock().log.data_key().is_some();
+        let create = self.temporary_file(size as usize, is_encrypted)?;
+        Ok(Arc::new(self.env.blocking(create).await?))
+    }
+
+    /// The segment that replaces a group of pieces, which is not empty.
+    pub(super) async fn replacement_of(
+        &self,
+        group: &[Piece],
+        batches: FileRange,
+        aborted: Vec<AbortedTransaction>,
+        cleaned: Cleaned,
+    ) -> Result<Source, Failure> {
+        let last = &group[group.len() - 1];
         let (indexes, _) = self.bucket.get_indexes(&last.segment).await?;
         log::producer_snapshot::decode(&indexes.producer_snapshot).map_err(|reason| {
             Failure::corrupt(self.bucket.key(&last.segment, ObjectKind::Log), reason)
         })?;
-        let source = Source {
-            offsets,
+        Ok(Source {
+            offsets: group[0].offsets.start..last.offsets.end,
             epochs: epochs_of(group),
-            batches: file.range(0, len),
+            batches,
             max_timestamp_ms: group
                 .iter()
                 .map(|it| it.segment.max_timestamp_ms)
                 .max()
                 .unwrap_or(-1),
             arrived_ms: group.iter().map(|it| it.segment.arrived_ms).max().unwrap_or(-1),
-            aborted: retained,
+            aborted,
             producer_snapshot: indexes.producer_snapshot,
             cleaned: Some(cleaned),
             is_detached: false,
-        };
-        Ok((cleaning, source))
+        })
     }
 }

@@ -92,7 +92,8 @@ impl Tiering {
             let restored = Box::pin(self.upload_restored(&partition)).await;
             let detached = Box::pin(self.upload_detached(&partition)).await;
             let rewrap = Box::pin(self.rewrap(&partition)).await;
-            let has_worked = [round, restored, detached, rewrap].map(|result| {
+            let erased = Box::pin(self.erase(&partition)).await;
+            let has_worked = [round, restored, detached, rewrap, erased].map(|result| {
                 result
                     .inspect_err(|it| it.report(format_args!("tier {partition:?}")))
                     .unwrap_or(false)
@@ -455,7 +456,7 @@ fn retain_locally(
             && needs_first_segment(&term.lock(partition)?.log, segments, final_start)
         {
             let job = term.lock(partition)?.log.trash_job(0, end_offset, now_ms);
-            partition.keep_in_trash(&job);
+            partition.keep_in_trash(job);
         }
         if !term.lock(partition)?.log.delete_local_segment(end_offset, now_ms)? {
             break;

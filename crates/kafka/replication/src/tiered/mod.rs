@@ -31,6 +31,7 @@ mod copy;
 mod damage;
 mod delete;
 mod detached;
+mod erase;
 mod error;
 mod gaps;
 mod inventory;
@@ -137,6 +138,8 @@ struct Tracked {
     /// The offset below which this broker has deleted remote segments because they expired.
     expired_offset: i64,
     restored_producers: Option<restored_producers::Progress>,
+    /// The erasure that the store has had, and the leader epoch in which this broker made sure.
+    erased: Option<(::metadata::ErasedRecords, i32)>,
     rewrap: rewrap::Progress,
     marker_searches: markers::Searches,
 }

@@ -43,7 +43,7 @@ impl Tiering {
                 failure.report(format_args!("rebuild {partition:?} from remote storage"));
             } else if partition.restored_epoch(&partition.lock()).is_some() {
                 // The snapshot may lack the producers of restored records.
-                tiering.on_restore();
+                tiering.start_pass();
             }
             done(result.is_ok());
         });

@@ -124,8 +124,8 @@ pub(super) fn must_roll_restored(partition: &Partition, term: Term) -> bool {
 }
 
 impl Tiering {
-    /// Starts a pass, so that replicas at once read the restored producers and upload what the leader lacks.
-    pub(crate) fn on_restore(&self) {
+    /// Starts a pass at once, after a restore or an erasure.
+    pub(crate) fn start_pass(&self) {
         self.due.notify_one();
     }
 

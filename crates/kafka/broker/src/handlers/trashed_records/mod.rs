@@ -1,5 +1,6 @@
 //! The command that lists, restores and erases the removed records in the trash.
 
+mod erasure;
 mod notes;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use metadata::{Removal, TrashedRecords};
 use replication::{Partition, RemoteSync};
 use requests::{Operation, RequestContext, Resource};
 use wire::extension::Extension as _;
-use wire::extension::trashed_records::{BY_RETENTION, ERASE, FIND_KEYLESS, LIST, RESTORE, UNDONE};
+use wire::extension::trashed_records::{BY_RETENTION, CHECK_ERASURE, ERASE, FIND_KEYLESS, LIST, RESTORE, UNDONE};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
@@ -47,7 +48,12 @@ pub(crate) async fn handle(
             Ok(())
         }
         (RESTORE, [action]) => restore(request, action.clone()).await,
-        (ERASE, [action]) => erase(request, action.clone()).await,
+        (ERASE, [action]) => {
+            erasure::erase(request, action.topic_id).await.map(|it| response.partitions = it)
+        }
+        (CHECK_ERASURE, erased) => {
+            erasure::unfinished(request, erased).map(|it| response.partitions = it)
+        }
         (FIND_KEYLESS, topics) if request.may(Operation::ClusterAction, Resource::Cluster) => {
             let ids = topics.iter().map(|it| it.topic_id).collect();
             response.partitions = compaction_switch::find_keyless(&request.broker, ids).await;
@@ -246,15 +252,6 @@ fn has_new_leader(request: &Request, action: &TrashAction) -> bool {
     let restored = entry.restored.as_ref().map_or(-1, |it| it.leader_epoch);
     let placed = image.topics.by_id(id).and_then(|it| it.partition(index));
     removal.zip(placed).is_some_and(|it| it.1.leader_epoch > it.0.leader_epoch.max(restored))
-}
-
-async fn erase(request: &Request, action: TrashAction) -> Result<(), Rejection> {
-    let topic_id = action.topic_id;
-    authorize(request, topic_id, Operation::Delete)?;
-    ask_controller(&request.broker, ERASE, vec![TrashAction { topic_id, ..Default::default() }])
-        .await?;
-    tracing::info!(principal = %request.principal, %topic_id, "erased records from the trash");
-    Ok(())
 }
 
 /// Fails with UNSUPPORTED_VERSION if the controller has no trash.

@@ -16,7 +16,7 @@ use crate::share::{queue_offset, sole_queues};
 use crate::state::Broker;
 
 /// The most partitions in one request to the controller.
-const BATCH: usize = 1_000;
+pub(super) const BATCH: usize = 1_000;
 const PAUSE: Duration = Duration::from_millis(100);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How long a deletion waits to see its entry, which may have been erased at once.

@@ -280,6 +280,7 @@ impl Following {
         self.partition.cuts.fetch_add(1, Ordering::AcqRel);
         let result = self.cut_unserved(cut, now_ms);
         self.partition.cuts.fetch_sub(1, Ordering::AcqRel);
+        self.partition.resume_erasure();
         result
     }
 
