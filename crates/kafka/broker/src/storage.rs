@@ -16,6 +16,7 @@ pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> StorageReport
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         tiering_error: broker.replicas.tiering().and_then(|tiering| tiering.refusal()),
         is_held: broker.image().configs.of_cluster(RECOVERY_HOLD).is_some(),
+        mirrors: broker.mirror_hosts.list(),
         ..StorageReport::default()
     };
     for partition in broker.replicas.online() {

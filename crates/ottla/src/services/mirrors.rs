@@ -14,7 +14,8 @@ use requests::{Operation, RequestContext, Resource};
 use service::{Host, Running, Service, own_client, track_jobs};
 use system_topics::{Mirror, MirrorCut, SystemTopic};
 
-const CLIENT_ID: &str = "ottla-mirror";
+/// Differs from the ID in the source, by which a broker knows that its cluster is mirrored.
+const CLIENT_ID: &str = "ottla-mirror-target";
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 pub(crate) const SERVICE: Service = Service {

@@ -1,6 +1,7 @@
 //! Discards the unfinished records of a queue, or its dead letters.
 
 use client_core::{Admin, BoxFuture, ErrorCode, Partitions};
+use wire::Str;
 use wire::parked::Action;
 
 use crate::delete::other_user;
@@ -13,7 +14,7 @@ pub struct Purge {
     pub records: i64,
     /// Whether records are deleted from the topics. Otherwise only the queue skips them.
     pub deletes_records: bool,
-    /// The deleted records bypass the trash. Otherwise the purge is rejected if that cannot keep them.
+    /// The deleted records are erased. Otherwise the purge is rejected if the trash cannot keep them.
     pub erases: bool,
 }
 
@@ -79,12 +80,33 @@ impl Purge {
         })
     }
 
+    /// The topics that have the records.
+    pub fn topics(&self) -> Vec<Str> {
+        let mut topics = Vec::from_iter(self.ends.keys().map(|(topic, _)| topic.clone()));
+        topics.dedup();
+        topics
+    }
+
+    /// # Errors
+    /// The records are to be erased, but stay in their topic.
+    pub fn check(&self) -> Result<(), Error> {
+        if !self.erases || self.deletes_records {
+            return Ok(());
+        }
+        Err(Error::Rejected(format!(
+            "a purge cannot erase these records of queue {}: they share their topic with other \
+             readers or records, and stay in it; erase them with `ottla topic trim --erase`",
+            self.queue.name
+        )))
+    }
+
     /// Purges the records.
     ///
     /// # Errors
     /// The cluster rejects it, perhaps after some partitions were purged.
     pub fn execute<'a>(&'a self, admin: &'a Admin) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
+            self.check()?;
             // Only the plan for dead letters accepts a queue with parked records.
             let queue = &self.queue;
             parked::unpark(admin, queue, Action::Purge, &queue.parked, &mut 0).await?;

@@ -92,3 +92,18 @@ fn a_history_outlasts_metadata_retention_but_not_a_rebuild() {
         }
     });
 }
+
+#[test]
+fn a_source_names_the_host_that_mirrors_it() {
+    run(1, async |world| {
+        let source = world.site("a", 1, &[]).await;
+        let target = world.site("b", 1, &[]).await;
+        source.create("t", 1, &[]).await;
+        let _link = target.mirror(&source).await;
+        world.env.sleep(5 * SECOND).await;
+        for (site, count) in [(&source, 1), (&target, 0)] {
+            let report = site.admin().read_report::<broker_reports::StorageReport>(1).await;
+            assert_eq!(report.expect("a response").expect("a report").mirrors.len(), count);
+        }
+    });
+}

@@ -17,6 +17,7 @@ use super::show::{
     Cell, Tint, is_interactive, note_hidden, number, record_count_title, table, titled_table,
 };
 use super::units::{Time, setting_value};
+use super::trash::copies::{self, Erased};
 use super::{Context, backup, tier, topic_change, trim};
 
 /// The commands for topics.
@@ -344,9 +345,11 @@ async fn delete(
         check_trash(context, &names).await?;
     }
     super::dependents::confirm(context, topics).await?;
+    let mut erased = if erase { Erased::find(&admin, &names).await? } else { Vec::new() };
     let deletion = if erase { admin.erase_topics(&names) } else { admin.delete_topics(&names) };
     let mut outcomes = Outcomes::default();
     for (name, result) in deletion.await? {
+        erased.retain(|it| result.is_ok() || it.name != name);
         let line = match result {
             Ok(()) => Ok(format!("deleted {name}")),
             Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) => {
@@ -360,6 +363,8 @@ async fn delete(
         };
         outcomes.report(context, &name, line);
     }
+    copies::await_topics(&admin, &erased).await?;
+    copies::name(context, &erased).await?;
     outcomes.finish()
 }
 

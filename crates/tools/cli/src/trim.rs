@@ -10,6 +10,7 @@ use crate::outcomes::Outcomes;
 use crate::record::begin::{Begin, begins, offsets, partitions};
 use crate::show::{Cell, number, record_count_title, table};
 use crate::topic::{BEGINNING, END};
+use crate::trash::copies::{self, Erased};
 use crate::units::unix_time;
 
 /// The options of `ottla topic trim`.
@@ -24,7 +25,7 @@ pub struct TrimArguments {
     /// Only these partitions.
     #[arg(long, short, alias = "partition", value_delimiter = ',')]
     partitions: Vec<i32>,
-    /// Bypasses the trash, and erases the topic's earlier removals from it. This cannot be undone.
+    /// Erases the records from all disks, with the topic's earlier removals. This cannot be undone.
     #[arg(long)]
     erase: bool,
     /// Deletes the records.
@@ -67,6 +68,10 @@ pub(super) async fn run(arguments: TrimArguments, context: &mut Context<'_>) -> 
         return Err(Error::Refused("nothing was deleted; add --execute".to_owned()));
     }
     let mut outcomes = Outcomes::default();
+    let mut erased = Vec::new();
+    if arguments.erase {
+        erased = Erased::find(&admin, &[Str::copy_from(topic)]).await?;
+    }
     let deletion =
         if arguments.erase { admin.erase_records(after) } else { admin.trim_records(after) };
     for ((_, partition), result) in deletion.await? {
@@ -77,7 +82,8 @@ pub(super) async fn run(arguments: TrimArguments, context: &mut Context<'_>) -> 
         let line = result.map(|start| format!("{name} starts at offset {start}"));
         outcomes.report(context, &name, line.map_err(Error::from));
     }
-    outcomes.finish()
+    outcomes.finish()?;
+    copies::name(context, &erased).await
 }
 
 /// Explains why brokers do not trim a compacted topic, since their response has no message.

@@ -1,7 +1,7 @@
 //! The change feed: what has changed on this broker since a reader's version.
 //!
 //! The metadata, the replicas and each group shard have a [`change_index::ChangeIndex`], whose random
-//! ID ends with the process or the shard. The broker keeps nothing for a reader.
+//! ID ends with the process or the shard. The broker keeps no position for a reader.
 //!
 //! A reader gets only what it may describe. When its permissions change, it lacks things that have
 //! not changed, or has things that it must forget. So the index ID that it sees includes a
@@ -9,6 +9,7 @@
 
 mod groups;
 mod metadata;
+mod mirrors;
 mod permissions;
 mod replicas;
 
@@ -21,6 +22,7 @@ use wire::extensions::{
 use wire::{Str, TaggedFields};
 
 pub(crate) use self::metadata::MetadataFeed;
+pub(crate) use self::mirrors::MirrorHosts;
 use crate::commands::Refused;
 use crate::request::Request;
 
@@ -46,6 +48,7 @@ pub(crate) async fn read_replicas(
     request: &Request,
     message: ReplicaFeedRequest,
 ) -> Result<ReplicaFeedResponse, Refused> {
+    request.broker.mirror_hosts.note(request);
     Ok(replicas::read(request, &message).await)
 }
 

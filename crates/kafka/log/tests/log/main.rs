@@ -11,6 +11,7 @@ mod concurrency;
 mod damage;
 mod dirs;
 mod encrypted;
+mod erasure;
 mod identity;
 mod idle;
 mod journal;

@@ -2,6 +2,7 @@
 
 mod degraded;
 mod durability;
+mod erasure;
 mod final_changes;
 mod flipped_bits;
 mod routine_deletions;

@@ -142,9 +142,9 @@ fn expiry_and_erasure_leave_neither_files_nor_metadata() {
             assert_eq!(forged, ErrorCode::InvalidConfig.code());
             if erases {
                 admin(world).erase_trash(id).await.expect("an erasure");
-            } else {
-                world.pass(20).await;
+                assert_eq!(restore(world, id, "t").await, Err(ErrorCode::UnknownTopicId));
             }
+            world.pass(20).await;
             assert_eq!(restore(world, id, "t").await, Err(ErrorCode::UnknownTopicId));
             assert_eq!(*world.image().trash, metadata::TrashImage::default());
             assert!((1..=3).all(|id| copies(world, id).is_empty()));
@@ -229,7 +229,8 @@ fn an_erasure_reaches_a_broker_that_was_down_since_before_the_deletion() {
             world.pass(2).await;
             let entries = world.host(3).disk().files().read_dir("/data").expect("a directory");
             let mut left = entries.iter().filter(|it| it.name.starts_with("t-0"));
-            assert!(left.all(|it| it.name.ends_with("-delete")));
+            assert!(left.next().is_none());
+            world.pass(18).await;
             assert_eq!(*world.image().trash, metadata::TrashImage::default());
         });
     }

@@ -9,6 +9,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod arrivals;
+mod erasure;
 mod faults;
 mod keys;
 mod losses;

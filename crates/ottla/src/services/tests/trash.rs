@@ -419,3 +419,31 @@ fn the_console_purges_a_queue_past_the_trash_only_with_erase() {
         assert!(status == 200 && text.contains(r#""records":1"#), "{status} {text}");
     });
 }
+
+#[test]
+fn an_erasure_names_the_branches_that_keep_a_copy() {
+    for words in ["topic trim t --offset 2 --erase --execute", "topic delete t --erase"] {
+        with_user(async |user| {
+            user.fill("t").await;
+            user.fill("other").await;
+            user.expect(0, "topic branch t child").await;
+            user.expect(0, "topic branch child grandchild").await;
+            user.expect(0, "topic branch other unrelated").await;
+            let text = user.expect(0, words).await;
+            for name in ["child", "grandchild"] {
+                assert!(text.contains(&format!("not erased: the topic {name} ")), "{text}");
+            }
+            assert_eq!(text.matches("not erased").count(), 2, "{text}");
+        });
+    }
+}
+
+#[test]
+fn a_purge_that_would_leave_its_records_in_the_topic_cannot_erase() {
+    with_user(async |user| {
+        user.fill("shared").await;
+        user.expect(0, "queue create q --topic shared").await;
+        let text = user.expect(1, "queue purge q --erase --execute").await;
+        assert!(text.contains("topic trim --erase"), "{text}");
+    });
+}

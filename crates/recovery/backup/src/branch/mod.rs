@@ -14,6 +14,7 @@ use client_core::{
 };
 use futures_util::future::join_all;
 use sorting::SharedSort as _;
+use system_topics::origin::{self, TopicOrigin};
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::extensions::{StageBranchRequest, StageBranchResponse};
 use wire::offset_spec::EARLIEST;
@@ -283,6 +284,7 @@ impl Branch<'_> {
         let layout =
             retrying(self.cluster.env(), &|| Box::pin(brokers::snapshot_with(self.cluster, names)))
                 .await?;
+        self.store_origin(&layout).await?;
         // The controller may have given it a key that the parent's segments do not have.
         let settings =
             retrying(self.cluster.env(), &|| Box::pin(TopicSettings::of(self.cluster, names)))
@@ -328,6 +330,27 @@ impl Branch<'_> {
             }));
         }
         try_all(partitions).await.map(|()| branched)
+    }
+
+    /// Records the parent, so that an erasure of its records names this branch.
+    async fn store_origin(&self, layout: &ClusterSnapshot) -> Result<(), Error> {
+        let Some(topic) = layout.topics.get(&self.name) else { return Ok(()) };
+        let origin = &TopicOrigin {
+            event: origin::Event::Branch,
+            topic_id: topic.id.to_string(),
+            continues: self.layout.id.to_string(),
+            ..TopicOrigin::default()
+        };
+        let admin = &Admin::new(self.cluster);
+        let stored = retrying(self.cluster.env(), &|| {
+            Box::pin(async move { Ok(admin.set_topic_origin(&self.name, origin).await?) })
+        })
+        .await;
+        match stored {
+            // The controller of the last release knows no origin of a branch.
+            Err(error) if error.has_code(ErrorCode::InvalidRequest) => Ok(()),
+            stored => stored.map(drop),
+        }
     }
 
     /// Copies the records through the client, and returns the end offsets.

@@ -8,6 +8,7 @@ use wire::Str;
 use super::{describe, failed};
 use crate::backup::{DRY_RUN, note};
 use crate::show::{counted, printable};
+use crate::trash::copies::{self, Erased};
 use crate::{Context, Format};
 
 pub(super) fn parse_position(text: &str) -> Result<(i32, i64), &'static str> {
@@ -59,6 +60,11 @@ pub(super) async fn purge(
     };
     let mut plan = plan.map_err(failed)?;
     plan.erases = erase;
+    plan.check().map_err(failed)?;
+    let mut erased = Vec::new();
+    if erase && execute {
+        erased = Erased::find(&context.admin, &plan.topics()).await?;
+    }
     if queue.is_amqp && !dead_letters {
         super::warn(
             context,
@@ -77,7 +83,8 @@ pub(super) async fn purge(
     let kept = if plan.deletes_records { "" } else { " The topic keeps them for other readers." };
     let text = format!("{verb} {} of queue {name}.{kept}", counted(plan.records, what));
     let fields = json!({"records": plan.records, "deletes_records": plan.deletes_records});
-    report(context, execute, &text, fields)
+    report(context, execute, &text, fields)?;
+    copies::name(context, &erased).await
 }
 
 pub(super) async fn delete(
@@ -89,12 +96,18 @@ pub(super) async fn delete(
     let queue = describe(context, name).await?;
     let mut plan = Deletion::plan(&context.admin, &queue).await.map_err(failed)?;
     plan.erases = erase;
-    if execute && !erase && !plan.topics.is_empty() {
+    let mut erased = Vec::new();
+    if execute && !plan.topics.is_empty() {
         let topics = Vec::from_iter(plan.topics.iter().map(|name| Str::copy_from(name)));
-        context.admin.forecast_deletion(&topics).await?.check()?;
+        if erase {
+            erased = Erased::find(&context.admin, &topics).await?;
+        } else {
+            context.admin.forecast_deletion(&topics).await?.check()?;
+        }
     }
     if execute {
         plan.execute(&context.admin).await.map_err(failed)?;
+        copies::await_topics(&context.admin, &erased).await?;
     }
     let names =
         |topics: &[String]| if topics.is_empty() { "none".into() } else { topics.join(", ") };
@@ -110,7 +123,9 @@ pub(super) async fn delete(
         names(&plan.topics),
         names(&plan.kept_topics),
     );
-    report(context, execute, &text, json!({"topics": plan.topics, "kept_topics": plan.kept_topics}))
+    let fields = json!({"topics": plan.topics, "kept_topics": plan.kept_topics});
+    report(context, execute, &text, fields)?;
+    copies::name(context, &erased).await
 }
 
 pub(super) fn report(

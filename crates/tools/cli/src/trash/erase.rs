@@ -6,6 +6,7 @@ use client_core::{Admin, DeletedTopic, RemovedRecords};
 use kafka_tools::error::Error;
 use wire::{Str, Uuid};
 
+use super::copies::{self, Erased};
 use super::list::{Entries, show};
 use super::{
     Kinds, is_pattern, no_deleted_topic, not_in_trash, reject_unknown_option, removed_records,
@@ -53,18 +54,20 @@ pub(super) async fn run(options: EraseOptions, context: &mut Context<'_>) -> Res
         show(context, &entries, trash.retention_ms)?;
     }
     let (mut outcomes, is_confirmed) = (Outcomes::default(), execute || !has_plan);
+    let mut erased = Vec::new();
     for name in unknown.into_iter().filter(|_| !all) {
         let result = if !is_confirmed || is_pattern(name) {
             Err(not_in_trash(name))
         } else if kinds.records {
-            erase_unlisted(&context.admin, name).await
+            erase_unlisted(&context.admin, name, &mut erased).await
         } else {
             Err(no_deleted_topic(context, name, "erase").await)
         };
         outcomes.report(context, name, result);
     }
     if is_confirmed {
-        erase(context, &entries, &mut outcomes).await;
+        erased.extend(erase(context, &entries, &mut outcomes).await);
+        copies::name(context, &erased).await?;
         if !kinds.topics {
             name_namesakes(context, &wanted, &entries).await;
         }
@@ -99,16 +102,36 @@ async fn select<'a>(
     Ok((entries, unknown))
 }
 
-async fn erase(context: &mut Context<'_>, entries: &Entries, outcomes: &mut Outcomes) {
+/// Returns the entries that are erased.
+async fn erase(
+    context: &mut Context<'_>,
+    entries: &Entries,
+    outcomes: &mut Outcomes,
+) -> Vec<Erased> {
+    let admin = context.admin.clone();
+    let mut erased = Vec::new();
     for records in &entries.records {
-        let result = erase_records(&context.admin, records).await;
+        let result = erase_records(&admin, records).await;
+        if result.is_ok() {
+            erased.push(Erased { name: records.topic.clone(), id: records.topic_id });
+        }
         outcomes.report(context, &records.topic, result);
     }
+    // All requests come first, so that the brokers remove the topics together.
+    let mut requested = Vec::new();
     for topic in &entries.topics {
-        let name = format!("{} ({})", topic.name, topic.id);
-        let erased = context.admin.erase_trash(topic.id).await.map_err(Error::from);
-        outcomes.report(context, &name, erased.map(|_| format!("erased {name}")));
+        requested.push(admin.erase_trash(topic.id).await);
     }
+    for (topic, mut result) in entries.topics.iter().zip(requested) {
+        if result.is_ok() {
+            erased.push(Erased { name: topic.name.clone(), id: topic.id });
+            result = admin.await_erased_topic(topic.id).await;
+        }
+        let name = format!("{} ({})", topic.name, topic.id);
+        let line = result.map(|()| format!("erased {name}")).map_err(Error::from);
+        outcomes.report(context, &name, line);
+    }
+    erased
 }
 
 /// Returns the line that reports the erasure.
@@ -125,13 +148,17 @@ pub(super) async fn erase_records(
     Ok(format!("erased the removed records of {}{pending}", records.topic))
 }
 
-/// Erases the records of a topic for which no broker has listed any. A shorter retention is not listed
-/// by older brokers, nor for a partition that is offline.
-async fn erase_unlisted(admin: &Admin, name: &str) -> Result<String, Error> {
-    let topics = admin.cluster().metadata(Some(&[Str::copy_from(name)])).await?.topics;
-    let topic =
-        topics.iter().find(|it| !it.topic_id.is_zero()).ok_or_else(|| not_in_trash(name))?;
-    admin.erase_trashed_records(topic.topic_id).await?;
+/// Erases the records of a topic for which the trash lists none, and adds it to `erased`. Its first
+/// segment may still have records that have left the trash, or never were in it.
+async fn erase_unlisted(
+    admin: &Admin,
+    name: &str,
+    erased: &mut Vec<Erased>,
+) -> Result<String, Error> {
+    let found = Erased::find(admin, &[Str::copy_from(name)]).await?.pop();
+    let topic = found.ok_or_else(|| not_in_trash(name))?;
+    admin.erase_trashed_records(topic.id).await?;
+    erased.push(topic);
     Ok(format!("no broker lists removed records of {name}; erased any that are not listed"))
 }
 

@@ -4,6 +4,7 @@
 //! name means the deleted topic, and only with `--records` the records. If it meant whatever the trash
 //! has, a repeated command would go on to the other kind.
 
+pub(crate) mod copies;
 mod erase;
 mod list;
 mod records;

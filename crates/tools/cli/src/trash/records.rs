@@ -4,6 +4,7 @@
 use client_core::{RecordRestore, Undone};
 use kafka_tools::error::Error;
 
+use super::copies::{self, Erased};
 use super::erase::erase_records;
 use super::restore::restore_records;
 use crate::show::{Cell, age, bytes, titled_table};
@@ -31,7 +32,7 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     let line = match options.topic.as_deref() {
         Some("") => return Err(Error::Refused("the topic name is empty".to_owned())),
-        Some(topic) if options.erase => erase(context, topic).await?,
+        Some(topic) if options.erase => return erase(context, topic).await,
         Some(topic) if options.restore => restore(context, topic, options.all).await?,
         topic => {
             let plans = context.admin.plan_record_restore(topic, Undone::All).await?;
@@ -46,11 +47,12 @@ fn no_records(topic: &str) -> Error {
     Error::Refused(format!("the trash has no records of {topic}"))
 }
 
-async fn erase(context: &Context<'_>, topic: &str) -> Result<String, Error> {
-    match context.admin.list_removed_records(Some(topic)).await?.first() {
-        Some(records) => erase_records(&context.admin, records).await,
-        None => Err(no_records(topic)),
-    }
+async fn erase(context: &mut Context<'_>, topic: &str) -> Result<(), Error> {
+    let listed = context.admin.list_removed_records(Some(topic)).await?;
+    let records = listed.first().ok_or_else(|| no_records(topic))?;
+    let line = erase_records(&context.admin, records).await?;
+    context.terminal.print_error(line);
+    copies::name(context, &[Erased { name: records.topic.clone(), id: records.topic_id }]).await
 }
 
 async fn restore(context: &mut Context<'_>, topic: &str, all: bool) -> Result<String, Error> {
