@@ -456,6 +456,12 @@ fn dead_letters_are_encrypted_like_their_topic() {
         assert!(worker.ask("POST /connectors", &sink).await.starts_with("201 "));
         let encryption = admin.encryption_of(&["dead".into()]).await.expect("the topic");
         assert_eq!(encryption.map(|it| it.1).as_deref(), Some("k"));
+
+        let clear = client_core::NewTopic { name: "clear".into(), ..Default::default() };
+        admin.create_topics(vec![clear]).await.expect("a topic");
+        let sink = json_sink("other", "FileStreamSink", &letters.replace("\"dead\"", "\"clear\""));
+        assert!(worker.ask("POST /connectors", &sink).await.starts_with("201 "));
+        worker.until("/connectors/other/status", "would store its records in clear").await;
     });
 }
 

@@ -184,8 +184,8 @@ impl KnownTopics {
     }
 }
 
-/// Creates a topic that a sink writes to, unless it exists. It is encrypted at rest like the topics that
-/// the sink consumes in `consumed`. A size below 1 is the broker's default.
+/// Creates a topic that a sink writes to, unless it exists. It must be encrypted at rest if a topic is
+/// that the sink consumes in `consumed`. A size below 1 is the broker's default.
 pub(super) async fn create_side_topic(
     cluster: &Cluster,
     consumed: &Cluster,
@@ -193,22 +193,28 @@ pub(super) async fn create_side_topic(
     (purpose, name): (&str, &Str),
     (partitions, factor): (i64, i64),
 ) -> Result<(), Error> {
+    let is_consumed = super::topic_filter(settings)?;
+    let failed = |error: client_core::Error| {
+        Error::Failed(format!("cannot create {purpose} topic {name}: {error}"))
+    };
+    let admin = Admin::new(consumed);
+    let all = admin.list_topics().await.map_err(failed)?.into_iter().filter_map(|topic| topic.name);
+    let sources: Vec<Str> = all.filter(|topic| is_consumed(topic)).collect();
+    let encryption = admin.encryption_of(&sources).await.map_err(failed)?;
     let topic = StateTopic::new(cluster, name.clone());
     if topic.exists().await.unwrap_or(false) {
-        return Ok(());
+        let Some((setting, key)) = encryption else { return Ok(()) };
+        let own = Admin::new(cluster).encryption_of(std::slice::from_ref(name)).await;
+        return own.map_err(failed)?.map(drop).ok_or_else(|| {
+            Error::Failed(format!(
+                "the connector reads an encrypted topic, and {purpose} topic {name} would store its \
+                 records in clear; name a new topic, or one that was created with {setting}={key}"
+            ))
+        });
     }
     let partitions = i32::try_from(partitions).ok().filter(|count| *count > 0);
     let replication_factor = i16::try_from(factor).ok().filter(|factor| *factor > 0);
-    let is_consumed = super::topic_filter(settings)?;
-    let create = async {
-        let admin = Admin::new(consumed);
-        let all = admin.list_topics().await?.into_iter().filter_map(|topic| topic.name);
-        let sources: Vec<Str> = all.filter(|topic| is_consumed(topic)).collect();
-        let configs = Vec::from_iter(admin.encryption_of(&sources).await?);
-        topic
-            .create(NewTopic { partitions, replication_factor, configs, ..Default::default() })
-            .await
-    };
-    let failed = |error| Error::Failed(format!("cannot create {purpose} topic {name}: {error}"));
-    create.await.map(drop).map_err(failed)
+    let configs = Vec::from_iter(encryption);
+    let new = NewTopic { partitions, replication_factor, configs, ..Default::default() };
+    topic.create(new).await.map(drop).map_err(failed)
 }

@@ -2,6 +2,7 @@
 //! client acts as the exchange's owner.
 
 mod declare;
+mod encryption;
 mod sink;
 mod source;
 mod worker;

@@ -14,6 +14,7 @@ use client_core::{ConsumedRecord, Consumer, ConsumerConfig, Header, Isolation, O
 use env::Backoff;
 
 use super::current;
+use super::encryption::Keys;
 use super::worker::Worker;
 use crate::error::{OrException, Result, not_found};
 use crate::ticket::{Outcome, Ticket};
@@ -92,6 +93,7 @@ fn has_destination(Worker { node, bridge, .. }: &Worker) -> bool {
 
 async fn read(worker: &Worker, consumer: &mut Consumer) -> Result<Infallible> {
     let node = &worker.node;
+    let mut keys = Keys::default();
     consumer.subscribe(std::slice::from_ref(&worker.bridge.topic));
     loop {
         // A paused member keeps the group's offsets from expiring.
@@ -112,7 +114,8 @@ async fn read(worker: &Worker, consumer: &mut Consumer) -> Result<Infallible> {
                 .for_each(|it| consumer.seek(&(it.topic.clone(), it.partition), it.offset));
             continue;
         }
-        publish(worker, consumer, records).await?;
+        keys.follow(worker).await?;
+        publish(worker, consumer, records, &mut keys).await?;
         worker.report(None);
     }
 }
@@ -121,6 +124,7 @@ async fn publish(
     worker: &Worker,
     consumer: &mut Consumer,
     records: Vec<ConsumedRecord>,
+    keys: &mut Keys,
 ) -> Result<()> {
     let (mut pending, mut result) = (Vec::new(), Ok(()));
     // The records before one that is too large are committed, so that they are not repeated.
@@ -134,18 +138,38 @@ async fn publish(
             format!("offset {offset} of partition {partition} exceeds amqp.message.max.bytes");
         result = Err(Code::PreconditionFailed.because(reason));
     }
-    for record in records.into_iter().take(count) {
+    let mut rest = records.into_iter().take(count);
+    let mut routed = 0;
+    while let Some(record) = rest.next() {
+        let position = ((record.topic.clone(), record.partition), record.offset);
+        let first = pending.len();
         route(worker, record, &mut pending)?;
+        if let Err(error) = check_keys(worker, keys, &pending[first..]).await {
+            // As for a record that is too large, no destination gets this one or a later one.
+            pending.truncate(first);
+            let later = rest.by_ref().rev().map(|it| ((it.topic, it.partition), it.offset));
+            later.chain([position]).for_each(|(at, offset)| consumer.seek(&at, offset));
+            result = Err(error);
+            break;
+        }
+        routed += 1;
         if pending.len() >= TRANSFERS_MAX {
             store(worker, consumer, std::mem::take(&mut pending)).await?;
         }
     }
     store(worker, consumer, pending).await?;
-    worker.node.bridges.read.add(count as u64);
+    worker.node.bridges.read.add(routed);
     match consumer.commit().await {
         Err(error) if !error.may_pass() && !error.is_fenced() => Err(error).or_exception(),
         _ => result,
     }
+}
+
+async fn check_keys(worker: &Worker, keys: &mut Keys, transfers: &[Transfer]) -> Result<()> {
+    for transfer in transfers {
+        keys.check(worker, &transfer.route).await?;
+    }
+    Ok(())
 }
 
 fn route(worker: &Worker, record: ConsumedRecord, all: &mut Vec<Transfer>) -> Result<()> {

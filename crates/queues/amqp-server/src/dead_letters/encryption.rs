@@ -16,7 +16,7 @@ use super::{Cause, DeadLetter, park, parking, retry};
 use crate::node::Node;
 use crate::{delayed, relay};
 
-pub(super) async fn key_of(node: &Node, topic: &Str) -> Result<Option<Str>, Error> {
+pub(crate) async fn key_of(node: &Node, topic: &Str) -> Result<Option<Str>, Error> {
     let mut settings = node.own_settings(TOPIC_RESOURCE, topic).await?;
     Ok(settings.remove(ENCRYPTION_KEY).filter(|key| !key.trim().is_empty()))
 }
@@ -66,8 +66,13 @@ async fn may_wait(node: &Node, queue: &Queue) -> Result<bool, Error> {
     if key_of(node, topic).await?.is_none() {
         return Ok(true);
     }
+    is_waiting_encrypted(node, &queue.vhost).await
+}
+
+/// Whether the topic has a key in which the messages of a virtual host wait.
+pub(crate) async fn is_waiting_encrypted(node: &Node, vhost: &str) -> Result<bool, Error> {
     // A topic gets the key of the cluster or of its tenant when it is created.
-    let shared = delayed::topic(&queue.vhost);
+    let shared = delayed::topic(vhost);
     if parking::find(node, &shared).await?.is_none() {
         relay::open(node, node.config.queue_topic(&shared)).await?;
     }

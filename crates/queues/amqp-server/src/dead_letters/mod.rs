@@ -17,7 +17,7 @@ use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
 use amqp_core::topology::{Queue, Route};
 use tokio::sync::mpsc;
 
-pub(crate) use encryption::admit_all;
+pub(crate) use encryption::{admit_all, is_waiting_encrypted, key_of};
 pub(crate) use parking::{Cause, Parked, delete_topic, park, store_all};
 pub(crate) use retry::{resume, source};
 pub(crate) use transit::{Origins, TOPIC, open, read_transit, transit_topic};

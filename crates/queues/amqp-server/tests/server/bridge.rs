@@ -132,3 +132,27 @@ fn the_partitions_of_a_killed_node_are_taken_over() {
         assert_eq!(BTreeSet::from_iter(peer.drain("q").await).len(), 30);
     });
 }
+
+#[test]
+fn the_records_of_an_encrypted_topic_wait_while_a_queue_would_store_them_in_clear() {
+    run(Plan { default_key: Some(""), ..Plan::default() }, async |world| {
+        let mut peer = world.connect(1).await;
+        for name in ["a", "amqp.safe"] {
+            crate::parking::create_topic(world, name, Some("k")).await;
+        }
+        exchange(&mut peer, "from-a", &[(FROM, "a")]).await.unwrap();
+        for queue in ["safe", "clear"] {
+            peer.queue(queue).await;
+            peer.bind(queue, "from-a", "").await.unwrap();
+        }
+        produce(world, 0..2).await;
+        world.env.sleep(seconds(15)).await;
+        assert_eq!(peer.drain("clear").await, [""; 0]);
+        let (routing_key, arguments) = Default::default();
+        let unbind =
+            Method::QueueUnbind { queue: "clear", exchange: "from-a", routing_key, arguments };
+        peer.call(unbind).await.unwrap();
+        world.env.sleep(seconds(15)).await;
+        assert_eq!(peer.drain("safe").await, ["0", "1"]);
+    });
+}

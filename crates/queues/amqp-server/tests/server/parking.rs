@@ -169,7 +169,7 @@ fn the_strategy_only_decides_when_a_dead_letter_for_a_full_target_is_parked() {
     });
 }
 
-async fn create_topic(world: &World, name: &'static str, key: Option<&'static str>) {
+pub(crate) async fn create_topic(world: &World, name: &'static str, key: Option<&'static str>) {
     let configs = Vec::from_iter(key.map(|key| (ENCRYPTION_KEY.into(), key.into())));
     let topic = NewTopic { name: name.into(), configs, ..NewTopic::default() };
     Admin::new(&world.kafka).create_topic_within_limits(topic, &[]).await.expect("a topic");

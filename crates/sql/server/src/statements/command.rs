@@ -215,6 +215,9 @@ async fn append(
         }
         check_runnable(session, started).await?;
         create_topics(server, user, &plan, created).await?;
+        if started.is_some() {
+            super::encrypted_sinks::check(server, &plan, |it| created.contains_key(it)).await?;
+        }
         if !claim_topic(server, &mut plan, created, &mut facts).await? {
             continue;
         }

@@ -8,6 +8,7 @@ mod connectors;
 pub(crate) mod describe;
 mod dismiss;
 mod dropped_topics;
+mod encrypted_sinks;
 mod history;
 mod iceberg;
 mod insert;

@@ -104,3 +104,25 @@ fn a_copy_of_a_temporary_table_is_encrypted_and_whole_although_it_was_cancelled(
         assert!(Admin::new(&world.cluster).encryption_of(&names).await.unwrap().is_some());
     });
 }
+
+#[test]
+fn no_query_copies_encrypted_records_into_an_existing_topic_without_a_key() {
+    simulate(async |world| {
+        world.create("visits", 4, &[("encryption.key", "k")]).await;
+        world.create("safe", 4, &[("encryption.key", "k")]).await;
+        world.create("clear", 4, &[]).await;
+        let api = world.start("a", &[]);
+        let target = "CREATE STREAM target (page STRING KEY, seconds INT)
+            WITH (KAFKA_TOPIC='clear', VALUE_FORMAT='JSON');";
+        api.execute(&format!("{VISITS} {target}")).await;
+        for statement in [
+            "INSERT INTO target SELECT * FROM visits;",
+            "CREATE STREAM copied WITH (KAFKA_TOPIC='clear') AS SELECT * FROM visits;",
+            "CREATE STREAM copied WITH (DEAD_LETTER_TOPIC='clear') AS SELECT * FROM visits;",
+        ] {
+            let (_, text) = api.refusal("/ksql", serde_json::json!({"ksql": statement})).await;
+            assert!(text.contains("topic 'clear' would store"), "{text}");
+        }
+        api.execute("CREATE STREAM copied WITH (KAFKA_TOPIC='safe') AS SELECT * FROM visits;").await;
+    });
+}
