@@ -159,6 +159,8 @@ fn jobs_apply_a_mask_and_stop_at_one_that_cannot_run() {
 
         write(&world, register(&world, Some("hash(value)")).await).await;
         assert_masked(&world, &pushed, 2).await;
+        let (_, waiting) = world.send("console", NODE, "GET /api/queues/t/records").await;
+        assert!(waiting.contains("the rule 'mask'"), "{waiting}");
         let jobs = jobs_of(&world, NODE).await;
         for kind in ["push", "query", "sink"] {
             let job = jobs.iter().find(|it| it.kind == kind).expect(kind);

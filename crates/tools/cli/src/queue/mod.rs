@@ -54,6 +54,8 @@ pub enum QueueCommand {
         /// The maximum number of records.
         #[arg(long, value_name = "COUNT", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=1000))]
         max: u16,
+        #[command(flatten)]
+        registry: crate::record::schemas::RegistryOption,
     },
     /// Moves dead letters back into the queue, where their attempts start again.
     ///
@@ -166,8 +168,8 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
             warn_of(context, &name).await;
             Ok(())
         }
-        QueueCommand::Peek { name, dead_letters, max } => {
-            status::peek(context, &name, dead_letters, max.into()).await
+        QueueCommand::Peek { name, dead_letters, max, registry } => {
+            Box::pin(status::peek(context, &name, dead_letters, max.into(), &registry)).await
         }
         QueueCommand::Redrive { name, max, only, execute } => {
             change::redrive(context, &name, max, &only, execute).await

@@ -1,5 +1,7 @@
 //! Shows queues and their records.
 
+use std::sync::OnceLock;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafka_tools::error::Error;
@@ -8,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::{describe, failed};
 use crate::backup::{note, warn};
+use crate::record::schemas::{Decoding, RegistryOption};
 use crate::show::{Cell, Tint, age, duration, number, printable, table};
 use crate::{Context, Format};
 
@@ -113,6 +116,7 @@ pub(super) async fn peek(
     name: &str,
     dead_letters: bool,
     max: usize,
+    registry: &RegistryOption,
 ) -> Result<(), Error> {
     let queue = super::offline::describe(&context.admin, name).await?;
     let peeked = if dead_letters {
@@ -120,7 +124,13 @@ pub(super) async fn peek(
     } else {
         queue_admin::peek(&context.admin, &queue, max).await
     };
-    let (peeked, now_ms) = (peeked.map_err(failed)?, context.env.clock().wall_ms());
+    let mut peeked = peeked.map_err(failed)?;
+    let found = OnceLock::new();
+    let mut decoding = Decoding::new(registry, &found);
+    for Peeked { record, .. } in &mut peeked {
+        decoding.apply_rules(record, context).await?;
+    }
+    let now_ms = context.env.clock().wall_ms();
     if context.format == Format::Json {
         return Ok(context
             .terminal

@@ -139,8 +139,18 @@ enum Undecoded {
     Forbidden(String),
 }
 
+fn forbidden(record: &ConsumedRecord, part: Part, why: &str) -> Error {
+    Error::Refused(format!(
+        "cannot read the {} at partition {}, offset {}: {}",
+        part.name(),
+        record.partition,
+        record.offset,
+        crate::show::printable(why)
+    ))
+}
+
 /// Decodes records. It looks for the registry when the first record names a schema.
-pub(super) struct Decoding<'a> {
+pub(crate) struct Decoding<'a> {
     option: &'a RegistryOption,
     registry: &'a OnceLock<Result<Registry, String>>,
     decoder: Option<Decoder<'a>>,
@@ -150,7 +160,7 @@ pub(super) struct Decoding<'a> {
 
 impl<'a> Decoding<'a> {
     /// `registry` is empty; it keeps the registry once that is found.
-    pub(super) fn new(
+    pub(crate) fn new(
         option: &'a RegistryOption,
         registry: &'a OnceLock<Result<Registry, String>>,
     ) -> Self {
@@ -175,15 +185,7 @@ impl<'a> Decoding<'a> {
                     *bytes = Some(json.into());
                     decoded.push(part);
                 }
-                Err(Undecoded::Forbidden(why)) => {
-                    return Err(Error::Refused(format!(
-                        "cannot read the {} at partition {}, offset {}: {}",
-                        part.name(),
-                        record.partition,
-                        record.offset,
-                        crate::show::printable(&why)
-                    )));
-                }
+                Err(Undecoded::Forbidden(why)) => return Err(forbidden(record, part, &why)),
                 Err(Undecoded::Stored(_)) if self.warned.contains(&part) => {}
                 Err(Undecoded::Stored(why)) => {
                     self.warned.push(part);
@@ -198,6 +200,32 @@ impl<'a> Decoding<'a> {
             }
         }
         Ok(decoded)
+    }
+
+    /// Applies the rules for readers, such as masks, and leaves the key and the value serialized.
+    ///
+    /// # Errors
+    /// A rule for readers forbids printing the record.
+    pub(crate) async fn apply_rules(
+        &mut self,
+        record: &mut ConsumedRecord,
+        context: &Context<'_>,
+    ) -> Result<(), Error> {
+        for part in [Part::Key, Part::Value] {
+            let stored = if part == Part::Key { record.key.clone() } else { record.value.clone() };
+            let is_framed = |it: &Bytes| schema_client::frame(part, it, &record.headers).is_some();
+            let Some(stored) = stored.filter(is_framed) else { continue };
+            let Ok(decoder) = self.decoder(context).await else { continue };
+            match Box::pin(decoder.apply_rules(&record.topic, part, &stored, &record.headers)).await {
+                Ok(Some(changed)) if part == Part::Key => record.key = Some(changed),
+                Ok(Some(changed)) => record.value = Some(changed),
+                Err(error) if error.is_of_rule() => {
+                    return Err(forbidden(record, part, &error.message));
+                }
+                Ok(None) | Err(_) => {}
+            }
+        }
+        Ok(())
     }
 
     async fn json(

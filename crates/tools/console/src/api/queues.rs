@@ -1,6 +1,7 @@
 //! Shows, creates, redrives and purges queues.
 
 use queue_admin::{NewQueue, PartitionDepth, Purge, Queue, Redrive, Source};
+use schema_client::Part;
 use serde::Deserialize;
 use serde_json::json;
 use sorting::CollectMap as _;
@@ -10,7 +11,7 @@ use super::groups::group_id;
 use super::paging::{Listing, Pager};
 use crate::call::{Call, json as answer};
 use crate::error::Error;
-use crate::shown::without_schema;
+use crate::shown::Decoder;
 
 const RECORDS_MAX: usize = 50;
 const TEXT_BYTES_MAX: usize = 300;
@@ -125,20 +126,24 @@ pub(crate) async fn peek(call: Call) -> Result<Response, Error> {
     } else {
         queue_admin::peek(&admin, &queue, RECORDS_MAX).await?
     };
-    let records = peeked.iter().map(|peeked| {
+    let mut decoder = Decoder::new(call.console.registry());
+    let mut records = Vec::new();
+    for peeked in &peeked {
         let record = &peeked.record;
-        json!({
+        let key = decoder.show(record, Part::Key, TEXT_BYTES_MAX).await;
+        let value = decoder.show(record, Part::Value, TEXT_BYTES_MAX).await;
+        records.push(json!({
             "topic": &*record.topic,
             "partition": record.partition,
             "offset": record.offset,
             "time_ms": record.timestamp,
             "state": peeked.state,
             "attempts": peeked.attempts,
-            "key": without_schema(record.key.as_ref(), TEXT_BYTES_MAX),
-            "value": without_schema(record.value.as_ref(), TEXT_BYTES_MAX),
-        })
-    });
-    answer(&json!({"records": records.collect::<Vec<_>>()}))
+            "key": key,
+            "value": value,
+        }));
+    }
+    answer(&json!({"records": records}))
 }
 
 pub(crate) async fn redrive(mut call: Call) -> Result<Response, Error> {
