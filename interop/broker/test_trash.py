@@ -102,3 +102,29 @@ def test_an_older_trash_is_restored(kill: bool, directory: Path) -> None:
         assert facts(bootstrap) == shown
     with running(OttlaBuild(directory, SETTINGS)) as bootstrap:
         assert facts(bootstrap) == shown
+
+
+def files_with(directory: Path, marker: str) -> list[str]:
+    files = (path for path in (directory / "data").rglob("*") if path.is_file())
+    return [path.name for path in files if marker.encode() in path.read_bytes()]
+
+
+@pytest.mark.requires("Apache Kafka")
+@KILL
+def test_an_erased_segment_moves_to_apache_kafka(kill: bool, directory: Path) -> None:
+    with running(OttlaBuild(directory, SETTINGS), kill) as bootstrap:
+        admin = AdminClient(settings(bootstrap))
+        wait(admin.create_topics([NewTopic(name, 1, 1) for name in TOPICS]))
+        write(bootstrap)
+        # Offset 91 is inside the third transaction, which is aborted, and inside a batch.
+        for topic in TOPICS:
+            ottla("topic", "trim", topic, "--offset", 91, "--erase", "--execute", "--server", bootstrap)
+        assert [files_with(directory, marker) for marker in ("0 0...", "1 39...", "2 8...")] == [[], [], []]
+        assert files_with(directory, "2 9...")
+        shown = facts(bootstrap)
+    apache = Apache(directory)
+    (directory / "server.log").rename(directory / "ottla.log")
+    with running(apache) as bootstrap:
+        assert until("Apache Kafka leads", lambda: facts(bootstrap), tolerate=(KafkaException,)) == shown
+        write(bootstrap)
+    assert not [line for line in complaints(apache) if "Could not find offset index file" not in line]
