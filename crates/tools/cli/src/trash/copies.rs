@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker_reports::StorageReport;
-use client_core::{Admin, Error as ClientError};
+use client_core::{Admin, Error as ClientError, unless_withheld};
 use kafka_tools::error::Error;
 use wire::{Str, Uuid};
 
@@ -54,7 +54,7 @@ pub(crate) async fn name(context: &mut Context<'_>, topics: &[Erased]) -> Result
 
 async fn find(admin: &Admin, topics: &[Erased]) -> Result<Vec<String>, ClientError> {
     let mut lines = Vec::new();
-    let late = admin.brokers_late_to_erase().await?;
+    let late = unless_withheld(admin.brokers_late_to_erase().await)?.unwrap_or_default();
     for id in &late.down {
         lines.push(format!("broker {id} is down, and erases any copy when it returns"));
     }
@@ -68,7 +68,7 @@ async fn find(admin: &Admin, topics: &[Erased]) -> Result<Vec<String>, ClientErr
     let tables = match table_admin::list(admin.cluster(), true).await {
         Ok(tables) => tables,
         // Only the tables of deleted topics need the catalog.
-        Err(_) => table_admin::list(admin.cluster(), false).await?,
+        Err(_) => unless_withheld(table_admin::list(admin.cluster(), false).await)?.unwrap_or_default(),
     };
     for table in tables {
         if topics.iter().any(|it| it.name.as_str() == table.topic) {
