@@ -36,8 +36,8 @@ mod segment;
 mod settings;
 
 pub use compaction::{
-    CleanError, Cleanable, Cleaning, CleaningOptions, CleaningSummary, Erasure, ErasureStep, Pace, Replacement, Step,
-    StreamCleaning, Survey, erase_from_batches,
+    CleanError, Cleanable, Cleaning, CleaningOptions, CleaningSummary, Erasure, ErasureStep, Pace,
+    Replacement, Step, StreamCleaning, Survey, erase_from_batches,
 };
 pub use dir::LogDir;
 pub use dir::pending_start::PendingStart;

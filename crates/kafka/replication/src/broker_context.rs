@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use wire::Uuid;
 
 use crate::checkpoints::Behind;
+use crate::erasures::Erasures;
 use crate::feed::Feed;
 use crate::fetcher::LeaderChange;
 use crate::flush::Flusher;
@@ -22,7 +23,6 @@ use crate::isr_changes::{IsrChanges, Proposed};
 use crate::mirror_cuts::MirrorCuts;
 use crate::partition::{Following, LostEnds, Partition};
 use crate::producer_expiry::ProducerLimit;
-use crate::erasures::Erasures;
 use crate::refill::Refills;
 use crate::retention::ExpiryClock;
 use crate::scrubber::{ReadBudget, Suspects};

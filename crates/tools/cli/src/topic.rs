@@ -16,8 +16,8 @@ use super::record::{begin, read, write};
 use super::show::{
     Cell, Tint, is_interactive, note_hidden, number, record_count_title, table, titled_table,
 };
-use super::units::{Time, setting_value};
 use super::trash::copies::{self, Erased};
+use super::units::{Time, setting_value};
 use super::{Context, backup, tier, topic_change, trim};
 
 /// The commands for topics.

@@ -123,8 +123,13 @@ fn settings() -> LogSettings {
 
 #[test]
 fn erased_records_leave_batches_segments_and_the_journal() {
-    let codecs =
-        [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
+    let codecs = [
+        Compression::None,
+        Compression::Gzip,
+        Compression::Snappy,
+        Compression::Lz4,
+        Compression::Zstd,
+    ];
     for (codec, is_encrypted) in codecs.into_iter().flat_map(|it| [(it, false), (it, true)]) {
         let context = format!("{codec:?}, encrypted: {is_encrypted}");
         let world = World::sim(1);

@@ -50,7 +50,8 @@ pub use topic::Topic;
 pub use topics::TopicsImage;
 pub use trash::TrashImage;
 pub use trashed_records::{
-    ErasedRecords, OldRetention, Removal, RestoredStart, StaticRetention, TrashedRecords, TrashedRecordsImage,
+    ErasedRecords, OldRetention, Removal, RestoredStart, StaticRetention, TrashedRecords,
+    TrashedRecordsImage,
 };
 pub(crate) use trashed_topic::STATE_FIELD;
 pub use trashed_topic::{TransactionOutcome, TrashState, TrashedPartition, TrashedTopic};

@@ -20,7 +20,8 @@ fn topic_id(world: &World<'_>) -> Uuid {
 
 /// Sends one batch of an idempotent producer, and returns its offset.
 async fn send_batch(world: &World<'_>, base_sequence: i32, keys: &[&str]) -> i64 {
-    let mut batch = BatchBuilder::new(0).producer(records::Producer { id: 7, epoch: 0, base_sequence });
+    let mut batch =
+        BatchBuilder::new(0).producer(records::Producer { id: 7, epoch: 0, base_sequence });
     for key in keys {
         batch.push_key_value(world.env.clock().wall_ms(), Some(key.as_bytes()), Some(b"v"));
     }
@@ -50,7 +51,8 @@ fn files_with_marker(world: &World<'_>, id: usize) -> Vec<PathBuf> {
             let path = dir.join(&entry.name);
             if entry.is_dir {
                 dirs.push(path);
-            } else if String::from_utf8_lossy(&files.read(&path).expect("a file")).contains(MARKER) {
+            } else if String::from_utf8_lossy(&files.read(&path).expect("a file")).contains(MARKER)
+            {
                 found.push(path);
             }
         }

@@ -14,7 +14,11 @@ fn erased_records_leave_the_store_and_the_rest_of_their_segment_stays() {
         world.produce(1..7).await;
         let mut shared = BatchBuilder::new(0);
         for number in [7, 8] {
-            shared.push_key_value(world.env.clock().wall_ms(), None, Some(value(number).as_bytes()));
+            shared.push_key_value(
+                world.env.clock().wall_ms(),
+                None,
+                Some(value(number).as_bytes()),
+            );
         }
         assert_eq!(world.send(0, shared).await, (0, 6));
         assert_eq!(world.produce_as((5, 0), 9, true).await, (0, 8));

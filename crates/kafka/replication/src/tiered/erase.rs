@@ -49,7 +49,8 @@ impl Tiering {
         let is_replaceable = |it: &RemoteSegment| {
             it.next_offset <= log_start || it.matching_end(log.history()) == Some(it.next_offset)
         };
-        let around = segments.finished().filter(|it| it.start_offset < offset && is_replaceable(it));
+        let around =
+            segments.finished().filter(|it| it.start_offset < offset && is_replaceable(it));
         let around = Vec::from_iter(around.cloned());
         let mut has_records = false;
         for segment in &around {
@@ -106,7 +107,8 @@ impl Tiering {
             let mut next = offset.max(piece.offsets.start);
             let index = self.segment_index(&piece.segment).await?;
             let kept_offsets = next..piece.offsets.end;
-            aborted.extend(index.aborted.iter().filter(|it| kept_offsets.contains(&it.last_offset)));
+            aborted
+                .extend(index.aborted.iter().filter(|it| kept_offsets.contains(&it.last_offset)));
             while next < piece.offsets.end {
                 drop(term.lock(partition)?);
                 let Batches { bytes, next_offset } = self.remote_batches(piece, next).await?;

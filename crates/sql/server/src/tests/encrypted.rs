@@ -123,6 +123,7 @@ fn no_query_copies_encrypted_records_into_an_existing_topic_without_a_key() {
             let (_, text) = api.refusal("/ksql", serde_json::json!({"ksql": statement})).await;
             assert!(text.contains("topic 'clear' would store"), "{text}");
         }
-        api.execute("CREATE STREAM copied WITH (KAFKA_TOPIC='safe') AS SELECT * FROM visits;").await;
+        api.execute("CREATE STREAM copied WITH (KAFKA_TOPIC='safe') AS SELECT * FROM visits;")
+            .await;
     });
 }

@@ -216,7 +216,8 @@ impl<'a> Decoding<'a> {
             let is_framed = |it: &Bytes| schema_client::frame(part, it, &record.headers).is_some();
             let Some(stored) = stored.filter(is_framed) else { continue };
             let Ok(decoder) = self.decoder(context).await else { continue };
-            match Box::pin(decoder.apply_rules(&record.topic, part, &stored, &record.headers)).await {
+            match Box::pin(decoder.apply_rules(&record.topic, part, &stored, &record.headers)).await
+            {
                 Ok(Some(changed)) if part == Part::Key => record.key = Some(changed),
                 Ok(Some(changed)) => record.value = Some(changed),
                 Err(error) if error.is_of_rule() => {

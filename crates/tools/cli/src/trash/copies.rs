@@ -68,7 +68,9 @@ async fn find(admin: &Admin, topics: &[Erased]) -> Result<Vec<String>, ClientErr
     let tables = match table_admin::list(admin.cluster(), true).await {
         Ok(tables) => tables,
         // Only the tables of deleted topics need the catalog.
-        Err(_) => unless_withheld(table_admin::list(admin.cluster(), false).await)?.unwrap_or_default(),
+        Err(_) => {
+            unless_withheld(table_admin::list(admin.cluster(), false).await)?.unwrap_or_default()
+        }
     };
     for table in tables {
         if topics.iter().any(|it| it.name.as_str() == table.topic) {
@@ -85,7 +87,8 @@ async fn other_clusters_and_backups(
 ) -> Result<BTreeSet<String>, ClientError> {
     let brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
     let ids = Vec::from_iter(brokers.iter().map(|it| it.node_id));
-    let (reports, gaps) = admin.read_reports::<StorageReport>(&ids, REPORT_TIMEOUT).await.into_parts();
+    let (reports, gaps) =
+        admin.read_reports::<StorageReport>(&ids, REPORT_TIMEOUT).await.into_parts();
     let mut lines = BTreeSet::new();
     for gap in gaps {
         if !gap.is_denied() {

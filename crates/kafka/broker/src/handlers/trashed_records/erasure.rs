@@ -26,10 +26,22 @@ pub(super) async fn erase(
         let led = replica.filter(|it| it.topic_id() == topic_id && placed.leader == broker.node_id);
         let start_offset = led.as_ref().map_or(0, |it| it.log_start_offset());
         let is_leader = led.is_some();
-        ranges.push(TrashedRange { topic_id, partition, is_leader, start_offset, ..Default::default() });
+        ranges.push(TrashedRange {
+            topic_id,
+            partition,
+            is_leader,
+            start_offset,
+            ..Default::default()
+        });
         if start_offset > 0 {
             let leader_epoch = placed.leader_epoch;
-            actions.push(TrashAction { topic_id, partition, start_offset, leader_epoch, ..Default::default() });
+            actions.push(TrashAction {
+                topic_id,
+                partition,
+                start_offset,
+                leader_epoch,
+                ..Default::default()
+            });
         }
     }
     ask_controller(broker, ERASE, vec![TrashAction { topic_id, ..Default::default() }]).await?;

@@ -11,7 +11,9 @@ use metadata::{Removal, TrashedRecords};
 use replication::{Partition, RemoteSync};
 use requests::{Operation, RequestContext, Resource};
 use wire::extension::Extension as _;
-use wire::extension::trashed_records::{BY_RETENTION, CHECK_ERASURE, ERASE, FIND_KEYLESS, LIST, RESTORE, UNDONE};
+use wire::extension::trashed_records::{
+    BY_RETENTION, CHECK_ERASURE, ERASE, FIND_KEYLESS, LIST, RESTORE, UNDONE,
+};
 use wire::extensions::trashed_records_request::TrashAction;
 use wire::extensions::trashed_records_response::{TrashedRange, TrashedRemoval};
 use wire::extensions::{TrashedRecordsRequest, TrashedRecordsResponse};
