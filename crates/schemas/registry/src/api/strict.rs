@@ -28,13 +28,22 @@ pub(super) async fn check(registry: &Registry, store: &Store, call: &Call) -> Re
         let version: schema_client::Schema = serde_json::from_str(&to_string(&version)).ok()?;
         version.condition_beyond_brokers(&clock)
     });
-    match found.await {
-        Some(rule) if is_strict(registry, &topic, part).await => Err(Error::InvalidRules(format!(
-            "topic {topic} is strict, and would reject all records because the broker cannot execute \
-             {rule}; change that rule, or leave it to the serializers with \"enableAt\": \"CLIENT\""
-        ))),
-        _ => Ok(()),
+    let Some(rule) = found.await else { return Ok(()) };
+    let is_strict = match is_strict(registry, &topic, part).await {
+        Err(error) if error.may_pass() => {
+            let what = "cannot find out whether the subject's topic is strict";
+            return Err(Error::Store { what, source: error.into() });
+        }
+        // The brokers accept no unchecked record of a topic that is hidden from the registry either.
+        described => described.unwrap_or(false),
+    };
+    if !is_strict {
+        return Ok(());
     }
+    Err(Error::InvalidRules(format!(
+        "topic {topic} is strict, and would reject all records because the broker cannot execute \
+         {rule}; change that rule, or leave it to the serializers with \"enableAt\": \"CLIENT\""
+    )))
 }
 
 /// The version that the draft would become, with the rules that it inherits.
@@ -59,8 +68,11 @@ fn new_version_with_rules(
     (!registered.records.is_empty()).then_some(registered.value)
 }
 
-/// False also if the topic cannot be described. Its brokers then still accept no unchecked record.
-async fn is_strict(registry: &Registry, topic: &str, part: Part) -> bool {
+async fn is_strict(
+    registry: &Registry,
+    topic: &str,
+    part: Part,
+) -> Result<bool, client_core::Error> {
     let stored = match system_topics::tenant_of(&registry.settings().topic) {
         Some(tenant) => format!("{tenant}.{topic}"),
         None => topic.to_owned(),
@@ -69,10 +81,10 @@ async fn is_strict(registry: &Registry, topic: &str, part: Part) -> bool {
     let keys = [Str::from_static("schema.validation.strict"), Str::copy_from(&validation)];
     let names = [Str::copy_from(&stored)];
     let admin = Admin::new(registry.cluster());
-    let described = admin.describe_named_configs(None, TOPIC_RESOURCE, &names, &keys).await;
-    let Some((_, Ok(entries))) = described.into_iter().flatten().next() else { return false };
-    keys.iter().all(|key| {
+    let described = admin.describe_named_configs(None, TOPIC_RESOURCE, &names, &keys).await?;
+    let Some((_, Ok(entries))) = described.into_iter().next() else { return Ok(false) };
+    Ok(keys.iter().all(|key| {
         let value = entries.iter().find(|it| it.name == *key).and_then(|it| it.value.as_deref());
         value.is_some_and(|it| it.eq_ignore_ascii_case("true"))
-    })
+    }))
 }
