@@ -107,6 +107,23 @@ def test_a_damaged_table_fails_a_verification_and_a_recovery_until_it_is_repaire
     expect_numbers(new, range(10))
 
 
+def test_a_table_that_cannot_be_read_fails_the_backup_and_keeps_its_last_copy(
+    stack: ExitStack, directory: Path
+) -> None:
+    old, url = Lake(stack, directory / "old"), (directory / "backups").as_uri()
+    fill_and_trim(old, range(10))
+    old.ottla("backup", "create", url)
+    old.ottla("config", "set", "topic", "t", "iceberg.enable=false")
+    for version in (directory / "old").rglob("versions/*"):
+        version.unlink()
+    assert "table kafka.t was not backed up" in error_of(lambda: old.ottla("backup", "create", url))
+    old.ottla("backup", "prune", url, "--keep-last", "1", "--execute")
+
+    new = successor(stack, directory, old)
+    new.ottla("recover", url, "--execute", "--activate")
+    expect_numbers(new, range(10))
+
+
 def test_a_continuous_backup_gets_a_new_table_and_its_cuts_continue_it(stack: ExitStack, directory: Path) -> None:
     url = (directory / "backups").as_uri()
     old = Lake(stack, directory / "old", {"backup.url": url, "backup.continuous.interval.ms": 200})

@@ -50,6 +50,8 @@ pub struct StoredTable {
     pub location: String,
     /// False if the warehouse has no version of it.
     pub is_present: bool,
+    /// Whether its topic is encrypted at rest, which its files are not.
+    pub has_encrypted_topic: bool,
     /// Partitions with the offsets up to which it has their records, if the topic is written to it.
     pub offsets: Vec<(i32, i64)>,
 }
@@ -90,7 +92,11 @@ pub struct WarehouseClient {
 impl WarehouseClient {
     /// Returns `None` if the broker is Apache Kafka, or a release without these commands.
     pub async fn locate(cluster: &Cluster) -> Result<Option<Self>, Error> {
-        let response = cluster.call(&encode(&Command::Files(FileCommand::Locate))).await?;
+        let response = match cluster.call(&encode(&Command::Files(FileCommand::Locate))).await {
+            // An old release of Apache Kafka lacks the request that carries the command.
+            Err(error) if !error.may_pass() => return Ok(None),
+            response => response?,
+        };
         match reply(&response) {
             Err(Error::Refused {
                 code: ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion,

@@ -1,18 +1,19 @@
 //! Runs the commands by which a backup reads the files of tables, and a restore writes them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client_core::Admin;
-use iceberg_catalog::{Error, TableDirectory, TableName};
+use iceberg_catalog::{Error, TableDirectory};
 use jobs::Scheduler;
+use metadata::{Image, ResourceType};
 use requests::RequestContext;
 use security::Operation;
 use serde_json::{Value, json};
+use sorting::CollectMap as _;
 use table_admin::{
     FileCommand, PIECE_BYTES_MAX, Piece, Refusal, StoredTable, TableFile, WarehouseSite,
 };
-use wire::{ErrorCode, Str};
+use wire::ErrorCode;
 
 use super::commands::{group_of, name_of, refusal, rejected, require};
 use super::{Tables, tables};
@@ -33,7 +34,6 @@ pub(super) async fn run(
         is_default,
         has_catalog: first.is_some(),
     };
-    let mut written = BTreeMap::new();
     match command {
         // Most clusters have no tables, and their backups must not start the writers' thread.
         FileCommand::Locate => return Ok(json!(site)),
@@ -43,13 +43,10 @@ pub(super) async fn run(
         _ if !site.has_catalog || site.broker != config.node.node_id => {
             return Err(unavailable("the catalog is new, or has moved to another broker"));
         }
-        FileCommand::Tables => {
-            written.extend(tables(&image).iter().map(|it| (name_of(it), it.topic.clone())));
-        }
         _ => {}
     }
     let Tables(shared) = scheduler.runner().await.map_err(unavailable)?;
-    let transfer = Transfer { shared: Arc::clone(shared), sender, site, written };
+    let transfer = Transfer { shared: Arc::clone(shared), sender, site, image };
     let task = shared.env.spawn("table files", Box::pin(transfer.run(command)));
     task.await.map_err(unavailable)?
 }
@@ -59,8 +56,7 @@ struct Transfer {
     shared: Arc<Shared>,
     sender: RequestContext,
     site: WarehouseSite,
-    /// The topic of each table that is enabled.
-    written: BTreeMap<TableName, Str>,
+    image: Arc<Image>,
 }
 
 impl Transfer {
@@ -95,14 +91,20 @@ impl Transfer {
 
     async fn tables(&self) -> Result<Vec<StoredTable>, Error> {
         let admin = Admin::new(&self.shared.cluster);
+        let enabled = tables(&self.image).into_iter();
+        let written = enabled.map(|it| (name_of(&it), it.topic.to_string())).collect_map();
         let mut stored = Vec::new();
         for directory in self.shared.table_files().directories().await? {
             let mut offsets = Vec::new();
-            if self.written.get(&directory.table).is_some_and(|it| **it == *directory.topic) {
+            if written.get(&directory.table) == Some(&directory.topic) {
                 let committed = admin.group_offsets(&group_of(&directory.topic), None).await?;
                 offsets.extend(committed.iter().map(|((_, index), it)| (*index, it.offset)));
             }
+            let settings = self.image.configs.of(ResourceType::Topic, &directory.topic);
+            let key = settings.and_then(|it| it.get("encryption.key"));
+            let has_encrypted_topic = key.is_some_and(|it| !it.trim().is_empty());
             stored.push(StoredTable {
+                has_encrypted_topic,
                 is_present: directory.is_present().await?,
                 name: directory.table.to_string(),
                 topic: directory.topic,

@@ -67,7 +67,8 @@ pub struct Created {
     /// What the cluster has and the backup has not.
     pub omitted: Vec<String>,
     pub failed: Vec<FailedTopic>,
-    /// Why it cannot recover its cluster. Only a scheduled or periodic backup is taken all the same.
+    /// Why it cannot recover its cluster. Only a scheduled or periodic backup is taken all the same,
+    /// unless it merely lacks Iceberg tables.
     pub shortcomings: Vec<String>,
     pub warnings: Vec<String>,
     /// The warnings that mean that a restore would lose data, by a key for each.
@@ -187,16 +188,18 @@ async fn attempt(
     described.warnings.extend(evacuated.unwrap_or_else(|error| {
         vec![format!("the backup still shares objects with deleted records: {error}")]
     }));
-    let mut of_tables = tables.risks(&mut uploader.manifest.contents);
+    let mut gaps = tables::gaps(&mut uploader.manifest.contents);
     uploader.commit(&base.unfinished).await?;
     let mut risks = Box::pin(risks(uploader, &base, &described.cut, options)).await;
-    risks.append(&mut of_tables);
+    risks.append(&mut gaps);
     described.warnings.extend(risks.values().cloned());
     described.warnings.extend(completeness::clear_predecessors(uploader, &base));
     risks.extend(shortcomings.hidden_topics.clone().map(|it| ("hidden topics".to_owned(), it)));
     let Manifest { summary, contents } = std::mem::take(&mut uploader.manifest);
     let Contents { omitted, failed, .. } = contents;
-    let shortcomings = shortcomings.texts();
+    let mut shortcomings = shortcomings.texts();
+    shortcomings.extend(tables.failures.values().cloned());
+    risks.append(&mut tables.failures);
     Ok(Created { summary, omitted, failed, shortcomings, warnings: described.warnings, risks })
 }
 

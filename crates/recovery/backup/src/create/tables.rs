@@ -45,8 +45,8 @@ pub(super) struct Copied {
     new_bytes: u64,
     /// The names of the tables that need a passphrase.
     secret: Vec<String>,
-    /// By table name.
-    failures: BTreeMap<String, String>,
+    /// Why tables were not backed up, by a key for each.
+    pub(super) failures: BTreeMap<String, String>,
 }
 
 /// Copies the selected tables. One that cannot be read is no error, and keeps its last copy.
@@ -125,8 +125,13 @@ impl<'a> Copier<'a, '_> {
         for stored in all {
             let is_secret = names.holds_secrets(&stored.topic)
                 || matches_any(&self.options.secret_topics, &stored.topic);
-            if is_secret && self.uploader.key.is_none() {
-                copied.secret.push(stored.name);
+            if (is_secret || stored.has_encrypted_topic) && self.uploader.key.is_none() {
+                if is_secret || self.options.without_secrets {
+                    copied.secret.push(stored.name);
+                } else {
+                    let reason = "its topic is encrypted at rest, so it needs a passphrase";
+                    self.fail(&mut copied, &stored.name, &stored.location, reason);
+                }
                 continue;
             }
             match Box::pin(self.copy_table(&client, &stored)).await {
@@ -136,9 +141,8 @@ impl<'a> Copier<'a, '_> {
                 // The other tables would each wait for the broker too.
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error @ (Error::Cluster(_) | Error::Damaged { .. })) => {
-                    let last = self.last_copy(&stored.location);
-                    warehouse.tables.extend(last.cloned());
-                    copied.fail(&stored.name, &error.to_string(), last);
+                    warehouse.tables.extend(self.last_copy(&stored.location).cloned());
+                    self.fail(&mut copied, &stored.name, &stored.location, &error.to_string());
                 }
                 Err(error) => return Err(error),
             }
@@ -217,19 +221,30 @@ impl<'a> Copier<'a, '_> {
         is_readable.then_some(table)
     }
 
+    fn fail(&self, copied: &mut Copied, name: &str, location: &str, reason: &str) {
+        let mut text = format!("table {name} was not backed up: {reason}");
+        if let Some(EarlierTable { table, .. }) = self.base.tables.get(location) {
+            let holder = match self.last_copy(location) {
+                Some(_) => "the backup has",
+                None => "only an earlier backup has, until it is pruned,",
+            };
+            text = format!("{text}; {holder} its copy of {}", format_time(table.time_ms));
+        }
+        copied.failures.insert(format!("table {name}"), text);
+    }
+
     fn fail_all(&self, reason: &str) -> Copied {
         let mut warehouse = Warehouse::default();
         let mut copied = Copied::default();
         for EarlierTable { table, .. } in self.base.tables.values() {
             if self.options.selection.includes(&table.topic) {
-                let last = self.last_copy(&table.location);
-                warehouse.tables.extend(last.cloned());
-                copied.fail(&table.name, reason, last);
+                warehouse.tables.extend(self.last_copy(&table.location).cloned());
+                self.fail(&mut copied, &table.name, &table.location, reason);
             }
         }
         if copied.failures.is_empty() {
             let text = format!("the Iceberg tables were not backed up: {reason}");
-            copied.failures.insert(String::new(), text);
+            copied.failures.insert("tables".to_owned(), text);
         }
         Copied { warehouse: Some(warehouse), ..copied }
     }
@@ -258,14 +273,6 @@ async fn copy_file(
 }
 
 impl Copied {
-    fn fail(&mut self, name: &str, reason: &str, last: Option<&Table>) {
-        let mut text = format!("table {name} was not backed up: {reason}");
-        if let Some(last) = last {
-            text = format!("{text}; the backup has its copy of {}", format_time(last.time_ms));
-        }
-        self.failures.insert(name.to_owned(), text);
-    }
-
     /// Moves the tables into the manifest of the cut.
     pub(super) fn add_to(&mut self, Manifest { summary, contents }: &mut Manifest) {
         summary.new_bytes += self.new_bytes;
@@ -273,22 +280,23 @@ impl Copied {
         let secret = self.secret.iter().map(|name| format!("table {name}, which holds secrets"));
         contents.omitted.extend(secret);
     }
+}
 
-    /// Once the topics are read: returns what a restore would lose of the tables, by a key for each.
-    pub(super) fn risks(mut self, contents: &mut Contents) -> BTreeMap<String, String> {
-        let Contents { warehouse, topics, .. } = contents;
-        for table in warehouse.iter_mut().flat_map(|it| &mut it.tables) {
-            if topics.iter().any(|it| it.name == table.topic && table.is_overtaken_by(it)) {
-                // Otherwise each cut would make another backup due.
-                table.offsets.clear();
-                let text = format!(
-                    "topic {} has lost records that the backup's copy of table {} lacks; raise its \
-                     retention, or resume the table if it has stopped",
-                    table.topic, table.name
-                );
-                self.failures.entry(table.name.clone()).or_insert(text);
-            }
+/// Once the topics are read: describes the tables that they do not continue, by a key for each.
+pub(super) fn gaps(contents: &mut Contents) -> BTreeMap<String, String> {
+    let Contents { warehouse, topics, .. } = contents;
+    let mut gaps = BTreeMap::new();
+    for table in warehouse.iter_mut().flat_map(|it| &mut it.tables) {
+        if topics.iter().any(|it| it.name == table.topic && table.is_overtaken_by(it)) {
+            // Otherwise each cut would make another backup due.
+            table.offsets.clear();
+            let text = format!(
+                "topic {} has lost records that the backup's copy of table {} lacks; raise its \
+                 retention, or resume the table if it has stopped",
+                table.topic, table.name
+            );
+            gaps.insert(format!("gap of table {}", table.name), text);
         }
-        self.failures.into_iter().map(|(name, text)| (format!("table {name}"), text)).collect_map()
     }
+    gaps
 }
