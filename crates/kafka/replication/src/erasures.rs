@@ -51,7 +51,11 @@ impl Erasures {
 
     /// Queues a replica again, without waking the cleaner.
     pub(crate) fn retry(&self, partition: &Arc<Partition>) {
-        self.progress.lock().pending.entry(key(partition)).or_insert(Arc::downgrade(partition));
+        self.progress
+            .lock()
+            .pending
+            .entry(key(partition))
+            .or_insert_with(|| Arc::downgrade(partition));
     }
 
     pub(crate) fn finish(&self, partition: &Partition, finished: Finished) {

@@ -340,7 +340,7 @@ impl LogDir {
     }
 
     fn remove_selected(&self, selects: &dyn Fn(&Removal) -> bool) {
-        let _removing = self.0.removing.read_recursive();
+        let _removing = self.0.removing.read();
         let due: Vec<Removal> = {
             let mut removals = self.0.removals.lock();
             removals.extract_if(.., |removal| selects(removal)).collect()
