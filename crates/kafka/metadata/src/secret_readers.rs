@@ -40,22 +40,25 @@ impl SecretReaders {
 
     /// `value_of` looks up a broker setting, without its default.
     pub fn read<'a>(value_of: impl Fn(&str) -> Option<&'a str>) -> Self {
-        if value_of(PROTECT_SECRETS).is_some_and(|it| it.trim().eq_ignore_ascii_case("true")) {
-            return Self::NONE;
+        match value_of(SECRET_READERS).map(str::trim) {
+            None if is_true(value_of(PROTECT_SECRETS)) => Self::NONE,
+            None | Some(EVERYBODY) => Self::All,
+            Some(list) => {
+                let principals = list.split(SEPARATOR).map(str::trim).filter(|it| !it.is_empty());
+                Self::Only(principals.map(str::to_owned).collect())
+            }
         }
-        let Some(list) = value_of(SECRET_READERS).filter(|it| it.trim() != EVERYBODY) else {
-            return Self::All;
-        };
-        let principals = list.split(SEPARATOR).map(str::trim).filter(|it| !it.is_empty());
-        Self::Only(principals.map(str::to_owned).collect())
     }
 
     /// As the node with this ID and static configuration sees them.
     pub fn of_node(image: &Image, node_id: &str, settings: &StaticConfig) -> Self {
-        Self::read(|name| {
+        let value_of = |name: &str| {
             let own = image.configs.value(ResourceType::Broker, node_id, name).map(Str::as_str);
             own.or_else(|| image.configs.of_cluster(name)).or_else(|| settings.get(name))
-        })
+        };
+        // The controller that made the list could not see what only this node had set.
+        let is_own = image.configs.of_cluster(PROTECT_SECRETS).is_none();
+        if is_own && is_true(value_of(PROTECT_SECRETS)) { Self::NONE } else { Self::read(value_of) }
     }
 
     pub fn includes(&self, acl: &Acl) -> bool {
@@ -94,6 +97,10 @@ impl SecretReaders {
             record.value.get_or_insert_default();
         }
     }
+}
+
+fn is_true(value: Option<&str>) -> bool {
+    value.is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
 }
 
 fn allows_all_records(acl: &Acl) -> bool {

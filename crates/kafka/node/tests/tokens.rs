@@ -250,6 +250,34 @@ fn tokens_need_keys_an_issuer_and_an_audience_unless_each_is_waived() {
     }
 }
 
+#[test]
+fn nodes_that_log_in_with_tokens_open_no_local_super_user_to_tokens() {
+    on_a_node(1, async |broker, user| {
+        let of_node = format!("{BEARER} unsecuredLoginStringClaim_sub=node;");
+        let users = format!("{PLAIN} user_admin=admin user_node=node;");
+        let settings = [
+            ("inter.broker.listener.name", "CLIENTS"),
+            ("sasl.mechanism.inter.broker.protocol", "OAUTHBEARER"),
+            ("sasl.enabled.mechanisms", "OAUTHBEARER,PLAIN"),
+            ("sasl.oauthbearer.allow.unsigned", "true"),
+            ("listener.name.clients.oauthbearer.sasl.jaas.config", &of_node),
+            ("listener.name.clients.plain.sasl.jaas.config", &users),
+            ("super.users", "User:admin;User:node;User:peer"),
+        ];
+        let _node = start_with(&broker.start(), &[&LISTENERS, &settings[..]].concat()).await;
+        let env = user.start();
+        for (name, is_accepted) in [("node", true), ("peer", true), ("admin", false)] {
+            let line = format!("{BEARER} unsecuredLoginStringClaim_sub={name};");
+            let properties = [
+                ("security.protocol", "SASL_PLAINTEXT"),
+                ("sasl.mechanism", "OAUTHBEARER"),
+                ("sasl.jaas.config", &line),
+            ];
+            assert_eq!(login(&env, &properties).any().await.is_ok(), is_accepted, "{name}");
+        }
+    });
+}
+
 fn plain(env: &Env, user: &str) -> Cluster {
     let line = format!("{PLAIN} username={user} password={user};");
     login(

@@ -133,7 +133,9 @@ impl Controller {
 
     fn secret_readers_record(&self) -> Option<MetadataRecord> {
         let config = &self.settings.server;
-        if config.text_of("authorizer.class.name").trim().is_empty() {
+        if config.text_of("authorizer.class.name").trim().is_empty()
+            && self.image.acls.acls.iter().next().is_none()
+        {
             return None;
         }
         let node_id = config.node.node_id.to_string();

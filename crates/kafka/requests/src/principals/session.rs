@@ -72,9 +72,13 @@ impl Session {
         }
     }
 
-    /// The rules for names must not lock out the nodes.
+    /// The rules for names must not lock out the nodes. But clients can share their listener, so a
+    /// local user's name is exempt only if the settings give it to this node.
     pub(crate) fn is_exempt(offer: &Offer, name: &str, source: Source) -> bool {
-        offer.principals.settings.may_be_node(&offer.listener, source, name)
+        let principals = &offer.principals;
+        principals.settings.may_be_node(&offer.listener, source, name)
+            && (principals.settings.is_own_name(name)
+                || principals.local_id(&offer.image.load(), name).is_none())
     }
 
     /// Makes the session end when a rotation retires the nodes' password that it has used.

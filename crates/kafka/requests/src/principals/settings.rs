@@ -23,6 +23,8 @@ pub(crate) struct NameSettings {
     pub(crate) node_logins: Vec<String>,
     /// The listeners on which nodes log in with a token or with Kerberos, each with that source.
     node_listeners: Vec<(Source, String)>,
+    /// The names that this node's own token or Kerberos principal probably has.
+    own_names: Vec<String>,
     /// The sources of the names with which clients can log in at this node.
     sources: Vec<Source>,
     /// Whether a listener checks passwords with LDAP.
@@ -52,6 +54,12 @@ impl NameSettings {
             super_users: named("User:"),
             super_groups: named("Group:"),
             node_listeners: node_listeners(config),
+            own_names: [
+                "sasl.kerberos.service.name",
+                "sasl.oauthbearer.client.credentials.client.id",
+            ]
+            .map(|name| config.text_of(name).to_owned())
+            .into(),
             sources: Vec::from_iter(maps_certificates.then_some(Source::Certificate)),
             ..Self::default()
         })
@@ -79,6 +87,10 @@ impl NameSettings {
     pub(crate) fn add_node_login(&mut self, offered: &Offered) {
         let name = offered.users.as_ref().and_then(|own| own.option("username"));
         self.node_logins.extend(name.map(str::to_owned));
+        let Some(own) = &offered.users else { return };
+        let primary = own.option("principal").and_then(|it| it.split(['/', '@']).next());
+        let subjects = ["clientId", "unsecuredLoginStringClaim_sub"].map(|it| own.option(it));
+        self.own_names.extend(subjects.into_iter().chain([primary]).flatten().map(str::to_owned));
     }
 
     pub(super) fn is_plain_user(&self, name: &str) -> bool {
@@ -100,6 +112,10 @@ impl NameSettings {
     pub(super) fn may_be_node(&self, listener: &str, source: Source, name: &str) -> bool {
         self.node_listeners.iter().any(|(of, at)| *of == source && at == listener)
             && self.is_super_user(name)
+    }
+
+    pub(super) fn is_own_name(&self, name: &str) -> bool {
+        self.own_names.iter().any(|it| it == name)
     }
 
     /// Whether a group is in `super.users`, and not listed as the same in tokens and LDAP.
