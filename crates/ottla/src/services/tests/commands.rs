@@ -367,6 +367,20 @@ fn parked_records_need_read_on_their_group_and_topic() {
 }
 
 #[test]
+fn reading_or_rebuilding_a_remote_log_needs_alter_too() {
+    with_users(async |world| {
+        for (read_data, rebuild) in [(true, false), (false, true)] {
+            let request =
+                encoded(&CheckRemoteLogRequest { read_data, rebuild, ..Default::default() });
+            for (user, is_denied) in [("DescribeConfigs", true), ("all", false)] {
+                let reply = send_as(&world, user, table::CHECK_REMOTE_LOG, &request).await;
+                assert_eq!(reply.contains("the permission Alter"), is_denied, "{user}: {reply:?}");
+            }
+        }
+    });
+}
+
+#[test]
 fn only_a_node_searches_for_records_without_a_key() {
     with_users(async |world| {
         let request =
