@@ -169,9 +169,12 @@ impl Controller {
             };
             records.push(MetadataRecord::Partition(partition.to_record(entry.id, index, options)));
         }
-        records.extend(self.move_acls(&entry.name, name, Grants::Stay, random)?);
         // An append only adds the suffix to the topic's own name.
         let own = system_topics::appending::original(&entry.name);
+        // The own name has its ACLs, and a suffixed one may have a DENY that was revoked since.
+        if name.as_str() != own {
+            records.extend(self.move_acls(&entry.name, name, Grants::Stay, random)?);
+        }
         if system_topics::appending::restored_name(name).is_some()
             && system_topics::appending::original(name) != own
         {
