@@ -186,17 +186,7 @@ impl<'a> Decoding<'a> {
                     decoded.push(part);
                 }
                 Err(Undecoded::Forbidden(why)) => return Err(forbidden(record, part, &why)),
-                Err(Undecoded::Stored(_)) if self.warned.contains(&part) => {}
-                Err(Undecoded::Stored(why)) => {
-                    self.warned.push(part);
-                    context.terminal.print_error(format!(
-                        "ottla: {}s that cannot be decoded are printed as they are stored; the \
-                         first is at partition {}, offset {}: {why}",
-                        part.name(),
-                        record.partition,
-                        record.offset
-                    ));
-                }
+                Err(Undecoded::Stored(why)) => self.warn(record, part, &why, context),
             }
         }
         Ok(decoded)
@@ -209,24 +199,47 @@ impl<'a> Decoding<'a> {
     pub(crate) async fn apply_rules(
         &mut self,
         record: &mut ConsumedRecord,
-        context: &Context<'_>,
+        context: &mut Context<'_>,
     ) -> Result<(), Error> {
         for part in [Part::Key, Part::Value] {
             let stored = if part == Part::Key { record.key.clone() } else { record.value.clone() };
             let is_framed = |it: &Bytes| schema_client::frame(part, it, &record.headers).is_some();
             let Some(stored) = stored.filter(is_framed) else { continue };
-            let Ok(decoder) = self.decoder(context).await else { continue };
-            match Box::pin(decoder.apply_rules(&record.topic, part, &stored, &record.headers)).await
-            {
+            let decoder = match self.decoder(context).await {
+                Ok(decoder) => decoder,
+                Err(why) => {
+                    self.warn(record, part, why, context);
+                    continue;
+                }
+            };
+            let applied =
+                Box::pin(decoder.apply_rules(&record.topic, part, &stored, &record.headers)).await;
+            match applied {
+                Ok(None) => {}
                 Ok(Some(changed)) if part == Part::Key => record.key = Some(changed),
                 Ok(Some(changed)) => record.value = Some(changed),
                 Err(error) if error.is_of_rule() => {
                     return Err(forbidden(record, part, &error.message));
                 }
-                Ok(None) | Err(_) => {}
+                Err(error) => self.warn(record, part, &error.message, context),
             }
         }
         Ok(())
+    }
+
+    /// Says once for each part that it is printed as it is stored.
+    fn warn(&mut self, record: &ConsumedRecord, part: Part, why: &str, context: &mut Context<'_>) {
+        if self.warned.contains(&part) {
+            return;
+        }
+        self.warned.push(part);
+        context.terminal.print_error(format!(
+            "ottla: {}s that cannot be decoded are printed as they are stored; the first is at \
+             partition {}, offset {}: {why}",
+            part.name(),
+            record.partition,
+            record.offset
+        ));
     }
 
     async fn json(

@@ -52,6 +52,10 @@ pub(super) async fn erase(
                             release. Repeat the erasure after its upgrade.";
                 return Err(Rejection(ErrorCode::PolicyViolation, Some(Str::from_static(text))));
             }
+            // This broker's metadata is behind. The client repeats what no leader has confirmed.
+            Err(Rejection(ErrorCode::FencedLeaderEpoch, _)) => {
+                ranges.iter_mut().for_each(|range| range.is_leader = false);
+            }
             result => result?,
         }
     }
