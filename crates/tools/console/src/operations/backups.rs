@@ -86,7 +86,8 @@ fn outcome(created: &Created) -> Outcome {
     let (id, topics) = (&created.summary.id, count(created.summary.topics, "topic", "topics"));
     let done = format!("Created backup {id} with {topics}");
     let result = match created.failed.len() {
-        0 => Ok(format!("{done}.")),
+        0 if created.shortcomings.is_empty() => Ok(format!("{done}.")),
+        0 => Err(Error::new(502, format!("{done}, but {}.", created.shortcomings.join("; ")))),
         failed => Err(Error::new(
             502,
             format!("{done}, but {} failed.", count(failed, "topic", "topics")),
