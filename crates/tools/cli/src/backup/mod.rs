@@ -146,7 +146,7 @@ pub struct Secrets {
 }
 
 #[derive(Debug, Args)]
-pub struct PassphraseFile {
+pub(crate) struct PassphraseFile {
     /// A file with the passphrase that encrypts backups and saved records (or OTTLA_BACKUP_PASSPHRASE).
     #[arg(long, value_name = "FILE")]
     passphrase_file: Option<String>,
