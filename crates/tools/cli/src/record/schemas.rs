@@ -19,7 +19,7 @@ const HINT: &str = "name it with --schema-registry";
 
 /// Where Schema Registry is.
 #[derive(Debug, clap::Args)]
-pub(crate) struct RegistryOption {
+pub struct RegistryOption {
     /// The URL of Schema Registry (or OTTLA_SCHEMA_REGISTRY). The default is `schema.registry.url`
     /// in `--config`, or the registry that a broker runs or uses.
     #[arg(long, global = true, env = "OTTLA_SCHEMA_REGISTRY", hide_env = true, value_name = "URL")]
