@@ -105,7 +105,8 @@ def test_large_constants_count_toward_the_size_of_a_statement(sql):
     for constant in "'" + "x" * 50_000 + "'", "1e100000":
         ctes = "".join(f", c{number + 1} as (table c{number} union all table c{number})" for number in range(8))
         statement = f"with c0 as (select {','.join([constant] * 20)}){ctes} select count(*) from c8"
-        assert answer(sql, statement)[0] == b"54001"
+        # A materialized view expands every use of a CTE.
+        assert answer(sql, f"create materialized view large as {statement}")[0] == b"54001"
 
 
 def test_range_frames_are_maintained_from_their_neighbors(sql, oracle):

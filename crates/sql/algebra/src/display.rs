@@ -32,6 +32,8 @@ pub(crate) fn label(rel: &Rel) -> String {
         Rel::Window { .. } => "Window",
         Rel::Session { .. } => "Session",
         Rel::Apply { .. } => "Apply",
+        Rel::With { .. } => "With",
+        Rel::Shared { .. } => "Shared",
     };
     name.to_owned()
 }

@@ -171,7 +171,7 @@ impl Dependencies {
                 let rows = self.of(input);
                 self.top(rows, top)
             }
-            Rel::Window { input, .. } => self.of(input),
+            Rel::Window { input, .. } | Rel::With { body: input, .. } => self.of(input),
             Rel::Session { input, partition, .. } => {
                 let mut rows = self.of(input);
                 let partition = self.values(partition, &rows);
@@ -182,9 +182,11 @@ impl Dependencies {
                 }
                 rows
             }
-            Rel::Scan(_) | Rel::Values { .. } | Rel::Union(_) | Rel::Apply { .. } => {
-                self.unrelated(0)
-            }
+            Rel::Scan(_)
+            | Rel::Values { .. }
+            | Rel::Union(_)
+            | Rel::Apply { .. }
+            | Rel::Shared { .. } => self.unrelated(0),
         };
         self.widen(rows, rel.arity())
     }

@@ -90,6 +90,18 @@ pub enum Rel {
         subquery: Box<Rel>,
         kind: ApplyKind,
     },
+    /// The rows of `body`, in which each [`Rel::Shared`] with this `id` has those of `shared`. That is
+    /// computed once with all its columns, and reads no outer row.
+    With {
+        body: Box<Rel>,
+        id: u64,
+        shared: Box<Rel>,
+    },
+    Shared {
+        id: u64,
+        types: Vec<Type>,
+        is_append_only: bool,
+    },
 }
 
 /// A scan of versions appends the version's time (`timestamptz`), its offset (`bigint`), and

@@ -36,6 +36,8 @@ stored_enum!(Rel {
     "window" => Window { input, partition, order, calls },
     "session" => Session { input, partition, time, gap },
     "apply" => Apply { input, subquery, kind },
+    "with" => With { body, id, shared },
+    "shared" => Shared { id, types, is_append_only },
 });
 
 stored_struct!(Relation { id, name, column_names, types, unique_key, append_only, watermark });

@@ -10,7 +10,7 @@ macro_rules! accessors {
     ($inputs:ident, $scalars:ident, $iter:ident $(, $mut:tt)?) => {
         pub fn $inputs(&$($mut)? self) -> Vec<&$($mut)? Self> {
             match self {
-                Self::Scan(_) | Self::Values { .. } => Vec::new(),
+                Self::Scan(_) | Self::Values { .. } | Self::Shared { .. } => Vec::new(),
                 Self::Filter { input, .. }
                 | Self::Project { input, .. }
                 | Self::FlatMap { input, .. }
@@ -23,6 +23,7 @@ macro_rules! accessors {
                 }
                 Self::Union(inputs) => inputs.$iter().collect(),
                 Self::Apply { input, subquery, .. } => vec![input, subquery],
+                Self::With { body, shared, .. } => vec![body, shared],
             }
         }
 
@@ -32,7 +33,11 @@ macro_rules! accessors {
             match self {
                 Self::Filter { predicate, .. }
                 | Self::Apply { kind: ApplyKind::Any(predicate), .. } => all.push(predicate),
-                Self::Scan(_) | Self::Union(_) | Self::Apply { .. } => {}
+                Self::Scan(_)
+                | Self::Union(_)
+                | Self::Apply { .. }
+                | Self::With { .. }
+                | Self::Shared { .. } => {}
                 Self::Values { rows, .. } => all.extend(rows.$iter().flatten()),
                 Self::Project { columns, .. } => all.extend(columns),
                 Self::FlatMap { calls, .. } => {
@@ -164,14 +169,16 @@ impl Rel {
                     types.extend([Type::TIMESTAMPTZ, Type::Int8, Type::Bool]);
                 }
             }
-            Self::Values { types: own, .. } => types.clone_from(own),
+            Self::Values { types: own, .. } | Self::Shared { types: own, .. } => {
+                types.clone_from(own)
+            }
             Self::Project { columns, .. } => types.extend(columns.iter().map(|it| it.ty.clone())),
             Self::FlatMap { calls, ordinality, .. } => {
                 types.extend(calls.iter().flat_map(SetCall::types));
                 types.extend(ordinality.then_some(Type::Int8));
             }
             Self::Join(join) if join.kind.yields_right() => types = join.right.types(),
-            Self::Filter { .. } | Self::Union(_) | Self::Join(_) => {}
+            Self::Filter { .. } | Self::Union(_) | Self::Join(_) | Self::With { .. } => {}
             Self::TemporalJoin { join, .. } => {
                 types = join.right.types();
                 types.truncate(types.len().saturating_sub(VERSION_COLUMNS));
@@ -209,7 +216,9 @@ impl Rel {
             | Self::Filter { .. }
             | Self::Project { .. }
             | Self::FlatMap { .. }
-            | Self::Union(_) => true,
+            | Self::Union(_)
+            | Self::With { .. } => true,
+            Self::Shared { is_append_only, .. } => *is_append_only,
             Self::Join(join) => matches!(join.kind, JoinKind::Inner | JoinKind::Semi),
             Self::Aggregate { group, calls, .. } => {
                 calls.is_empty() && group.iter().all(|value| is_exact(&value.ty))

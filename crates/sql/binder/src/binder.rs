@@ -188,6 +188,10 @@ impl<'a> Binder<'a> {
 pub(crate) struct Budget {
     depth: usize,
     size: usize,
+    /// The operators that were copied for further uses of CTEs. It only grows.
+    pub(crate) repeated: usize,
+    /// Whether each use of a CTE has to be a copy, since the layout of stored state depends on that.
+    pub(crate) expands_ctes: bool,
 }
 
 impl Budget {

@@ -105,6 +105,12 @@ impl Scopes {
         scopes
     }
 
+    /// Whether a query that is bound now could read a row of an enclosing one.
+    pub(crate) fn has_outer_rows(&self) -> bool {
+        let Self(scopes) = self;
+        scopes.iter().any(|it| !it.items.is_empty())
+    }
+
     pub(crate) fn push(&mut self, clause: Clause) {
         let (items, windows, deferred, uses) = Default::default();
         self.0.push(Scope { items, first_visible: 0, clause, windows, deferred, uses });

@@ -60,6 +60,12 @@ impl Pruning {
             }
             Rel::Join(join) => return self.join(join, None, needed),
             Rel::TemporalJoin { join, time } => return self.join(join, Some(time), needed),
+            Rel::With { body, shared, .. } => {
+                let all = Vec::from_iter(0..shared.arity());
+                self.exactly(shared, &all);
+                return self.at_least(body, needed);
+            }
+            Rel::Shared { types, .. } => return (0..types.len()).collect(),
             _ => return self.appending(rel, needed),
         }
         needed.to_vec()

@@ -114,13 +114,14 @@ impl Binder<'_> {
         };
         self.budget.descend(QUERY_DEPTH)?;
         let outer_ctes = self.ctes.len();
-        self.define_ctes(with.as_ref())?;
+        let may_share = !self.budget.expands_ctes && !self.scopes.has_outer_rows();
+        let shared = self.define_ctes(with.as_ref(), may_share)?;
         let query = self
             .body(body, order)
             .and_then(|it| self.limit(it, limit_clause.as_ref(), fetch.as_ref()));
         self.ctes.truncate(outer_ctes);
         self.budget.ascend(QUERY_DEPTH);
-        query
+        query.map(|it| Query { rel: relations::with_shared(it.rel, shared), ..it })
     }
 
     fn body(&mut self, body: &SetExpr, order: &[OrderByExpr]) -> Result<Query> {

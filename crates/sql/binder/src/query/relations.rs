@@ -5,7 +5,7 @@ use sql_scalar::{Result, Scalar, Type, code};
 use sqlparser::ast::{self, Expr, Ident, With};
 
 use super::ordering::Output;
-use super::{convert, unordered};
+use super::{convert, limited, unordered};
 use crate::binder::{Binder, error, located, unsupported};
 use crate::plan::{Plan, is_volatile};
 use crate::scope::{Clause, Item, Named};
@@ -24,7 +24,30 @@ fn enums_as_text(rel: Rel) -> Result<Rel> {
     Ok(rel.project(columns))
 }
 
-/// Each use gets a copy of the plan.
+/// A CTE that has copied more operators of others is computed once. Copies of copies would grow
+/// exponentially.
+const REPEATED_MAX: usize = 32;
+
+/// A CTE that is computed once.
+pub(crate) struct SharedCte {
+    id: u64,
+    rel: Rel,
+}
+
+/// Defines the CTEs that a plan uses. A projection stays on top, where later clauses look for it.
+pub(super) fn with_shared(mut rel: Rel, all: Vec<SharedCte>) -> Rel {
+    let body =
+        if let Rel::Project { input, columns: _ } = &mut rel { &mut **input } else { &mut rel };
+    for SharedCte { id, rel: shared } in all.into_iter().rev() {
+        if body.operators().any(|it| matches!(it, Rel::Shared { id: used, .. } if *used == id)) {
+            let inner = std::mem::replace(body, Rel::Union(Vec::new()));
+            *body = Rel::With { body: Box::new(inner), id, shared: Box::new(shared) };
+        }
+    }
+    rel
+}
+
+/// Each use gets a copy of the plan, so that it can take that use's filters.
 pub(crate) struct Cte {
     pub(super) name: String,
     /// `None` until a query of `WITH RECURSIVE` is bound.
@@ -37,8 +60,14 @@ fn path_start(path: &[Ident]) -> usize {
 }
 
 impl Binder<'_> {
-    pub(crate) fn define_ctes(&mut self, with: Option<&With>) -> Result<()> {
-        let Some(With { with_token: _, recursive, cte_tables }) = with else { return Ok(()) };
+    /// Returns those that the caller has to [define](with_shared) in its plan.
+    pub(crate) fn define_ctes(
+        &mut self,
+        with: Option<&With>,
+        may_share: bool,
+    ) -> Result<Vec<SharedCte>> {
+        let mut shared = Vec::new();
+        let Some(With { with_token: _, recursive, cte_tables }) = with else { return Ok(shared) };
         let names: Vec<_> = cte_tables.iter().map(|it| self.name(&it.alias.name)).collect();
         if let Some(index) = repeated(names.iter()) {
             let message = format!("WITH query name \"{}\" specified more than once", names[index]);
@@ -62,23 +91,37 @@ impl Binder<'_> {
             else {
                 return Err(unsupported(0, "FROM after a CTE"));
             };
+            let repeated_before = self.budget.repeated;
             let unrolled = if *recursive { self.catalog_recursion(cte)? } else { None };
             let mut query = match unrolled {
                 Some(query) => query,
                 None => self.query(query)?,
             };
             self.rename(query.names.iter_mut().collect(), alias, "WITH query")?;
+            if may_share && self.budget.repeated - repeated_before > REPEATED_MAX {
+                // Each such CTE raises the count, so no other in the statement has this ID.
+                self.budget.repeated += 1;
+                let id = self.budget.repeated as u64;
+                let names = query.names.clone();
+                let rel = limited(query).select(&Vec::from_iter(0..names.len()));
+                let is_append_only = rel.is_append_only();
+                query = unordered(Rel::Shared { id, types: rel.types(), is_append_only }, names);
+                shared.push(SharedCte { id, rel });
+            }
             self.ctes.push(Cte { name, query: Some(query), is_used: false });
         }
-        Ok(())
+        Ok(shared)
     }
 
     fn cte(&mut self, path: &[Ident]) -> Result<Option<Query>> {
         let ([name], at) = (&self.names(path)[..], path_start(path)) else { return Ok(None) };
         let Some(cte) = self.ctes.iter_mut().rfind(|it| it.name == *name) else { return Ok(None) };
         let query = cte.query.as_ref().ok_or_else(|| unsupported(at, "WITH RECURSIVE"))?;
-        if std::mem::replace(&mut cte.is_used, true) && is_volatile(&query.rel) {
-            return Err(unsupported(at, "a second use of a CTE with a volatile function"));
+        if std::mem::replace(&mut cte.is_used, true) {
+            if is_volatile(&query.rel) {
+                return Err(unsupported(at, "a second use of a CTE with a volatile function"));
+            }
+            self.budget.repeated += query.rel.operators().count();
         }
         self.budget.spend_on_copy(&query.rel)?;
         Ok(Some(query.clone()))

@@ -25,6 +25,7 @@ impl Binder<'_> {
             Tree::ExplainView(name) => Statement::ExplainView(name.clone()),
             Tree::CreateTable(table) => Statement::CreateTable(self.create_table(table)?),
             Tree::CreateView(view) if view.is_materialized => {
+                self.budget.expands_ctes = true;
                 Statement::CreateMaterializedView(self.create_view(view)?)
             }
             Tree::CreateView(view) => Statement::CreateView(self.create_view(view)?),

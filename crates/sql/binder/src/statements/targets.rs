@@ -40,7 +40,7 @@ pub(super) fn row_of(table: &Table, scan: &Plan) -> Vec<Scalar> {
 impl Binder<'_> {
     pub(super) fn write(&mut self, write: &Write) -> Result<Statement> {
         let Write { with, table: path, alias, action, returning } = write;
-        self.define_ctes(with.as_ref())?;
+        self.define_ctes(with.as_ref(), false)?;
         let mut target = self.target(path)?;
         let table = &target.table;
         let (scan, mut item) = self.scan(table, path, Rel::scan(table.relation.clone()))?;

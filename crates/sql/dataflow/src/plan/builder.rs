@@ -1,5 +1,7 @@
 //! Adds operators to a plan, and exchanges where rows have to move.
 
+use std::collections::BTreeMap;
+
 use sql_algebra::Rel;
 use sql_scalar::Scalar;
 
@@ -55,6 +57,8 @@ pub(super) struct Builder<'a> {
     pub(super) plan: Plan,
     /// The subtrees with state, so that equal ones share it.
     pub(super) shared: Vec<(&'a Rel, Flow)>,
+    /// By their IDs, the rows that a [`Rel::Shared`] stands for.
+    pub(super) named: BTreeMap<u64, Flow>,
     /// By input: its rows, and its records.
     pub(super) sources: Vec<[Option<Flow>; 2]>,
 }
@@ -64,6 +68,7 @@ impl Builder<'_> {
         let inputs = Input::all(rel);
         Self {
             shared: Vec::new(),
+            named: BTreeMap::new(),
             sources: vec![[None, None]; inputs.len()],
             plan: Plan {
                 inputs,
@@ -83,7 +88,7 @@ impl Builder<'_> {
 
     /// For operators after the root of a finished plan.
     pub(super) fn extending(plan: Plan) -> Self {
-        Self { plan, shared: Vec::new(), sources: Vec::new() }
+        Self { plan, shared: Vec::new(), named: BTreeMap::new(), sources: Vec::new() }
     }
 
     pub(super) fn is_view(&self) -> bool {

@@ -21,6 +21,15 @@ impl<'a> Builder<'a> {
         if let Some((_, flow)) = self.shared.iter().find(|(known, _)| *known == rel) {
             return Ok(flow.clone());
         }
+        if let Rel::With { body, id, shared } = rel {
+            let flow = self.lower(shared)?;
+            self.named.insert(*id, flow);
+            return self.lower(body);
+        }
+        if let Rel::Shared { id, .. } = rel {
+            let missing = || Error::internal("a CTE is used outside its query");
+            return self.named.get(id).cloned().ok_or_else(missing);
+        }
         if let Some(found) = SessionAggregate::of(rel).filter(|it| self.is_append_only(it.input)) {
             let input = self.lower(found.input)?;
             let flow = self.session_aggregate(&input, *found);
@@ -119,6 +128,9 @@ impl<'a> Builder<'a> {
             }
             Rel::Session { partition, time, gap, .. } => self.session(first, partition, time, *gap),
             Rel::Apply { .. } => return Err(Error::internal("a subquery was not decorrelated")),
+            Rel::With { .. } | Rel::Shared { .. } => {
+                return Err(Error::internal("a CTE has no operator"));
+            }
         })
     }
 

@@ -148,7 +148,7 @@ impl Naive<'_> {
                     .into_iter()
                     .flat_map(|it| self.sessions(it, time, *gap)),
             ),
-            Rel::Apply { .. } => unreachable!(),
+            Rel::Apply { .. } | Rel::With { .. } | Rel::Shared { .. } => unreachable!(),
         }
         out
     }
