@@ -185,8 +185,9 @@ def test_no_write_is_left_out_or_half_done_in_silence(node: StandardNode, sql: C
     sql.execute("CREATE TABLE t AS SELECT 1 AS n")
     many = "SELECT * FROM generate_series(1, 30000)"
     for script, cause in (
-        ("DELETE FROM t; INSERT INTO t VALUES (1 / 0)", "Nothing has run"),
-        ("DELETE FROM t; BEGIN", "Nothing has run"),
+        ("DELETE FROM t; INSERT INTO t VALUES (1 / 0)", "Nothing has changed"),
+        ("DELETE FROM t; BEGIN", "Nothing has changed"),
+        ("BEGIN; SELECT 1; COMMIT; SELECT 1 / 0", "Statement 4"),
         (f"{many}; DELETE FROM t", "have not run"),
     ):
         url = node.urls["console"] + "/api/sql/statements"

@@ -3,11 +3,13 @@
 mod rows;
 mod server;
 mod session;
+mod transaction;
 
 pub use rows::{Event, Row, Rows};
 use serde_json::Value;
 pub use server::{Server, Upgraded};
 pub use session::{Reply, Session};
+pub use transaction::{Failure, Outcome, Output};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

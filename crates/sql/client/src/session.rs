@@ -99,17 +99,14 @@ impl Session {
     /// # Errors
     /// The server cannot be reached, or the statement fails.
     pub async fn run(&mut self, statement: StatementText<'_>) -> Result<Reply, Error> {
-        let first = tokenize(statement.text).next().map(|token| token.text.to_ascii_uppercase());
-        // ksqlDB's SET has its name in a string. PostgreSQL's is the server's to answer.
-        let is_named = tokenize(statement.text).nth(1).is_some_and(|it| it.kind == TokenKind::Word);
-        let first = first.filter(|word| !(self.is_postgres && is_named && word == "SET"));
+        let first = self.first_word(statement.text);
         let mut request = self.request(statement);
         // These two exist only in ksqlDB's language, and serve both.
         if self.is_postgres && !matches!(first.as_deref(), Some("SET" | "PRINT")) {
             request["dialect"] = "postgres".into();
         }
         match first.as_deref().unwrap_or_default() {
-            "SET" | "UNSET" | "DEFINE" | "UNDEFINE" | "RUN" => {
+            word if word == "RUN" || self.is_local(statement.text) => {
                 self.run_locally(statement, &request).await
             }
             word if sql_syntax::is_query(statement.text) => {
@@ -130,6 +127,20 @@ impl Session {
                 Ok(Reply::Entities(entities))
             }
         }
+    }
+
+    /// In upper case.
+    fn first_word(&self, text: &str) -> Option<String> {
+        let first = tokenize(text).next().map(|token| token.text.to_ascii_uppercase());
+        // ksqlDB's SET has its name in a string. PostgreSQL's is the server's to answer.
+        let is_named = tokenize(text).nth(1).is_some_and(|it| it.kind == TokenKind::Word);
+        first.filter(|word| !(self.is_postgres && is_named && word == "SET"))
+    }
+
+    /// Whether a statement changes only what the client keeps.
+    pub fn is_local(&self, text: &str) -> bool {
+        let first = self.first_word(text);
+        matches!(first.as_deref(), Some("SET" | "UNSET" | "DEFINE" | "UNDEFINE"))
     }
 
     async fn run_locally(

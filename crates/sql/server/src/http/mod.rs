@@ -41,6 +41,7 @@ enum Route {
     WebSocket,
     Tunnel,
     FindKsql,
+    Transaction,
     Inserts,
     CloseQuery,
     Terminate,
@@ -72,6 +73,7 @@ const ROUTES: &[(&str, &str, Route)] = &[
     ("GET", "/ws/query", Route::WebSocket),
     ("GET", "/postgresql", Route::Tunnel),
     ("POST", "/find-ksql", Route::FindKsql),
+    ("POST", "/transaction", Route::Transaction),
     ("GET", "/status", Route::Statuses),
     ("GET", "/status/", Route::Status),
     ("GET", "/clusterStatus", Route::ClusterStatus),
@@ -150,7 +152,7 @@ async fn respond(
         Err(_) if matches!(route, Route::Live | Route::Metrics) => Session::new(server, user),
         session => session?,
     };
-    if matches!(route, Route::Statements | Route::Query | Route::FindKsql)
+    if matches!(route, Route::Statements | Route::Query | Route::FindKsql | Route::Transaction)
         && request.header("x-ottla-agent").is_some()
     {
         session.user = Box::pin(session.user.agent(&session.server)).await?;
@@ -172,6 +174,18 @@ async fn find_ksql(session: &Session, request: Request) -> Result<Json> {
     })
 }
 
+async fn transaction(mut session: Session, request: Request) -> Result<Json> {
+    let request::Transaction { statements, settings } = read_json(request).await?;
+    crate::session::check_count(statements.len())?;
+    settings.configure(&mut session).await?;
+    session.dialect = sql_binder::Dialect::Postgres;
+    let env = session.server.env.clone();
+    // A client that leaves must not stop a commit or a rollback in its middle.
+    let running =
+        web::audit::carry(Box::pin(crate::standard::run_transaction(session, statements)));
+    env.spawn("sql transaction", Box::pin(running)).await.map_err(ApiError::server)
+}
+
 async fn respond_to_others(
     mut session: Session,
     request: Request,
@@ -184,6 +198,7 @@ async fn respond_to_others(
         }
         Route::Tunnel => return postgres::upgrade(session, request),
         Route::FindKsql => find_ksql(&session, request).await?,
+        Route::Transaction => Box::pin(transaction(session, request)).await?,
         Route::Root => return Ok(status::redirect()),
         Route::Health => return Ok(status::health(&server).await),
         Route::Inserts => return inserts::respond(session, request).await,

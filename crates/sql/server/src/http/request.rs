@@ -40,6 +40,13 @@ pub(super) struct Script {
 }
 
 #[derive(Deserialize)]
+pub(super) struct Transaction {
+    pub(super) statements: Vec<String>,
+    #[serde(flatten)]
+    pub(super) settings: Body,
+}
+
+#[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct CloseQuery {
     pub(super) query_id: String,
@@ -71,13 +78,18 @@ fn texts(members: Option<BTreeMap<String, Json>>) -> impl Iterator<Item = (Strin
 }
 
 impl Body {
-    /// Gives the session its properties and variables, waits for the command that the request
-    /// follows, and returns the SQL text or the target.
-    pub(super) async fn apply_to(self, session: &mut Session) -> Result<String> {
+    /// Configures the session, and returns the SQL text or the target.
+    pub(super) async fn apply_to(mut self, session: &mut Session) -> Result<String> {
         let missing = || {
             ApiError::request("Invalid JSON in request: the field ksql, sql or target is missing")
         };
-        let text = self.ksql.ok_or_else(missing)?;
+        let text = self.ksql.take().ok_or_else(missing)?;
+        self.configure(session).await.map(|()| text)
+    }
+
+    /// Gives the session its properties and variables, and waits for the command that the request
+    /// follows.
+    pub(super) async fn configure(self, session: &mut Session) -> Result<()> {
         session.is_http = true;
         session.dialect = match self.dialect.as_deref() {
             None | Some("ksql") => Dialect::Ksql,
@@ -97,6 +109,6 @@ impl Body {
             let server = &session.server;
             Box::pin(server.commands.reach(offset, server.config.command_timeout)).await?;
         }
-        Ok(text)
+        Ok(())
     }
 }

@@ -50,7 +50,7 @@ impl PgError {
 
     /// Whether a write that ends with this error may have taken effect.
     pub(super) fn leaves_outcome_open(&self) -> bool {
-        ["08", "40003", "57", "58", "XX"].iter().any(|class| self.report.code.starts_with(class))
+        crate::standard::leaves_outcome_open(self.report.code)
     }
 
     /// A COMMIT that is cancelled may still take effect.

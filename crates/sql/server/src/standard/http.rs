@@ -1,4 +1,4 @@
-//! Statements in requests over HTTP. Each runs by itself, without a connection.
+//! Statements in requests over HTTP. They have no connection, and so no settings.
 
 use serde_json::{Value as Json, json};
 use sql::standard::is_command;
@@ -36,6 +36,10 @@ impl Session {
 
     pub(crate) async fn execute_in_dialect(&self, text: &str) -> Result<Json> {
         let planned = self.bind_text(text).await.map_err(|error| error.in_statement(text))?;
+        self.execute_bound(planned).await
+    }
+
+    pub(super) async fn execute_bound(&self, planned: Box<Planned>) -> Result<Json> {
         if let S::Session(SessionCommand::Show(Some(name))) = &planned.bound.statement {
             let all = self.listing(name).await?;
             let rows = all.iter().map(|it| json!([it.relation.name, kind_name(it.relation.kind)]));

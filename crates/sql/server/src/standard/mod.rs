@@ -42,7 +42,7 @@ pub(crate) use reads::Position;
 pub(crate) use replacement::{Step, drive_replacement};
 pub(crate) use serials::Serials;
 pub(crate) use topics::TopicRelations;
-pub(crate) use transaction::{Draft, commit, uncommitted};
+pub(crate) use transaction::{Draft, commit, leaves_outcome_open, run_transaction, uncommitted};
 
 /// The version of PostgreSQL whose dialect and catalogs are imitated.
 pub(crate) const SERVER_VERSION: &str = "15.0";

@@ -28,6 +28,7 @@ mod standard;
 mod statements;
 mod time;
 mod upgrade;
+mod transaction_requests;
 mod warnings;
 
 use std::sync::Arc;

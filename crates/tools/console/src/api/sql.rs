@@ -1,11 +1,12 @@
 //! Streaming SQL: the streams, tables and queries of the SQL server, and statements with their rows.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sql_client::{Event, Reply, Rows, Server, Session, items, type_name};
+use sql_client::{Event, Failure, Output, Reply, Rows, Server, Session, items, type_name};
 use sql_syntax::{Position, StatementText, tokenize};
 use system_topics::SQL_COMMANDS;
 use web::client::Target;
@@ -37,9 +38,6 @@ const READING: [&str; 10] = [
     "EXPLAIN",
     "SET",
 ];
-
-const NO_TRANSACTIONS: &str =
-    "Here each statement commits by itself. For a transaction, use ottla sql or psql.";
 
 /// A persistent query.
 #[derive(Debug, Default, Serialize)]
@@ -276,31 +274,28 @@ impl Script {
         std::iter::from_fn(|| rest.take_first(self.is_postgres())).map(|it| it.0).collect()
     }
 
-    /// Counts the statements of standard SQL that begin with one of these words.
-    fn count(&self, words: &[&str]) -> usize {
-        let first_words = self.statements().into_iter().filter_map(|it| tokenize(it.text).next());
-        first_words
-            .filter(|first| self.is_postgres() && words.iter().any(|it| first.is(it)))
-            .count()
-    }
-
-    /// Each statement is a request of its own, so those before a `BEGIN` would be committed.
-    fn reject_block(&self) -> Result<(), Error> {
-        if self.count(&["BEGIN", "START", "COMMIT", "END", "ROLLBACK"]) == 0 {
-            return Ok(());
-        }
-        Err(Error::bad_request(format!("Nothing has run. {NO_TRANSACTIONS}")))
-    }
-
     fn is_postgres(&self) -> bool {
         self.dialect != Some(Dialect::Ksql)
     }
 
     fn only_reads(&self) -> bool {
-        let mut first_words =
-            self.statements().into_iter().filter_map(|it| tokenize(it.text).next());
-        first_words.all(|first| READING.iter().any(|word| first.is(word)))
+        self.statements().iter().all(reads)
     }
+}
+
+fn reads(statement: &StatementText<'_>) -> bool {
+    tokenize(statement.text).next().is_none_or(|first| READING.iter().any(|word| first.is(word)))
+}
+
+/// Returns the statements from the first write to the last, if those differ. They are one transaction.
+/// The queries after them follow its commit, so they can stream, and see the views over its writes.
+fn transaction(session: &Session, statements: &[StatementText<'_>]) -> Option<Range<usize>> {
+    let writes = |it: &StatementText<'_>| {
+        !reads(it) && !sql_syntax::is_query(it.text) && !session.is_local(it.text)
+    };
+    let first = statements.iter().position(writes)?;
+    let last = statements.iter().rposition(writes)?;
+    (session.is_postgres && first < last).then_some(first..last + 1)
 }
 
 #[derive(Deserialize, PartialEq, Eq)]
@@ -310,14 +305,6 @@ enum Dialect {
     Ksql,
 }
 
-/// What a script gives, in the form that the API sends.
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Output {
-    Entity { result: Value },
-    Event(Event),
-}
-
 /// A script that runs as far as its output is read.
 struct Run<'a> {
     session: Session,
@@ -325,7 +312,11 @@ struct Run<'a> {
     /// How many of them have begun.
     begun: usize,
     may_be_ksql: bool,
-    entities: VecDeque<Value>,
+    /// The statements that run in one request.
+    transaction: Option<Range<usize>>,
+    outputs: VecDeque<Output>,
+    /// That of the transaction, which follows the outputs of what it has committed.
+    failure: Option<Error>,
     rows: Option<Box<Rows>>,
 }
 
@@ -335,18 +326,23 @@ impl<'a> Run<'a> {
         if script.from_beginning {
             session.properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
         }
+        let statements = script.statements();
         Self {
+            transaction: transaction(&session, &statements),
             session,
-            statements: script.statements(),
+            statements,
             begun: 0,
             may_be_ksql: script.dialect.is_none(),
-            entities: VecDeque::new(),
+            outputs: VecDeque::new(),
+            failure: None,
             rows: None,
         }
     }
 
     fn current(&self) -> Option<&StatementText<'a>> {
-        self.statements.get(self.begun.checked_sub(1)?)
+        let index = self.begun.checked_sub(1)?;
+        let is_in_transaction = self.transaction.as_ref().is_some_and(|it| it.contains(&index));
+        self.statements.get(index).filter(|_| !is_in_transaction)
     }
 
     /// Whether the current statement sends rows until it is stopped.
@@ -374,11 +370,36 @@ impl<'a> Run<'a> {
         output
     }
 
+    async fn run_transaction(&mut self, range: Range<usize>) -> Result<(), Error> {
+        self.begun = range.end;
+        let statements = &self.statements[range.clone()];
+        let outcome = self.session.run_transaction(statements).await?;
+        self.outputs = outcome.outputs.into();
+        let Some(Failure { index, mut message, status, is_rolled_back }) = outcome.failure else {
+            return Ok(());
+        };
+        if let Some((index, statement)) = index.and_then(|at| Some((at, statements.get(at)?))) {
+            let number = range.start + index + 1;
+            message = format!("Statement {number}, at line {}: {message}", statement.position.line);
+        }
+        match statements.get(outcome.ended).filter(|_| is_rolled_back) {
+            Some(_) if outcome.ended == 0 => message += "\nNothing has changed.",
+            Some(first) => {
+                let line = first.position.line;
+                message = format!("{message}\nThe statements from line {line} on are rolled back.");
+            }
+            None => {}
+        }
+        self.failure = Some(Error::new(if status == 403 { 403 } else { 400 }, message));
+        Ok(())
+    }
+
     async fn advance(&mut self) -> Result<Option<Output>, Error> {
         loop {
-            if let Some(result) = self.entities.pop_front() {
-                return Ok(Some(Output::Entity { result }));
+            if let Some(output) = self.outputs.pop_front() {
+                return Ok(Some(output));
             }
+            self.failure.take().map_or(Ok(()), Err)?;
             if let Some(rows) = &mut self.rows
                 && let Some(event) = rows.next().await?
             {
@@ -386,9 +407,16 @@ impl<'a> Run<'a> {
             }
             self.rows = None;
             let Some(&statement) = self.statements.get(self.begun) else { return Ok(None) };
+            if let Some(range) = self.transaction.clone().filter(|it| it.start == self.begun) {
+                Box::pin(self.run_transaction(range)).await?;
+                continue;
+            }
             self.begun += 1;
             match self.session.run(statement).await? {
-                Reply::Entities(entities) => self.entities = entities.into(),
+                Reply::Entities(entities) => {
+                    self.outputs
+                        .extend(entities.into_iter().map(|result| Output::Entity { result }));
+                }
                 Reply::Rows(rows) => self.rows = Some(rows),
                 Reply::Script(_) => {
                     return Err(Error::bad_request("RUN SCRIPT works only in ottla sql"));
@@ -404,7 +432,6 @@ pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     if call.console.settings().is_read_only && !script.only_reads() {
         return Err(Error::read_only());
     }
-    script.reject_block()?;
     let lines = BodyStream::made_by(|lines| async move {
         // This future is dropped with the receiver.
         let send = async |line: String| _ = lines.send((line + "\n").into()).await;
@@ -445,15 +472,6 @@ pub(crate) async fn query(call: Call) -> Result<Response, Error> {
 /// Runs any statements, and responds as [`query`] does.
 pub(crate) async fn execute(mut call: Call) -> Result<Response, Error> {
     let script: Script = call.json().await?;
-    script.reject_block()?;
-    // A program expects of one request what PostgreSQL does with one message.
-    let changes = script.count(&["UPDATE", "DELETE", "TRUNCATE"]);
-    if changes > 0 && changes + script.count(&["INSERT"]) > 1 {
-        return Err(Error::bad_request(format!(
-            "Nothing has run, since an error would leave a part of these writes. Send them one at \
-             a time. {NO_TRANSACTIONS}"
-        )));
-    }
     collect(session_of(&call)?, &script, COLLECTED_ROWS).await
 }
 
@@ -488,6 +506,7 @@ async fn collect(session: Session, script: &Script, limit: usize) -> Result<Resp
             if script.only_reads() { "" } else { ", and a write may or may not take effect" };
         Ok(format!("stopped after {seconds} s; the result may be incomplete{write}"))
     })?;
+    run.failure.take().map_or(Ok(()), Err)?;
     if let Some(next) = run.statements.get(run.begun).filter(|_| !script.only_reads()) {
         return Err(Error::bad_request(format!(
             "Statement {} {end}. The statements from line {} on have not run.",

@@ -280,7 +280,7 @@ const CHANGES: &[Tool] = &[
     changes(
         "execute_sql",
         "Run SQL statements, in PostgreSQL's dialect, that create, change or drop tables and views. \
-         Each commits by itself.",
+         They are one transaction.",
         ("POST", "/api/sql/statements?agent=true"),
         &[
             needed("sql", Location::Body, "The statements"),

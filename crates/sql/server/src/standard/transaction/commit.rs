@@ -52,6 +52,11 @@ impl Draft {
     }
 }
 
+/// Whether a commit that has failed with this SQLSTATE may still have taken effect.
+pub(crate) fn leaves_outcome_open(state: &str) -> bool {
+    ["08", "40003", "57", "58", "XX"].iter().any(|class| state.starts_with(class))
+}
+
 /// The session must have left the transaction.
 pub(crate) fn commit(session: &Session, pending: Pending) -> BoxFuture<'_, Result<Awaited>> {
     Box::pin(commit_all(session, pending))

@@ -13,7 +13,9 @@
 mod commit;
 mod creations;
 mod draft;
+mod script;
 
-pub(crate) use self::commit::commit;
+pub(crate) use self::commit::{commit, leaves_outcome_open};
 use self::creations::Creations;
 pub(crate) use self::draft::{Deferred, Draft, uncommitted};
+pub(crate) use self::script::run_transaction;
