@@ -6,6 +6,8 @@ import json
 
 #: Fields of a change that differ from run to run.
 VOLATILE = {"ts_ms", "ts_us", "ts_ns"}
+#: The headers that Ottla adds for SQL.
+FOR_SQL = ("__ottla.collations", "__ottla.transaction")
 
 
 def described(schema):
@@ -44,7 +46,7 @@ def facts(record, prefix, ignored=frozenset()):
         if data.get("schema"):
             found[part + " schema"] = described(data["schema"]).replace(prefix, "PREFIX")
         walk(part, data["payload"])
-    headers = [h for h in record["headers"] or [] if "context" not in h[0]]
+    headers = [h for h in record["headers"] or [] if "context" not in h[0] and h[0] not in FOR_SQL]
     found["headers"] = json.dumps(headers)
     return {name: text.replace(prefix, "PREFIX") for name, text in found.items() if name not in ignored}
 

@@ -59,7 +59,7 @@ def facts(message: Any) -> tuple[Event, str]:
     key = parse(message.key(), "key schema", event) if message.key() else {}
     event |= {f"key/{name}": canonical(value) for name, value in key.items()}
     for name, value in message.headers() or []:
-        if "context" not in name:
+        if "context" not in name and name not in {"__ottla.collations", "__ottla.transaction"}:
             event[f"header {name}"] = anonymous(value.decode())
     if not message.value():
         return event, ""

@@ -13,6 +13,7 @@ mod inputs;
 mod keys;
 mod last_headers;
 mod leased;
+mod marks;
 mod parking;
 mod permissions;
 mod pipeline;
@@ -364,6 +365,7 @@ async fn run(
                 rejected: parking::source::RejectedRecords::default(),
                 handover: Handover::default(),
                 cuts: None,
+                marks: None,
             };
             run_source(run, source.as_ref(), settings).await
         }

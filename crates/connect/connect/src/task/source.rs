@@ -15,6 +15,7 @@ use super::cuts::CutWriter;
 use super::errors::{Cause, ErrorPolicy, Failure, Stage, Subject};
 use super::guarantee::Guarantee;
 use super::handover::Handover;
+use super::marks::{Marked, Marks};
 use super::parking::source::{RejectedRecords, is_counted};
 use super::pipeline::{Pipeline, Written};
 use super::sent::Sent;
@@ -71,6 +72,7 @@ pub(super) struct SourceRun<'a> {
     pub(super) rejected: RejectedRecords,
     pub(super) handover: Handover,
     pub(super) cuts: Option<Box<CutWriter>>,
+    pub(super) marks: Option<Marks>,
 }
 
 impl SourceRun<'_> {
@@ -124,6 +126,8 @@ impl SourceRun<'_> {
         self.handover.start_from(offsets.clone());
         let resumes = offsets.iter().next().is_some();
         Box::pin(self.open_cuts(settings, resumes)).await?;
+        let marked = Box::pin(self.open_marks(source, settings)).await?;
+        let settings = marked.as_ref().unwrap_or(settings);
         self.context.counts.restore(&self.context.worker, &self.context.id).await;
         let has_record = self.offsets.record_part(&self.context.id).is_some();
         let offsets = if has_record { offsets.without_warnings() } else { offsets };
@@ -304,7 +308,7 @@ impl SourceRun<'_> {
             context.goes_on().await;
         }
         let now_ms = context.env.clock().wall_ms();
-        context.counts.polled(records.iter().filter(|r| !r.is_checkpoint()).count(), now_ms);
+        context.counts.polled(records.iter().filter(|it| self.is_shown(it)).count(), now_ms);
         context.counts.call_times.record_ms(poll_time, now_ms);
         context.counts.verification.versions.observe(&records);
         Box::pin(self.check_offsets(task, &records)).await?;
@@ -320,6 +324,12 @@ impl SourceRun<'_> {
         // not after all of them.
         tokio::task::yield_now().await;
         Ok(())
+    }
+
+    /// Whether the metrics count a record.
+    fn is_shown(&self, polled: &SourceRecord) -> bool {
+        !polled.is_checkpoint()
+            && self.marks.as_ref().is_none_or(|it| !it.is_boundary(&polled.record))
     }
 
     /// Prepares the topic of a table. Returns false if the task has to stop before.
@@ -350,13 +360,20 @@ impl SourceRun<'_> {
                 self.sent.push((source_record.source_partition, source_record.source_offset), None);
                 continue;
             }
+            let is_shown = self.is_shown(&source_record);
             let SourceRecord { mut record, source_partition, source_offset, happened_at } =
                 source_record;
             self.note_record(&record).await?;
             self.rejected.correct_counts(&mut record);
+            let marked = self.mark(&mut record);
             let topic = Arc::clone(&record.topic);
             let is_counted = self.rejected.is_enabled() && is_counted(&record);
-            let delivery = match self.write(record).await? {
+            let sending = match marked {
+                Marked::Event(header) => self.write(record, header).await?,
+                Marked::Boundary(written) => self.produce(&record, written).await?,
+                Marked::LeftOut => Sending::LeftOut,
+            };
+            let delivery = match sending {
                 Sending::Sent(delivery) => Some((topic, delivery)),
                 Sending::LeftOut => None,
                 Sending::Failed(failure) if self.rejected.park(&topic, &failure, is_counted) => {
@@ -368,8 +385,9 @@ impl SourceRun<'_> {
                 }
                 Sending::Stopped => return Ok(()),
             };
-            let now = || self.context.env.clock().wall_ms();
-            self.context.counts.written(happened_at, now);
+            if is_shown {
+                self.context.counts.written(happened_at, || self.context.env.clock().wall_ms());
+            }
             self.sent.push((source_partition, source_offset), delivery);
         }
         if let Some(transactions) = &mut self.transactions {
@@ -379,7 +397,11 @@ impl SourceRun<'_> {
     }
 
     /// Transforms, converts and sends a record.
-    async fn write(&mut self, record: Record) -> Result<Sending, Error> {
+    async fn write(
+        &mut self,
+        record: Record,
+        mark: Option<records::Header>,
+    ) -> Result<Sending, Error> {
         let record = match self.pipeline.transform(record, None) {
             Ok(Some(record)) => record,
             Ok(None) => return Ok(Sending::LeftOut),
@@ -403,7 +425,10 @@ impl SourceRun<'_> {
             self.context.goes_on().await;
         }
         match converted {
-            Ok(written) => self.produce(&record, written).await,
+            Ok(mut written) => {
+                written.headers.extend(mark);
+                self.produce(&record, written).await
+            }
             Err(failure) => Ok(Sending::Failed(failure)),
         }
     }

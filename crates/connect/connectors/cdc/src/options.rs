@@ -122,8 +122,10 @@ impl Options {
         let prefix = topic_part(&s::TOPIC_PREFIX, settings.required(&s::TOPIC_PREFIX)?.trim())?;
         let delimiter = topic_part(&s::TOPIC_DELIMITER, settings.required(&s::TOPIC_DELIMITER)?)?;
         let transaction_topic = settings.required(&s::TRANSACTION_TOPIC)?;
-        let is_implied = settings.given("ottla.copy").is_some()
-            && settings.given(s::TRANSACTIONS.name).is_none();
+        // The runtime sets the second if it moves the metadata out of the consumers' way.
+        let is_implied =
+            ["ottla.copy", "ottla.marks"].iter().any(|it| settings.given(it).is_some())
+                && settings.given(s::TRANSACTIONS.name).is_none();
         let transactions = (is_implied || settings.boolean(&s::TRANSACTIONS)?)
             .then(|| names::topic(&[&prefix, transaction_topic], &delimiter).into());
         let headers = if settings.boolean(&s::CONTEXT_HEADERS)? {

@@ -29,6 +29,7 @@ pub(crate) fn settings_fingerprint(settings: &Settings) -> String {
             "database.ssl",
             "errors.",
             "max.",
+            "ottla.marks",
             "producer.override.",
             "schema.history.internal.",
             "snapshot.max.threads",

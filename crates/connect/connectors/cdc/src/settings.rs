@@ -175,7 +175,7 @@ pub(crate) const FIELD_NAMES: Setting = Setting::string(
 pub(crate) const TRANSACTIONS: Setting = Setting::boolean(
     "provide.transaction.metadata",
     "Whether to add transaction metadata to events, and write BEGIN and END events to the \
-     transaction topic.",
+     transaction topic. If it is left out, SQL gets that from a header and a topic of its own.",
 )
 .default("false")
 .group("Records");

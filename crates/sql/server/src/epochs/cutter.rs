@@ -60,6 +60,8 @@ struct Commit {
     is_overtaken: bool,
     /// Some of its records may precede the offsets at which the reading began.
     is_early: bool,
+    /// Its connector writes no END record.
+    is_unended: bool,
     /// The last round that had begun when it was first seen.
     round: u64,
     /// When its last record was read.
@@ -101,8 +103,9 @@ impl Commit {
                 .is_some_and(|all| all.iter().all(|it| limits[it.0] >= it.1));
         }
         let is_open = self.has_begin && self.expected.is_none() && !self.is_overtaken;
-        let is_short =
-            self.is_early || self.spans.iter().any(|it| partitions[it.partition].lacks_ends);
+        let is_short = self.is_early
+            || self.is_unended
+            || self.spans.iter().any(|it| partitions[it.partition].lacks_ends);
         !is_open && time - self.seen_ms >= if is_short { SHORT_GRACE_MS } else { GRACE_MS }
     }
 
@@ -197,6 +200,7 @@ impl Cutter {
             }
             Mark::Begin => (commit.has_begin, commit.is_overtaken) = (true, false),
             Mark::Event(_) => {}
+            Mark::Unended => commit.is_unended = true,
             Mark::End(counts, lsn) => {
                 (commit.expected, commit.end) = (Some(counts), Some((partition, lsn)))
             }

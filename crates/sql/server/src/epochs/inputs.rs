@@ -8,6 +8,7 @@ use client_core::{
     Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition,
 };
 use sorting::CollectMap as _;
+use system_topics::commit_marks::TRANSACTIONS_PREFIX;
 use wire::Str;
 use wire::offset_spec::LATEST;
 
@@ -78,16 +79,54 @@ pub(super) struct Inputs {
     suspended: BTreeMap<usize, (i64, &'static str)>,
 }
 
-/// The possible transaction topics of a captured table.
-fn transaction_topics(topic: &str) -> impl Iterator<Item = String> {
-    topic.match_indices('.').map(move |it| format!("{}{TRANSACTIONS}", &topic[..it.0]))
+/// What the `topic.prefix` of a captured table's connector may be.
+fn prefixes(topic: &str) -> impl Iterator<Item = &str> {
+    topic.match_indices('.').map(|(at, _)| &topic[..at])
+}
+
+/// The possible transaction topics of a connector. After a change of its config it has both.
+fn transaction_topics(prefix: &str) -> [String; 2] {
+    [format!("{prefix}{TRANSACTIONS}"), format!("{TRANSACTIONS_PREFIX}{prefix}")]
+}
+
+/// The transaction topics of the captured tables.
+#[derive(Default)]
+struct Logs {
+    /// Pairs of a table's topic and a transaction topic.
+    links: Vec<[String; 2]>,
+    /// The `topic.prefix` of each of these topics.
+    prefixes: BTreeMap<String, String>,
+}
+
+impl Logs {
+    fn find(lineage: &Lineage, layout: &Layout) -> Self {
+        let is_log = |it: &String| {
+            layout.contains_key(it) && lineage.topics.get(it) != Some(&Kind::Captured)
+        };
+        let mut logs = Self::default();
+        for (table, _) in lineage.topics.iter().filter(|(_, kind)| **kind == Kind::Captured) {
+            let prefix = prefixes(table).find(|it| transaction_topics(it).iter().any(is_log));
+            let Some(prefix) = prefix else { continue };
+            logs.prefixes.insert(table.clone(), prefix.to_owned());
+            for log in transaction_topics(prefix).into_iter().filter(is_log) {
+                logs.prefixes.insert(log.clone(), prefix.to_owned());
+                logs.links.push([table.clone(), log]);
+            }
+        }
+        logs
+    }
+
+    fn of(&self, name: &str) -> Option<&String> {
+        self.links.iter().find(|[table, _]| table == name).map(|[_, log]| log)
+    }
 }
 
 async fn describe(cluster: &Cluster, lineage: &Lineage) -> Result<Layout> {
     let mut names = BTreeSet::new();
     for (topic, kind) in &lineage.topics {
         names.insert(Str::copy_from(topic));
-        names.extend(transaction_topics(topic).filter(|_| *kind == Kind::Captured).map(Str::from));
+        let prefixes = prefixes(topic).filter(|_| *kind == Kind::Captured);
+        names.extend(prefixes.flat_map(transaction_topics).map(Str::from));
     }
     let (names, mut layout) = (Vec::from_iter(names), Layout::new());
     // A view fails by itself without one of its topics.
@@ -162,15 +201,10 @@ impl Inputs {
     }
 
     fn add_topics(&mut self, server: &Server, lineage: &Lineage, last: &Epoch, ends: [&Listed; 2]) {
-        let (mut kinds, mut logs) = (lineage.topics.clone(), BTreeMap::<String, String>::new());
-        for (name, _) in lineage.topics.iter().filter(|it| *it.1 == Kind::Captured) {
-            let is_log = |it: &String| {
-                self.layout.contains_key(it) && lineage.topics.get(it) != Some(&Kind::Captured)
-            };
-            logs.extend(transaction_topics(name).find(is_log).map(|log| (name.clone(), log)));
-        }
-        kinds.extend(logs.values().map(|log| (log.clone(), Kind::Transactions)));
-        let groups = groups(lineage.edges().chain(logs.iter().map(|it| [it.0, it.1])));
+        let logs = Logs::find(lineage, &self.layout);
+        let mut kinds = lineage.topics.clone();
+        kinds.extend(logs.links.iter().map(|[_, log]| (log.clone(), Kind::Transactions)));
+        let groups = groups(lineage.edges().chain(logs.links.iter().map(<[_; 2]>::each_ref)));
         let ([stable, high], schemas) = (ends, writer_schemas(server, &server.own));
         for (name, kind) in kinds {
             let Some((id, count)) = self.layout.get(&name).cloned() else { continue };
@@ -180,7 +214,10 @@ impl Inputs {
             let known = last.topics.get(&name).filter(|old| now.follows(old));
             // A connector creates its transaction topic with its first transaction.
             let is_new = known.is_none()
-                && !logs.iter().any(|it| *it.1 == name && last.topics.contains_key(it.0));
+                && !logs
+                    .links
+                    .iter()
+                    .any(|[table, log]| *log == name && last.topics.contains_key(table));
             if is_new && !own.iter().all(|at| stable.contains_key(at) && high.contains_key(at)) {
                 // The next comparison of the layout tries again.
                 self.layout.remove(&name);
@@ -190,7 +227,7 @@ impl Inputs {
                 self.cutter.early_until = self.opened_ms + SHORT_GRACE_MS;
             }
             let (first, lacks_ends) =
-                (self.partitions.len(), kind == Kind::Captured && !logs.contains_key(&name));
+                (self.partitions.len(), kind == Kind::Captured && logs.of(&name).is_none());
             for (index, at) in own.into_iter().enumerate() {
                 let cut = match kind {
                     _ if !is_new => {
@@ -210,17 +247,13 @@ impl Inputs {
                     .push(high.get(&at).copied().filter(|_| kind != Kind::Plain).unwrap_or(0));
                 self.partitions.push(at);
             }
-            let origin = logs.get(&name).unwrap_or(&name).clone();
+            let origin = logs.of(&name).unwrap_or(&name).clone();
             let topic = Topic {
                 id: now.id,
                 kind,
                 partitions: first..self.partitions.len(),
                 group: groups.get(&name).copied().unwrap_or(0),
-                reader: MarkReader::new(
-                    kind,
-                    origin.strip_suffix(TRANSACTIONS).unwrap_or(&origin),
-                    &schemas,
-                ),
+                reader: MarkReader::new(kind, logs.prefixes.get(&name).unwrap_or(&name), &schemas),
                 origin,
                 is_new,
                 held_since: None,

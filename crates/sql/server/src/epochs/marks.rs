@@ -12,7 +12,7 @@ use sql_format::standard::{Codec, Convention, Form, RowReader};
 use sql_format::{Error, FormatKind, Schemas};
 use sql_scalar::{Datum as _, Field, Type};
 use sql_types::Value;
-use system_topics::commit_marks::COMMIT_HEADER;
+use system_topics::commit_marks::{COMMIT_HEADER, TRANSACTION_HEADER};
 
 use super::epoch::Kind;
 use crate::error::{ApiError, Result};
@@ -34,6 +34,8 @@ pub(super) enum Mark {
     Begin,
     /// With its number in the transaction, or zero.
     Event(i64),
+    /// An event whose connector may not write END records.
+    Unended,
     /// With PostgreSQL's LSN of the commit, or zero.
     End(Counts, i64),
 }
@@ -66,6 +68,14 @@ fn row(record: &Record) -> Option<(i64, Mark)> {
 fn without_lsn(id: &str) -> (&str, i64) {
     let parts = id.split_once(':').filter(|it| it.0.parse::<u64>().is_ok());
     parts.and_then(|it| Some((it.0, it.1.parse().ok()?))).unwrap_or((id, 0))
+}
+
+/// Reads the transaction's ID and the mark from the header of a change event.
+fn place(record: &Record) -> Option<(&str, Mark)> {
+    let text = str::from_utf8(last_header(record, TRANSACTION_HEADER)?).ok()?;
+    let (number, id) = text.split_once(' ')?;
+    let (id, _) = without_lsn(id);
+    Some((id, number.parse().map_or(Mark::Unended, Mark::Event)))
 }
 
 pub(super) struct MarkReader {
@@ -103,6 +113,9 @@ impl MarkReader {
             (Kind::Plain, _) | (_, None) => return Ok(None),
             (_, Some(bytes)) => bytes,
         };
+        if let Some((id, mark)) = place(record) {
+            return Ok(Some((self.commit_id(id), mark)));
+        }
         let mut values = [Value::Null, Value::Null, Value::Null];
         let schema_id = last_header(record, schema_client::Part::Value.header());
         match self.values.read(bytes, schema_id, &mut values) {
@@ -123,6 +136,10 @@ impl MarkReader {
             (_, [_, number]) if !id.is_empty() => Mark::Event(number.int()),
             _ => return Ok(None),
         };
-        Ok(Some((Ledger::hash(format!("{prefix} {id}").as_bytes()), mark)))
+        Ok(Some((self.commit_id(id), mark)))
+    }
+
+    fn commit_id(&self, transaction: &str) -> i64 {
+        Ledger::hash(format!("{} {transaction}", self.prefix).as_bytes())
     }
 }

@@ -112,7 +112,8 @@ pub(crate) fn warning(server: &Server, query: &QueryDefinition) -> Option<String
     let topic = query.sources.iter().find_map(|it| status.incomplete.get(&it.topic))?;
     Some(format!(
         "it has applied a database transaction of topic {topic} that lacked events or its END record. \
-         The connector must not filter events, or rename its topics"
+         The connector must not filter events or rename its topics, and has to be allowed to \
+         create and write its transaction topic"
     ))
 }
 
