@@ -25,14 +25,12 @@ def test_repeatable_read(node: StandardNode, sql: Connection) -> None:
     sql.execute(SETUP)
     both = "SELECT (SELECT sum(n) FROM t), * FROM v"
     with node.connect() as block:
-        notices: list[str] = []
-        block.add_notice_handler(lambda notice: notices.append(notice.message_primary or ""))
         block.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         assert block.execute("TABLE v").fetchall() == [(3,)]
         sql.execute("UPDATE t SET n = 5; REFRESH MATERIALIZED VIEW v; CREATE TABLE later (id int PRIMARY KEY)")
         assert block.execute(both).fetchall() == [(3, 3)]
-        block.execute("TABLE later")
-        assert "not in the snapshot" in notices[-1]
+        sql.execute("INSERT INTO later VALUES (1)")
+        assert block.execute("TABLE later").fetchall() == []
         block.execute("COMMIT")
         assert block.execute(both).fetchall() == [(10, 10)]
 

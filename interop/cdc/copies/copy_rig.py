@@ -99,6 +99,12 @@ class Rig:
         """Copies `source` into `target`."""
         return self.copy(f"create {NAME} {self.source.url} {self.target.url} {options}", fails)
 
+    def source_connector(self, prefix: str) -> dict[str, str]:
+        """Returns the least config of a source of `source` that is no copy."""
+        return {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": prefix,
+                "database.hostname": self.postgres.address, "database.port": str(self.postgres.port),
+                "database.user": "postgres", "database.dbname": self.source.name}
+
     def status(self, name: str = NAME) -> Any:
         return self.cluster.http("connect", "GET", f"/copies/{name}")
 

@@ -3,6 +3,9 @@
 //! Reads use a cached job list, and refresh it in the background. The server's own list decides what
 //! is stale. The text of a warning comes from the reader's list, which the brokers have filtered.
 //! The states of a copy's tables have to be newer, so the job of its source is also listed alone.
+//!
+//! A source reports a load before it writes any of its records. So the offsets of a table are a state of
+//! its database if a list from after them has the table as current, and has the version of one from before.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,6 +47,31 @@ pub(crate) struct TableFault {
     pub(crate) is_loading: bool,
 }
 
+/// By the name of a copy's source, its [`JobStatus::tables_version`].
+pub(crate) type TableVersions = BTreeMap<String, Option<u32>>;
+
+/// What the sources of copies report of some tables. It lacks those that cannot be asked.
+#[derive(Default)]
+pub(crate) struct CopiedTables {
+    pub(crate) versions: TableVersions,
+    /// By topic, the tables that are not current.
+    pub(crate) stale: BTreeMap<String, StaleTable>,
+}
+
+impl CopiedTables {
+    /// Whether the tables have been current at all times since their sources had these versions.
+    pub(crate) fn are_current_since(&self, before: &TableVersions) -> bool {
+        self.stale.is_empty() && self.versions.iter().all(|(name, it)| before.get(name) == Some(it))
+    }
+}
+
+/// When a source has to have been asked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Asked {
+    Lately,
+    AfterTheCall,
+}
+
 /// The job list of one user.
 #[derive(Clone, Default)]
 pub(crate) struct JobCache(watch::Sender<Cached>);
@@ -80,14 +108,44 @@ pub(crate) struct Report {
 impl SourceCache {
     /// Returns a report with only that source. A tenant's source of the same name comes after it.
     pub(crate) async fn get(&self, cluster: &Cluster, name: &str) -> Option<Arc<Report>> {
-        let cache = {
-            let mut caches = self.0.lock();
-            if caches.len() > SOURCES_MAX {
-                caches.clear();
-            }
-            caches.entry(name.to_owned()).or_default().clone()
-        };
-        cache.within(TABLES, cluster.env(), cluster, Scope::Source(name)).await
+        self.cache(name).within(TABLES, cluster.env(), cluster, Scope::Source(name)).await
+    }
+
+    /// As [`Self::get`], from a request that is sent after the call. Concurrent callers share it.
+    async fn get_anew(&self, cluster: &Cluster, name: &str) -> Option<Arc<Report>> {
+        let cache = self.cache(name);
+        let JobCache(sender) = &cache;
+        let env = cluster.env();
+        // A refresh that is running may have its response already.
+        let mut changes = sender.subscribe();
+        let running = changes.borrow().refreshing;
+        if let Some(began) = running
+            && !is_refreshed(env, &mut changes, began).await
+        {
+            return None;
+        }
+        let (before, mut changes) = cache.start_refresh(env, cluster, Scope::Source(name));
+        let began = before.refreshing.unwrap_or_else(|| env.now());
+        let is_new = is_refreshed(env, &mut changes, began).await;
+        let report = changes.borrow().report.clone();
+        report.filter(|_| is_new).map(|(_, report)| report)
+    }
+
+    fn cache(&self, name: &str) -> JobCache {
+        let mut caches = self.0.lock();
+        if caches.len() > SOURCES_MAX {
+            caches.clear();
+        }
+        caches.entry(name.to_owned()).or_default().clone()
+    }
+}
+
+/// Waits for the refresh that has begun at this time. Returns false if it is overdue.
+async fn is_refreshed(env: &Env, changes: &mut watch::Receiver<Cached>, began: Instant) -> bool {
+    tokio::select! {
+        biased;
+        changed = changes.changed() => changed.is_ok(),
+        () = env.sleep_until(began + WAIT_MAX) => false,
     }
 }
 
@@ -124,7 +182,22 @@ impl JobCache {
         cluster: &Cluster,
         scope: Scope<'_>,
     ) -> Option<Arc<Report>> {
-        let (now, mut changes, mut before) = (env.now(), self.0.subscribe(), Cached::default());
+        let now = env.now();
+        let (before, mut changes) = self.start_refresh(env, cluster, scope);
+        if before.younger(ages.max, now).is_none() {
+            is_refreshed(env, &mut changes, before.refreshing.unwrap_or(now)).await;
+        }
+        self.0.borrow().younger(ages.max, now)
+    }
+
+    /// Starts a refresh unless one is running. Returns the cache as it was, and its later changes.
+    fn start_refresh(
+        &self,
+        env: &Env,
+        cluster: &Cluster,
+        scope: Scope<'_>,
+    ) -> (Cached, watch::Receiver<Cached>) {
+        let (now, changes, mut before) = (env.now(), self.0.subscribe(), Cached::default());
         self.0.send_if_modified(|cached| {
             before.clone_from(cached);
             cached.refreshing = cached.refreshing.or(Some(now));
@@ -141,14 +214,7 @@ impl JobCache {
                 }
             });
         }
-        if before.younger(ages.max, now).is_none() {
-            tokio::select! {
-                biased;
-                _ = changes.changed() => {}
-                () = env.sleep_until(before.refreshing.unwrap_or(now) + WAIT_MAX) => {}
-            }
-        }
-        self.0.borrow().younger(ages.max, now)
+        (before, changes)
     }
 
     async fn read_source(self, cluster: Cluster, name: String) {
@@ -276,11 +342,43 @@ impl Report {
 }
 
 impl Server {
-    /// Returns why a table of a copy is not current. It lists no other job than the copy's source.
-    pub(crate) async fn stale_table(&self, source: &Source) -> Option<StaleTable> {
-        source.shape.as_ref().filter(|it| it.is_copied())?;
-        let report = self.own.sources.get(&self.own.cluster, &source_of(&source.topic)?).await?;
-        report.jobs.iter().find_map(|job| job.stale_table(&source.topic)).cloned()
+    /// Reports on those of the relations that are tables of copies. It lists only their sources.
+    pub(crate) async fn copied_tables(
+        &self,
+        sources: &[Arc<Source>],
+        asked: Asked,
+    ) -> CopiedTables {
+        let mut topics = BTreeMap::<String, Vec<&String>>::new();
+        for source in sources.iter().filter(|it| it.shape.as_ref().is_some_and(|it| it.is_copied()))
+        {
+            if let Some(name) = source_of(&source.topic) {
+                topics.entry(name).or_default().push(&source.topic);
+            }
+        }
+        let mut found = CopiedTables::default();
+        for (name, topics) in topics {
+            let report = match asked {
+                Asked::Lately => self.own.sources.get(&self.own.cluster, &name).await,
+                Asked::AfterTheCall => self.own.sources.get_anew(&self.own.cluster, &name).await,
+            };
+            let Some(job) = report.as_ref().and_then(|it| it.jobs.first()) else { continue };
+            for topic in topics {
+                found.stale.extend(job.stale_table(topic).map(|it| (topic.clone(), it.clone())));
+            }
+            found.versions.insert(name, job.tables_version);
+        }
+        found
+    }
+
+    /// The versions of all copies.
+    pub(crate) async fn table_versions(&self) -> Result<TableVersions, client_core::Error> {
+        let JobList { jobs, .. } = job_status::list(&Admin::new(&self.own.cluster)).await?;
+        let mut versions = TableVersions::new();
+        for job in jobs.into_iter().filter(|it| it.kind == "source") {
+            // A tenant's source of the same name comes later.
+            versions.entry(job.name).or_insert(job.tables_version);
+        }
+        Ok(versions)
     }
 }
 

@@ -1,6 +1,7 @@
 //! What connectors know of their tables: their states, and the later names of hidden columns.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use connector::{Settings, TablePhase, TableState, rule};
 use job_status::{JobState, JobStatus, StaleTable};
@@ -10,6 +11,18 @@ use crate::copy::COPY;
 
 /// A job's reason names so many failed tables.
 const NAMED_MAX: usize = 3;
+
+/// A digest of the phases, and of the positions at which the tables' last loads have ended.
+fn version(states: &BTreeMap<String, TableState>) -> u32 {
+    let mut hasher = DefaultHasher::new();
+    for (topic, state) in states {
+        // A table that an earlier release has loaded gets its state with its first change.
+        if state.phase != TablePhase::Live || !state.position.is_empty() {
+            (topic, state.phase.name(), &state.position).hash(&mut hasher);
+        }
+    }
+    hasher.finish() as u32
+}
 
 impl Herder {
     /// By topic. A task that runs here is ahead of its stored record.
@@ -51,7 +64,9 @@ impl Herder {
     /// Adds the tables that are not current. A failed one is the reason of a job that has no other.
     pub(super) fn add_stale_tables(&self, job: &mut JobStatus) {
         let mut causes = Vec::new();
-        for (topic, TableState { table, phase, cause, .. }) in self.table_states(&job.name) {
+        let states = self.table_states(&job.name);
+        job.tables_version = (!states.is_empty()).then(|| version(&states));
+        for (topic, TableState { table, phase, cause, .. }) in states {
             let stale = match phase {
                 TablePhase::Live => continue,
                 TablePhase::Loading => StaleTable::Loading,

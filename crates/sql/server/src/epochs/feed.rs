@@ -21,6 +21,8 @@ use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::queries::offsets;
 use crate::server::Server;
+use crate::staleness::{Asked, TableVersions};
+use crate::standard::source_of;
 
 /// The pause between two looks at a view below is a quarter of the wait so far, within these bounds.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -102,6 +104,8 @@ struct Feed {
     /// The tables of copies that were loading or had failed, by topic. Once one is current again, it
     /// has the ends that the next cut must reach.
     loads: BTreeMap<String, Option<Vec<i64>>>,
+    /// As of the last look at those tables.
+    versions: TableVersions,
 }
 
 /// Returns the epoch that a cut needs of a view below.
@@ -177,17 +181,26 @@ impl Feed {
     async fn hold_for_tables(&mut self, server: &Server, id: &str) -> Result<Option<String>> {
         let snapshot = server.commands.snapshot();
         let Some(query) = snapshot.catalog.query(id) else { return Ok(None) };
+        let tables = server.copied_tables(&query.sources, Asked::AfterTheCall).await;
         let mut reason = None;
         for source in &query.sources {
             let topic = &source.topic;
-            if let Some(state) = server.stale_table(source).await {
-                let state = if state == StaleTable::Loading { "is loading" } else { "has failed" };
+            // A whole load may lie between two looks, with a pending cut in its middle.
+            let may_have_loaded = source_of(topic).is_some_and(|name| {
+                tables.versions.get(&name).is_some_and(|it| self.versions.get(&name) != Some(it))
+            });
+            if let Some(state) = tables.stale.get(topic) {
+                let state = if *state == StaleTable::Loading { "is loading" } else { "has failed" };
                 reason = Some(format!("Waiting for the copy of table {topic}, which {state}"));
                 self.loads.insert(topic.clone(), None);
-            } else if let Some(load @ None) = self.loads.get_mut(topic) {
-                *load = Some(ends(server, topic, Isolation::ReadCommitted).await?);
+            } else if may_have_loaded || self.loads.get(topic) == Some(&None) {
+                // The view has to wait also if the request fails.
+                self.loads.insert(topic.clone(), None);
+                let ends = ends(server, topic, Isolation::ReadCommitted).await?;
+                self.loads.insert(topic.clone(), Some(ends));
             }
         }
+        self.versions.extend(tables.versions);
         if let Some(running) = server.queries.get(id).filter(|_| reason.is_some()) {
             running.has_caught_up.store(false, Ordering::Relaxed);
         }

@@ -123,7 +123,11 @@ impl Session {
     }
 
     /// Waits while a copy loads a table, and fails if the table has failed. Returns whether it has waited.
-    async fn await_table(&self, source: &Source, timeout: Option<Duration>) -> Result<bool> {
+    pub(super) async fn await_table(
+        &self,
+        source: &Source,
+        timeout: Option<Duration>,
+    ) -> Result<bool> {
         let env = &self.server.env;
         let deadline = timeout.map(|it| env.now() + it);
         let (mut pace, mut has_waited) = (Pace::new(self), false);

@@ -1,6 +1,7 @@
 //! Starts ad hoc queries and subscriptions: permissions, limits, and where each input comes from.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use client_core::{BoxFuture, Cluster, Isolation};
 use security::Operation;
@@ -12,6 +13,7 @@ use sql_algebra::Query;
 use sql_binder::Statement as S;
 use sql_scalar::{Env, Error, Type, Value, code};
 
+use super::captured::LOAD_WAIT;
 use super::reads::{self, OnCompaction, Origin, Purpose, Timeline};
 use super::runner::{Reader, Runner};
 use super::{Planned, columns};
@@ -19,6 +21,7 @@ use crate::error::Result;
 use crate::limits::Admission;
 use crate::queries::{Feed, PREFIX, Rows, RowsKind, Start, Transient};
 use crate::session::Session;
+use crate::staleness::Asked;
 
 impl Session {
     /// Starts a query or a subscription.
@@ -110,7 +113,7 @@ impl Session {
             let mut readers = if plan.is_subscription {
                 Box::pin(self.followed_inputs(&env, &plan)).await?
             } else {
-                Box::pin(self.inputs(&env, &mut plan, purpose)).await?
+                Box::pin(self.inputs_between_loads(&env, &mut plan, purpose)).await?
             };
             let runner = Runner::new(self, &plan)?.spilling(&workers.spill, plan.bytes_max);
             // A join need not keep the rows of the input that comes last.
@@ -122,6 +125,38 @@ impl Session {
             rows.is_standard = true;
             Ok(rows)
         })
+    }
+
+    /// Fixes the rows of each input at a time at which no copy was loading one of them.
+    async fn inputs_between_loads(
+        &self,
+        env: &env::Env,
+        plan: &mut QueryPlan,
+        purpose: Purpose,
+    ) -> Result<Vec<Reader>> {
+        let server = &self.server;
+        let sources = Vec::from_iter(plan.inputs.iter().map(|it| Arc::clone(&it.source)));
+        let deadline = server.env.now() + LOAD_WAIT;
+        let bytes_max = plan.bytes_max;
+        loop {
+            let before = Box::pin(server.copied_tables(&sources, Asked::Lately)).await.versions;
+            let readers = Box::pin(self.inputs(env, plan, purpose)).await?;
+            let tables = Box::pin(server.copied_tables(&sources, Asked::AfterTheCall)).await;
+            let block = self.snapshot.as_ref().and_then(|it| it.get());
+            if tables.are_current_since(block.map_or(&before, |it| &it.table_versions)) {
+                return Ok(readers);
+            }
+            if block.is_some() || server.env.now() >= deadline {
+                let message = "could not serialize access, because a copy has loaded a table";
+                let error = Error::new(code::SERIALIZATION_FAILURE, message);
+                return Err(error.with_hint("The transaction might succeed if retried.").into());
+            }
+            drop(readers);
+            plan.bytes_max = bytes_max;
+            for source in &sources {
+                Box::pin(self.await_table(source, Some(LOAD_WAIT))).await?;
+            }
+        }
     }
 
     /// Fixes the rows of each input of a query.

@@ -19,6 +19,7 @@ use crate::error::{ApiError, Result};
 use crate::queries::{Batches, Ending, Feed, writer_schemas};
 use crate::session::Session;
 use crate::spill::SpillDirectory;
+use crate::staleness::{Asked, TableVersions};
 
 const SKIP_HINT: &str =
     "Exclude it by _partition and _offset, or set ksql.fail.on.deserialization.error to false.";
@@ -228,6 +229,9 @@ impl Runner {
         timeline: &mut Timeline,
         out: &Batches,
     ) -> Result<()> {
+        let sources = Vec::from_iter(self.inputs.iter().map(|it| Arc::clone(&it.source)));
+        let mut versions =
+            Box::pin(self.session.server.copied_tables(&sources, Asked::Lately)).await.versions;
         while !self.is_done {
             Box::pin(self.check_views()).await?;
             Box::pin(feed.check_if_due()).await?;
@@ -235,6 +239,9 @@ impl Runner {
             let Some(time_ms) = Box::pin(timeline.next(&self.session, timeout)).await? else {
                 continue;
             };
+            if !Box::pin(is_between_loads(&self.session, &sources, &mut versions)).await? {
+                continue;
+            }
             for (topic, bound) in &timeline.bounds {
                 Box::pin(feed.set_bound(topic, bound)).await?;
             }
@@ -471,6 +478,24 @@ impl Runner {
         (self.checked, self.stoppages) = (now, stoppages);
         Ok(())
     }
+}
+
+/// Returns whether no copy has loaded one of these tables since it had the `versions`, and updates those.
+/// Fails while it does, since the events of a load are no states of the table.
+async fn is_between_loads(
+    session: &Session,
+    sources: &[Arc<Source>],
+    versions: &mut TableVersions,
+) -> Result<bool> {
+    let tables = session.server.copied_tables(sources, Asked::AfterTheCall).await;
+    for source in sources.iter().filter(|it| tables.stale.contains_key(&it.topic)) {
+        if let Some(fault) = Box::pin(session.table_fault(source)).await {
+            return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, fault.text).into());
+        }
+    }
+    let is_between = tables.are_current_since(versions);
+    versions.extend(tables.versions);
+    Ok(is_between)
 }
 
 fn new_label(column: &str) -> ApiError {

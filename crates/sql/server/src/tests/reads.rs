@@ -4,7 +4,9 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Admin, ConfigChange, Str, TOPIC_RESOURCE};
+use client_core::{
+    Admin, ConfigChange, Producer, ProducerConfig, ProducerRecord, Str, TOPIC_RESOURCE,
+};
 use sql_scalar::Datum as _;
 use sql_types::Value;
 
@@ -144,6 +146,34 @@ fn a_block_keeps_its_time_and_a_query_that_joins_a_paused_view_fails() {
 }
 
 #[test]
+fn a_block_reads_any_topic_at_its_time() {
+    simulate(async |world| {
+        let (api, mut block) = world.launch("a", &[], |_| ());
+        api.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1);")
+            .await;
+        let producer = Producer::new(&world.cluster, ProducerConfig::default());
+        let send = async |topic: &'static str| {
+            let value = Some(r#"{"n": 1}"#.into());
+            let record = ProducerRecord { topic: topic.into(), value, ..ProducerRecord::default() };
+            producer.send(record).await.unwrap().settled().await.unwrap();
+        };
+        for topic in ["first", "second"] {
+            world.create(topic, 1, &[]).await;
+            send(topic).await;
+        }
+        block.snapshot = Some(Arc::default());
+        assert_eq!(sums(&block, &["first"]).await, [1]);
+        world.create("later", 1, &[]).await;
+        for topic in ["first", "second", "later"] {
+            send(topic).await;
+        }
+        assert_eq!(sums(&block, &["first", "second", "t"]).await, [1; 3]);
+        let error = Box::pin(block.query("SELECT n FROM later;")).await.err().unwrap();
+        assert_eq!(error.into_sql().code, sql_scalar::code::SERIALIZATION_FAILURE);
+    });
+}
+
+#[test]
 fn a_block_fails_if_compaction_may_have_removed_its_rows() {
     simulate(async |world| {
         let (api, mut block) = world.launch("a", &[], |_| ());
@@ -173,5 +203,26 @@ fn a_block_fails_if_compaction_may_have_removed_its_rows() {
         api.execute(RAISE).await;
         world.settle().await;
         assert_eq!(sums(&block, &["t"]).await, [4]);
+    });
+}
+
+#[test]
+fn ctes_that_each_use_the_previous_one_twice_are_computed_once() {
+    simulate(async |world| {
+        let (api, session) = world.launch("a", &[], |_| ());
+        api.execute(
+            "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2);",
+        )
+        .await;
+        let step = |at: u32| {
+            format!(
+                ", c{} AS (SELECT id, a.n + b.n AS n FROM c{at} a JOIN c{at} b USING (id))",
+                at + 1
+            )
+        };
+        let steps = String::from_iter((0..20).map(step));
+        let all = format!("(WITH c0 AS (TABLE t){steps} TABLE c20) AS u");
+        let one = format!("{all} WHERE id = 2 AND EXISTS (SELECT FROM t WHERE t.n < u.n)");
+        assert_eq!(sums(&session, &[&all, &one]).await, [3 << 20, 2 << 20]);
     });
 }

@@ -55,7 +55,7 @@ pub(crate) async fn open(
         None => Box::pin(inputs.read_committed(purpose)).await,
         Some(block) => match block.get() {
             Some(position) => Box::pin(inputs.repeat(position)).await,
-            None => Box::pin(inputs.align()).await.map(|position| _ = block.set(position)),
+            None => Box::pin(inputs.begin_block()).await.map(|position| _ = block.set(position)),
         },
     };
     match outcome {
@@ -173,6 +173,24 @@ impl Inputs<'_> {
             }
         }
         Box::pin(self.align()).await.map(drop)
+    }
+
+    /// Reads at a position that has every relation, for the first query of a transaction block.
+    async fn begin_block(&mut self) -> Result<Position, Stop> {
+        let server = &self.session.server;
+        let table_versions = Box::pin(server.table_versions()).await.map_err(ApiError::from)?;
+        let mut position = Position { table_versions, ..Box::pin(self.align()).await? };
+        let is_unaligned = |it: &QueryInput| {
+            let topic = &it.source.topic;
+            !position.ends.contains_key(topic) && !position.turns.contains_key(topic)
+        };
+        let has_unaligned = self.plan.inputs.iter().any(is_unaligned);
+        Box::pin(position.add_other_topics(server)).await?;
+        // Their copies are from before the ends that they now have.
+        if has_unaligned {
+            Box::pin(self.repeat(&position)).await?;
+        }
+        Ok(position)
     }
 
     /// The position of a transaction block also has the tables that it may read later.
@@ -298,13 +316,12 @@ impl Inputs<'_> {
                     continue;
                 }
                 reaches(&now, ends).then(|| Bound { ends: ends.clone(), epoch: None })
-            } else {
-                let message = format!(
-                    "topic {} is not in the snapshot of this transaction, and is read as it is now",
-                    source.topic
-                );
-                session.notices.push(Severity::Warning, message);
+            } else if self.is_table(source) {
+                // It was created later, and so has no rows yet, as in PostgreSQL.
+                self.origins[index] = Origin::Records(Vec::new());
                 continue;
+            } else {
+                None
             };
             self.origins[index] = Origin::Topic(Some(bound.ok_or_else(|| snapshot_lost(source))?));
         }

@@ -1,9 +1,9 @@
 //! A logical time as the offsets of topics and the epochs of views.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client_core::{Isolation, check};
+use client_core::{Admin, Isolation, check};
 use sql::{Catalog, QueryDefinition, Source};
 use wire::offset_spec::LATEST;
 use wire::{ErrorCode, Str};
@@ -12,6 +12,7 @@ use crate::epochs;
 use crate::error::{ApiError, Result};
 use crate::queries::offsets;
 use crate::server::Server;
+use crate::staleness::TableVersions;
 
 /// By topic and partition.
 pub(super) type Ends = BTreeMap<String, Vec<i64>>;
@@ -28,6 +29,8 @@ pub(crate) struct Position {
     pub(super) ends: Ends,
     /// By the topics of the views with epochs.
     pub(super) turns: BTreeMap<String, Turn>,
+    /// In a transaction block, those from before its ends.
+    pub(in crate::standard) table_versions: TableVersions,
 }
 
 impl Position {
@@ -50,6 +53,38 @@ impl Position {
             }
         }
         position
+    }
+
+    /// Adds the present ends of all other topics, since a transaction block may read any. It leaves out
+    /// those with an unavailable partition, and views with epochs, whose ends may split one.
+    pub(super) async fn add_other_topics(&mut self, server: &Server) -> Result<()> {
+        let snapshot = server.commands.snapshot();
+        let views = snapshot.catalog.sources().filter(|it| writer(&snapshot.catalog, it).is_some());
+        let views = BTreeSet::from_iter(views.map(|it| it.topic.as_str()));
+        let cluster = &server.own.cluster;
+        let mut asked = BTreeMap::new();
+        for topic in cluster.metadata(None).await?.topics.into_iter().filter(|it| !it.is_internal) {
+            let is_other = |it: &Str| !self.ends.contains_key(&**it) && !views.contains(&**it);
+            let Some(name) = topic.name.filter(is_other) else { continue };
+            // A request for a partition without a leader would wait for one.
+            if topic.partitions.iter().all(|it| it.leader_id >= 0) {
+                let indexes = 0..topic.partitions.len() as i32;
+                asked.extend(indexes.map(|index| ((name.clone(), index), LATEST)));
+            }
+        }
+        if asked.is_empty() {
+            return Ok(());
+        }
+        let mut unavailable = BTreeSet::new();
+        // The partitions of a topic come in their order.
+        for ((topic, _), listed) in Admin::new(cluster).list_offsets(asked, true).await? {
+            match listed {
+                Ok(end) => self.ends.entry(topic.to_string()).or_default().push(end.offset),
+                Err(_) => _ = unavailable.insert(topic.to_string()),
+            }
+        }
+        self.ends.retain(|topic, _| !unavailable.contains(topic));
+        Ok(())
     }
 
     /// Whether it has these views at these epochs or later, and none of these topics before its ends.
