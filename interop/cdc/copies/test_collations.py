@@ -1,4 +1,4 @@
-"""Text in a copy compares as in its source: each answer is the database's, or an error that says what to write."""
+"""Captured text compares as in its source: each answer is the database's, or an error that says what to write."""
 
 import random
 from contextlib import ExitStack
@@ -137,6 +137,51 @@ def test_what_cannot_be_compared_as_in_the_source_is_rejected(rig: Rig):
         assert sql(query) == rig.source(query), query
 
 
+CASES = "SELECT id, upper({0}), lower({0}), {0} ILIKE 'ä%', {0} ~* 'AP' FROM t ORDER BY id"
+
+
+def test_letter_case_follows_the_collation(rig: Rig):
+    """The database has the collation "C"."""
+    columns = 'own text, padded char(9), mail citext, icu text COLLATE "und-x-icu", turkish text COLLATE "tr-x-icu"'
+    sql = fill(rig, columns, ["Äpple", "äpple", "APPLE", "Straße", "Iiİı"])
+    queries = [CASES.format(it) for it in ("own", "padded", "mail", "icu", 'icu COLLATE "C"', 'turkish COLLATE "C"')]
+    for query in [*queries, "SELECT id FROM t WHERE mail IN ('äPPLE', 'apple') ORDER BY id"]:
+        assert sql(query) == rig.source(query), query
+    for call in ("upper(turkish)", "turkish ILIKE 'i%'", "initcap(own)"):
+        assert "pg_c_utf8" in sql.error(f"SELECT {call} FROM t"), call
+    assert sql("SELECT upper(own COLLATE pg_c_utf8) FROM t WHERE id = 1") == [("ÄPPLE",)]
+
+
+JSON = "org.apache.kafka.connect.json.JsonConverter"
+PLAIN_JSON = {"key.converter": JSON, "value.converter": JSON, "key.converter.schemas.enable": "false",
+              "value.converter.schemas.enable": "false"}
+
+
+@pytest.mark.requires("localedef")
+def test_a_cdc_topic_of_postgresql_outside_a_copy(english: Rig):
+    english.source("""CREATE EXTENSION citext; CREATE TYPE size AS ENUM ('small', 'large');
+        CREATE TABLE t (id int PRIMARY KEY, own text, c text COLLATE "C", mail citext, size size);
+        INSERT INTO t SELECT n, it, it, it, 'small' FROM unnest('{apple,Banana,Äpple}'::text[]) WITH ORDINALITY u (it, n)""")
+    english.cluster.connectors("PUT", "cdc/config", PLAIN_JSON | english.source_connector("cdc"))
+    sql = connect(english, "ottla")
+    for query in ("SELECT id FROM {} ORDER BY own", "SELECT id FROM {} ORDER BY c", "SELECT lower(c) FROM {} ORDER BY id",
+                  "SELECT id FROM {} WHERE mail = 'BANANA'"):
+        eventually(query, lambda query=query: sql(query.format("cdc.public.t")), english.source(query.format("t")))
+    assert "enum" in sql.error("SELECT id FROM cdc.public.t ORDER BY size")
+
+
+@pytest.mark.requires("mariadbd")
+def test_a_cdc_topic_of_mariadb_outside_a_copy(rig: Rig):
+    rig.mariadb.query("""CREATE TABLE t (id int PRIMARY KEY, country varchar(9), code varchar(9) COLLATE utf8mb4_bin)
+        CHARSET utf8mb4; INSERT INTO t VALUES (1, 'Brazil', 'br'), (2, 'BRAZIL', 'BR'), (3, 'argentina', 'ar')""")
+    rig.cluster.connectors("PUT", "cdc/config", rig.mariadb.connector("cdc", rig.cluster.node.bootstrap))
+    sql = connect(rig, "ottla")
+    for query in ("SELECT id FROM {} WHERE country = 'brazil' ORDER BY id", "SELECT id FROM {} WHERE code = 'br'",
+                  "SELECT min(country) FROM {}"):
+        expected = rig.mariadb.query(query.format("t")).splitlines()
+        eventually(query, lambda query=query: as_text(sql(query.format("cdc.shop.t"))), expected)
+
+
 def as_text(rows: list[tuple[Any, ...]]) -> list[str]:
     return ["\t".join(map(str, row)) for row in rows]
 
@@ -179,7 +224,8 @@ def test_enums_and_later_columns_of_mariadb(rig: Rig):
     for query in ("SELECT id FROM t WHERE country = 'BRAZIL ' ORDER BY id", "SELECT id FROM t ORDER BY size",
                   "SELECT size, count(*) FROM t GROUP BY size ORDER BY size DESC", "SELECT min(size), max(size) FROM t",
                   "SELECT id FROM t WHERE size < 'SMALL' OR size = 'MEDIUM' ORDER BY id",
-                  "SELECT id FROM t WHERE lower(turkish) = 'x'"):
+                  "SELECT id FROM t WHERE lower(country) = 'brazil' ORDER BY id"):
         eventually(query, lambda query=query: as_text(sql(query)), source(query).splitlines())
     assert "SET" in sql.error("SELECT id FROM t ORDER BY tags")
-    assert "utf8mb4_turkish_ci" in sql.error("SELECT id FROM t WHERE turkish = 'i'")
+    for condition in ("turkish = 'i'", "lower(turkish) = 'i'"):
+        assert "utf8mb4_turkish_ci" in sql.error(f"SELECT id FROM t WHERE {condition}")

@@ -199,12 +199,13 @@ impl Recorder {
         value: Data,
         first: Option<Header>,
     ) -> Record {
+        let common = self.options.headers.iter().chain(&table.header);
         Record {
             topic: Arc::clone(&table.topic),
             partition: None,
             key: key.unwrap_or(Data::NULL),
             value,
-            headers: first.into_iter().chain(self.options.headers.iter().cloned()).collect(),
+            headers: first.into_iter().chain(common.cloned()).collect(),
             timestamp: crate::converge::publishes_truncate(&self.options, table)
                 .then_some(self.last.0),
         }

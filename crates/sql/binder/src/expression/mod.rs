@@ -153,7 +153,8 @@ impl Binder<'_> {
             let message = format!("collations are not supported by type {ty}");
             return Err(error(code::DATATYPE_MISMATCH, at, message));
         }
-        if !among(name, "default C POSIX ucs_basic") {
+        let is_ascii = among(name, "C POSIX ucs_basic");
+        if !is_ascii && !among(name, "default pg_c_utf8 C.utf8") {
             let message = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
             let hint = "Text collates as \"C\", or in a database copy as in its source.";
             return Err(error(code::UNDEFINED_OBJECT, at, message).with_hint(hint));
@@ -164,7 +165,8 @@ impl Binder<'_> {
         if among(name, "default") || !self.resolver.marks_collations() {
             return Ok(value);
         }
-        Ok(CollationMark::CodePoints.apply(sql_scalar::resolved(value)?))
+        let mark = if is_ascii { CollationMark::Ascii } else { CollationMark::CodePoints };
+        Ok(mark.apply(sql_scalar::resolved(value)?))
     }
 
     fn case(

@@ -22,8 +22,6 @@ use crate::{Error, FormatKind, RegistrySchema, Result};
 
 /// Values that are nested deeper are `jsonb`.
 const DEPTH_MAX: usize = 16;
-const MYSQL_SOURCES: [&str; 2] =
-    ["io.debezium.connector.mysql.Source", "io.debezium.connector.mariadb.Source"];
 
 pub struct Inference {
     pub codec: Codec,
@@ -45,8 +43,10 @@ pub struct SourceTable {
     pub not_null: Vec<bool>,
     /// Likewise.
     pub collations: Vec<Option<ColumnCollation>>,
-    /// That of the database, unless it is the order of code points.
+    /// That of a copy's PostgreSQL database.
     pub default_collation: Option<String>,
+    /// Debezium's name of the database system, such as `postgresql`.
+    pub(super) connector: Option<String>,
 }
 
 impl SourceTable {
@@ -54,9 +54,10 @@ impl SourceTable {
     /// stay text, as which these databases compare them in `<`, `min` and `max`.
     fn new(event: &Schema, row: &Schema, fields: &mut [Field]) -> Self {
         let definition = Definition::of(row);
-        let is_mysql = event
-            .field("source")
-            .is_some_and(|(_, source)| MYSQL_SOURCES.iter().any(|name| source.schema.is(name)));
+        let source = event.field("source").and_then(|(_, source)| source.schema.name.as_deref());
+        let connector = source
+            .and_then(|it| it.strip_prefix("io.debezium.connector.")?.strip_suffix(".Source"));
+        let is_mysql = matches!(connector, Some("mysql" | "mariadb"));
         let orders_enums = definition.is_some() && !is_mysql;
         let mut columns = Vec::new();
         for (source, field) in row.fields().iter().zip(fields) {
@@ -70,9 +71,7 @@ impl SourceTable {
             columns.push(SourceColumn::new(source, field, definition.as_ref()));
         }
         let not_null = row.fields().iter().map(|it| !it.schema.optional).collect();
-        let is_mysql_copy = definition.is_some() && is_mysql;
-        let collations =
-            row.fields().iter().map(|it| ColumnCollation::of(&it.schema, is_mysql_copy));
+        let collations = row.fields().iter().map(|it| ColumnCollation::of(&it.schema, is_mysql));
         let default_collation = row.parameters.get(COLLATION).cloned();
         SourceTable {
             definition,
@@ -80,6 +79,7 @@ impl SourceTable {
             not_null,
             collations: collations.collect(),
             default_collation,
+            connector: connector.map(str::to_owned),
         }
     }
 }

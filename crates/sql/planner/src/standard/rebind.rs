@@ -51,7 +51,9 @@ fn query(statement: &mut Statement) -> Option<&mut Query> {
 }
 
 fn collated(context: &Context<'_>, request: &Request<'_>, mut bound: Bound) -> Result<Bound> {
-    if query(&mut bound.statement).is_none() || !has_collations(bound.scope.sources()) {
+    if query(&mut bound.statement).is_none()
+        || !has_collations(bound.scope.sources()) && !names_letter_case(context, request, &bound)
+    {
         return Ok(bound);
     }
     context.marks_collations.set(true);
@@ -60,6 +62,16 @@ fn collated(context: &Context<'_>, request: &Request<'_>, mut bound: Bound) -> R
         bound.scope.resolved.collations = collate(query, bound.scope.sources())?;
     }
     Ok(bound)
+}
+
+/// Whether `COLLATE "C"` may change a result although all its texts compare by code point.
+fn names_letter_case(context: &Context<'_>, request: &Request<'_>, bound: &Bound) -> bool {
+    let text = text_with_views(context, request, bound);
+    let functions = ["lower", "upper", "initcap", "ilike", "~*"];
+    // A stored command has to get the plan that it had.
+    context.command.is_none()
+        && has_word(&text, "collate")
+        && functions.iter().any(|it| text.contains(it))
 }
 
 /// A column that one topic has only by its subject must not change what `*` means for the others.

@@ -148,7 +148,6 @@ impl Shape {
             let source = table.columns[at].declared(&found.fields[at]);
             self.observed.source_columns.insert(name.to_owned(), source);
         }
-        self.observe_collation(name, found);
     }
 
     fn observe_collation(&mut self, name: &str, found: &Inference) {
@@ -185,14 +184,16 @@ impl Defined {
             Some(found) => Some(found.fields.clone()),
             None => newest_members(context, topic, codec)?,
         };
-        if present.is_none() && newest(context, topic, codec, true)?.is_some() {
-            return Ok(Vec::new());
+        let mut names = shape.value_names();
+        names.extend(shape.record_key().iter().map(|at| shape.columns[*at].name.clone()));
+        names.retain(|it| added.is_none_or(|new| new == it));
+        if let Some(found) = &described {
+            names.iter().for_each(|name| shape.observe_collation(name, found));
         }
-        if let Some(found) = described.as_ref().filter(|_| added.is_none()) {
-            for at in shape.record_key() {
-                let name = shape.columns[at].name.clone();
-                shape.observe_collation(&name, found);
-            }
+        shape.complete_collations(context, topic, described.as_ref(), &names)?;
+        if present.is_none() && newest(context, topic, codec, true)?.is_some() {
+            self.source.shape = Some(Arc::new(shape));
+            return Ok(Vec::new());
         }
         let (after_ms, mut notices) = (sampled_until_ms(context, topic)?, Vec::new());
         for name in shape.value_names().into_iter().filter(|it| added.is_none_or(|new| new == it)) {

@@ -20,7 +20,7 @@ mod watermark;
 
 pub use sql_format::standard::{ksql_type, standard_type, to_ksql, to_standard};
 
-pub(crate) use self::collations::Collations;
+pub(crate) use self::collations::{Collations, has_text};
 pub use self::comparisons::LabelCheck;
 pub(crate) use self::comparisons::ordered_enums;
 pub use self::decode::{Decoded, Decoder, KeyDecoder, RecordRef};

@@ -62,6 +62,10 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
     let columns = value.fields.iter().map(|it| Attribute::new(&*it.name, it.ty.clone())).collect();
     let mut shape = Shape { unframed: value.unframed, ..Shape::new(columns) };
     shape.observe_columns(&value);
+    if is_envelope {
+        let names = Vec::from_iter(value.fields.iter().map(|it| it.name.to_string()));
+        shape.complete_collations(context, topic, Some(&value), &names)?;
+    }
     let key = match observe(context, topic, Part::Key)? {
         Some(key) if is_envelope && key.codec.form == Form::Record => {
             add_primary_key(&mut shape, &key);

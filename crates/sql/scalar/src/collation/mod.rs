@@ -31,6 +31,9 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
     // ICU may turn one letter into several, as `ß` into `SS`.
     ("icu_lower", &["(text) -> text"], "", Strict(|a, _| string(&a[0].text().to_lowercase()))),
     ("icu_upper", &["(text) -> text"], "", Strict(|a, _| string(&a[0].text().to_uppercase()))),
+    ("ascii_lower", &["(text) -> text"], "", Strict(|a, _| string(&a[0].text().to_ascii_lowercase()))),
+    ("ascii_upper", &["(text) -> text"], "", Strict(|a, _| string(&a[0].text().to_ascii_uppercase()))),
+    ("ascii_only", &["(text) -> text"], "", Strict(ascii_only)),
     ("enum_position", &["(text, labels text[]) -> int4"], "", Strict(enum_position)),
 ];
 
@@ -150,6 +153,18 @@ fn fold(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
     string(&folded.ok_or_else(|| unknown_character(&args[1]))?)
 }
 
+/// Guards a function that would give other letters than ASCII's a case.
+fn ascii_only(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
+    if args[0].text().is_ascii() {
+        return Ok(args[0].clone());
+    }
+    Err(Error::new(
+        code::CHARACTER_NOT_IN_REPERTOIRE,
+        "initcap and ~* take only ASCII in a collation in which no other letter has a case; for \
+         the letter case of Unicode, add COLLATE pg_c_utf8",
+    ))
+}
+
 /// MySQL stores an invalid value as the empty string, which comes first.
 fn enum_position(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
     match args[1].items().iter().position(|it| *it == args[0]) {
@@ -167,8 +182,10 @@ fn enum_position(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
 /// until the collations of its comparisons are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CollationMark {
-    /// `COLLATE "C"`.
+    /// `COLLATE pg_c_utf8`.
     CodePoints,
+    /// `COLLATE "C"`, in which only ASCII letters have a case.
+    Ascii,
     /// A cast to `text`, which ends the behavior of a `citext` or of an enum.
     PlainText,
 }
@@ -177,6 +194,7 @@ impl CollationMark {
     fn name(self) -> &'static str {
         match self {
             Self::CodePoints => "COLLATE",
+            Self::Ascii => "COLLATE C",
             Self::PlainText => "AS text",
         }
     }
@@ -189,7 +207,7 @@ impl CollationMark {
     /// Removes the mark of this node, if it is one.
     pub fn take(node: &mut Scalar) -> Option<Self> {
         let Kind::Call { function, args } = &mut node.kind else { return None };
-        let mut marks = [Self::CodePoints, Self::PlainText].into_iter();
+        let mut marks = [Self::CodePoints, Self::Ascii, Self::PlainText].into_iter();
         let mark = marks.find(|it| it.name() == function.name())?;
         *node = args.pop()?;
         Some(mark)

@@ -1,6 +1,7 @@
 //! Text of change events that name their collations. `interop/cdc/copies` compares with the databases.
 
-use connector::fidelity::COLLATION;
+use client_core::{Header, Producer, ProducerConfig, ProducerRecord};
+use connector::fidelity::{COLLATION, COLLATIONS};
 use serde_json::{Value as Json, json};
 
 use super::{Api, World, simulate};
@@ -49,6 +50,78 @@ fn queries_and_views_follow_a_collation_that_ignores_letter_case() {
             ("SELECT count(*) FROM t a JOIN t b USING (name)", json!(5)),
             ("SELECT min(name) FROM t", json!("argentina")),
             ("SELECT count FROM v WHERE name = 'brazil'", json!(2)),
+        ] {
+            assert_eq!(value(&api, sql).await, expected, "{sql}");
+        }
+    });
+}
+
+/// Fills the topic `t` with events without a schema, as a source that is no copy writes them.
+async fn capture(world: &World, connector: &str, header: Option<Json>) {
+    world.create("t", 1, &[]).await;
+    let producer = Producer::new(&world.cluster, ProducerConfig::default());
+    let header =
+        header.map(|it| Header { key: COLLATIONS.into(), value: Some(it.to_string().into()) });
+    for (id, name) in ["apple", "Banana"].into_iter().enumerate() {
+        let row = json!({"id": id, "name": name});
+        let source = json!({"connector": connector});
+        let event = json!({"before": null, "after": row, "source": source, "op": "c"});
+        let record = ProducerRecord {
+            topic: "t".into(),
+            partition: None,
+            timestamp: None,
+            key: Some(json!({"id": id}).to_string().into()),
+            value: Some(event.to_string().into()),
+            headers: Vec::from_iter(header.clone()),
+        };
+        producer.send(record).await.unwrap();
+    }
+    producer.flush_checked().await.unwrap();
+    world.settle().await;
+}
+
+#[test]
+fn a_cdc_topic_compares_as_its_header_says() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        capture(world, "postgresql", Some(json!({"database": "iso14651"}))).await;
+        let declare = "CREATE TABLE d (id int PRIMARY KEY, name text) WITH (topic = 't')";
+        assert_eq!(api.post("/ksql", body(declare)).await.0, 200);
+        for sql in ["SELECT min(name) FROM t", "SELECT min(name) FROM d"] {
+            assert_eq!(value(&api, sql).await, "apple", "{sql}");
+        }
+    });
+}
+
+#[test]
+fn events_that_name_no_collation_are_compared_only_as_the_statement_says() {
+    for (connector, rejected, accepted) in [
+        ("postgresql", "name < 'a'", "name = 'Banana'"),
+        ("postgresql", "name ILIKE 'b%'", "name COLLATE pg_c_utf8 ILIKE 'b%'"),
+        ("mysql", "name = 'banana'", "lower(name) = 'banana'"),
+    ] {
+        simulate(async |world| {
+            let api = world.start("a", &[]);
+            capture(world, connector, None).await;
+            let query = |condition: &str| format!("SELECT id FROM t WHERE {condition}");
+            let (_, error) = api.refusal("/query-stream", body(&query(rejected))).await;
+            assert!(error.contains("names no collation"), "{error}");
+            assert_eq!(value(&api, &query(accepted)).await, 1, "{accepted}");
+        });
+    }
+}
+
+#[test]
+fn only_ascii_has_a_letter_case_in_the_collation_c() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        fill(world, "C, ASCII case", &["Été"]).await;
+        for (sql, expected) in [
+            ("SELECT upper(name) FROM t", json!("ÉTé")),
+            ("SELECT name ILIKE 'éTé' FROM t", json!(false)),
+            ("SELECT lower(name COLLATE pg_c_utf8) FROM t", json!("été")),
+            ("SELECT upper('été' COLLATE \"C\")", json!("éTé")),
+            ("SELECT upper('été')", json!("ÉTÉ")),
         ] {
             assert_eq!(value(&api, sql).await, expected, "{sql}");
         }

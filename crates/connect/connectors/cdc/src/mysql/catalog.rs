@@ -109,7 +109,7 @@ impl<'a> Catalog<'a> {
     }
 
     async fn read_collations(&self, changes: &[Change]) -> Result<(), MySqlError> {
-        for change in changes.iter().filter(|_| self.config.options.is_copy) {
+        for change in changes {
             if let Some(id @ (database, table)) = change.table()
                 && !matches!(change, Change::Dropped(_))
                 && self.config.takes(database, table)?

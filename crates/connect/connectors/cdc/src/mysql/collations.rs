@@ -1,4 +1,4 @@
-//! The collations of a copy's columns, with which SQL compares them as the server does.
+//! The collations of a table's columns, with which SQL compares them as the server does.
 //!
 //! They are asked of the server, since a statement does not name those that a column inherits. Only
 //! the present ones matter: SQL takes them from a table's newest event.
@@ -30,7 +30,6 @@ impl Collations {
         table: Option<&TableId>,
     ) -> Result<(), MySqlError> {
         let rows: Vec<Row> = match table {
-            _ if !config.options.is_copy => return Ok(()),
             Some((database, table)) => {
                 let query = format!("{COLUMNS} AND table_schema = ? AND table_name = ?");
                 connection.exec(query, (database.clone(), table.clone())).await?

@@ -56,7 +56,7 @@ impl Mapped {
             // In Debezium, only points among the geometries can be required.
             schema.optional = column.optional || form == ColumnFormat::Geometry;
             schema.default = default(forms, &form, column);
-            if options.is_copy && column.has_charset() {
+            if column.has_charset() {
                 let collation = column.collation.as_deref().unwrap_or("default_ci");
                 schema = schema.parameter(connector::fidelity::COLLATION, collation);
             }
@@ -70,7 +70,8 @@ impl Mapped {
         }
         let table = Table::new(options, source, path, described, definition.key())?;
         let lineage = options.definitions.describe(options, path, &all);
-        let table = crate::declared::declare(options, table.defined(options, lineage));
+        let table = table.defined(options, lineage).collated(options, None);
+        let table = crate::declared::declare(options, table);
         Ok(Mapped {
             table,
             columns,

@@ -38,6 +38,7 @@ mod publication;
 mod quote;
 mod reader;
 mod relation;
+mod replicated_key;
 mod resume;
 mod rewind;
 mod row_security;

@@ -2,17 +2,18 @@
 
 use bytes::Bytes;
 use connector::definition::Definition;
-use connector::fidelity::{COLLATION, PgType, pg_collation};
+use connector::fidelity::{COLLATION, PgType};
 use connector::{Decimal, Schema, Value};
 
 use super::capture::CapturedTable;
-use super::catalog::{self, CatalogColumn, CatalogKey, ReplicaIdentity, Types};
+use super::catalog::{self, CatalogColumn, ReplicaIdentity, Types};
 use super::config::Config;
 use super::connection::Connection;
 use super::error::PgError;
 use super::form::{CatalogKind, CatalogType, ColumnFormat, ColumnFormats};
 use super::pgoutput::{Cell, OldRow, Relation};
 use super::publication::PublishedColumns;
+use super::replicated_key::key_at;
 use super::text::Interval;
 use super::{collations, defaults, exact, keyless, native, source_type};
 use crate::fidelity::{Misfit, unmapped_schema};
@@ -187,27 +188,16 @@ impl Describer<'_> {
         Ok(declared)
     }
 
-    /// Returns the collation of a copy's database, unless it is the order of code points.
-    async fn default_collation(&mut self) -> Result<Option<String>, PgError> {
-        if !self.config.options.is_copy {
-            return Ok(None);
-        }
-        let name = self.types.collations.name(self.connection, collations::DEFAULT).await?;
-        Ok(name.filter(|it| it != pg_collation::C))
-    }
-
-    /// Names the collation of a copy's column, if that has its own.
+    /// Names the collation of a column, if that has its own.
     async fn with_collation(
         &mut self,
         schema: Schema,
         column: &CatalogColumn,
     ) -> Result<Schema, PgError> {
-        if !self.config.options.is_copy || matches!(column.collation, 0 | collations::DEFAULT) {
+        if matches!(column.collation, 0 | collations::DEFAULT) {
             return Ok(schema);
         }
-        let name = self.types.collations.name(self.connection, column.collation).await?;
-        let has_default = self.default_collation().await?.is_some();
-        Ok(match name.filter(|it| has_default || it != pg_collation::C) {
+        Ok(match self.types.collations.name(self.connection, column.collation).await? {
             Some(name) => schema.parameter(COLLATION, name),
             None => schema,
         })
@@ -267,7 +257,8 @@ impl Describer<'_> {
             described.push(Column { name: column.name, schema, source });
         }
         let table = Table::new(options, &source.schema, path, described, key)?;
-        let table = table.defined(options, definition).collated(self.default_collation().await?);
+        let collation = self.types.collations.name(self.connection, collations::DEFAULT).await?;
+        let table = table.defined(options, definition).collated(options, collation);
         let table = crate::declared::declare(options, table);
         Ok(Mapped {
             nulls_special_numbers: forms.fidelity.allows_misfits
@@ -307,48 +298,6 @@ fn exact_text(
         .then(|| (Value::Int64(place as i64), Value::text(String::from_utf8_lossy(text))))
 }
 
-/// Returns whether the replica identity is an index without this column.
-pub(super) fn identity_index_lacks(relation: &Relation, name: &str) -> bool {
-    !relation.has_default_identity
-        && relation.columns.iter().any(|column| column.is_key)
-        && relation.columns.iter().any(|column| column.name == name && !column.is_key)
-}
-
-/// Returns the key that a table had when the server described it; `key` and `now` may be later.
-/// It is never only a part of a key, which different rows would share.
-fn key_at(relation: &Relation, now: &[CatalogColumn], key: CatalogKey) -> Vec<String> {
-    let is_sent = |name: &String| relation.columns.iter().any(|column| column.name == *name);
-    let is_generated =
-        |name: &String| now.iter().any(|column| column.name == *name && column.generated.is_some());
-    if key.is_declared && key.columns.iter().any(|name| is_generated(name) && !is_sent(name)) {
-        // Describing the table fails with the name of that column.
-        return key.columns;
-    }
-    let identity = relation.columns.iter().filter(|column| column.is_key);
-    let identity: Vec<String> = identity.map(|column| column.name.clone()).collect();
-    let is_same = identity.len() == key.columns.len()
-        && identity.iter().all(|name| key.columns.contains(name));
-    if relation.has_default_identity && !identity.is_empty() && !is_same {
-        return identity;
-    }
-    if !key.columns.is_empty() && key.columns.iter().all(is_sent) {
-        return key.columns;
-    }
-    if identity.len() < relation.columns.len() {
-        return identity;
-    }
-    // With a full identity nothing marks the key. A renamed column is still at its position.
-    let renamed = |name: &String| {
-        if is_sent(name) {
-            return Some(name.clone());
-        }
-        let then = &relation.columns.get(now.iter().position(|column| column.name == *name)?)?.name;
-        let is_gone = now.iter().all(|column| column.name != *then);
-        (is_gone && now.len() == relation.columns.len()).then(|| then.clone())
-    };
-    key.columns.iter().map(renamed).collect::<Option<_>>().unwrap_or_default()
-}
-
 impl Mapped {
     /// Returns the columns in which a complete row contradicts the description, which is from the
     /// catalog of another time: a null in a required column, or a label that the enum lacks.
@@ -356,8 +305,9 @@ impl Mapped {
         let nulls = self.declared.iter().zip(cells).enumerate();
         let nulls = nulls.filter(|(_, (column, cell))| column.required && **cell == Cell::Null);
         let labels = self.labels.iter().filter(|(at, known)| {
-matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != label))
-});
+            let Some(Cell::Text(label)) = cells.get(*at) else { return false };
+            known.iter().all(|it| it != label)
+        });
         let grown = self.growing.iter().filter(|(at, of)| match cells.get(*at) {
             Some(Cell::Text(text)) => {
                 str::from_utf8(text).is_ok_and(|it| !native::has_value(of, it))
@@ -561,53 +511,5 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
         let misfit = Misfit { table, column, what, becomes: "as null", remedy };
         let checked = misfit.check(self.nulls_special_numbers, &self.log);
         checked.map(|()| value).map_err(|it| PgError::Value(it.to_string()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::postgres::pgoutput::RelationColumn;
-
-    /// In `sent`, a star marks the replica identity.
-    fn relation(sent: &str, has_default_identity: bool) -> Relation {
-        let column = |name: &str| RelationColumn {
-            name: name.trim_end_matches('*').to_owned(),
-            is_key: name.ends_with('*'),
-            type_oid: 23,
-            type_modifier: -1,
-        };
-        let (schema, table) = ("public".to_owned(), "t".to_owned());
-        let columns = sent.split(' ').map(column).collect();
-        Relation { id: 1, schema, table, has_default_identity, columns }
-    }
-
-    fn key(sent: &str, has_default_identity: bool, now: &str, key: &str) -> String {
-        let relation = relation(sent, has_default_identity);
-        let column = |name: &str| CatalogColumn { name: name.into(), ..CatalogColumn::default() };
-        let now: Vec<_> = now.split(' ').map(column).collect();
-        let columns = key.split_whitespace().map(str::to_owned).collect();
-        key_at(&relation, &now, CatalogKey { columns, is_declared: true }).join(" ")
-    }
-
-    #[test]
-    fn an_identity_index_without_the_key_is_noticed() {
-        assert!(identity_index_lacks(&relation("id code*", false), "id"));
-        for sent in ["id* code", "id* code*", "id code"] {
-            assert!(!identity_index_lacks(&relation(sent, false), "id"), "{sent}");
-        }
-    }
-
-    #[test]
-    fn a_change_has_the_key_of_its_time() {
-        assert_eq!(key("a* b* c", true, "a b c", "b a"), "b a");
-        // Renamed, replaced or dropped since.
-        assert_eq!(key("a* b* c", true, "a x c", "a x"), "a b");
-        assert_eq!(key("a* b c", true, "a b c", "b"), "a");
-        assert_eq!(key("a* b*", true, "", ""), "a b");
-        assert_eq!(key("a* b* c*", false, "a x c", "a x"), "a b");
-        // Added since: a part of it would not be a key.
-        assert_eq!(key("a* b*", false, "a b x", "a x"), "");
-        assert_eq!(key("a b", true, "a b x", "a x"), "");
     }
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use connector::definition::{DEFINITION, Definition, Lineage};
-use connector::fidelity::COLLATION;
 use connector::{Kind, Schema};
 
 use super::Table;
@@ -32,15 +31,7 @@ impl Table {
         self.with_row_parameter(DEFINITION, definition.text())
     }
 
-    /// Takes the default collation of the table's database.
-    pub(crate) fn collated(self, default: Option<String>) -> Self {
-        match default {
-            Some(name) => self.with_row_parameter(COLLATION, name),
-            None => self,
-        }
-    }
-
-    fn with_row_parameter(mut self, name: &str, value: String) -> Self {
+    pub(super) fn with_row_parameter(mut self, name: &str, value: String) -> Self {
         let Some((_, after)) = self.envelope.field("after") else { return self };
         let row = Arc::new(Schema::clone(&after.schema).parameter(name, value));
         if let Kind::Struct(fields) = &mut Arc::make_mut(&mut self.envelope).kind {

@@ -1,5 +1,6 @@
 //! What a table looks like in records: the schemas of keys, rows and changes.
 
+mod collations;
 mod definition;
 
 use std::collections::HashSet;
@@ -33,7 +34,11 @@ pub(crate) struct Table {
     pub(crate) envelope: Arc<Schema>,
     /// Where the settings probably do not have the intended effect.
     pub(crate) warnings: Vec<String>,
+    /// What each of its change events has beside the connector's headers.
+    pub(crate) header: Option<Header>,
     columns: Vec<Column>,
+    /// Of each column. Empty in a copy, whose schemas have them.
+    collations: Vec<Option<String>>,
     masks: Vec<(usize, Mask)>,
     /// The columns that are only in the key, in ascending order.
     excluded: Vec<usize>,
@@ -59,9 +64,10 @@ impl Table {
         options: &Options,
         source: &Arc<Schema>,
         path: [&str; 2],
-        columns: Vec<Column>,
+        mut columns: Vec<Column>,
         primary: &[String],
     ) -> Result<Self, SettingError> {
+        let collations = collations::take(options, &mut columns);
         let topic = options.topic(path[0], path[1]);
         let (name, mut warnings) = (path.join("."), Vec::new());
         let custom = options.columns.custom_key(&name, &columns, &mut warnings)?;
@@ -106,7 +112,9 @@ impl Table {
             identity,
             envelope: envelope.into(),
             warnings,
+            header: None,
             columns,
+            collations,
             masks,
             excluded,
             hidden,

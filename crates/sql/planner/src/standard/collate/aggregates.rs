@@ -4,8 +4,9 @@ use sql_algebra::{AggregateCall, Rel, WindowFunction};
 use sql_scalar::{Aggregate, AggregateClass, CastContext, Result, Scalar, Type, aggregate, cast};
 
 use super::Collator;
-use super::derived::{Derived, Need, Strength, has_text, text_of_entry};
+use super::derived::{Derived, Need, Strength, text_of_entry};
 use super::expressions::take;
+use crate::table::has_text;
 
 /// Adds a projection, unless the operator has these columns.
 fn project(rel: &mut Rel, columns: Vec<Scalar>) {

@@ -2,12 +2,16 @@
 
 use std::sync::Arc;
 
-use sql_format::standard::ColumnCollation;
+use sql_format::standard::{ColumnCollation, LetterCase};
 use sql_scalar::{CastContext, Collation, Error, Kind, Result, Scalar, Type, Value, call, code};
+
+use crate::table::has_text;
 
 const CODE_POINTS: &str = "C";
 const HINT: &str = "To compare by code point, add COLLATE \"C\" to it. To ignore letter case too, \
                     write lower(...) COLLATE \"C\".";
+const CASE_HINT: &str = "For the letter case of Unicode, add COLLATE pg_c_utf8 to it. For that of \
+                         ASCII alone, add COLLATE \"C\".";
 const CITEXT_HINT: &str = "To compare by code point, add ::text COLLATE \"C\" to it.";
 
 /// Where a collation comes from. Of two operands, the stronger one decides.
@@ -36,33 +40,38 @@ pub(super) enum Need {
 #[derive(Clone)]
 pub(super) struct Derived {
     pub(super) strength: Strength,
+    /// That of its order.
     pub(super) name: Arc<str>,
+    pub(super) case: LetterCase,
     pub(super) is_citext: bool,
+    /// That of its database, by which a `citext` is compared whatever its collation.
+    pub(super) citext_case: LetterCase,
     /// As in [`ColumnCollation`].
     pub(super) labels: Option<Arc<[String]>>,
     /// For messages: a column that the text is made of.
     pub(super) column: Option<Arc<str>>,
 }
 
-/// An enum of PostgreSQL has its own order, and a `name` that of code points.
-pub(super) fn has_text(ty: &Type) -> bool {
-    matches!(ty, Type::Text | Type::Varchar(_) | Type::Bpchar(_))
-        || ty.element().is_some_and(has_text)
-        || ty.fields().iter().any(|it| has_text(&it.ty))
-}
-
 impl Derived {
     /// Without a name, it is the order of code points.
     pub(super) fn new(strength: Strength, name: Option<&str>) -> Self {
-        let name = name.unwrap_or(CODE_POINTS).into();
-        Derived { strength, name, is_citext: false, labels: None, column: None }
+        let (name, case) = LetterCase::split(name.unwrap_or(CODE_POINTS));
+        Derived {
+            strength,
+            name: name.into(),
+            case,
+            is_citext: false,
+            citext_case: case,
+            labels: None,
+            column: None,
+        }
     }
 
-    /// With `COLLATE "C"`. As in PostgreSQL, a `citext` still ignores letter case.
-    pub(super) fn by_code_point(self) -> Self {
+    /// With `COLLATE`. As in PostgreSQL, a `citext` still ignores letter case.
+    pub(super) fn by_code_point(self, case: LetterCase) -> Self {
         let strength =
             if self.is_literal() { Strength::ExplicitLiteral } else { Strength::Explicit };
-        Derived { strength, name: CODE_POINTS.into(), labels: None, ..self }
+        Derived { strength, name: CODE_POINTS.into(), case, labels: None, ..self }
     }
 
     fn is_literal(&self) -> bool {
@@ -83,6 +92,7 @@ impl Derived {
         let is_citext = (self.is_citext || other.is_citext) && allows(&self) && allows(&other);
         let is_same = self.name == other.name
             || self.collation().is_some_and(|it| Some(it) == other.collation());
+        let is_case_disputed = self.strength == other.strength && self.case != other.case;
         let mut merged = if self.strength == other.strength && !is_same {
             let both = format!("{} together with {}", self.name, other.name);
             let is_deterministic = self.is_deterministic() && other.is_deterministic();
@@ -93,6 +103,9 @@ impl Derived {
             self
         };
         merged.is_citext = is_citext;
+        if is_case_disputed {
+            merged.case = LetterCase::Unknown;
+        }
         if !are_literals {
             merged.strength = merged.strength.min(Strength::Explicit);
         }
@@ -139,7 +152,10 @@ impl Derived {
         }
         let is_exact = need == Need::Equality && self.is_deterministic();
         let name = if is_exact { CODE_POINTS } else { self.known_name()? };
-        call("collation_key", vec![value, Scalar::text(name), Scalar::boolean(self.is_citext)])
+        // The function itself knows only the letter case of Unicode.
+        let lowers = self.is_citext && self.citext_case == LetterCase::Unicode;
+        let value = if self.is_citext && !lowers { self.folded(value)? } else { value };
+        call("collation_key", vec![value, Scalar::text(name), Scalar::boolean(lowers)])
     }
 
     /// As [`Self::key`], for `ORDER BY`.
@@ -160,17 +176,35 @@ impl Derived {
             return Err(self.rejection("the least or greatest array or row is not supported"));
         }
         let key = self.key(value.clone(), Need::Order)?;
-        // As a cast to `text` would, this must not trim a `char(n)`.
-        let text = Scalar { ty: Type::Text, kind: Kind::Cast(Box::new(value)) };
-        call("collation_entry", vec![key, text])
+        call("collation_entry", vec![key, padded_text(value)])
     }
 
     /// Returns what `LIKE` matches in place of a text or a pattern.
     pub(super) fn folded(&self, value: Scalar) -> Result<Scalar> {
         if self.is_citext {
-            return call("lower", vec![value]);
+            return self.in_case(self.citext_case, "lower", value);
         }
         call("collation_fold", vec![value, Scalar::text(self.known_name()?)])
+    }
+
+    /// Calls `lower` or `upper` as the collation has them.
+    pub(super) fn in_case(&self, case: LetterCase, name: &str, value: Scalar) -> Result<Scalar> {
+        let prefix = match case {
+            LetterCase::Unicode => "",
+            LetterCase::Ascii => "ascii_",
+            LetterCase::Icu => "icu_",
+            LetterCase::Unknown => return Err(self.case_rejection()),
+        };
+        call(&format!("{prefix}{name}"), vec![value])
+    }
+
+    pub(super) fn case_rejection(&self) -> Error {
+        let reason = match self.collation() {
+            Some(_) => "its rules for letter case are not supported".to_owned(),
+            None => ColumnCollation::explain(&self.name),
+        };
+        let error = self.rejection(&format!("its letter case is unknown, because {reason}"));
+        if self.is_citext { error } else { error.with_hint(CASE_HINT) }
     }
 
     fn known_name(&self) -> Result<&str> {
@@ -193,15 +227,21 @@ impl Derived {
 
     /// Describes it for a column of a view whose database has the `default`.
     pub(super) fn stored(&self, default: Option<&str>) -> Option<ColumnCollation> {
-        let is_default = *self.name == *default.unwrap_or(CODE_POINTS);
+        let name = self.case.join(&self.name);
+        let is_default = name == default.unwrap_or(CODE_POINTS);
         let found = ColumnCollation {
             name: (!is_default || self.strength >= Strength::Explicit && default.is_some())
-                .then(|| self.name.to_string()),
+                .then_some(name),
             is_citext: self.is_citext,
             labels: self.labels.as_deref().map(<[String]>::to_vec),
         };
         (found != ColumnCollation::default()).then_some(found)
     }
+}
+
+/// Converts to `text`. Unlike a cast, it does not trim a `char(n)`.
+pub(super) fn padded_text(value: Scalar) -> Scalar {
+    Scalar { ty: Type::Text, kind: Kind::Cast(Box::new(value)) }
 }
 
 pub(super) fn text_of_entry(entry: Scalar, ty: &Type) -> Result<Scalar> {

@@ -1,11 +1,11 @@
 //! Makes the comparisons of an expression follow their collations.
 
-use sql_scalar::{
-    Collation, CollationMark, Comparison, Kind, Result, Scalar, Type, call, operator,
-};
+use sql_format::standard::LetterCase;
+use sql_scalar::{CollationMark, Comparison, Kind, Result, Scalar, Type, call, operator};
 
 use super::Collator;
-use super::derived::{Derived, Need, Strength, has_text, text_of_entry};
+use super::derived::{Derived, Need, Strength, padded_text, text_of_entry};
+use crate::table::has_text;
 
 /// They look for equal characters or elements, and have no form that follows a collation.
 const SEARCHES: &str = "~ !~ ^@ @> <@ && array_position array_positions array_remove \
@@ -49,7 +49,8 @@ impl Collator<'_> {
         if let Some(mark) = CollationMark::take(node) {
             let inner = self.scalar(node, row)?;
             return Ok(match mark {
-                CollationMark::CodePoints => inner.by_code_point(),
+                CollationMark::CodePoints => inner.by_code_point(LetterCase::Unicode),
+                CollationMark::Ascii => inner.by_code_point(LetterCase::Ascii),
                 CollationMark::PlainText => inner.plain(),
             });
         }
@@ -108,19 +109,33 @@ impl Collator<'_> {
     }
 }
 
+/// The text that a pattern sees.
+fn matched(value: Scalar) -> Scalar {
+    if matches!(value.ty, Type::Bpchar(_)) { padded_text(value) } else { value }
+}
+
 /// `all` is the common collation of the arguments.
 fn function(node: &mut Scalar, all: Derived) -> Result<Derived> {
     let Kind::Call { function, args } = &mut node.kind else { return Ok(all) };
     let name = function.name().to_owned();
-    let is_icu = matches!(all.collation(), Some(Collation::Icu(_)));
+    let has_own_case = all.case != LetterCase::Unicode;
     match name.as_str() {
-        "lower" | "upper" if is_icu => {
-            *node = call(&format!("icu_{name}"), std::mem::take(args))?;
+        "lower" | "upper" if has_own_case => {
+            *node = all.in_case(all.case, &name, args.swap_remove(0))?;
             return Ok(all.plain());
         }
-        "~~*" | "!~~*" if is_icu && args.iter().all(|it| !matches!(it.ty, Type::Bpchar(_))) => {
-            let lowered = args.drain(..).map(|it| call("icu_lower", vec![it]));
+        "~~*" | "!~~*" if has_own_case => {
+            let lowered = args.drain(..).map(|it| all.in_case(all.case, "lower", matched(it)));
             *node = operator(name.trim_end_matches('*'), lowered.collect::<Result<_>>()?)?;
+        }
+        "initcap" | "~*" | "!~*" if all.case == LetterCase::Unknown => {
+            return Err(all.case_rejection());
+        }
+        "initcap" | "~*" | "!~*" if all.case == LetterCase::Ascii => {
+            // In a pattern of ASCII alone, other letters of the text match nothing either way.
+            let guarded = args.len() - 1;
+            args[guarded] = call("ascii_only", vec![take(&mut args[guarded])])?;
+            return Ok(all.plain());
         }
         "~~" | "!~~" if all.folds() => {
             let folded = args.drain(..).map(|it| all.folded(it)).collect::<Result<_>>()?;

@@ -1,4 +1,4 @@
-//! Makes a bound query compare texts as the databases of its copied tables do, or rejects it.
+//! Makes a bound query compare texts as the databases of its captured tables do, or rejects it.
 //!
 //! Each expression gets a collation from its columns. Where equality or order in that collation
 //! differs from that of code points, the query compares [keys](sql_scalar::Collation::key) in place
@@ -8,15 +8,16 @@ mod aggregates;
 mod derived;
 mod expressions;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sql_algebra::{ApplyKind, Join, Query, Rel, Scan, SetCall, SortKey};
 use sql_scalar::{Kind, Result, Scalar};
 
-use self::derived::{Derived, Need, Strength, has_text};
+use self::derived::{Derived, Need, Strength};
 use self::expressions::{check_search, take};
 use crate::Source;
-use crate::table::Collations;
+use crate::table::{Collations, has_text};
 
 struct Collator<'a> {
     /// By the ids of their relations.
@@ -25,6 +26,8 @@ struct Collator<'a> {
     default: Option<&'a str>,
     /// The rows of the enclosing queries, the innermost last.
     outer: Vec<Vec<Derived>>,
+    /// The rows that a [`Rel::Shared`] stands for.
+    shared: BTreeMap<u64, Vec<Derived>>,
 }
 
 fn collations(source: &Source) -> Option<&Collations> {
@@ -38,7 +41,7 @@ pub(super) fn has_collations(sources: &[Arc<Source>]) -> bool {
 /// Rewrites a query, and returns the collations of its result.
 pub(super) fn collate(query: &mut Query, sources: &[Arc<Source>]) -> Result<Collations> {
     let default = sources.iter().find_map(|it| collations(it)?.default.as_deref());
-    let mut collator = Collator { sources, default, outer: Vec::new() };
+    let mut collator = Collator { sources, default, outer: Vec::new(), shared: BTreeMap::new() };
     let row = collator.rel(&mut query.rel)?;
     collator.order(&mut query.order, &row)?;
     let columns = query.names.iter().zip(query.types()).zip(row);
@@ -57,6 +60,11 @@ impl Collator<'_> {
         if let Rel::Apply { input, subquery, kind } = rel {
             let row = self.apply(input, subquery, kind)?;
             return Ok(self.completed(row, rel));
+        }
+        if let Rel::With { body, id, shared } = rel {
+            let row = self.rel(shared)?;
+            self.shared.insert(*id, row);
+            return self.rel(body);
         }
         let mut inputs = Vec::new();
         for input in rel.inputs_mut() {
@@ -107,7 +115,8 @@ impl Collator<'_> {
                 self.scalar(time, &row)?;
                 self.partition(partition, &row)?;
             }
-            Rel::Apply { .. } => {}
+            Rel::Shared { id, .. } => return Ok(self.shared.get(id).cloned().unwrap_or_default()),
+            Rel::Apply { .. } | Rel::With { .. } => {}
         }
         Ok(row)
     }
@@ -122,6 +131,7 @@ impl Collator<'_> {
             let strength = if own.name.is_some() { Strength::Column } else { Strength::Database };
             Derived {
                 is_citext: own.is_citext,
+                citext_case: Derived::new(strength, all.default.as_deref()).case,
                 labels: own.labels.map(Arc::from),
                 column: Some(name.as_str().into()),
                 ..Derived::new(strength, own.name.as_deref().or(all.default.as_deref()))
