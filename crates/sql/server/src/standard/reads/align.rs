@@ -17,7 +17,6 @@ use super::wait::{Stop, Wait};
 use crate::error::ApiError;
 use crate::queries::Bound;
 use crate::session::Session;
-use crate::standard::Severity;
 use crate::standard::captured::need_history;
 use crate::{epochs, tables};
 
