@@ -128,6 +128,8 @@ fn function(node: &mut Scalar, all: Derived) -> Result<Derived> {
             let lowered = args.drain(..).map(|it| all.in_case(all.case, "lower", matched(it)));
             *node = operator(name.trim_end_matches('*'), lowered.collect::<Result<_>>()?)?;
         }
+        // ICU finds the beginnings of words by rules of its own.
+        "initcap" if all.case == LetterCase::Icu => return Err(all.case_rejection()),
         "initcap" | "~*" | "!~*" if all.case == LetterCase::Unknown => {
             return Err(all.case_rejection());
         }
