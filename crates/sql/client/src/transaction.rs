@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sql_syntax::StatementText;
+use sql_syntax::{StatementText, tokenize};
 
 use crate::{Error, Event, Row, Session, items};
 
@@ -66,19 +66,21 @@ impl Session {
         &mut self,
         statements: &[StatementText<'_>],
     ) -> Result<Outcome, Error> {
+        let properties = self.properties.clone();
         let mut texts = Vec::new();
         for statement in statements {
+            let first = tokenize(statement.text).next();
+            let is_variable = first.is_some_and(|it| it.is("DEFINE") || it.is("UNDEFINE"));
+            // It keeps its place, since a failure names its statement by that.
+            texts.push(if is_variable { String::new() } else { self.substitute(statement.text)? });
+            // The server applies a property at its place, and later requests need it too.
             if self.is_local(statement.text) {
                 self.run(*statement).await?;
-                // It keeps its place, since a failure names its statement by that.
-                texts.push(String::new());
-            } else {
-                texts.push(self.substitute(statement.text)?);
             }
         }
         let request = json!({
             "statements": texts,
-            "streamsProperties": self.properties,
+            "streamsProperties": properties,
             "commandSequenceNumber": self.sequence_number,
         });
         let response = self.server.call("/transaction", Some(&request)).await?;

@@ -7,7 +7,7 @@
 //! A source reports a load before it writes any of its records. So the offsets of a table are a state of
 //! its database if a list from after them has the table as current, and has the version of one from before.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,12 +50,14 @@ pub(crate) struct TableFault {
 /// By the name of a copy's source, its [`JobStatus::tables_version`].
 pub(crate) type TableVersions = BTreeMap<String, Option<u32>>;
 
-/// What the sources of copies report of some tables. It lacks those that cannot be asked.
+/// What the sources of copies report of some tables.
 #[derive(Default)]
 pub(crate) struct CopiedTables {
     pub(crate) versions: TableVersions,
     /// By topic, the tables that are not current.
     pub(crate) stale: BTreeMap<String, StaleTable>,
+    /// The topics whose source could not be asked.
+    pub(crate) unknown: BTreeSet<String>,
 }
 
 impl CopiedTables {
@@ -361,7 +363,12 @@ impl Server {
                 Asked::Lately => self.own.sources.get(&self.own.cluster, &name).await,
                 Asked::AfterTheCall => self.own.sources.get_anew(&self.own.cluster, &name).await,
             };
-            let Some(job) = report.as_ref().and_then(|it| it.jobs.first()) else { continue };
+            let Some(job) = report.as_ref().and_then(|it| it.jobs.first()) else {
+                if report.as_ref().is_none_or(|it| it.is_unknown) {
+                    found.unknown.extend(topics.into_iter().cloned());
+                }
+                continue;
+            };
             for topic in topics {
                 found.stale.extend(job.stale_table(topic).map(|it| (topic.clone(), it.clone())));
             }

@@ -130,7 +130,9 @@ impl SourceRun<'_> {
         // It is not among the connector's active topics, which are those of its records.
         self.topics.known.extend(topic.clone().map(|it| (it, name)));
         let addressed = format!("{prefix}.transaction");
-        self.marks = Some(Marks { addressed, topic, is_marked: false });
+        // A source that resumes within a transaction does not repeat its BEGIN.
+        let is_marked = self.context.worker.settings().are_nodes_upgraded();
+        self.marks = Some(Marks { addressed, topic, is_marked });
         let mut values = settings.values().clone();
         values.insert(REQUEST.to_owned(), "true".to_owned());
         Ok(Some(Settings::from(values)))

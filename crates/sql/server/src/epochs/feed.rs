@@ -193,6 +193,9 @@ impl Feed {
                 let state = if *state == StaleTable::Loading { "is loading" } else { "has failed" };
                 reason = Some(format!("Waiting for the copy of table {topic}, which {state}"));
                 self.loads.insert(topic.clone(), None);
+            } else if tables.unknown.contains(topic) && self.loads.get(topic) == Some(&None) {
+                reason =
+                    Some(format!("Waiting to learn whether the copy of table {topic} is current"));
             } else if may_have_loaded || self.loads.get(topic) == Some(&None) {
                 // The view has to wait also if the request fails.
                 self.loads.insert(topic.clone(), None);

@@ -27,8 +27,8 @@ mod size;
 mod standard;
 mod statements;
 mod time;
-mod upgrade;
 mod transaction_requests;
+mod upgrade;
 mod warnings;
 
 use std::sync::Arc;

@@ -15,8 +15,8 @@ use crate::statements::{run_script, tabular};
 
 /// The JSON of all rows, which are sent only after the commit.
 const ROW_BYTES_MAX: usize = 16 << 20;
-/// The first words of the statements about queries, topics and connectors that change nothing.
-const INQUIRIES: [&str; 4] = ["SHOW", "DESCRIBE", "EXPLAIN", "ASSERT"];
+/// The first words of the statements of ksqlDB's parser that change nothing but the session.
+const HARMLESS: [&str; 6] = ["SHOW", "DESCRIBE", "EXPLAIN", "ASSERT", "SET", "UNSET"];
 
 struct Script {
     session: Session,
@@ -63,7 +63,7 @@ pub(crate) async fn run_transaction(mut session: Session, statements: Vec<String
 /// It acts on other systems or on running queries, which no rollback could undo.
 fn is_irrevocable(text: &str) -> bool {
     let first = tokenize(text).next();
-    is_administration(text) && !first.is_some_and(|first| INQUIRIES.iter().any(|it| first.is(it)))
+    is_administration(text) && !first.is_some_and(|first| HARMLESS.iter().any(|it| first.is(it)))
 }
 
 fn done(tag: &str) -> Json {
