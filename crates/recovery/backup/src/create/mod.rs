@@ -176,18 +176,7 @@ async fn attempt(
         Box::pin(continue_topic(uploader, nth, &mut base, &described.cut, options)).await?;
     }
     Box::pin(copy_records(uploader, &described.cut)).await?;
-    if !uploader.failures.is_empty()
-        && let Err(error) = Box::pin(adopt::failed_topics(&mut base, uploader)).await
-    {
-        described
-            .warnings
-            .push(format!("the cuts may have later records of the failed topics: {error}"));
-    }
-    complete(uploader, &base, &mut described)?;
-    let evacuated = Box::pin(evacuate::old_packs(uploader, &base)).await;
-    described.warnings.extend(evacuated.unwrap_or_else(|error| {
-        vec![format!("the backup still shares objects with deleted records: {error}")]
-    }));
+    Box::pin(settle(uploader, &mut base, &mut described)).await?;
     let mut gaps = tables::gaps(&mut uploader.manifest.contents);
     uploader.commit(&base.unfinished).await?;
     let mut risks = Box::pin(risks(uploader, &base, &described.cut, options)).await;
@@ -216,6 +205,27 @@ async fn copy_records(uploader: &mut Uploader<'_>, cut: &Cut) -> Result<(), Erro
         }
         uploader.copy(cursors.remove(&phase).unwrap_or_default(), phase, None).await?;
     }
+    Ok(())
+}
+
+/// Once the records are read: replaces the failed topics, and moves chunks out of old packs.
+async fn settle(
+    uploader: &mut Uploader<'_>,
+    base: &mut Base,
+    described: &mut Described,
+) -> Result<(), Error> {
+    if !uploader.failures.is_empty()
+        && let Err(error) = Box::pin(adopt::failed_topics(base, uploader)).await
+    {
+        described
+            .warnings
+            .push(format!("the cuts may have later records of the failed topics: {error}"));
+    }
+    complete(uploader, base, described)?;
+    let evacuated = Box::pin(evacuate::old_packs(uploader, base)).await;
+    described.warnings.extend(evacuated.unwrap_or_else(|error| {
+        vec![format!("the backup still shares objects with deleted records: {error}")]
+    }));
     Ok(())
 }
 
