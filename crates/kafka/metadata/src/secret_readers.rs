@@ -53,11 +53,11 @@ impl SecretReaders {
     /// As the node with this ID and static configuration sees them.
     pub fn of_node(image: &Image, node_id: &str, settings: &StaticConfig) -> Self {
         let value_of = |name: &str| {
-            let own = image.configs.value(ResourceType::Broker, node_id, name).map(Str::as_str);
-            own.or_else(|| image.configs.of_cluster(name)).or_else(|| settings.get(name))
+            let dynamic = stored(image, node_id, name).or_else(|| stored(image, "", name));
+            dynamic.or_else(|| settings.get(name))
         };
         // The controller that made the list could not see what only this node had set.
-        let is_own = image.configs.of_cluster(PROTECT_SECRETS).is_none();
+        let is_own = stored(image, "", PROTECT_SECRETS).is_none();
         if is_own && is_true(value_of(PROTECT_SECRETS)) { Self::NONE } else { Self::read(value_of) }
     }
 
@@ -71,7 +71,7 @@ impl SecretReaders {
     /// Returns the record that limits them to those who have such an ACL now, unless the cluster has
     /// a list.
     pub(crate) fn first_list(&self, image: &Image) -> Option<MetadataRecord> {
-        if image.configs.of_cluster(SECRET_READERS).is_some() {
+        if stored(image, "", SECRET_READERS).is_some() {
             return None;
         }
         let acls = image.acls.acls.iter().map(|(_, acl)| &**acl);
@@ -97,6 +97,11 @@ impl SecretReaders {
             record.value.get_or_insert_default();
         }
     }
+}
+
+/// Returns an empty value too, unlike `ConfigsImage::of_cluster`.
+fn stored<'a>(image: &'a Image, node_id: &str, name: &str) -> Option<&'a str> {
+    image.configs.value(ResourceType::Broker, node_id, name).map(Str::as_str)
 }
 
 fn is_true(value: Option<&str>) -> bool {
@@ -138,6 +143,15 @@ mod tests {
             Some(MetadataRecord::Config(record)) => record.value.unwrap().to_string(),
             other => panic!("{other:?}"),
         }
+    }
+
+    #[test]
+    fn an_empty_list_is_a_list() {
+        let mut image = Image::default();
+        let record = SecretReaders::All.first_list(&image).unwrap();
+        image.replay(0, &record).unwrap();
+        assert_eq!(SecretReaders::of_node(&image, "1", &StaticConfig::new()), SecretReaders::NONE);
+        assert_eq!(SecretReaders::All.first_list(&image), None);
     }
 
     #[test]
