@@ -2,10 +2,13 @@
 
 import json
 import shutil
+import socket
+import ssl
+import struct
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -121,6 +124,31 @@ def test_a_rotation_under_load_fails_no_request(stack: ExitStack, directory: Pat
     key = setting(first.directory / "node.properties", "authority.key").split("\\n")[1].encode()
     for file in first.directory.rglob("*"):
         assert file.name == "node.properties" or file.is_dir() or key not in file.read_bytes(), file
+
+
+def responds(connection: ssl.SSLSocket, api_key: int, version: int, body: bytes) -> bool:
+    """Sends a request as it is, since a client library would connect again."""
+    request = struct.pack(">hhih", api_key, version, 1, 0) + body
+    with suppress(OSError), connection.makefile("rb") as reader:
+        connection.sendall(struct.pack(">i", len(request)) + request)
+        return bool(reader.read(int.from_bytes(reader.read(4))))
+    return False
+
+
+def test_a_rotation_closes_the_old_passwords_connections_and_is_audited(stack: ExitStack, directory: Path) -> None:
+    [node] = form(stack, directory, 1)
+    password = setting(node.directory / "node.properties", "node.password")
+    context = ssl.create_default_context(cafile=node.ca)
+    plain = socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS)
+    connection = stack.enter_context(context.wrap_socket(plain, server_hostname="localhost"))
+    handshake, authenticate, list_groups = 17, 36, 16
+    message = f"\0node\0{password}".encode()
+    assert responds(connection, handshake, 1, struct.pack(">h", 5) + b"PLAIN")
+    assert responds(connection, authenticate, 1, struct.pack(">i", len(message)) + message)
+    assert responds(connection, list_groups, 0, b"")
+    node.run("cluster rotate --execute")
+    assert not responds(connection, list_groups, 0, b"")
+    retry("the audit log has it", lambda: "RotateKeys" in node.run("record read _ottla_audit"))
 
 
 def test_metrics_and_the_console_show_the_settings_and_a_rotation(stack: ExitStack, directory: Path) -> None:
