@@ -6,7 +6,7 @@ use client_core::{Admin, BoxFuture};
 use wire::Str;
 
 use super::mark::{self, FINISHED_GROUP};
-use super::{Plan, TargetState};
+use super::{Plan, TargetState, TopicPlan};
 use crate::brokers::retrying;
 use crate::lock::ReadLock;
 use crate::manifest::Contents;
@@ -100,11 +100,11 @@ impl Plan {
         self.hold_incomplete_services(&services);
         self.commit_offsets(&all).await?;
         warnings.extend(self.restore_configs(Stage::AfterOffsets).await?);
-        warnings.extend(self.record_finished(&data).await);
+        warnings.extend(self.record_finished(&data, &[]).await);
         self.open_gates(&data).await?;
         self.fill(&services, progress).await?;
         let failed_tables = Box::pin(self.restore_tables(progress, warnings)).await?;
-        warnings.extend(self.record_finished(&all).await);
+        warnings.extend(self.record_finished(&all, &failed_tables).await);
         self.open_gates(&services).await?;
         warnings.extend(self.restore_configs(Stage::Last).await?);
         self.check_tables(&failed_tables)?;
@@ -121,8 +121,9 @@ impl Plan {
     }
 
     /// If this run or an earlier one is partial, records the finished topics. Returns a warning.
-    async fn record_finished(&self, places: &[usize]) -> Option<String> {
-        if self.topics.iter().all(|it| it.failure.is_none() && it.state != TargetState::Restored) {
+    async fn record_finished(&self, places: &[usize], failed_tables: &[String]) -> Option<String> {
+        let is_new = |it: &TopicPlan| it.failure.is_none() && it.state != TargetState::Restored;
+        if failed_tables.is_empty() && self.topics.iter().all(is_new) {
             return None;
         }
         let topics = places.iter().map(|place| &self.topics[*place]);
