@@ -84,11 +84,11 @@ impl World {
         records.iter().for_each(|it| self.controller.replay(0, it).expect("a record"));
     }
 
-    fn grant(&mut self, acls: &[Acl]) -> Result<(), String> {
+    fn grant(&mut self, acls: &[Acl]) -> super::Result<()> {
         let decision = self.controller.create_acls(acls, &[10, 11], &mut self.random);
         let decision = decision.expect("a decision");
         self.apply(&decision.records);
-        decision.response.into_iter().try_for_each(|it| it.map_err(|error| format!("{error:?}")))
+        decision.response.into_iter().collect()
     }
 
     fn alter(&mut self, change: AlterScram, by: &'static str, minute: i64) {
@@ -212,6 +212,7 @@ fn what_a_node_of_apache_kafka_would_ignore_is_rejected() {
         world.apply(&[node]);
         for principal in ["Group:interns", "Role:auditors"] {
             let error = world.grant(&[read(principal, "a", DENY)]).expect_err("a rejection");
+            let error = format!("{error:?}");
             assert!(error.contains(&format!("Node {id} runs Apache Kafka")), "{error}");
         }
         let others = [

@@ -98,23 +98,7 @@ impl Create {
                  ottla user enable {name}"
             ));
         }
-        let mut older = authorization::of(&existing, &principal(name));
-        if !older.is_empty() {
-            // Those of a deleted user have just ended. The user exists, so a failure changes nothing.
-            let remaining = authorization::all(context).await.unwrap_or(existing);
-            older.retain(|rule| remaining.contains(rule));
-        }
-        older.retain(|rule| !rules.contains(rule));
-        if rules.is_empty() && older.is_empty() {
-            let hint = format!("user {name} has no ACLs yet; see `ottla role grant --help`");
-            context.terminal.print_error(hint);
-        } else if !older.is_empty() {
-            let resources = authorization::summary(&older, &principal(name));
-            context
-                .terminal
-                .print_error(format!("warning: user {name} also has existing ACLs on {resources}"));
-        }
-        Ok(())
+        report_other_acls(context, name, &existing, &rules).await
     }
 
     /// Returns the ACLs and quotas that the user is to get.
@@ -175,6 +159,31 @@ impl Create {
         let given = given.into_iter().filter(|(_, value)| value.is_some());
         given.map(|(key, value)| QuotaOp { key: Str::from_static(key), value }).collect()
     }
+}
+
+/// Tells what a new user may do besides `granted`. `before` are all ACLs before its creation.
+async fn report_other_acls(
+    context: &mut Context<'_>,
+    name: &str,
+    before: &Rules,
+    granted: &Rules,
+) -> Result<(), Error> {
+    let mut older = authorization::of(before, &principal(name));
+    older.retain(|rule| !granted.contains(rule));
+    if !older.is_empty() {
+        // Those of a deleted user have just ended.
+        let remaining = authorization::all(context).await?;
+        older.retain(|rule| remaining.contains(rule));
+    }
+    if !older.is_empty() {
+        let resources = authorization::summary(&older, &principal(name));
+        let warning = format!("warning: user {name} also has existing ACLs on {resources}");
+        context.terminal.print_error(warning);
+    } else if granted.is_empty() {
+        let hint = format!("user {name} has no ACLs yet; see `ottla role grant --help`");
+        context.terminal.print_error(hint);
+    }
+    Ok(())
 }
 
 /// Takes back the ACLs and quotas that a creation adds. Those that the name already had stay.
