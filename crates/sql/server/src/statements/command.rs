@@ -214,10 +214,7 @@ async fn append(
             continue;
         }
         check_runnable(session, started).await?;
-        create_topics(server, user, &plan, created).await?;
-        if started.is_some() {
-            super::encrypted_sinks::check(server, &plan, |it| created.contains_key(it)).await?;
-        }
+        create_topics(server, user, &plan, started.is_some(), created).await?;
         if !claim_topic(server, &mut plan, created, &mut facts).await? {
             continue;
         }
@@ -408,6 +405,7 @@ async fn create_topics(
     server: &Server,
     user: &User,
     plan: &CommandPlan,
+    starts_query: bool,
     created: &mut Created,
 ) -> Result<()> {
     let exists = |name: &&String| plan.create_topics.iter().all(|new| new.name != **name);
@@ -439,6 +437,9 @@ async fn create_topics(
         }
         // The next statement must find it.
         user.cluster.partitions(&name, false).await?;
+    }
+    if starts_query {
+        super::encrypted_sinks::check(server, plan, |it| created.contains_key(it)).await?;
     }
     Ok(())
 }
