@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use client_core::BoxFuture;
 use serde_json::{Value as Json, json};
 use sql_binder::{Dialect, SessionCommand as C, Statement as S, TransactionMode};
 use sql_scalar::{Error, code};
@@ -70,6 +71,15 @@ fn done(tag: &str) -> Json {
     crate::statements::entity("message", json!({"message": tag}))
 }
 
+/// Returns `None` for an empty statement.
+fn bind<'a>(session: &'a Session, text: &'a str) -> BoxFuture<'a, Result<Option<Box<Planned>>>> {
+    Box::pin(async move {
+        session.server.commands.latest().await?;
+        let Some(parsed) = sql_binder::parse(text, Dialect::Postgres)? else { return Ok(None) };
+        session.bind(session.call_without_connection(parsed, "UTC").await?).await.map(Some)
+    })
+}
+
 impl Script {
     /// An error comes with the index of its statement. That of the last commit has none.
     async fn run(&mut self, statements: &[String]) -> Result<(), (Option<usize>, ApiError)> {
@@ -78,56 +88,54 @@ impl Script {
             return Err((Some(index), Error::new(code::ACTIVE_SQL_TRANSACTION, message).into()));
         }
         for (index, text) in statements.iter().enumerate() {
-            match Box::pin(self.statement(text)).await {
+            match self.statement(text).await {
                 Ok(entity) => self.entities.push(entity),
                 Err(error) => {
-                    let error = Box::pin(self.session.with_quoting_hint(text, error)).await;
-                    return Err((Some(index), error));
+                    let hinted: BoxFuture<'_, _> =
+                        Box::pin(self.session.with_quoting_hint(text, error));
+                    return Err((Some(index), hinted.await));
                 }
             }
         }
         if self.is_in_block {
             return Err((None, ApiError::statement("BEGIN has no COMMIT")));
         }
-        Box::pin(self.commit(statements.len())).await.map_err(|error| (None, error))
+        self.commit(statements.len()).await.map_err(|error| (None, error))
     }
 
-    async fn statement(&mut self, text: &str) -> Result<Json> {
-        if is_administration(text) {
-            return Ok(Box::pin(run_script(&mut self.session, text))
-                .await?
-                .pop()
-                .unwrap_or_default());
-        }
-        self.session.server.commands.latest().await?;
-        let parsed = sql_binder::parse(text, Dialect::Postgres)?;
-        let Some(parsed) = parsed else { return Ok(Json::Null) };
-        let call = self.session.call_without_connection(parsed, "UTC").await?;
-        let planned = self.session.bind(call).await?;
-        match &planned.bound.statement {
-            // A level of isolation or READ ONLY would need a session's settings.
-            S::Session(C::Begin(TransactionMode { isolation: None, is_read_only: None })) => {
-                self.is_in_block = true;
-                Ok(done("BEGIN"))
+    fn statement<'a>(&'a mut self, text: &'a str) -> BoxFuture<'a, Result<Json>> {
+        Box::pin(async move {
+            if is_administration(text) {
+                let running: BoxFuture<'_, _> = Box::pin(run_script(&mut self.session, text));
+                return Ok(running.await?.pop().unwrap_or_default());
             }
-            S::Session(C::Commit) => {
-                Box::pin(self.commit(self.entities.len() + 1)).await.map(|()| done("COMMIT"))
-            }
-            S::Session(C::Rollback) => self.roll_back().await.map(|()| done("ROLLBACK")),
-            S::Subscribe(..) => Err(Error::unsupported("SUBSCRIBE before a write").into()),
-            statement => {
-                check_available(statement)?;
-                let reads_view = !is_definition(statement)
-                    && planned.bound.scope.sources().iter().any(|it| it.is_materialized_view());
-                if (reads_view || matches!(statement, S::Refresh(_))) && !self.is_in_block {
-                    self.session.write_to_creations().await?;
+            let Some(planned) = bind(&self.session, text).await? else { return Ok(Json::Null) };
+            match &planned.bound.statement {
+                // A level of isolation or READ ONLY would need a session's settings.
+                S::Session(C::Begin(TransactionMode { isolation: None, is_read_only: None })) => {
+                    self.is_in_block = true;
+                    Ok(done("BEGIN"))
                 }
-                if matches!(statement, S::Query(_)) {
-                    return Box::pin(self.query(planned)).await;
+                S::Session(C::Commit) => {
+                    self.commit(self.entities.len() + 1).await.map(|()| done("COMMIT"))
                 }
-                Box::pin(self.session.execute_bound(planned)).await
+                S::Session(C::Rollback) => self.roll_back().await.map(|()| done("ROLLBACK")),
+                S::Subscribe(..) => Err(Error::unsupported("SUBSCRIBE before a write").into()),
+                statement => {
+                    check_available(statement)?;
+                    let reads_view = !is_definition(statement)
+                        && planned.bound.scope.sources().iter().any(|it| it.is_materialized_view());
+                    if (reads_view || matches!(statement, S::Refresh(_))) && !self.is_in_block {
+                        self.session.write_to_creations().await?;
+                    }
+                    if matches!(statement, S::Query(_)) {
+                        return Box::pin(self.query(planned)).await;
+                    }
+                    let running: BoxFuture<'_, _> = Box::pin(self.session.execute_bound(planned));
+                    running.await
+                }
             }
-        }
+        })
     }
 
     async fn query(&mut self, planned: Box<Planned>) -> Result<Json> {
@@ -158,34 +166,38 @@ impl Script {
     }
 
     /// Commits the first `count` statements, and begins another transaction.
-    async fn commit(&mut self, count: usize) -> Result<()> {
-        let Some(transaction) = self.session.pending.take() else { return Ok(()) };
-        let pending = transaction.lock().take();
-        let awaited = match super::commit(&self.session, pending).await {
-            Ok(awaited) => awaited,
-            // What it has created may have its rows, so a rollback must not drop that.
-            Err(error) if super::leaves_outcome_open(error.clone().into_sql().code) => {
-                self.is_uncertain = true;
-                return Err(error.context("The commit may or may not have taken effect"));
-            }
-            Err(error) => {
-                self.session.pending = Some(transaction);
-                return Err(error);
-            }
-        };
-        self.committed = count;
-        self.is_in_block = false;
-        awaited.wait(&self.session).await?;
-        self.session.pending = Some(Arc::default());
-        Ok(())
+    fn commit(&mut self, count: usize) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let Some(transaction) = self.session.pending.take() else { return Ok(()) };
+            let pending = transaction.lock().take();
+            let awaited = match super::commit(&self.session, pending).await {
+                Ok(awaited) => awaited,
+                // What it has created may have its rows, so a rollback must not drop that.
+                Err(error) if super::leaves_outcome_open(error.clone().into_sql().code) => {
+                    self.is_uncertain = true;
+                    return Err(error.context("The commit may or may not have taken effect"));
+                }
+                Err(error) => {
+                    self.session.pending = Some(transaction);
+                    return Err(error);
+                }
+            };
+            self.committed = count;
+            self.is_in_block = false;
+            awaited.wait(&self.session).await?;
+            self.session.pending = Some(Arc::default());
+            Ok(())
+        })
     }
 
-    async fn roll_back(&mut self) -> Result<()> {
-        self.is_in_block = false;
-        let Some(transaction) = self.session.pending.replace(Arc::default()) else {
-            return Ok(());
-        };
-        let creations = transaction.lock().draft.creations.clone();
-        Box::pin(creations.roll_back(&self.session, i64::MIN)).await
+    fn roll_back(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.is_in_block = false;
+            let Some(transaction) = self.session.pending.replace(Arc::default()) else {
+                return Ok(());
+            };
+            let creations = transaction.lock().draft.creations.clone();
+            Box::pin(creations.roll_back(&self.session, i64::MIN)).await
+        })
     }
 }
