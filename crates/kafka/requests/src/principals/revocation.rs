@@ -65,24 +65,13 @@ impl Principals {
             .map_or(Ok(()), |it| Err(format!("user {name} is {it}")))
     }
 
-    /// A node does not store which accounts are revoked, so jobs and delegation tokens, which show no
-    /// password, wait for its first lookup. [`Self::revocation`] starts that.
-    ///
-    /// # Errors
-    /// The directory has not said yet that the user's account exists.
-    pub(crate) fn check_confirmed(
-        &self,
-        image: &Image,
-        name: &str,
-        source: Source,
-    ) -> Result<(), String> {
-        let is_awaited = source == Source::Directory
+    /// Whether the directory has yet to show the user's account. A node does not store which accounts
+    /// are revoked, so jobs and delegation tokens, which show no password, wait for its first lookup.
+    /// [`Self::revocation`] starts that.
+    pub(crate) fn awaits_account(&self, image: &Image, name: &str, source: Source) -> bool {
+        source == Source::Directory
             && !self.is_irrevocable(image, name)
-            && self.directory.as_ref().is_some_and(|it| it.awaits(account_name(image, name)));
-        if is_awaited {
-            return Err(format!("LDAP has not confirmed the account of {name} yet"));
-        }
-        Ok(())
+            && self.directory.as_ref().is_some_and(|it| it.awaits(account_name(image, name)))
     }
 
     /// An older controller stores a mark for these too.

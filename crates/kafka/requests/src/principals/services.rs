@@ -84,7 +84,7 @@ impl Principals {
         if self.revocation(image, &owner.name, stored_source).is_some() {
             return Err(JobDenial::OwnerDisabled);
         }
-        if self.check_confirmed(image, &owner.name, stored_source).is_err() {
+        if self.awaits_account(image, &owner.name, stored_source) {
             return Err(JobDenial::Undecided);
         }
         let tenant = image.tenants.of_user(&owner.name);

@@ -115,7 +115,9 @@ impl Session {
                 if token.is_none_or(|it| it.expiration_timestamp < passed_ms) {
                     return Err(format!("the delegation token of {} has expired", self.name));
                 }
-                principals.check_confirmed(&image, &self.name, self.source)?;
+                if principals.awaits_account(&image, &self.name, self.source) {
+                    return Err(format!("LDAP has not shown the account of {} yet", self.name));
+                }
             }
             None => {}
         }

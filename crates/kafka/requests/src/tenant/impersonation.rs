@@ -45,7 +45,9 @@ impl Impersonated {
         let (version, mut known) = (Some(principals.version(&image)), self.groups.lock());
         if known.0 != version {
             principals.check_enabled(&image, name, self.source)?;
-            principals.check_confirmed(&image, name, self.source)?;
+            if principals.awaits_account(&image, name, self.source) {
+                return Err(format!("LDAP has not shown the account of {name} yet"));
+            }
             let user = principals.describe(&image, name, &self.identity);
             *known = (version, user.ok_or_else(|| deleted(name))?.groups);
         }
