@@ -79,12 +79,13 @@ async fn list(registry: &Client, topic: &str, id: i32) -> Result<Vec<RegistrySch
 /// not count, since those have histories of their own.
 fn choose<'a>(uses: &'a [(String, i32)], topic: &str) -> Option<&'a (String, i32)> {
     let own = Part::Value.subject(topic);
-    let is_of_record = |subject: &str| match subject.strip_prefix(topic) {
-        Some(rest) if rest.starts_with('-') => !rest[1..].contains('-') && rest != "-key",
-        _ => !subject.contains('-'),
+    let prefix = format!("{topic}-");
+    let rank = |subject: &str| {
+        let is_of_record = !subject.ends_with("-value") && !subject.ends_with("-key");
+        [subject == own, is_of_record && subject.starts_with(&prefix), is_of_record]
     };
-    let of_topic = uses.iter().find(|(subject, _)| *subject == own);
-    of_topic.or_else(|| uses.iter().find(|(subject, _)| is_of_record(subject)))
+    let ranked = uses.iter().map(|it @ (subject, _)| (rank(subject), it));
+    ranked.filter(|(rank, _)| rank.contains(&true)).max().map(|(_, it)| it)
 }
 
 /// Returns `None` for what was deleted permanently.
@@ -92,4 +93,17 @@ async fn get<T: DeserializeOwned>(registry: &Client, path: &str) -> Result<Optio
     let sent = registry.send(Method::GET, &format!("{path}?deleted=true"), String::new()).await;
     let body = facts::optional(sent)?;
     body.map(|it| serde_json::from_slice(&it).map_err(ApiError::server)).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_subject_of_a_record_counts_and_one_of_another_topic_does_not() {
+        let subjects = ["other-value", "sale-v2", "sales-sale-v2", "sales-value"];
+        let uses = subjects.map(|it| (it.to_owned(), 1));
+        assert_eq!(super::choose(&uses[..1], "sales"), None);
+        for count in 2..=uses.len() {
+            assert_eq!(super::choose(&uses[..count], "sales"), Some(&uses[count - 1]));
+        }
+    }
 }
