@@ -44,11 +44,7 @@ pub(super) fn stream(
         .with_name(name)
         .with_offset_reset(reset)
         .with_timestamp_extractor(move |record: &Record<&Key, &Row>, _: &RecordMetadata| {
-            extractor.timestamp(record).map_err(|message| {
-                extractor.log.processing("Source", &message, record.value.map_or(&[], |row| row));
-                // This kind gets a dead letter, or fails the query.
-                BoxError::from(streams_core::Error::new(ErrorKind::Deserialization, message))
-            })
+            extractor.timestamp(record)
         });
     let stream = builder.stream(read.source.topic.as_str(), consumed);
     Ok(stream.process_values(move || Complete(Arc::clone(&decoder)), &[]))
@@ -188,11 +184,16 @@ impl Decoder {
     }
 
     /// Fails for a bad record. One that has no row and deletes none is dropped by a negative number.
-    fn timestamp(&self, record: &Record<&Key, &Row>) -> Result<i64, String> {
+    fn timestamp(&self, record: &Record<&Key, &Row>) -> Result<i64, BoxError> {
+        let reject = |message: &str| {
+            self.log.processing("Source", &message, record.value.map_or(&[], |row| row));
+            // This kind gets a dead letter, or fails the query.
+            BoxError::from(streams_core::Error::new(ErrorKind::Deserialization, message))
+        };
         if let Some(Value::String(message)) = record.value.map(|row| &row[MISSING_COLUMN])
             && Some(record.timestamp) > self.read.columns_at_ms
         {
-            return Err(message.to_string());
+            return Err(reject(message));
         }
         let is_table = self.read.source.kind == SourceKind::Table;
         let timestamp = match (&self.read.timestamp, self.key_timestamp(), record.value) {
@@ -212,7 +213,7 @@ impl Decoder {
                 self.log.processing("Source", &message, &[]);
                 Ok(-1)
             }
-            other => other,
+            other => other.map_err(|message| reject(&message)),
         }
     }
 
