@@ -295,6 +295,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("disks", "cluster/test_disks.py", "node cli docs/guide/runbooks.md").takes(7),
     suite("power-cuts", "cluster/test_power_cuts.py", "log replication node").takes(6),
     suite("trash-space", "cluster/test_trash_space.py", "log node cli docs/guide/runbooks.md").takes(4),
+    suite("erased-records", "cluster/test_erased_records.py", "log replication cli").takes(2),
     suite("crashes", "cluster/test_crashes.py", "node cli").takes(2),
     suite("overloaded-brokers", "cluster/test_overload.py", "node").takes(11),
     suite("transactions", "cluster/test_transactions.py", "node").takes(4).seeded(1, "--seed={to}"),
