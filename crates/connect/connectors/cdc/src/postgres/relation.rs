@@ -203,6 +203,12 @@ impl Describer<'_> {
         })
     }
 
+    fn nulls_special_numbers(&self) -> bool {
+        let Config { options, forms, .. } = self.config;
+        forms.fidelity.allows_misfits
+            || (forms.fidelity.has_exact_target && options.nulls_special_numbers)
+    }
+
     async fn map(
         &mut self,
         path: [&str; 2],
@@ -261,8 +267,7 @@ impl Describer<'_> {
         let table = table.defined(options, definition).collated(options, collation);
         let table = crate::declared::declare(options, table);
         Ok(Mapped {
-            nulls_special_numbers: forms.fidelity.allows_misfits
-                || (forms.fidelity.has_exact_target && options.nulls_special_numbers),
+            nulls_special_numbers: self.nulls_special_numbers(),
             log: options.log.clone(),
             table,
             columns: mapped,
