@@ -24,6 +24,7 @@ REQUESTS = [
     ("GET", f"/api/topics/{TOPIC}/records", None),
     ("POST", "/ksql", json.dumps({"ksql": "SHOW TOPICS;"})),
 ]
+NOT_LEADER = 6
 CORRELATION_ID = (7).to_bytes(4)
 API_VERSIONS = bytes.fromhex("0000000a 0012 0000") + CORRELATION_ID + b"\xff\xff"
 #: How a server rejects a client. A timeout is not among them, since it proves nothing.
@@ -98,7 +99,7 @@ class Stranger:
                     return True
                 # A controller has no topics, but whoever may ask it this can read and change the metadata.
                 topics = [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]
-                return not errors(connection.call("DescribeQuorum", 0, Topics=topics))
+                return errors(connection.call("DescribeQuorum", 0, Topics=topics)) <= {NOT_LEADER}
             return False
 
         scram = (lambda it, bits=bits: it.log_in(self.user, WRONG, bits) for bits in (256, 512))

@@ -1,11 +1,12 @@
 //! The first user of a secure cluster, and how people connect.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use client_core::new_user::random_password;
 use client_core::{Admin, ClientConfig, Cluster, ScramChange};
 use config::StaticConfig;
+use config::endpoint::{HostPort, parse_host_port};
 use env::Env;
 use metadata::Image;
 use node::join::login;
@@ -157,10 +158,12 @@ fn cannot_create(error: client_core::Error) -> StartError {
 
 /// A client of this node with the nodes' login.
 fn connect(env: &Env, settings: &StaticConfig, bound: SocketAddr) -> Result<Admin, StartError> {
-    let mut address = bound;
-    if address.ip().is_unspecified() {
-        address.set_ip(IpAddr::V4(Ipv4Addr::LOCALHOST));
-    }
+    // The certificate has the listener's host as it is written, not the address that it resolves to.
+    let mut listeners = settings.get("listeners").unwrap_or_default().split(',').map(str::trim);
+    let own = listeners.find_map(|it| it.strip_prefix(LISTENER)?.strip_prefix("://"));
+    let host = own.and_then(parse_host_port).filter(|_| !bound.ip().is_unspecified());
+    let host = host.map_or_else(|| Ipv4Addr::LOCALHOST.to_string(), |it| it.host);
+    let address = HostPort { host, port: bound.port() };
     let mut config =
         ClientConfig::new(&address.to_string(), "ottla-secure").map_err(cannot_create)?;
     config.api_timeout = Duration::from_secs(30);
