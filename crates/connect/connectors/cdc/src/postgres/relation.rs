@@ -265,11 +265,10 @@ impl Describer<'_> {
         let table = Table::new(options, &source.schema, path, described, key)?;
         let collation = self.types.collations.name(self.connection, collations::DEFAULT).await?;
         let table = table.defined(options, definition).collated(options, collation);
-        let table = crate::declared::declare(options, table);
         Ok(Mapped {
             nulls_special_numbers: self.nulls_special_numbers(),
             log: options.log.clone(),
-            table,
+            table: crate::declared::declare(options, table),
             columns: mapped,
             names,
             unmapped,
