@@ -15,7 +15,7 @@ def restored(stack, directory, minio):
     second.ottla("backup", "restore", f"file://{directory}/backups", "--execute")
     # The source runs, so the restore holds all jobs. Only the table's owner protects it after this.
     second.ottla("config", "unset", "broker", "all", "recovery.hold")
-    wait_reason(second, "orders", "another cluster" if minio else "not in the warehouse")
+    wait_reason(second, "orders", "another cluster")
     return first, second
 
 
@@ -32,10 +32,13 @@ def test_a_test_restore_reads_the_table_and_cannot_harm_it(stack, directory, min
     assert ids(copy.duckdb) == [*range(30), *range(100, 105)]
 
 
-def test_a_restore_without_the_warehouse_can_rebuild(stack, directory):
-    _, copy = restored(stack, directory, None)
-    copy.ottla("table", "rebuild", "orders")
-    copy.wait_rows("kafka.orders", 30)
+def test_a_restore_of_the_default_warehouse_goes_on_beside_its_source(stack, directory):
+    production, copy = restored(stack, directory, None)
+    copy.ottla("table", "resume", "orders", "--take-over")
+    produce_ids(copy, range(100, 105))
+    produce_ids(production, range(30, 40))
+    copy.wait_rows("kafka.orders", 35)
+    production.wait_rows("kafka.orders", 40)
 
 
 def test_a_takeover_stops_the_former_cluster(stack, directory, minio):

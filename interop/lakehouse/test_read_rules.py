@@ -173,6 +173,7 @@ def test_a_registration_stops_at_the_jobs_that_it_breaks(directory: Path, stack:
         for name, column in [("cities", "city"), ("numbers", "ssn")]:
             sql.execute(f"CREATE MATERIALIZED VIEW {name} AS SELECT {column}, count(*) FROM people GROUP BY 1")
             sql.execute(f"REFRESH MATERIALIZED VIEW {name}")
+            sql.execute(f"CREATE VIEW plain_{name} AS SELECT count(*) FROM people WHERE {column} <> ''")
 
     def run(command: str, field: dict[str, object], *more: str) -> tuple[int, list[str]]:
         file = directory / "new.avsc"
@@ -181,12 +182,13 @@ def test_a_registration_stops_at_the_jobs_that_it_breaks(directory: Path, stack:
         return done.returncode, [line.strip() for line in (done.stdout + done.stderr).splitlines()]
 
     town: dict[str, object] = {**CITY, "name": "town"}
-    removed = [f"{job}: the schema removes field city" for job in ("table people", "view cities")]
+    views = ["view cities", "view plain_cities"]
+    removed = [f"{job}: the schema removes field city" for job in ("table people", *views)]
     assert run("check", town) == (1, ["breaks jobs", *removed])
-    renamed = "view cities: the schema renames field city to town"
-    assert run("check", town | {"aliases": ["city"]}) == (1, ["breaks jobs", renamed])
+    renamed = [f"{view}: the schema renames field city to town" for view in views]
+    assert run("check", town | {"aliases": ["city"]}) == (1, ["breaks jobs", *renamed])
     assert run("check", {**CITY, "doc": "where the person lives"}) == (0, ["compatible"])
     status, lines = run("create", town)
-    assert (status, lines[:2]) == (1, removed) and "--force" in lines[2]
+    assert (status, lines[:3]) == (1, removed) and "--force" in lines[3]
     assert len(json.loads(node.run("schema", "list", "people-value", "--format", "json").stdout)) == 1
     assert run("create", town, "--force")[0] == 0
