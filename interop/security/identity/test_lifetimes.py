@@ -210,7 +210,7 @@ def test_a_name_has_one_source(stack: ExitStack, directory: Path, source: str, m
         return [log_in(cluster.client(provider.login(client), at)) for at in (0, 1)]
 
     if source == "token":
-        check("an OAuth client is a super user, as in Kafka", logins("app.billing"), ["accepted", "accepted"])
+        check("a token with a super user's name", logins("app.billing"), ["refused", "accepted"])
         add_user(cluster, "app.billing")
         check("a token with a local user's name", logins("app.billing"), ["refused", "accepted"])
         check("a token with an LDAP user's name", logins("app.sales"), ["refused", "accepted"])
