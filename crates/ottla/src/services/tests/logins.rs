@@ -142,7 +142,7 @@ fn jobs_from_before_the_logins_keep_the_permissions_of_the_anonymous_user() {
             let (_, text) = world.ask(8083, Some(NODE), (Method::GET, &offsets), "").await;
             assert_eq!(text.contains("\"position\":4"), has_written, "{name}: {text}");
         }
-        let explain = json!({"ksql": "EXPLAIN CSAS_B_1;"});
+        let explain = json!({"ksql": "EXPLAIN CSAS_B_2;"});
         expect(&world, (NODE, "POST /ksql"), explain, (200, "for ANONYMOUS")).await;
     });
 }
