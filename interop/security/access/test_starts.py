@@ -162,7 +162,9 @@ def chart(site: Site) -> None:
     assert objects["Kafka"]["spec"] == json.loads(put)["spec"]
     operator("chart", site)
     site.user = objects["KafkaUser"]["metadata"]["name"]
-    site.host.shell(f"ottla user create {site.user} {site.options}")
+    login = site.options.replace("--server", "--bootstrap-server").replace("--config", "--command-config")
+    password = "--add-config 'SCRAM-SHA-512=[password=secret]'"
+    site.host.shell(f"ottla kafka-configs {login} --alter --user {site.user} {password}")
 
 
 ALL_SERVICES = "metrics,schemas,rest,console,connect,sql,amqp,iceberg"
