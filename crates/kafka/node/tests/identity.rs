@@ -57,6 +57,9 @@ pub(crate) const WITH_LDAP: [(&str, &str); 5] = [
     ("connection.failed.authentication.delay.ms", "0"),
 ];
 
+/// Lets tokens have the names of the directory's users.
+pub(crate) const SAME_USERS: (&str, &str) = ("principal.shared.names", "token:*");
+
 /// Has the users ann and local, whose password is `secret`.
 #[derive(Default)]
 struct Directory {
@@ -425,7 +428,8 @@ fn a_group_or_a_claim_puts_a_user_into_a_tenant_under_its_stored_name() {
     sim.block_on(async {
         let (env, directory) = (host.start(), Arc::new(Directory::default()));
         *directory.groups_of_ann.lock().expect("a lock") = vec!["tenant-acme", "owners"];
-        let settings = [&WITH_LDAP[..], &[("ldap.tenant.group.prefix", "tenant-")]].concat();
+        let settings =
+            [&WITH_LDAP[..], &[("ldap.tenant.group.prefix", "tenant-"), SAME_USERS]].concat();
         let _node = start_node(&env, 1, &settings, Some(directory.clone())).await;
         let admin = administrator(&env, "n1:9094");
         set_state_of_acme(&admin, "active").await;
@@ -469,7 +473,8 @@ fn the_groups_of_a_user_of_a_tenant_grant_nothing_outside_it() {
     let host = sim.node("n1");
     sim.block_on(async {
         let (env, directory) = (host.start(), Arc::new(Directory::default()));
-        let by_groups = [("ldap.tenant.group.prefix", "tenant-"), ("ldap.cluster.groups", "ops")];
+        let by_groups =
+            [("ldap.tenant.group.prefix", "tenant-"), ("ldap.cluster.groups", "ops"), SAME_USERS];
         let settings = [&WITH_LDAP[..], &by_groups].concat();
         let _node = start_node(&env, 1, &settings, Some(directory.clone())).await;
         let rules = [

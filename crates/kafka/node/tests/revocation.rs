@@ -17,8 +17,8 @@ use wire::Str;
 use wire::messages::FetchRequest;
 
 use crate::identity::{
-    SCRAM, WITH_LDAP, add, administrator, by_password, by_token, is_refused, log_in, owner,
-    start_node,
+    SAME_USERS, SCRAM, WITH_LDAP, add, administrator, by_password, by_token, is_refused, log_in,
+    owner, start_node,
 };
 use crate::metrics::{assert_metrics, metric_sum};
 use crate::support::*;
@@ -154,7 +154,7 @@ impl World {
 
 #[test]
 fn a_mark_closes_the_idle_connections_of_every_mechanism_until_it_is_removed() {
-    with_node(async |world| {
+    with_settings(&[SAME_USERS], async |world| {
         let World { env, admin, .. } = &world;
         admin.set_password(&"sam".into(), "pw").await.expect("a user");
         env.sleep(SECOND).await;

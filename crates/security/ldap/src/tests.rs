@@ -162,7 +162,7 @@ fn the_settings_shape_the_searches() {
             [shown(&searches[0]), shown(searches.last().unwrap())],
             [
                 r#"ou=groups,dc=x Base (&(objectClass=group)(cn=team-*)) ["ou", "member", "objectSid"]"#,
-                r#"ou=users,o=y,dc=x Subtree (&(objectClass=user)(!(locked=TRUE))(mail=*alee*)) ["mail", "userAccountControl", "accountExpires", "pwdAccountLockedTime", "nsAccountLock"]"#
+                r#"ou=users,o=y,dc=x Subtree (&(objectClass=user)(!(locked=TRUE))(mail=*alee*)) ["mail", "userAccountControl", "accountExpires", "pwdAccountLockedTime", "nsAccountLock", "sAMAccountName", "objectSid"]"#
             ]
         );
     });

@@ -108,8 +108,9 @@ fn an_identity_survives_a_new_password_but_not_a_deletion() {
             }
             world.scram_user("eve").await;
             assert_eq!(world.describe("eve", &identity).await.exists, is_same_user);
-            for session in &sessions {
-                assert_eq!(world.is_open(session).await, is_same_user);
+            // Only the node that acts as the user has not relied on the old password.
+            for (session, is_open) in sessions.iter().zip([false, false, is_same_user]) {
+                assert_eq!(world.is_open(session).await, is_open);
             }
         }
         assert_eq!(world.operator.describe_acls(None).await.expect("ACLs").len(), 1, "as in Kafka");

@@ -127,11 +127,12 @@ fn jobs_from_before_the_logins_keep_the_permissions_of_the_anonymous_user() {
                       partitions=1); CREATE STREAM b AS SELECT * FROM a;";
         expect(&world, (NODE, "POST /ksql"), json!({"ksql": script}), (200, "")).await;
         allow(&super_user(&world.env), "ANONYMOUS", 2, "allowed").await;
-        let World { env, node, services, .. } = world;
+        let World { node, services, .. } = world;
         services.stop().await;
         node.stop().await;
+        broker.kill();
 
-        let world = start(env, &settings, None).await;
+        let world = start(broker.start(), &settings, None).await;
         for topic in ["allowed", "denied", "new"] {
             world.env.files().write_atomically(format!("/{topic}"), b"one\n").unwrap();
         }
