@@ -1,6 +1,11 @@
 //! A field that a later version of a schema lacks is an error for those who read it, in both languages.
 
+use std::sync::Arc;
+
 use serde_json::{Value as Json, json};
+use sql::table::{Decoder, RecordRef};
+use sql_format::Schemas;
+use sql_format::standard::is_schema_change;
 use streams_core::RawRecord;
 
 use crate::standard::define;
@@ -46,27 +51,57 @@ fn with_ksql(mut world: World, source: &str, format: &str, query: &str) -> World
     world
 }
 
+/// The name and the second field of versions that lack `total`.
+const LATER: [(&str, &str); 3] = [("Sale", "amount"), ("Sale", "tax"), ("Purchase", "amount")];
+
 #[test]
 fn a_query_stops_at_a_later_version_whatever_its_id_and_its_name() {
-    let readers: [fn(World) -> World; 4] = [
-        |world| define(world, &[VIEW]),
-        |world| with_ksql(world, "STREAM s", "AVRO", "STREAM o AS SELECT total FROM s"),
-        |world| {
-            let query = "STREAM o WITH (DEAD_LETTER_TOPIC='d') AS SELECT total FROM s";
-            with_ksql(world, "STREAM s (shop BIGINT, total BIGINT)", "AVRO", query)
-        },
-        |world| define(with_ksql(world, "STREAM sales", "AVRO", "TYPE n AS INT"), &[VIEW]),
-    ];
-    let later = [("Sale", "amount"), ("Sale", "tax"), ("Purchase", "amount")];
-    for (number, start) in readers.into_iter().enumerate() {
-        for (name, field) in later {
+    for (source, with) in
+        [("STREAM s", ""), ("STREAM s (shop BIGINT, total BIGINT)", "WITH (DEAD_LETTER_TOPIC='d')")]
+    {
+        for (name, field) in LATER {
             let (world, first) = sales();
-            let mut world = start(world);
+            let query = format!("STREAM o {with} AS SELECT total FROM s");
+            let mut world = with_ksql(world, source, "AVRO", &query);
             // A producer that has not learned of the field yet has dropped nothing.
             write(&mut world, first, &[2]).expect("NULL");
             let id = register(&world, "sales-value", &avro(name, &["shop", field]));
-            let error = write(&mut world, id, &[2, 2]).expect_err("it stops");
-            assert!(error.contains(DROPPED), "{number}, {name}.{field}: {error}");
+            let error = write(&mut world, id, &[2, 2]).expect_err(source);
+            assert!(error.contains(DROPPED), "{source}, {name}.{field}: {error}");
+        }
+    }
+}
+
+#[test]
+fn a_view_cannot_decode_such_a_version_of_a_topic_or_of_a_stream() {
+    for is_declared in [false, true] {
+        for (name, field) in LATER {
+            let (mut world, first) = sales();
+            if is_declared {
+                let stream = "CREATE STREAM sales WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='AVRO');";
+                world.execute(stream).expect(stream);
+            }
+            let world = define(world, &[VIEW]);
+            let schemas: Arc<dyn Schemas> = world.registry.clone();
+            let source = &world.catalog.queries().next().expect("the view").sources[0];
+            let decoder = Decoder::new(source, &[0, 1], &schemas).expect("a decoder");
+            let decode = |id: i32, payload: &[u8]| {
+                let bytes = [&[0][..], &id.to_be_bytes(), payload].concat();
+                let value = Some(&bytes[..]);
+                let record = RecordRef {
+                    key: None,
+                    value,
+                    timestamp: 0,
+                    partition: 0,
+                    offset: 0,
+                    headers: &[],
+                };
+                decoder.decode(&record).map(drop)
+            };
+            decode(first, &[2]).expect("NULL");
+            let id = register(&world, "sales-value", &avro(name, &["shop", field]));
+            let error = decode(id, &[2, 2]).expect_err(field);
+            assert!(is_schema_change(&error) && error.to_string().contains(DROPPED), "{error}");
         }
     }
 }
