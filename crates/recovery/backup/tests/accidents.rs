@@ -1,9 +1,8 @@
 //! Restores after a person's mistake, into a cluster that is in use.
 
 use backup::{Plan, Progress, RestoreOptions};
-use client_core::{Consumer, ConsumerConfig, OffsetReset, Partitioner, ScramChange};
+use client_core::{Consumer, ConsumerConfig, OffsetReset, Partitioner};
 use object_storage::{Fault, Operation};
-use security::ScramHash;
 use wire::Str;
 
 use crate::offset_gaps::{commit, committed};
@@ -141,35 +140,6 @@ fn another_history_of_the_topic_or_the_cluster_is_named_and_stops_no_restore() {
         let whole = plan(world, &new, &RestoreOptions::default()).await;
         assert!(whole.warnings.concat().contains(&last), "{:?}", whole.warnings);
         whole.check().expect("only a warning");
-    });
-}
-
-#[test]
-fn the_plan_lists_users_who_share_only_a_name() {
-    run(5, async |world| {
-        let (old, new) = (world.site("old", 1, &[]).await, world.site("new", 1, &[]).await);
-        for (site, user) in [(&old, "ann"), (&new, "ann"), (&new, "bob")] {
-            let (hash, salt) = (ScramHash::Sha256, b"salt".to_vec());
-            let salted_password = hash.salted(user, &salt, 4_096);
-            let change = ScramChange::Upsert {
-                mechanism: hash.code(),
-                iterations: 4_096,
-                salt,
-                salted_password,
-            };
-            site.admin().alter_scram(&user.into(), vec![change]).await.expect("a user");
-        }
-        old.create("orders", 1, &[]).await;
-        world.env.sleep(SECOND).await;
-        world.backup(&old).await;
-        for (site, is_listed) in [(&old, false), (&new, true)] {
-            let warnings = plan(world, site, &RestoreOptions::default()).await.warnings;
-            assert_eq!(
-                warnings.iter().any(|it| it.ends_with("people: ann")),
-                is_listed,
-                "{warnings:?}"
-            );
-        }
     });
 }
 

@@ -49,8 +49,8 @@ fn a_restore_stops_at_a_user_of_the_same_name() {
         let (old, new) = (world.site("old", 1, &SECURE).await, world.site("new", 1, &SECURE).await);
         old.create("orders", 1, &[]).await;
         allow(&old, "User:ann", "orders").await;
-        for site in [&old, &new] {
-            add_user(site, "ann").await;
+        for (site, user) in [(&old, "ann"), (&new, "ann"), (&new, "bob")] {
+            add_user(site, user).await;
         }
         world.env.sleep(SECOND).await;
         world.backup(&old).await;

@@ -184,15 +184,17 @@ fn a_cluster_comes_back_with_its_offsets_settings_users_and_secrets() {
             .expect_err("no permission");
         assert!(error.to_string().contains("Alter on the cluster"), "{error}");
         admin.delete_topics(&[ORDERS]).await.expect("a deletion");
-        let mut plan = backup::Plan::new(&ann, &world.store, &renamed("orders", "orders"))
-            .await
-            .expect("a plan");
+        let orders_as = |name: &str| RestoreOptions {
+            passphrase: options.passphrase.clone(),
+            ..renamed("orders", name)
+        };
+        let mut plan =
+            backup::Plan::new(&ann, &world.store, &orders_as("orders")).await.expect("a plan");
         let error = plan.execute(&progress).await.expect_err("no permission");
         assert!(error.to_string().contains("Alter on the cluster"), "{error}");
         assert_eq!(new.offset("orders", 0, -1).await, 0);
 
-        let error =
-            world.restore(&new, &renamed("orders", "drained")).await.expect_err("it is in the way");
+        let error = world.restore(&new, &orders_as("drained")).await.expect_err("it is in the way");
         assert!(error.to_string().contains("cannot restore topic drained"), "{error}");
     });
 }
