@@ -193,7 +193,7 @@ fn check_acls(name: &str, pattern_type: i8, principal: &str) {
     check(records, |node, number| {
         let acl = acl(number);
         let created =
-            node.controller().create_acls(std::slice::from_ref(&acl), &mut NextId(number));
+            node.controller().create_acls(std::slice::from_ref(&acl), &[], &mut NextId(number));
         node.publish(created.unwrap().records);
         assert!(node.allows(&acl));
         let filter = AclFilter {
