@@ -293,7 +293,7 @@ fn an_unclean_election_names_its_topic() {
 #[test]
 fn backups_without_secrets_are_a_problem_and_fail_a_drill() {
     let sim = Sim::new(1);
-    let hosts = ["old", "new", "other", "real"].map(|it| sim.node(it));
+    let hosts = ["old", "new", "other", "real", "accepted"].map(|it| sim.node(it));
     sim.block_on(async {
         let site = async |index: usize, host: &str, more: &[(&str, &str)]| {
             let listeners = format!("CLIENTS://{host}:9092,CONTROLLER://{host}:9093");
@@ -311,18 +311,20 @@ fn backups_without_secrets_are_a_problem_and_fail_a_drill() {
         let _drills = (site(1, "new", &[]).await, site(2, "other", &[]).await);
         let _real = site(3, "real", &[]).await;
         let env = &old.env;
-        assert_eq!(exit_code(env, "old", "topic create t").await, 0);
+        let accepting = [schedule[0], schedule[1], ("backup.without.secrets", "true")];
+        let accepted = site(4, "accepted", &accepting).await;
         let sink = r#"{"connector.class": "FileStreamSink", "file": "/out", "topics": "t"}"#;
-        let route = (Method::PUT, "/connectors/s/config");
-        assert_eq!(old.ask(old.port("connect"), None, route, sink).await.0, 201);
+        for (host, world) in [("old", &old), ("accepted", &accepted)] {
+            assert_eq!(exit_code(env, host, "topic create t").await, 0);
+            let route = (Method::PUT, "/connectors/s/config");
+            assert_eq!(world.ask(world.port("connect"), None, route, sink).await.0, 201);
+        }
         env.sleep(2 * MINUTE).await;
+        assert_eq!(ids(list(env, "accepted").await.raised()), [""; 0]);
         assert_eq!(ids(list(env, "old").await.raised()), ["storage/backup-secrets"]);
         let drill = "recover file:///backups --execute --drill-interval 24h";
         assert_eq!(exit_code(env, "new", drill).await, 1);
         assert_eq!(exit_code(env, "other", &format!("{drill} --without-secrets")).await, 0);
         assert_eq!(exit_code(env, "real", "recover file:///backups --execute").await, 0);
-        assert_eq!(exit_code(env, "old", "config set cluster --without-secrets").await, 0);
-        env.sleep(2 * MINUTE).await;
-        assert!(!ids(list(env, "old").await.raised()).contains(&"storage/backup-secrets".into()));
     });
 }
