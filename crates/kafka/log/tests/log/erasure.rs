@@ -40,11 +40,15 @@ fn fill(log: &mut Log, codec: Compression) {
     end(log, 2, true);
     flush(log);
     send(log, 2, 3, codec);
-    end(log, 2, false);
-    send(log, 3, 0, codec);
     let mut job = log.sync(NOW).unwrap();
     log.dir().clone().write_journal(&mut [&mut job]);
     assert!(job.is_journaled());
+    log.flushed(&job);
+    // The first abort creates a file, so this sync does not fit the journal.
+    end(log, 2, false);
+    send(log, 3, 0, codec);
+    let job = log.sync(NOW).unwrap();
+    job.run().unwrap();
     log.flushed(&job);
     log.dir().keep_log_starts(&[(partition(), ERASED_END)]).unwrap();
     log.advance_log_start_offset(ERASED_END).unwrap();
