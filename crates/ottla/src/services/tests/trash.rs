@@ -109,6 +109,8 @@ fn with_user_and_host(test: impl AsyncFnOnce(User, &SimNode)) {
             PLAINTEXT,
             ("log.retention.check.interval.ms", "20000"),
             ("log.dirs.min.free.bytes", "100000"),
+            ("share.coordinator.state.topic.replication.factor", "1"),
+            ("share.coordinator.state.topic.min.isr", "1"),
         ];
         let world = Box::pin(start(broker.start(), &settings, None)).await;
         Box::pin(test(User(world.env.clone()), &broker)).await;
