@@ -29,10 +29,12 @@ class Node:
     def __init__(self, stack: ExitStack, directory: Path) -> None:
         self.proxy = f"http://127.0.0.1:{nodes.free_port()}"
         self.ksql = f"http://127.0.0.1:{nodes.free_port()}"
+        self.console = f"http://127.0.0.1:{nodes.free_port()}"
         self.postgres = nodes.free_port()
         settings = {
             "rest.proxy.listeners": self.proxy,
             "ksql.listeners": self.ksql,
+            "console.listeners": self.console,
             "sql.postgres.listener": f"127.0.0.1:{self.postgres}",
         }
         self.lake = Lake(stack, directory, settings)
@@ -162,6 +164,24 @@ def test_an_update_does_not_store_masked_values(directory: Path, stack: ExitStac
             with pytest.raises(psycopg.errors.FeatureNotSupported, match="rule for readers"):
                 sql.execute(statement)
         assert sql.execute("DELETE FROM staff").rowcount == 1
+
+
+def test_an_agent_gets_a_masked_record_or_none(directory: Path, stack: ExitStack) -> None:
+    node = Node(stack, directory)
+    for topic, rule, expected in [("masked", MASK, "***"), ("blocked", UNKNOWN, RULE)]:
+        node.lake.create(topic, {"iceberg.enable": "false"})
+        write(node.lake, topic, register(node.lake, topic, rule))
+        for tool, arguments in [
+            ("read_records", {"topic": topic}),
+            ("query_sql", {"sql": f"SELECT ssn FROM {topic}"}),
+            ("query_sql", {"sql": f"PRINT {topic} FROM BEGINNING LIMIT 1;", "dialect": "ksql"}),
+        ]:
+            call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}}
+            headers = {"Content-Type": "application/json"}
+            request = urllib.request.Request(f"{node.console}/mcp", json.dumps(call).encode(), headers)
+            with nodes.HTTP.open(request, timeout=TIMEOUT_SECONDS) as response:
+                text = response.read().decode()
+            assert expected in text and "secret" not in text, (arguments, text)
 
 
 def test_a_registration_stops_at_the_jobs_that_it_breaks(directory: Path, stack: ExitStack) -> None:

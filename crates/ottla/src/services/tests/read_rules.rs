@@ -196,28 +196,6 @@ fn the_console_shows_a_masked_record_or_none() {
 }
 
 #[test]
-fn an_agent_gets_a_masked_record_or_none() {
-    with_tenants(async |world| {
-        write(&world, register(&world, None).await).await;
-        for (expr, expected) in [(MASK, "***"), ("hash(value)", "the rule 'mask'")] {
-            register(&world, Some(expr)).await;
-            world.env.sleep(SETTLE).await;
-            for (tool, arguments) in [
-                ("read_records", json!({"topic": "t"})),
-                ("query_sql", json!({"sql": "SELECT ssn FROM t"})),
-                ("query_sql", json!({"sql": "PRINT t FROM BEGINNING LIMIT 1;", "dialect": "ksql"})),
-            ] {
-                let params = json!({"name": tool, "arguments": arguments});
-                let call =
-                    json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
-                let (_, text) = world.send("console", NODE, &format!("POST /mcp {call}")).await;
-                assert!(text.contains(expected) && !text.contains("secret"), "{call}: {text}");
-            }
-        }
-    });
-}
-
-#[test]
 fn a_new_version_names_the_jobs_that_read_a_field_which_it_removes() {
     with_tenants(async |world| {
         write(&world, register(&world, None).await).await;
