@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use security::Operation;
 use sql::{Catalog, QueryDefinition, Source};
-use sql_scalar::{Error, code};
+use sql_scalar::{Error, code, quote_ident};
 
 use super::Severity;
 use super::captured::LOAD_WAIT;
@@ -185,6 +185,20 @@ impl Session {
             format!("has failed: {}", self.redacted(query, cause).await)
         };
         Some(format!("{} {state}", self.name_of(query).await))
+    }
+
+    /// As [`Self::stoppage`], with the statement that ends a pause.
+    pub(super) async fn stoppage_with_remedy(&self, query: &QueryDefinition) -> Option<String> {
+        let reason = Box::pin(self.stoppage(query)).await?;
+        let snapshot = self.server.commands.snapshot();
+        if !snapshot.catalog.is_paused(&query.id) || !self.may_name(query).await {
+            return Some(reason);
+        }
+        let name = match snapshot.catalog.view_name(query) {
+            Some(view) => quote_ident(&view),
+            None => query.id.clone(),
+        };
+        Some(format!("{reason} until you run RESUME {name}"))
     }
 
     /// Returns the error that a query is retrying.

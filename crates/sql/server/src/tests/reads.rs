@@ -141,6 +141,7 @@ fn a_block_keeps_its_time_and_a_query_that_joins_a_paused_view_fails() {
         let error =
             api.query_error("VALUES ((SELECT max(n) FROM t), (SELECT n FROM summed));").await;
         assert!(error.contains("different times: view summed is paused"), "{error}");
+        assert!(error.contains("RESUME summed"), "{error}");
         assert!(api.warnings("SELECT n FROM summed;").await.contains("is paused"));
     });
 }

@@ -47,7 +47,7 @@ impl<'a> Wait<'a> {
         let snapshot = session.server.commands.snapshot();
         session.server.check_running()?;
         for query in snapshot.catalog.upstream(view) {
-            if let Some(stoppage) = Box::pin(session.stoppage(&query)).await {
+            if let Some(stoppage) = Box::pin(session.stoppage_with_remedy(&query)).await {
                 return Err(Stop::Stalled(stoppage));
             }
         }
