@@ -11,6 +11,7 @@ use sql_scalar::{Error, code, quote_ident};
 
 use super::Severity;
 use super::captured::LOAD_WAIT;
+use crate::epochs;
 use crate::error::{Code, Result};
 use crate::session::Session;
 use crate::visibility::REDACTED;
@@ -94,6 +95,7 @@ impl Session {
             self.notices.push(Severity::Warning, format!("the result may be stale: {reason}"));
             reported.push(query.id.as_str());
         }
+        Box::pin(self.check_first_results(&snapshot.catalog, &upstream)).await?;
         let lacks_writes = self.writes.lock().are_missing_from(view, &upstream);
         let is_switching = upstream.iter().any(|it| snapshot.catalog.is_held(&it.id));
         if is_switching && !lacks_writes {
@@ -132,6 +134,37 @@ impl Session {
             }
         }
         self.warn_if_stale(&view.topic, &reported).await;
+        Ok(())
+    }
+
+    /// While one of these queries is paused, a read takes the last result of each. Fails if one has
+    /// none yet, since its empty store would pass for a result.
+    async fn check_first_results(
+        &self,
+        catalog: &Catalog,
+        upstream: &[Arc<QueryDefinition>],
+    ) -> Result<()> {
+        let Some(paused) = upstream.iter().find(|it| catalog.is_paused(&it.id)) else {
+            return Ok(());
+        };
+        for query in upstream {
+            let running = self.server.queries.get(&query.id);
+            if running.is_some_and(|it| it.has_caught_up.load(Ordering::Relaxed)) {
+                continue;
+            }
+            if !query.has_epochs() {
+                // It needs only what the paused query has already written.
+                if !catalog.is_paused(&query.id) {
+                    Box::pin(self.catch_up_or_successor(query)).await?;
+                }
+            } else if Box::pin(epochs::progress(&self.server, &query.id)).await?.done == 0 {
+                let mut message = format!("{} has no result yet", self.name_of(query).await);
+                if let Some(reason) = self.stoppage_with_remedy(paused).await {
+                    message = format!("{message}: {reason}");
+                }
+                return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+            }
+        }
         Ok(())
     }
 

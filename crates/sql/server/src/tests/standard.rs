@@ -60,12 +60,40 @@ fn a_new_view_is_read_only_once_it_has_its_history() {
 }
 
 #[test]
+fn a_new_view_over_a_paused_one_has_no_result_until_that_is_resumed() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        let created = api.execute(SALES).await;
+        let id = created[1]["commandStatus"]["queryId"].as_str().unwrap();
+        api.execute("REFRESH MATERIALIZED VIEW best;").await;
+        api.execute(&format!("PAUSE {id};")).await;
+        world.settle().await;
+        api.execute("INSERT INTO sales VALUES (1, 'north', 5);").await;
+        world.settle().await;
+        api.execute(
+            "CREATE MATERIALIZED VIEW pairs AS
+               SELECT count(*) AS n FROM totals JOIN sales USING (shop);",
+        )
+        .await;
+        world.settle().await;
+        let error = api.query_error("SELECT * FROM pairs;").await;
+        assert!(error.contains("view pairs has no result yet"), "{error}");
+        assert!(error.contains("RESUME totals"), "{error}");
+        api.execute(&format!("RESUME {id};")).await;
+        assert_eq!(api.rows("SELECT * FROM pairs;").await, json!([[1]]));
+    });
+}
+
+#[test]
 fn a_paused_or_failed_view_says_so() {
     simulate(async |world| {
         let api = world.start("a", &[]);
         let created = api.execute(SALES).await;
         let id = created[1]["commandStatus"]["queryId"].as_str().unwrap();
-        api.execute(&format!("PAUSE {id}; INSERT INTO sales VALUES (1, 'north', 5);")).await;
+        api.execute("REFRESH MATERIALIZED VIEW best;").await;
+        api.execute(&format!("PAUSE {id};")).await;
+        world.settle().await;
+        api.execute("INSERT INTO sales VALUES (1, 'north', 5);").await;
         let paused = "view totals is paused";
         assert!(api.warnings("SELECT * FROM best;").await.contains(paused));
         let refresh = json!({"ksql": "REFRESH MATERIALIZED VIEW best;"});
