@@ -296,17 +296,16 @@ async fn check(
         Err(_) if !is_compatible => Vec::new(),
         Err(error) => return Err(Error::Refused(printable(&error.to_string()))),
     };
+    // The registry calls any first version compatible, also that of a misspelled subject.
+    let is_first = is_compatible && !has_version(client, &file.subject).await?;
     if context.format == Format::Json {
         if let Some(members) = found.as_object_mut() {
             members.insert("breaks".to_owned(), json!(broken));
+            members.insert("is_first_version".to_owned(), json!(is_first));
         }
         context.terminal.print(format!("{found:#}"))?;
     } else {
-        context.terminal.print(match (is_compatible, broken.is_empty()) {
-            (true, true) => "compatible",
-            (true, false) => "breaks jobs",
-            (false, _) => "incompatible",
-        })?;
+        context.terminal.print(verdict(is_compatible, is_first, &broken))?;
         for message in items(&found["messages"]).iter().filter_map(Value::as_str) {
             context.terminal.print(format!("  {}", printable(message)))?;
         }
@@ -315,6 +314,28 @@ async fn check(
         }
     }
     if is_compatible && broken.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
+}
+
+async fn has_version(client: &Client, subject: &str) -> Result<bool, Error> {
+    match Box::pin(client.version(subject, "latest")).await {
+        Ok(_) => Ok(true),
+        Err(error) if error.status() == Some(404) => Ok(false),
+        Err(error) => {
+            Err(Error::Refused(format!("Schema Registry: {}", printable(&error.to_string()))))
+        }
+    }
+}
+
+fn verdict(is_compatible: bool, is_first: bool, broken: &[Break]) -> &'static str {
+    if !is_compatible {
+        "incompatible"
+    } else if !broken.is_empty() {
+        "breaks jobs"
+    } else if is_first {
+        "the subject has no version yet"
+    } else {
+        "compatible"
+    }
 }
 
 async fn delete(
@@ -329,4 +350,16 @@ async fn delete(
     };
     call(client, Method::DELETE, &format!("{path}?permanent={erase}"), None).await?;
     Ok(format!("{} {what}", if erase { "erased" } else { "deleted" }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::verdict;
+
+    #[test]
+    fn a_first_version_is_not_called_compatible() {
+        assert_eq!(verdict(true, true, &[]), "the subject has no version yet");
+        assert_eq!(verdict(true, false, &[]), "compatible");
+        assert_eq!(verdict(false, false, &[]), "incompatible");
+    }
 }
