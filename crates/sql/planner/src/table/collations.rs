@@ -36,7 +36,32 @@ pub(crate) fn has_text(ty: &Type) -> bool {
         || ty.fields().iter().any(|it| has_text(&it.ty))
 }
 
+fn newest_event(
+    context: &Context<'_>,
+    topic: &str,
+    found: Option<&Inference>,
+) -> Result<EventCollations> {
+    let newest = context.facts.sample(topic)?.iter().rfind(|it| it.value.is_some());
+    let header = newest.and_then(|it| it.headers.iter().rfind(|(name, _)| name == COLLATIONS));
+    Ok(EventCollations::new(
+        found.and_then(|it| it.table.as_ref()),
+        newest.and_then(|it| it.value.as_deref()),
+        header.and_then(|(_, value)| value.as_deref()),
+    ))
+}
+
 impl Shape {
+    /// Gives the type `char` to the inferred columns that the newest event calls padded.
+    pub(super) fn observe_padding(&mut self, context: &Context<'_>, topic: &str) -> Result<()> {
+        let event = newest_event(context, topic, None)?;
+        for column in &mut self.columns {
+            if column.ty == Type::Text && event.is_padded(&column.name) {
+                column.ty = Type::BPCHAR;
+            }
+        }
+        Ok(())
+    }
+
     /// Adds the collations that the schema of the topic's events, `found`, lacks. Where the events name
     /// none, these columns get an unknown one.
     pub(super) fn complete_collations(
@@ -46,13 +71,7 @@ impl Shape {
         found: Option<&Inference>,
         names: &[String],
     ) -> Result<()> {
-        let newest = context.facts.sample(topic)?.iter().rfind(|it| it.value.is_some());
-        let header = newest.and_then(|it| it.headers.iter().rfind(|(name, _)| name == COLLATIONS));
-        let events = EventCollations::new(
-            found.and_then(|it| it.table.as_ref()),
-            newest.and_then(|it| it.value.as_deref()),
-            header.and_then(|(_, value)| value.as_deref()),
-        );
+        let events = newest_event(context, topic, found)?;
         let collations = &mut self.observed.collations;
         collations.default = collations.default.take().or_else(|| events.database());
         for column in self.columns.iter().filter(|it| has_text(&it.ty) && names.contains(&it.name))

@@ -65,6 +65,7 @@ fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
     if is_envelope {
         let names = Vec::from_iter(value.fields.iter().map(|it| it.name.to_string()));
         shape.complete_collations(context, topic, Some(&value), &names)?;
+        shape.observe_padding(context, topic)?;
     }
     let key = match observe(context, topic, Part::Key)? {
         Some(key) if is_envelope && key.codec.form == Form::Record => {

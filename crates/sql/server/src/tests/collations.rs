@@ -94,6 +94,16 @@ fn a_cdc_topic_compares_as_its_header_says() {
 }
 
 #[test]
+fn trailing_spaces_do_not_count_in_a_column_that_the_header_calls_padded() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        let header = json!({"database": "iso14651", "padded": ["name"]});
+        capture(world, "postgresql", Some(header)).await;
+        assert_eq!(value(&api, "SELECT count(*) FROM t WHERE name = 'apple  '").await, 1);
+    });
+}
+
+#[test]
 fn events_that_name_no_collation_are_compared_only_as_the_statement_says() {
     for (connector, rejected, accepted) in [
         ("postgresql", "name < 'a'", "name = 'Banana'"),
