@@ -8,6 +8,7 @@ mod commands;
 mod conditions;
 mod connector_configs;
 mod declarations;
+mod denied_copies;
 mod dependents;
 mod exactly_once;
 mod expired_groups;

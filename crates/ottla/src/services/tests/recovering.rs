@@ -29,7 +29,7 @@ async fn site(node: &SimNode, host: &str, more: &[(&str, &str)]) -> World {
     Box::pin(start(node.start(), &settings, None)).await
 }
 
-async fn exit_code(env: &Env, host: &str, words: &str) -> u8 {
+pub(super) async fn exit_code(env: &Env, host: &str, words: &str) -> u8 {
     #[derive(Parser)]
     struct Line {
         #[command(subcommand)]

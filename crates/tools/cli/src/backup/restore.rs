@@ -4,7 +4,7 @@ use backup::{Plan, Progress, RestoreOptions, TargetState, format_time};
 use clap::Args;
 use kafka_tools::error::Error;
 
-use super::{DRY_RUN, Location, Secrets, failed, note, patient, showing, size, warn};
+use super::{DRY_RUN, Location, Secrets, denials, failed, note, patient, showing, size, warn};
 use crate::Context;
 use crate::show::{Cell, Tint, counted, table};
 use crate::units::{Time, setting_value};
@@ -115,6 +115,7 @@ impl Restore {
             note(context, DRY_RUN)?;
             return plan.check_topics().map_err(failed);
         }
+        Box::pin(denials::add_to_restored(context, &plan)).await?;
         let holding = plan.hold_beside_source(Some(&location.url));
         let held = showing(context, &progress, holding).await?;
         let result = self.apply(context, &mut plan).await;
