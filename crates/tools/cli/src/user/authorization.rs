@@ -71,6 +71,25 @@ pub(super) fn summary(rules: &Rules, principal: &Str) -> String {
     if names.is_empty() { "-".to_owned() } else { names.join(" ") }
 }
 
+/// Describes ACLs for a sentence: `ALLOW on team.*, logs; DENY on secret`.
+pub(super) fn in_words(rules: &Rules) -> String {
+    let mut parts = Vec::new();
+    for (word, allows) in [("ALLOW", true), ("DENY", false)] {
+        let mut names: Vec<String> = Vec::new();
+        for (pattern, rule) in rules {
+            let end = if pattern.pattern_type == LITERAL { "" } else { "*" };
+            let name = format!("{}{end}", pattern.name);
+            if (rule.permission == ALLOW) == allows && !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        if !names.is_empty() {
+            parts.push(format!("{word} on {}", names.join(", ")));
+        }
+    }
+    parts.join("; ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -89,5 +108,14 @@ mod tests {
         assert_eq!(summary(&rules, &ann), "team.* not secret");
         assert_eq!(summary(&rules, &Str::from_static("User:bob")), "-");
         assert_eq!(of(&rules, &ann).len(), 3);
+    }
+
+    #[test]
+    fn a_sentence_names_grants_and_denials_apart() {
+        let ann = Str::from_static("User:ann");
+        let mut rules = [on_prefix("team.", &ann), on_prefix("hr.", &ann)].concat();
+        assert_eq!(in_words(&rules), "ALLOW on team.*, hr.*");
+        rules[0].1.permission = 2;
+        assert_eq!(in_words(&rules), "ALLOW on team.*, hr.*; DENY on team.*");
     }
 }

@@ -176,8 +176,8 @@ async fn report_other_acls(
         older.retain(|rule| remaining.contains(rule));
     }
     if !older.is_empty() {
-        let resources = authorization::summary(&older, &principal(name));
-        let warning = format!("warning: user {name} also has existing ACLs on {resources}");
+        let resources = authorization::in_words(&older);
+        let warning = format!("warning: user {name} also has existing ACLs: {resources}");
         context.terminal.print_error(warning);
     } else if granted.is_empty() {
         let hint = format!("user {name} has no ACLs yet; see `ottla role grant --help`");
