@@ -13,6 +13,8 @@ use crate::error::check;
 
 /// In a filter, this stands for any type, operation or permission.
 const ANY: i8 = 1;
+pub(super) const LITERAL: i8 = 3;
+const PREFIXED: i8 = 4;
 
 /// The resources that an ACL applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +26,19 @@ pub struct ResourcePattern {
     /// 3 literal, 4 prefixed. Filters can also use 1 for any, and 2 for all patterns that match the
     /// name.
     pub pattern_type: i8,
+}
+
+impl ResourcePattern {
+    /// Whether the pattern of an ACL applies to a resource.
+    pub fn covers(&self, resource_type: i8, resource: &str) -> bool {
+        let own = self.name.as_str();
+        self.resource_type == resource_type
+            && match self.pattern_type {
+                LITERAL => own == resource || own == "*",
+                PREFIXED => resource.starts_with(own),
+                _ => false,
+            }
+    }
 }
 
 /// An access rule for some resources.

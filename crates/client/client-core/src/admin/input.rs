@@ -7,11 +7,12 @@ use std::net::IpAddr;
 
 use wire::{ErrorCode, Str};
 
+use super::acls::LITERAL;
 use super::{AclRule, Admin, QuotaEntity, QuotaOp, ResourcePattern, TOPIC_RESOURCE};
 use crate::{CallFuture, Error};
 
-const LITERAL: i8 = 3;
 const DENY: i8 = 2;
+const PRINCIPAL_TYPES: [&str; 3] = ["User", "Group", "Role"];
 const TOPIC_LEN_MAX: usize = 249;
 
 impl Admin {
@@ -56,6 +57,7 @@ pub fn check_entered_acl(pattern: &ResourcePattern, rule: &AclRule) -> Result<()
             return Err(stray_space("principal", &rule.principal));
         }
     }
+    check_principal_type(&rule.principal)?;
     check_spaces("host", &rule.host)?;
     let host = rule.host.as_str();
     let is_address = host == "*" || host.contains('/') || host.parse::<IpAddr>().is_ok();
@@ -65,6 +67,19 @@ pub fn check_entered_acl(pattern: &ResourcePattern, rule: &AclRule) -> Result<()
         )));
     }
     if pattern.resource_type == TOPIC_RESOURCE { check_topic(pattern) } else { Ok(()) }
+}
+
+/// Types compare by letter case, so `user:ann` is nobody. Other types may be a Java plugin's.
+fn check_principal_type(principal: &str) -> Result<(), Error> {
+    let Some((head, _)) = principal.split_once(':') else { return Ok(()) };
+    // The principal of a role binding is `ROLE@TYPE:NAME`.
+    let given = head.rsplit_once('@').map_or(head, |(_, kind)| kind);
+    match PRINCIPAL_TYPES.iter().find(|it| it.eq_ignore_ascii_case(given)) {
+        Some(known) if *known != given => Err(invalid(format!(
+            "the principal {principal:?} would match nobody; write its type as {known}"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn check_topic(pattern: &ResourcePattern) -> Result<(), Error> {
@@ -135,6 +150,8 @@ mod tests {
             (check("pay", LITERAL, "User:ann\u{a0}", "*"), "stray space"),
             (check("pay", LITERAL, "User: ann", "*"), "stray space"),
             (check("pay", LITERAL, "User:ann\u{200b}", "*"), "stray space"),
+            (check("pay", LITERAL, "user:ann", "*"), "write its type as User"),
+            (check("pay", LITERAL, "DeveloperRead@GROUP:a", "*"), "write its type as Group"),
             (check("pay", LITERAL, "User:ann", "laptop"), "would match no client"),
             (check("pay*", LITERAL, "User:ann", "*"), "prefixed pattern"),
             (check("*", 4, "User:ann", "*"), "prefixed pattern"),

@@ -17,7 +17,6 @@ use crate::topic::no_such_topic;
 use crate::user::authorization::{self, Rules};
 
 const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
 const ALL: i8 = 2;
 const READ: i8 = 3;
 const DENY: i8 = 2;
@@ -91,19 +90,11 @@ fn missing(acls: &Rules, source: &str, copy: &str) -> Rules {
 
 fn read_denials(acls: &Rules, topic: &str) -> BTreeSet<AclRule> {
     let denials = acls.iter().filter(|(pattern, rule)| {
-        rule.permission == DENY && matches!(rule.operation, ALL | READ) && covers(pattern, topic)
+        rule.permission == DENY
+            && matches!(rule.operation, ALL | READ)
+            && pattern.covers(TOPIC_RESOURCE, topic)
     });
     denials.map(|(_, rule)| AclRule { operation: READ, ..rule.clone() }).collect()
-}
-
-fn covers(pattern: &ResourcePattern, topic: &str) -> bool {
-    let name = pattern.name.as_str();
-    pattern.resource_type == TOPIC_RESOURCE
-        && match pattern.pattern_type {
-            LITERAL => name == topic || name == "*",
-            PREFIXED => topic.starts_with(name),
-            _ => false,
-        }
 }
 
 async fn add(context: &mut Context<'_>, denials: &Rules, source: &str) -> Result<(), Error> {
