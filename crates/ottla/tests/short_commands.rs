@@ -279,6 +279,7 @@ fn schemas_are_managed_in_the_cluster_of_the_profile() {
     assert_eq!(user.json("registry schema create s --schema a.avsc")[0]["id"], 1);
     assert_eq!(user.ok("schema get s"), "\"string\"\n");
     assert!(user.run("schema check s --schema b.avsc", b"", 1).stdout.starts_with(b"incompatible"));
+    assert_eq!(user.ok("schema check absent --schema a.avsc"), "the subject has no version yet\n");
     user.ok("schema compatibility s --level none");
     assert_eq!(user.json("schema compatibility s")[0]["level"], "NONE");
     user.ok("schema create s --schema b.avsc");

@@ -160,13 +160,14 @@ PLAIN_JSON = {"key.converter": JSON, "value.converter": JSON, "key.converter.sch
 @pytest.mark.requires("localedef")
 def test_a_cdc_topic_of_postgresql_outside_a_copy(english: Rig):
     english.source("""CREATE EXTENSION citext; CREATE TYPE size AS ENUM ('small', 'large');
-        CREATE TABLE t (id int PRIMARY KEY, own text, c text COLLATE "C", mail citext, size size);
-        INSERT INTO t SELECT n, it, it, it, 'small'
+        CREATE TABLE t (id int PRIMARY KEY, own text, c text COLLATE "C", mail citext, size size, ch char(8));
+        INSERT INTO t SELECT n, it, it, it, 'small', it
         FROM unnest('{apple,Banana,Äpple}'::text[]) WITH ORDINALITY u (it, n)""")
     english.cluster.connectors("PUT", "cdc/config", PLAIN_JSON | english.source_connector("cdc"))
     sql = connect(english, "ottla")
     for query in ("SELECT id FROM {} ORDER BY own", "SELECT id FROM {} ORDER BY c",
-                  "SELECT lower(c) FROM {} ORDER BY id", "SELECT id FROM {} WHERE mail = 'BANANA'"):
+                  "SELECT lower(c) FROM {} ORDER BY id", "SELECT id FROM {} WHERE mail = 'BANANA'",
+                  "SELECT id, length(ch) FROM {} WHERE ch = 'apple'"):
         eventually(query, lambda query=query: sql(query.format("cdc.public.t")), english.source(query.format("t")))
     assert "enum" in sql.error("SELECT id FROM cdc.public.t ORDER BY size")
 
