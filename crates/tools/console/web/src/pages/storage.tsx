@@ -144,7 +144,7 @@ export function StoragePage(): JSX.Element {
           <Card flush><EmptyState icon="clock" title="Backups are unknown">A broker has not reported its schedule.</EmptyState></Card>
         ) : (
           <Card flush>
-            <EmptyState icon="clock" title="No scheduled backups" command="ottla config set cluster backup.url=s3://bucket/prefix">
+            <EmptyState icon="clock" title="No scheduled backups" command="ottla config set cluster backup.url=s3://bucket/prefix --from-file backup.passphrase=passphrase.txt">
               With <code>backup.url</code>, the cluster backs itself up continuously.
             </EmptyState>
           </Card>
