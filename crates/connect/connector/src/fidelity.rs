@@ -60,6 +60,9 @@ pub struct TableCollations {
     /// The fields that sort by their labels.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub enums: Vec<String>,
+    /// The fields of PostgreSQL's `char(n)`, which the schema does not tell from `text`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub padded: Vec<String>,
 }
 
 /// A schema parameter of a decimal without a fixed scale: its scale in a target that needs one.

@@ -61,13 +61,6 @@ pub struct EventCollations {
     connector: String,
     is_copy: bool,
     named: Option<TableCollations>,
-    padding: Padding,
-}
-
-/// The member of [`COLLATIONS`] that names the fields of PostgreSQL's type `char(n)`.
-#[derive(Default, Deserialize)]
-struct Padding {
-    padded: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -89,13 +82,12 @@ impl EventCollations {
             connector: connector.unwrap_or_default(),
             is_copy: table.is_some_and(|it| it.definition.is_some()),
             named: header.and_then(|it| serde_json::from_slice(it).ok()),
-            padding: header.and_then(|it| serde_json::from_slice(it).ok()).unwrap_or_default(),
         }
     }
 
     /// Whether a column is a `char(n)`, whose trailing spaces do not count.
     pub fn is_padded(&self, column: &str) -> bool {
-        self.padding.padded.iter().any(|it| it.eq_ignore_ascii_case(column))
+        self.named.iter().flat_map(|it| &it.padded).any(|it| it.eq_ignore_ascii_case(column))
     }
 
     fn is_postgres(&self) -> bool {

@@ -27,7 +27,6 @@ impl Table {
             return self;
         }
         let mut all = TableCollations { database, ..TableCollations::default() };
-        let mut padded = Vec::new();
         for (place, (column, collation)) in self.columns.iter().zip(&self.collations).enumerate() {
             if self.excluded.contains(&place) {
                 continue;
@@ -39,17 +38,12 @@ impl Table {
             if column.source.name.eq_ignore_ascii_case("citext") {
                 all.citext.push(name);
             } else if column.source.name.eq_ignore_ascii_case("bpchar") {
-                padded.push(name);
+                all.padded.push(name);
             } else if ["Enum", "EnumSet"].iter().any(|it| is_debezium_type(column, it)) {
                 all.enums.push(name);
             }
         }
-        let mut members = serde_json::json!(all);
-        if !padded.is_empty() {
-            // PostgreSQL's `char(n)`, which the schema does not tell from `text`.
-            members["padded"] = serde_json::json!(padded);
-        }
-        let text = Value::text(members.to_string());
+        let text = Value::text(serde_json::json!(all).to_string());
         let data = Data::new(Schema::new(Kind::String).into(), text);
         self.header = Some(Header { name: COLLATIONS.into(), data });
         self
