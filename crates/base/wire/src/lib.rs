@@ -3,6 +3,7 @@
 //! `cargo xtask codegen` generates the messages from the definitions in `messages/`. The generated
 //! code is checked in under `src/generated/`.
 
+pub mod acl;
 mod api;
 mod control;
 mod error;

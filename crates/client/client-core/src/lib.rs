@@ -83,7 +83,7 @@ pub use streams_member::{
 };
 pub use traffic::Traffic;
 pub use users::{LoginError, UserLogin, UserLogins, Users};
-pub use wire::{ErrorCode, Revocation, Str, queue};
+pub use wire::{ErrorCode, Revocation, Str, acl, queue};
 
 /// The future of a call to the cluster. An `async fn` is compiled again in every crate that awaits
 /// it, with all that it calls; a boxed future is compiled once, here. Nothing is boxed per record.

@@ -1,5 +1,6 @@
 //! What `ottla user create` and the console give a new user: a password, ACLs and client settings.
 
+use wire::acl::{ALL, ALLOW, GROUP, PREFIXED, TOPIC, TRANSACTIONAL_ID};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use env::Env;
@@ -9,11 +10,7 @@ use crate::{AclRule, BoxFuture, Cluster, ResourcePattern};
 
 /// Brokers are added to the bootstrap servers up to this number.
 const SERVERS_WANTED: usize = 3;
-const PREFIXED: i8 = 4;
-const ALL: i8 = 2;
-const ALLOW: i8 = 3;
-/// The numbers of topics, groups and transactional IDs in the protocol.
-const TYPES: [i8; 3] = [2, 3, 5];
+const TYPES: [i8; 3] = [TOPIC, GROUP, TRANSACTIONAL_ID];
 
 /// Says why a name cannot be a user's.
 pub fn name_problem(name: &str) -> Option<String> {

@@ -15,7 +15,7 @@ use crate::{Admin, CallFuture, Cluster, Error, check};
 
 const NAMES_PER_REQUEST: usize = 1_000;
 /// The bit of Alter in "authorized operations".
-const ALTER: i32 = 1 << 7;
+const ALTER: i32 = 1 << wire::acl::ALTER;
 
 /// The operations that ACLs decide, as bit fields. An operation in neither is left to the service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALL, ALLOW, LITERAL, READ, TOPIC, WRITE};
 use config::StaticConfig;
 use system_topics::{PROTECT_SECRETS, SECRET_READERS};
 use wire::Str;
@@ -19,11 +20,6 @@ const SEPARATOR: &str = ";";
 const EVERYBODY: &str = "*";
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 
-/// The codes of an ACL.
-const TOPIC: i8 = 2;
-const LITERAL: i8 = 3;
-const ALLOW: i8 = 3;
-const ALL_READ_WRITE: [i8; 3] = [2, 3, 4];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum SecretReaders {
@@ -113,7 +109,7 @@ fn allows_all_records(acl: &Acl) -> bool {
         && acl.pattern_type == LITERAL
         && acl.resource_name.as_str() == "*"
         && acl.permission_type == ALLOW
-        && ALL_READ_WRITE.contains(&acl.operation)
+        && [ALL, READ, WRITE].contains(&acl.operation)
 }
 
 #[cfg(test)]

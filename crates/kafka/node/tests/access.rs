@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::time::Duration;
 
+use wire::acl::{ALL, ALLOW, LITERAL};
 use client_core::{Cluster, Connection};
 use env::{Env, Sim};
 use requests::Operation::{self, *};
@@ -23,9 +24,6 @@ const SETTINGS: &[(&str, &str)] = &[
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("allow.everyone.if.no.acl.found", "true"),
 ];
-const ALL: i8 = 2;
-const ALLOW: i8 = 3;
-const LITERAL: i8 = 3;
 const USER: Str = Str::from_static("User:ANONYMOUS");
 const T: Str = Str::from_static("t");
 const G: Str = Str::from_static("g");

@@ -8,6 +8,7 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::Arc;
 
+use wire::acl::{LITERAL, PREFIXED};
 use arc_swap::ArcSwap;
 use config::{Origin, ServerConfig, StaticConfig};
 use env::Sim;
@@ -24,8 +25,6 @@ use wire::{Str, Uuid};
 const SIZES: [usize; 2] = [2_000, 20_000];
 /// The cost is summed over this many changes, since one may happen to split a node.
 const CHANGES: usize = 20;
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
 
 struct Counting;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::{Code, names};
-use client_core::{Admin, ClientConfig, Cluster, Str};
+use client_core::{Admin, ClientConfig, Cluster, Str, acl};
 use env::{Env, Instant};
 use parking_lot::Mutex;
 
@@ -17,12 +17,13 @@ const PERMISSIONS_MAX: usize = 10_000;
 
 /// An operation on a topic, with its bit in Kafka's authorized operations.
 #[derive(Clone, Copy, Debug)]
+#[repr(i8)]
 pub(crate) enum Operation {
-    Read = 3,
-    Write = 4,
-    Create = 5,
-    Delete = 6,
-    Describe = 8,
+    Read = acl::READ,
+    Write = acl::WRITE,
+    Create = acl::CREATE,
+    Delete = acl::DELETE,
+    Describe = acl::DESCRIBE,
 }
 
 impl Operation {

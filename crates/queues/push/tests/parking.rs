@@ -367,10 +367,7 @@ fn a_parked_record_that_was_deleted_from_its_topic_is_still_reported() {
 
 #[test]
 fn parked_records_need_the_permission_to_read_their_topic() {
-    const TOPIC: i8 = 2;
-    const LITERAL: i8 = 3;
-    const DESCRIBE: i8 = 8;
-    const ALLOW: i8 = 3;
+    use wire::acl::{ALLOW, DESCRIBE, LITERAL, TOPIC};
     run_as(false, 10, 1, async |world| {
         plain_group(world, 1, &[]).await;
         world.produce("jobs", 0..1, 1).await;

@@ -1,5 +1,6 @@
 //! Dead letters and trimming have the permissions of the queue's owner.
 
+use wire::acl::{ALLOW, DELETE, READ, WRITE};
 use client_core::{AclRule, ResourcePattern, ScramChange, Str};
 use job_status::{JobState, NewOwner, Owned};
 use queue_admin::Source;
@@ -8,10 +9,6 @@ use wire::offset_spec::EARLIEST;
 
 use crate::support::{SECOND, World, changes, run, run_as};
 
-const READ: i8 = 3;
-const WRITE: i8 = 4;
-const DELETE: i8 = 6;
-const ALLOW: i8 = 3;
 const NEEDED: [(i8, &str); 3] = [(READ, "jobs"), (DELETE, "jobs"), (WRITE, "dlq.jobs")];
 
 async fn set_acl(world: &World, needed: (i8, &str), exists: bool) {

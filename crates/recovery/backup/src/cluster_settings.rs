@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use wire::acl::ANY;
 use client_core::{
     Admin, Cluster, ConfigEntry, ConfigResource, QuotaEntity, QuotaEntry, ResourcePattern,
     TOPIC_RESOURCE, check,
@@ -39,8 +40,6 @@ pub(crate) const OMITTED_SETTING: &str = "the broker setting ";
 
 /// Each changed ACL or quota costs a request, so with more changes than this all are read.
 const NAMED_MAX: usize = 100;
-/// In a filter for ACLs.
-const ANY: i8 = 1;
 /// The broker settings that a topic of a manifest can inherit.
 const TOPIC_DEFAULTS: [&str; 4] = [
     "log.cleaner.delete.retention.ms",

@@ -1,5 +1,6 @@
 //! Whether a copy of a cluster would serve records to clients that its source keeps out.
 
+use wire::acl::ANY;
 use client_core::{Admin, BoxFuture, Cluster};
 use wire::messages::DescribeAclsRequest;
 use wire::{ErrorCode, Str};
@@ -8,8 +9,6 @@ use crate::metadata::BROKER_RESOURCE;
 use crate::{Error, brokers};
 
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
-/// In a filter for ACLs.
-const ANY: i8 = 1;
 
 /// Who may read a cluster's topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

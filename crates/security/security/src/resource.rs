@@ -2,25 +2,26 @@
 
 use std::fmt;
 
-use wire::ErrorCode;
+use wire::{ErrorCode, acl};
 
 /// An operation that ACLs allow or deny, with its code in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are Apache Kafka's")]
+#[repr(i8)]
 pub enum Operation {
-    Read = 3,
-    Write = 4,
-    Create = 5,
-    Delete = 6,
-    Alter = 7,
-    Describe = 8,
-    ClusterAction = 9,
-    DescribeConfigs = 10,
-    AlterConfigs = 11,
-    IdempotentWrite = 12,
-    CreateTokens = 13,
-    DescribeTokens = 14,
-    TwoPhaseCommit = 15,
+    Read = acl::READ,
+    Write = acl::WRITE,
+    Create = acl::CREATE,
+    Delete = acl::DELETE,
+    Alter = acl::ALTER,
+    Describe = acl::DESCRIBE,
+    ClusterAction = acl::CLUSTER_ACTION,
+    DescribeConfigs = acl::DESCRIBE_CONFIGS,
+    AlterConfigs = acl::ALTER_CONFIGS,
+    IdempotentWrite = acl::IDEMPOTENT_WRITE,
+    CreateTokens = acl::CREATE_TOKENS,
+    DescribeTokens = acl::DESCRIBE_TOKENS,
+    TwoPhaseCommit = acl::TWO_PHASE_COMMIT,
 }
 
 impl Operation {
@@ -94,12 +95,12 @@ impl<'a> Resource<'a> {
     /// The code of its type in ACLs.
     pub fn type_code(self) -> i8 {
         match self {
-            Self::Topic(_) | Self::AnyTopic => 2,
-            Self::Group(_) => 3,
-            Self::Cluster => 4,
-            Self::TransactionalId(_) => 5,
-            Self::DelegationToken(_) => 6,
-            Self::User(_) => 7,
+            Self::Topic(_) | Self::AnyTopic => acl::TOPIC,
+            Self::Group(_) => acl::GROUP,
+            Self::Cluster => acl::CLUSTER,
+            Self::TransactionalId(_) => acl::TRANSACTIONAL_ID,
+            Self::DelegationToken(_) => acl::DELEGATION_TOKEN,
+            Self::User(_) => acl::USER,
         }
     }
 

@@ -5,6 +5,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use wire::acl::{ALLOW, LITERAL, PREFIXED};
 use metadata::{Acl, Cidr, SecretReaders, SharedMap};
 use system_topics::Names;
 use wire::Str;
@@ -17,12 +18,6 @@ use crate::role::{self, Role};
 
 /// The name in ACLs that stands for every name, host or user.
 pub(crate) const WILDCARD: &str = "*";
-pub(crate) const LITERAL: i8 = 3;
-pub(crate) const PREFIXED: i8 = 4;
-/// The code of operations in an ACL that is about all of them.
-pub(crate) const ALL: i8 = 2;
-/// The code of permissions in an ACL that allows.
-pub(crate) const ALLOW: i8 = 3;
 
 /// All ACLs, by the resources and principals that they are for.
 #[derive(Clone, Debug, Default)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use wire::acl::{ALLOW, GROUP, TOPIC, TRANSACTIONAL_ID};
 use client_core::{
     AclRule, Admin, ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ResourcePattern,
     ScramChange, TOPIC_RESOURCE, TenantDescription,
@@ -13,10 +14,7 @@ use wire::{ErrorCode, Str};
 
 use crate::{DELETED, Error, alter, state};
 
-const PREFIXED: i8 = 4;
-const ALLOW: i8 = 3;
-/// The resource types of topics, groups and transactional IDs.
-const TYPES: [i8; 3] = [2, 3, 5];
+const TYPES: [i8; 3] = [TOPIC, GROUP, TRANSACTIONAL_ID];
 
 const GROUP_RESOURCE: i8 = 32;
 /// The source of a value that was set for the group itself.
@@ -232,12 +230,8 @@ async fn delete_groups(
 pub fn opens_tenant((pattern, rule): &(ResourcePattern, AclRule), tenant: &str) -> bool {
     let prefix = format!("{tenant}.");
     let holder = rule.principal.split_once(':').and_then(|(_, name)| name.split_once('/'));
-    let covers_prefix = match pattern.pattern_type {
-        PREFIXED => prefix.starts_with(&*pattern.name),
-        _ => pattern.name == "*",
-    };
     rule.permission == ALLOW
         && TYPES.contains(&pattern.resource_type)
         && holder.is_none_or(|(of, _)| of != tenant)
-        && (covers_prefix || pattern.name.starts_with(&prefix))
+        && (pattern.covers_prefix(&prefix) || pattern.name.starts_with(&prefix))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALL, DENY, LITERAL, PREFIXED, READ};
 use client_core::{AclRule, Admin, Error as ClientError, ResourcePattern, TOPIC_RESOURCE};
 use job_status::{Endpoint, JobStatus, NoReport};
 use wire::{ErrorCode, Str};
@@ -10,11 +11,6 @@ use crate::sample::Sample;
 use crate::topic::{RETRY_BACKOFF, RETRY_TIMEOUT, Topic};
 use crate::{Error, Plan};
 
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
-const DENY: i8 = 2;
-const ALL_OPERATIONS: i8 = 2;
-const READ: i8 = 3;
 
 pub(crate) fn add_offline_partition(topic: &Topic, plan: &mut Plan) {
     if let Some(index) = topic.leaders.iter().position(|leader| *leader < 0) {
@@ -75,8 +71,8 @@ pub(crate) async fn add_copy_readers(
     let acls = acls(admin, &copy, plan).await?;
     let principals = |of: &str, is_denied: bool| {
         let reads = acls.iter().filter(|(pattern, rule)| {
-            matches(pattern, of)
-                && [ALL_OPERATIONS, READ].contains(&rule.operation)
+            pattern.covers(TOPIC_RESOURCE, of)
+                && [ALL, READ].contains(&rule.operation)
                 && (rule.permission == DENY) == is_denied
         });
         BTreeSet::from_iter(reads.map(|it| it.1.principal.as_str()))
@@ -103,7 +99,7 @@ async fn add_acls(admin: &Admin, old: &str, new: &str, plan: &mut Plan) -> Resul
     let acls = acls(admin, new, plan).await?;
     let principals = |pattern_type: i8| {
         let of_old = acls.iter().filter(|(pattern, _)| {
-            pattern.pattern_type == pattern_type && matches(pattern, old) && !matches(pattern, new)
+            pattern.pattern_type == pattern_type && pattern.covers(TOPIC_RESOURCE, old) && !pattern.covers(TOPIC_RESOURCE, new)
         });
         let principals = BTreeSet::from_iter(of_old.map(|(_, rule)| rule.principal.as_str()));
         (!principals.is_empty()).then(|| Vec::from_iter(principals).join(", "))
@@ -114,17 +110,6 @@ async fn add_acls(admin: &Admin, old: &str, new: &str, plan: &mut Plan) -> Resul
         format!("ACLs or roles for a prefix no longer apply, of these principals: {it}")
     }));
     Ok(())
-}
-
-/// Whether an ACL applies to the topic of this name.
-fn matches(pattern: &ResourcePattern, name: &str) -> bool {
-    let wanted = pattern.name.as_str();
-    pattern.resource_type == TOPIC_RESOURCE
-        && match pattern.pattern_type {
-            LITERAL => wanted == name || wanted == "*",
-            PREFIXED => name.starts_with(wanted),
-            _ => false,
-        }
 }
 
 /// Rejects a repartition under a job that holds the topic's ID or offsets.

@@ -2,16 +2,12 @@
 
 use std::slice::from_ref;
 
+use wire::acl::{ALL, ALLOW, GROUP, PREFIXED, TOPIC};
 use client_core::{AclRule, Admin, ResourcePattern};
 use wire::Str;
 
 use crate::support::*;
 
-const TOPIC_RESOURCE: i8 = 2;
-const GROUP_RESOURCE: i8 = 3;
-const PREFIXED: i8 = 4;
-const ALL: i8 = 2;
-const ALLOW: i8 = 3;
 
 /// Runs a test with a user who may do everything with the topics and groups whose names begin with `t`.
 fn run_as_owner(test: impl AsyncFnOnce(&World<'_>, Admin)) {
@@ -28,7 +24,7 @@ fn run_as_owner(test: impl AsyncFnOnce(&World<'_>, Admin)) {
         ("share.coordinator.state.topic.min.isr", "1"),
     ];
     run(1, &settings, async |world| {
-        for resource_type in [TOPIC_RESOURCE, GROUP_RESOURCE] {
+        for resource_type in [TOPIC, GROUP] {
             let pattern =
                 ResourcePattern { resource_type, name: "t".into(), pattern_type: PREFIXED };
             let rule = AclRule {

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALLOW, PREFIXED};
 use security::{Acl, Groups, Operation, Role, RoleBinding, RoleMember};
 use serde::Serialize;
 
-const ALLOW: i8 = 3;
-const PREFIXED: i8 = 4;
 
 /// An ACL that is no part of a role binding.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -97,12 +96,11 @@ fn in_words(acl: &Acl) -> GrantedAcl {
 
 #[cfg(test)]
 mod tests {
+    use wire::acl::DENY;
     use security::Scope;
     use wire::Str;
 
     use super::*;
-
-    const DENY: i8 = 2;
 
     fn read(topic: &str, principal: &str, permission_type: i8) -> Acl {
         Acl {

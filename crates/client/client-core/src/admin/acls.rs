@@ -1,8 +1,9 @@
 //! ACLs: which principals may use which resources.
 //!
-//! The types of resources, patterns, operations and permissions are the numbers of the protocol.
+//! The types of resources, patterns, operations and permissions are the codes in [`acl`].
 
 use wire::Str;
+use wire::acl::{self, ANY};
 use wire::messages::create_acls_request::AclCreation;
 use wire::messages::delete_acls_request::DeleteAclsFilter;
 use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
@@ -10,11 +11,6 @@ use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 use super::Admin;
 use crate::CallFuture;
 use crate::error::check;
-
-/// In a filter, this stands for any type, operation or permission.
-const ANY: i8 = 1;
-pub(super) const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
 
 /// The resources that an ACL applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,13 +27,12 @@ pub struct ResourcePattern {
 impl ResourcePattern {
     /// Whether the pattern of an ACL applies to a resource.
     pub fn covers(&self, resource_type: i8, resource: &str) -> bool {
-        let own = self.name.as_str();
-        self.resource_type == resource_type
-            && match self.pattern_type {
-                LITERAL => own == resource || own == "*",
-                PREFIXED => resource.starts_with(own),
-                _ => false,
-            }
+        self.resource_type == resource_type && acl::covers(self.pattern_type, &self.name, resource)
+    }
+
+    /// Whether it applies to every resource of its type whose name begins with `prefix`.
+    pub fn covers_prefix(&self, prefix: &str) -> bool {
+        acl::covers_prefix(self.pattern_type, &self.name, prefix)
     }
 }
 

@@ -5,13 +5,12 @@
 
 use std::net::IpAddr;
 
+use wire::acl::{DENY, LITERAL};
 use wire::{ErrorCode, Str};
 
-use super::acls::LITERAL;
 use super::{AclRule, Admin, QuotaEntity, QuotaOp, ResourcePattern, TOPIC_RESOURCE};
 use crate::{CallFuture, Error};
 
-const DENY: i8 = 2;
 const PRINCIPAL_TYPES: [&str; 3] = ["User", "Group", "Role"];
 const TOPIC_LEN_MAX: usize = 249;
 

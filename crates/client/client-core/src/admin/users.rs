@@ -2,6 +2,7 @@
 
 use std::slice;
 
+use wire::acl::{LITERAL, USER};
 use authentication::{Mechanism, ScramHash};
 use sorting::SharedSort as _;
 use wire::extension::SERVICE_ACCOUNT_PREFIX;
@@ -13,8 +14,6 @@ use crate::{CallFuture, Error};
 /// The PBKDF2 iterations of a credential.
 const ITERATIONS: i32 = 8_192;
 const SALT_BYTES: usize = 24;
-const USER_RESOURCE: i8 = 7;
-const LITERAL: i8 = 3;
 const ACLS_PER_REQUEST: usize = 500;
 
 impl Admin {
@@ -138,6 +137,6 @@ fn is_about(pattern: &ResourcePattern, user: &str) -> bool {
         let stored = user.split_once('/').map(|(tenant, name)| format!("{tenant}.{kind}{name}"));
         pattern.name.strip_prefix(kind) == Some(user) || stored.as_deref() == Some(&*pattern.name)
     };
-    (pattern.resource_type, pattern.pattern_type) == (USER_RESOURCE, LITERAL)
+    (pattern.resource_type, pattern.pattern_type) == (USER, LITERAL)
         && (is_named(SERVICE_ACCOUNT_PREFIX) || is_named("User:"))
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use wire::acl::{ALLOW, DENY};
 use config::{Origin, ServerConfig, StaticConfig};
 use wire::stored::metadata::register_broker_record::BrokerFeature;
 use wire::stored::metadata::{MetadataRecord, RegisterControllerRecord};
@@ -11,8 +12,6 @@ use super::{Administrator, AlterScram, Controller, Random, Settings};
 use crate::features::{LOCKOUTS, TENANTS};
 use crate::{Acl, DisabledUsers, Image, ScramCredential, testing};
 
-const ALLOW: i8 = 3;
-const DENY: i8 = 2;
 const MINUTE_MS: i64 = 60_000;
 const OPEN: (&str, &str) = ("allow.everyone.if.no.acl.found", "true");
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
+use wire::acl::{ALL, ALLOW, CLUSTER, DENY, LITERAL, MATCH, PREFIXED, TOPIC, TWO_PHASE_COMMIT, USER};
 use wire::Uuid;
 use wire::stored::metadata::{MetadataRecord, RemoveAccessControlEntryRecord};
 
@@ -14,11 +15,10 @@ use crate::features::{TENANTS, TOPIC_CHANGES};
 use crate::image::{Acl, AclFilter, Cidr, Image, Tenant};
 
 /// The codes that an ACL can have; those before stand for "unknown" and "any".
-pub(super) const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = 2..=7;
-const PATTERN_TYPES: std::ops::RangeInclusive<i8> = 3..=4;
-const OPERATIONS: std::ops::RangeInclusive<i8> = 2..=15;
-const PERMISSIONS: std::ops::RangeInclusive<i8> = 2..=3;
-const CLUSTER: i8 = 4;
+pub(super) const RESOURCE_TYPES: std::ops::RangeInclusive<i8> = TOPIC..=USER;
+const PATTERN_TYPES: std::ops::RangeInclusive<i8> = LITERAL..=PREFIXED;
+const OPERATIONS: std::ops::RangeInclusive<i8> = ALL..=TWO_PHASE_COMMIT;
+const PERMISSIONS: std::ops::RangeInclusive<i8> = DENY..=ALLOW;
 const CLUSTER_NAME: &str = "kafka-cluster";
 
 /// A result for each ACL of the request.
@@ -227,7 +227,7 @@ fn check(acl: &Acl) -> Result<()> {
         return Err(invalid(format!("Invalid resourceType {}", code(acl.resource_type))));
     }
     if !PATTERN_TYPES.contains(&acl.pattern_type) {
-        let name = if acl.pattern_type == 2 { "MATCH" } else { code(acl.pattern_type) };
+        let name = if acl.pattern_type == MATCH { "MATCH" } else { code(acl.pattern_type) };
         return Err(invalid(format!("Invalid patternType {name}")));
     }
     if !OPERATIONS.contains(&acl.operation) {

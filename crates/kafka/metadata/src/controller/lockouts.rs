@@ -3,6 +3,7 @@
 //! For each, the controller keeps a *lockout*: a DENY of everything, for every type of resource. Ottla
 //! goes by the mark, so its image has these ACLs apart. No request lists, copies or removes them.
 
+use wire::acl::{ALL, CLUSTER, DENY, LITERAL};
 use wire::Str;
 use wire::stored::metadata::MetadataRecord;
 
@@ -10,10 +11,6 @@ use super::{Controller, RECORDS_PER_REQUEST_MAX, acls};
 use crate::features::{LOCKOUTS, TENANTS};
 use crate::image::Acl;
 
-const CLUSTER: i8 = 4;
-const LITERAL: i8 = 3;
-const ALL: i8 = 2;
-const DENY: i8 = 2;
 /// So many users are locked out in one batch, and so many ACLs are removed.
 const BATCH_MAX: usize = RECORDS_PER_REQUEST_MAX / 100;
 

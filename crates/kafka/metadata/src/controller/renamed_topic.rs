@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use wire::acl::{ALL, ALTER, ALTER_CONFIGS, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, LITERAL, READ, WRITE};
 use wire::stored::metadata::MetadataRecord;
 use wire::{Str, Uuid};
 
@@ -14,16 +15,6 @@ use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Random, acls};
 use crate::image::Acl;
 
-const LITERAL: i8 = 3;
-const ALL: i8 = 2;
-const READ: i8 = 3;
-const WRITE: i8 = 4;
-const CREATE: i8 = 5;
-const DELETE: i8 = 6;
-const ALTER: i8 = 7;
-const DESCRIBE: i8 = 8;
-const DESCRIBE_CONFIGS: i8 = 10;
-const ALTER_CONFIGS: i8 = 11;
 
 fn rejected<T>(text: String) -> Result<T> {
     Err(Error::new(Reason::PolicyViolation, text))

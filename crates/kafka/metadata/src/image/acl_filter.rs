@@ -1,19 +1,10 @@
 //! Filters that select ACLs, for requests that list or delete them.
 
+use wire::acl::{ALLOW, ANY, LITERAL, MATCH, PREFIXED, TWO_PHASE_COMMIT, USER, covers};
 use wire::Str;
 
 use super::Acl;
 
-/// In a filter, any type, operation or permission.
-const ANY: i8 = 1;
-/// In a filter, every pattern that the name falls under.
-const MATCH: i8 = 2;
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
-/// The greatest code of each field.
-const RESOURCE_TYPE_MAX: i8 = 7;
-const OPERATION_MAX: i8 = 15;
-const PERMISSION_MAX: i8 = 3;
 
 /// Selects ACLs. Its codes are those of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,14 +24,14 @@ pub struct AclFilter {
 impl AclFilter {
     /// Tells whether all codes for the resources are known.
     pub fn knows_resources(&self) -> bool {
-        (ANY..=RESOURCE_TYPE_MAX).contains(&self.resource_type)
+        (ANY..=USER).contains(&self.resource_type)
             && (ANY..=PREFIXED).contains(&self.pattern_type)
     }
 
     /// Tells whether the codes of operation and permission are known.
     pub fn knows_entries(&self) -> bool {
-        (ANY..=OPERATION_MAX).contains(&self.operation)
-            && (ANY..=PERMISSION_MAX).contains(&self.permission_type)
+        (ANY..=TWO_PHASE_COMMIT).contains(&self.operation)
+            && (ANY..=ALLOW).contains(&self.permission_type)
     }
 
     pub fn matches(&self, acl: &Acl) -> bool {
@@ -74,16 +65,10 @@ impl AclFilter {
     fn matches_name(&self, acl: &Acl) -> bool {
         let is_of_type = [ANY, MATCH, acl.pattern_type].contains(&self.pattern_type);
         is_of_type
-            && match (&self.resource_name, acl.pattern_type) {
-                (None, _) => true,
-                (Some(name), LITERAL) if self.pattern_type == MATCH => {
-                    *name == acl.resource_name || acl.resource_name == *"*"
-                }
-                (Some(name), PREFIXED) if self.pattern_type == MATCH => {
-                    name.starts_with(&*acl.resource_name)
-                }
-                (Some(name), _) => *name == acl.resource_name,
-            }
+            && self.resource_name.as_ref().is_none_or(|name| match self.pattern_type {
+                MATCH => covers(acl.pattern_type, &acl.resource_name, name),
+                _ => *name == acl.resource_name,
+            })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use wire::acl::{ALLOW, ANY, LITERAL, PREFIXED, TOPIC};
 use sorting::SharedSort as _;
 use wire::messages::create_acls_request::AclCreation;
 use wire::stored::metadata::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
@@ -12,11 +13,6 @@ use super::{AclFilter, Cidr, Tenant};
 use crate::error::{ReplayError, Result};
 use crate::shared_tree::SharedTree;
 
-const TOPIC: i8 = 2;
-const ANY: i8 = 1;
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
-const ALLOW: i8 = 3;
 /// The first half of the ID of every ACL that locks out a disabled user. The second half is a number.
 const LOCKOUT_ID: [u8; 8] = *b"ottla.du";
 

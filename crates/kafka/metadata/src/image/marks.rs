@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use wire::acl::{LITERAL, USER};
 use system_topics::hidden::{
     LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, ORDINARY_TOPIC_PREFIX, ORIGIN_PREFIX,
     TOPIC_CHANGE_PREFIX,
@@ -18,8 +19,6 @@ use wire::{Str, Uuid};
 use super::{Acl, ConfigResource, Image, Replayed, ResourceType};
 use crate::shared_tree::SharedTree;
 
-const USER_RESOURCE: i8 = 7;
-const LITERAL: i8 = 3;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MarksImage {
@@ -215,7 +214,7 @@ impl Acl {
     }
 
     fn user_as_resource(&self) -> Option<String> {
-        if self.resource_type != USER_RESOURCE || self.pattern_type != LITERAL {
+        if self.resource_type != USER || self.pattern_type != LITERAL {
             return None;
         }
         let local = self.local();

@@ -3,13 +3,12 @@
 //! Every resource of a tenant's ACL has the prefix, the cluster too (`acme.kafka-cluster`). So an
 //! authorizer that knows nothing of tenants grants nothing outside the prefix.
 
+use wire::acl::{LITERAL, PREFIXED};
 use wire::Str;
 
 use super::tenants::{RESOURCE_SEPARATOR, USER_SEPARATOR, after};
 use super::{Acl, QuotaEntity, Tenant};
 
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
 const WILDCARD: Str = Str::from_static("*");
 const USER: Str = Str::from_static("user");
 

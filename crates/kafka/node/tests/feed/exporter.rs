@@ -1,5 +1,6 @@
 //! The feed names what its reader may export, though not describe.
 
+use wire::acl::{ALL, ALLOW, ALTER, CLUSTER, DENY, DESCRIBE_CONFIGS, GROUP, LITERAL};
 use client_core::{AclRule, Admin, ConfigResource, ResourcePattern};
 
 use super::reader::Reader;
@@ -11,15 +12,6 @@ const AUTHORIZER: &[(&str, &str)] = &[
 ];
 const GROUP_CONFIG: i8 = 32;
 const SETTING: &str = "consumer.session.timeout.ms";
-// The codes of ACLs.
-const GROUP: i8 = 3;
-const CLUSTER: i8 = 4;
-const LITERAL: i8 = 3;
-const ALL: i8 = 2;
-const ALTER: i8 = 7;
-const DESCRIBE_CONFIGS: i8 = 10;
-const DENY: i8 = 2;
-const ALLOW: i8 = 3;
 
 fn pattern(resource_type: i8, name: &'static str) -> ResourcePattern {
     ResourcePattern { resource_type, name: name.into(), pattern_type: LITERAL }

@@ -1,14 +1,11 @@
 //! Who may disable whom.
 
+use wire::acl::{ALTER, ALTER_CONFIGS, CLUSTER, DESCRIBE};
 use client_core::{AclRule, ResourcePattern};
 
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
-const CLUSTER: i8 = 4;
-const ALTER: i8 = 7;
-const DESCRIBE: i8 = 8;
-const ALTER_CONFIGS: i8 = 11;
 
 async fn disabled(by: &Admin) -> Vec<String> {
     by.cluster().env().sleep(SECOND).await;

@@ -1,5 +1,6 @@
 //! A search has the permissions, the names and the quota of a fetch.
 
+use wire::acl::{DESCRIBE, READ};
 use client_core::Admin;
 use records::BatchBuilder;
 use wire::extension::tag::SEARCH;
@@ -13,8 +14,6 @@ use super::users::allow;
 use super::{AUTHORIZER, TOPIC, create, topic, with_tenants};
 use crate::support::{self, FETCH, LIMIT, decode, fetch_request, produce_one, produce_request};
 
-const READ: i8 = 3;
-const DESCRIBE: i8 = 8;
 
 async fn produce(by: &Admin, key: &str, value: &str) {
     let mut batch = BatchBuilder::new(0);

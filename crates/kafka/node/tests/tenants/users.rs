@@ -1,5 +1,6 @@
 //! The users, ACLs and quotas of a tenant, and the changes of the tenant itself.
 
+use wire::acl::{ALL, CLUSTER};
 use client_core::{AclRule, Admin, ConfigChange, Error, ResourcePattern, ScramChange};
 use security::ScramHash;
 use wire::messages::alter_configs_request::AlterConfigsResource;
@@ -13,8 +14,6 @@ use super::{
 };
 use crate::support::LIMIT;
 
-const CLUSTER: i8 = 4;
-const ALL: i8 = 2;
 
 pub(super) async fn allow(
     by: &Admin,
@@ -167,8 +166,7 @@ fn a_broker_that_knows_no_tenants_and_a_tenant_exclude_each_other() {
 
 #[test]
 fn roles_and_their_members_stay_in_their_tenant() {
-    const USER: i8 = 7;
-    const READ: i8 = 3;
+    use wire::acl::{READ, USER};
     with_tenants(AUTHORIZER, async |world| {
         let admins = ["acme/admin", "globex/admin", "node"].map(|name| world.user(name));
         for admin in &admins {

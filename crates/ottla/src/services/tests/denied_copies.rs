@@ -1,5 +1,6 @@
 //! Whoever may not read a topic may not read its branches and restored copies.
 
+use wire::acl::{ALL, DENY, LITERAL, PREFIXED, READ, WRITE};
 use client_core::{AclRule, Admin, ResourcePattern};
 use wire::Str;
 
@@ -10,12 +11,6 @@ const AUTHORIZER: [(&str, &str); 2] = [
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("super.users", "User:ANONYMOUS"),
 ];
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
-const ALL: i8 = 2;
-const READ: i8 = 3;
-const WRITE: i8 = 4;
-const DENY: i8 = 2;
 
 fn topics(name: &str, pattern_type: i8) -> ResourcePattern {
     ResourcePattern { resource_type: 2, name: Str::copy_from(name), pattern_type }

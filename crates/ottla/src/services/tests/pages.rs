@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use wire::acl::{GROUP, READ, TOPIC};
 use client_core::{AclRule, Admin, GroupOffset, NewTopic, ResourcePattern, StateTopic};
 use env::Sim;
 use serde_json::{Value, json};
@@ -14,9 +15,6 @@ use super::{LIMIT, OF_USERS, World, allow, start};
 
 const NODE: &str = "node:of node";
 const ALICE: &str = "alice:of alice";
-const TOPIC: i8 = 2;
-const GROUP: i8 = 3;
-const READ: i8 = 3;
 
 /// A topic `wide` with 30 partitions and a record, for which all groups are late.
 fn with_cluster(test: impl AsyncFnOnce(&World)) {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALL, ALLOW, GROUP, LITERAL, PREFIXED, TOPIC};
 use amqp_core::names;
 use amqp_core::permissions::{self, Scope};
 use client_core::{AclRule, ErrorCode, ResourcePattern, Str};
@@ -16,12 +17,6 @@ use super::{Call, Failure, Result, body_with, lists, saved, users};
 use crate::account::Operation;
 use crate::error::is_code;
 
-const TOPIC: i8 = 2;
-const GROUP: i8 = 3;
-const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
-const ALL_OPERATIONS: i8 = 2;
-const ALLOW: i8 = 3;
 /// The most names and prefixes in one pattern.
 const SCOPES_MAX: usize = 100;
 
@@ -77,8 +72,7 @@ impl Subject {
         let is_prefix = resource.pattern_type == PREFIXED;
         match resource.name.strip_prefix(&*self.prefix) {
             Some(name) => Some(Scope { name: name.to_owned(), is_prefix }),
-            None if is_prefix => self.prefix.starts_with(&*resource.name).then_some(Scope::ALL),
-            None => (resource.name == *"*").then_some(Scope::ALL),
+            None => resource.covers_prefix(&self.prefix).then_some(Scope::ALL),
         }
     }
 
@@ -88,7 +82,7 @@ impl Subject {
             let (resource_type, operation) = grants[0];
             let shows = |(resource, rule): &&Acl| {
                 resource.resource_type == resource_type
-                    && [operation as i8, ALL_OPERATIONS].contains(&rule.operation)
+                    && [operation as i8, ALL].contains(&rule.operation)
             };
             let scopes = match acls {
                 Some(acls) => acls.iter().filter(shows).filter_map(|it| self.scope(it)).collect(),

@@ -1,5 +1,6 @@
 //! Clients are the brokers' users, with their ACLs.
 
+use wire::acl::{ALL, GROUP, READ, TOPIC, WRITE};
 use amqp_codec::{Method, Properties, Table, Value, id};
 use amqp_server::RouteSelection;
 use security::{OwnedKind, Owner, Ownership};
@@ -12,11 +13,6 @@ use crate::bridge::exchange;
 use crate::peer::Peer;
 use crate::world::{Plan, World, run, seconds};
 
-pub(crate) const TOPIC: i8 = 2;
-pub(crate) const GROUP: i8 = 3;
-pub(crate) const ALL: i8 = 2;
-pub(crate) const READ: i8 = 3;
-const WRITE: i8 = 4;
 
 pub(crate) async fn allow(
     world: &World,
@@ -126,7 +122,7 @@ fn a_new_secret_must_be_that_of_the_same_user() {
 }
 
 pub(crate) async fn revoke(world: &World, prefix: &'static str) {
-    const ANY: i8 = 1;
+    use wire::acl::ANY;
     let filter = DeleteAclsFilter {
         resource_type_filter: TOPIC,
         resource_name_filter: Some(prefix.into()),

@@ -1,15 +1,15 @@
 //! The requests of setup scripts and of Terraform's provider cyrilgdn/rabbitmq.
 
+use wire::acl::{ALL, CLUSTER, GROUP, TOPIC};
 use amqp_codec::Table;
 use amqp_server::Management;
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 use web::{Body, Credentials, Handler as _, HeaderMap, Request};
 
-use crate::access::{ALL, GROUP, TOPIC, allow};
+use crate::access::allow;
 use crate::world::{Plan, World, on_one_node, run, seconds};
 
-const CLUSTER: i8 = 4;
 
 struct Api<'a> {
     world: &'a World,
@@ -81,7 +81,7 @@ fn terraform_reads_back_what_it_has_applied() {
 
 #[test]
 fn only_a_user_with_alter_on_the_cluster_manages_users() {
-    const ALTER: i8 = 7;
+    use wire::acl::ALTER;
     run(Plan { has_users: true, ..Plan::default() }, async |world| {
         world.log_in(1, "bob", "bobbob", "/").await.unwrap();
         allow(world, "ann", ALTER, CLUSTER, "kafka-cluster").await;

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALL, READ, TOPIC};
 use amqp_codec::{Method, Properties, Table, Value, id};
 use client_core::{Admin, NewTopic, Str, TOPIC_RESOURCE};
 use config::ENCRYPTION_KEY;
 use queue_admin::Redrive;
 
-use crate::access::{ALL, READ, TOPIC, allow, revoke};
+use crate::access::{allow, revoke};
 use crate::bridge::exchange;
 use crate::delivery::{dropped, holds_one, quorum, reject_one};
 use crate::peer::Peer;

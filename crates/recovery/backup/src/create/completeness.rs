@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{PREFIXED, TOPIC};
 use client_core::{Cluster, ClusterSnapshot};
 use wire::{ErrorCode, Str};
 
@@ -14,9 +15,6 @@ use crate::{Error, Selection, metadata};
 
 /// Completes the prefix or the wildcard of an ACL to the name of a topic that does not exist.
 const PROBE: &str = "ottla-backup-permission-check";
-// As in the ACLs of Kafka's protocol.
-const TOPIC: i8 = 2;
-const PREFIXED: i8 = 4;
 const PROBES_PER_REQUEST: usize = 1_000;
 const NAMED_MAX: usize = 10;
 

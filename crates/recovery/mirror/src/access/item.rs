@@ -3,23 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use wire::acl::{DENY, LITERAL, PREFIXED, TOPIC, WRITE, covers};
 use serde::{Deserialize, Serialize};
 use wire::extensions::export_credentials_response::ExportedCredential;
 use wire::queue;
 
 // The numbers of Kafka's protocol.
-pub(super) const TOPIC: i8 = 2;
-pub(super) const GROUP: i8 = 3;
-pub(super) const CLUSTER: i8 = 4;
-pub(super) const TRANSACTIONAL_ID: i8 = 5;
-pub(super) const USER: i8 = 7;
-pub(super) const LITERAL: i8 = 3;
-pub(super) const IDEMPOTENT_WRITE: i8 = 12;
 pub(crate) const BROKER_RESOURCE: i8 = 4;
 pub(super) const GROUP_RESOURCE: i8 = 32;
-const PREFIXED: i8 = 4;
-const DENY: i8 = 2;
-const WRITE: i8 = 4;
 /// Both lists begin with the number 2.
 const RESOURCES: &str = "Topic Group Cluster TransactionalId DelegationToken User";
 const OPERATIONS: &str = "All Read Write Create Delete Alter Describe ClusterAction DescribeConfigs \
@@ -135,15 +126,8 @@ impl Item {
 
     /// Whether this is an ACL that applies to the resource.
     pub(super) fn covers(&self, resource_type: i8, resource: &str) -> bool {
-        match self {
-            Item::Acl((kind, name, PREFIXED), _) => {
-                *kind == resource_type && resource.starts_with(name)
-            }
-            Item::Acl((kind, name, _), _) => {
-                *kind == resource_type && (name == "*" || name == resource)
-            }
-            _ => false,
-        }
+        let Item::Acl((kind, name, pattern_type), _) = self else { return false };
+        *kind == resource_type && covers(*pattern_type, name, resource)
     }
 
     /// Whether both are ACLs, and some resource matches the patterns of both.

@@ -1,5 +1,6 @@
 //! Reads the items of a source and of its mirror.
 
+use wire::acl::{ANY, TOPIC};
 use client_core::{Admin, Cluster, QuotaEntity, check};
 use feed::AclKey;
 use sorting::SharedSort as _;
@@ -12,14 +13,12 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
-use super::item::{BROKER_RESOURCE, GROUP_RESOURCE, TOPIC};
+use super::item::{BROKER_RESOURCE, GROUP_RESOURCE};
 use super::{Inventory, Item, Items, Kind, Value};
 use crate::error::During as _;
 use crate::layout::Describer;
 use crate::{Error, LinkOptions};
 
-/// In a filter of ACLs.
-const ANY: i8 = 1;
 // How a filter of quotas matches a name.
 const EXACT_NAME: i8 = 0;
 const DEFAULT_NAME: i8 = 1;

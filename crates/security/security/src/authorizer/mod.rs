@@ -4,12 +4,13 @@ use std::collections::HashSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
+use wire::acl::{ALL, ALLOW, PREFIXED};
 use metadata::Acl;
 
 use crate::groups::Groups;
 use crate::principal::{InvalidPrincipal, Principal};
 use crate::resource::{Operation, Resource};
-use crate::rules::{ALL, ALLOW, AclRules, PREFIXED, Rule, WILDCARD};
+use crate::rules::{AclRules, Rule, WILDCARD};
 
 /// The settings that decisions depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,12 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
+use wire::acl::{ALLOW, CLUSTER, GROUP, LITERAL, PREFIXED, READ, TOPIC, TRANSACTIONAL_ID, USER};
 use metadata::Acl;
 use wire::Str;
 
 use crate::groups::Groups;
-use crate::resource::{Operation, Resource};
-use crate::rules::{ALLOW, LITERAL, PREFIXED, WILDCARD};
+use crate::resource::Resource;
+use crate::rules::WILDCARD;
 use crate::service_resource::ServiceResource;
 
 pub use assignment::RoleAssignment;
@@ -26,14 +27,7 @@ pub use predefined::ROLES;
 /// The type of principal that a custom role is.
 pub(crate) const CUSTOM: &str = "Role";
 
-const TOPIC: i8 = 2;
-const GROUP: i8 = 3;
-const CLUSTER: i8 = 4;
-const TRANSACTIONAL_ID: i8 = 5;
-const DELEGATION_TOKEN: i8 = 6;
-const USER: i8 = 7;
 
-const READ: i8 = Operation::Read as i8;
 
 /// A predefined role, with the name that it has in Confluent Platform.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,17 +1,10 @@
 //! What each predefined role allows.
 
-use super::{CLUSTER, DELEGATION_TOKEN, GROUP, READ, Role, TOPIC, TRANSACTIONAL_ID, USER};
-use crate::resource::Operation;
-use crate::rules::ALL;
+use wire::acl::{ALL, ALTER, ALTER_CONFIGS, CLUSTER, CREATE, DELEGATION_TOKEN, DELETE, DESCRIBE, DESCRIBE_CONFIGS, GROUP, READ, TOPIC, TRANSACTIONAL_ID, USER, WRITE};
+
+use super::Role;
 use crate::service_resource::ServiceResource::{Connector, ServiceAccount, Subject};
 
-const WRITE: i8 = Operation::Write as i8;
-const CREATE: i8 = Operation::Create as i8;
-const DELETE: i8 = Operation::Delete as i8;
-const ALTER: i8 = Operation::Alter as i8;
-const DESCRIBE: i8 = Operation::Describe as i8;
-const DESCRIBE_CONFIGS: i8 = Operation::DescribeConfigs as i8;
-const ALTER_CONFIGS: i8 = Operation::AlterConfigs as i8;
 
 /// All predefined roles.
 pub static ROLES: [Role; 10] = [

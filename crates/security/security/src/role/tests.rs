@@ -1,9 +1,10 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use wire::acl::ALL;
+
 use super::*;
-use crate::rules::ALL;
-use crate::{AclRules, Asked, Authorizer};
+use crate::{AclRules, Asked, Authorizer, Operation};
 use Operation::{Alter, Create, Read, Write};
 use Resource::{AnyTopic, Cluster, Group, Topic};
 

@@ -11,6 +11,7 @@ mod why_denied;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
+use wire::acl::{ALLOW, PREFIXED};
 use client_core::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
 use metadata::{Acl, SecretReaders};
@@ -32,9 +33,6 @@ pub(super) use why_denied::Denial;
 pub(super) const BROKER: i8 = 4;
 /// The source of a setting that nobody has set.
 const DEFAULT_CONFIG: i8 = 5;
-/// The permission of an ACL that allows.
-pub(super) const ALLOW: i8 = 3;
-const PREFIXED: i8 = 4;
 
 pub(super) const INCOMPLETE_GROUPS: &str =
     "The groups are incomplete, so the DENY ACLs of all groups apply.";

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALL, DENY, LITERAL, READ};
 use backup::{Plan, TargetState};
 use client_core::{AclRule, Error as ClientError, ResourcePattern, TOPIC_RESOURCE};
 use kafka_tools::error::Error;
@@ -16,10 +17,6 @@ use crate::Context;
 use crate::topic::no_such_topic;
 use crate::user::authorization::{self, Rules};
 
-const LITERAL: i8 = 3;
-const ALL: i8 = 2;
-const READ: i8 = 3;
-const DENY: i8 = 2;
 
 pub(super) async fn add_to_branch(
     context: &mut Context<'_>,

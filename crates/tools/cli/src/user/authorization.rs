@@ -1,6 +1,7 @@
 //! The ACLs of a user.
 
 pub(super) use client_core::new_user::on_prefix;
+use wire::acl::{ALLOW, LITERAL};
 use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::Role;
@@ -9,8 +10,6 @@ use wire::{ErrorCode, Str};
 
 use super::super::Context;
 
-const LITERAL: i8 = 3;
-const ALLOW: i8 = 3;
 
 /// ACLs with the resources that they are for.
 pub(crate) type Rules = Vec<(ResourcePattern, AclRule)>;

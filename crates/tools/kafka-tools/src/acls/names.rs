@@ -1,18 +1,10 @@
 //! The names of resource types, pattern types, operations and permissions.
 
+use wire::acl::{CLUSTER, DELEGATION_TOKEN, GROUP, TOPIC, TRANSACTIONAL_ID, USER};
 use client_core::{AclRule, ResourcePattern};
 
-pub(super) const TOPIC: i8 = 2;
-pub(super) const GROUP: i8 = 3;
-pub(super) const CLUSTER: i8 = 4;
-pub(super) const TRANSACTIONAL_ID: i8 = 5;
-pub(super) const DELEGATION_TOKEN: i8 = 6;
-pub(super) const USER: i8 = 7;
 
-pub(super) const DENY: i8 = 2;
-pub(super) const ALLOW: i8 = 3;
 
-pub(super) const LITERAL: i8 = 3;
 
 /// The names of Java's constants. The index is the number in the protocol.
 const RESOURCES: [&str; 8] =

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use wire::acl::{ALLOW, CLUSTER, DELEGATION_TOKEN, DENY, GROUP, LITERAL, TOPIC, TRANSACTIONAL_ID, USER};
 use client_core::{AclRule, ResourcePattern};
 use wire::Str;
 
-use super::names::{
-    self, ALLOW, CLUSTER, DENY, GROUP, LITERAL, TOPIC, TRANSACTIONAL_ID, operation,
+use super::names::{self, operation
 };
 use crate::error::Error;
 use crate::options::{Given, Refused};
@@ -46,8 +46,8 @@ pub(super) fn resources(given: &Given) -> Result<BTreeSet<ResourcePattern>, Erro
         ("topic", TOPIC),
         ("group", GROUP),
         ("transactional-id", TRANSACTIONAL_ID),
-        ("delegation-token", names::DELEGATION_TOKEN),
-        ("user-principal", names::USER),
+        ("delegation-token", DELEGATION_TOKEN),
+        ("user-principal", USER),
     ];
     let mut resources = BTreeSet::new();
     for (option, resource_type) in kinds {

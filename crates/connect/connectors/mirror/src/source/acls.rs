@@ -2,14 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use wire::acl::{ALL, ALLOW, LITERAL, READ, WRITE};
 use client_core::{AclRule, ResourcePattern, Str, TOPIC_RESOURCE};
 
-// Codes of DescribeAcls.
-pub(super) const LITERAL: i8 = 3;
-pub(super) const ALLOW: i8 = 3;
-const ALL: i8 = 2;
-const READ: i8 = 3;
-const WRITE: i8 = 4;
 
 /// Returns the rules of literal topic names, without the permission to write.
 ///
@@ -43,10 +38,9 @@ pub(super) fn by_topic(acls: &[(ResourcePattern, AclRule)]) -> BTreeMap<Str, Vec
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use wire::acl::{DENY, PREFIXED};
 
-    const PREFIXED: i8 = 4;
-    const DENY: i8 = 2;
+    use super::*;
 
     fn rule(principal: &str, permission: i8, operation: i8) -> AclRule {
         AclRule { principal: Str::copy_from(principal), host: "*".into(), operation, permission }

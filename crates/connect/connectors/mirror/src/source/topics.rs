@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use wire::acl::{ALLOW, LITERAL};
 use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, ErrorCode, NewTopic, ResourcePattern, Str,
     TOPIC_RESOURCE, TopicPartition,
@@ -14,7 +15,7 @@ use env::Env;
 use sorting::CollectMap as _;
 use wire::Uuid;
 
-use super::acls::{self, ALLOW, LITERAL};
+use super::acls;
 use crate::background::{Results, Timer};
 use crate::flow::{self, Filter, Patterns, Share, Side, failure};
 use crate::policy::Policy;

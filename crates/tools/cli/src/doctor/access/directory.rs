@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use wire::acl::ALLOW;
 use config::ServerConfig;
 use env::Env;
 use ldap::{Graph, LdapServers, Memberships, Settings, UserGroups};
 use security::Role;
 
 use super::{Access, Findings, JWKS_URL};
-use crate::authorization::ALLOW;
 use crate::show::counted;
 
 pub(super) struct Directory {

@@ -2,15 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use wire::acl::{ALL, ALLOW, TOPIC};
 use metadata::Acl;
 use security::{Operation, Role};
 
 use super::Findings;
-use crate::authorization::ALLOW;
 
-/// The codes of the resource type and the operation in ACLs.
-const TOPIC: i8 = 2;
-const ALL: i8 = 2;
 
 fn holder(acl: &Acl) -> &str {
     Role::split(&acl.principal).1
