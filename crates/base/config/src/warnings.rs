@@ -27,7 +27,7 @@ const REMOVED: &[&str] = &[
 ];
 
 /// Settings of Ottla 0.3.0 that turned on a protection.
-const ALWAYS_ON: &[&str] = &[
+pub(crate) const ALWAYS_ON: &[&str] = &[
     system_topics::PROTECT_SECRETS,
     "principal.super.users.local",
     "sasl.scram.revoke.on.password.change",
@@ -178,12 +178,23 @@ mod tests {
     #[test]
     fn a_file_that_turns_a_protection_on_or_off_is_accepted() {
         let settings = [
+            ("authorizer.protect.secret.topics", "true"),
             ("principal.super.users.local", "true"),
             ("sasl.scram.revoke.on.password.change", "false"),
         ];
         let expected = "these settings can be removed, since their protection is always on: \
-                        principal.super.users.local, sasl.scram.revoke.on.password.change";
+                        authorizer.protect.secret.topics, principal.super.users.local, \
+                        sasl.scram.revoke.on.password.change";
         check(&settings, &[expected]);
+    }
+
+    #[test]
+    fn a_stored_setting_that_turned_a_protection_on_is_not_listed() {
+        let config = ServerConfig::new(StaticConfig::without_file("/data")).unwrap();
+        let stored = [(system_topics::PROTECT_SECRETS.to_owned(), "true".to_owned())];
+        let (config, left_out) = config.with_dynamic(stored.clone().into(), stored.into()).unwrap();
+        assert!(left_out.is_empty(), "{left_out:?}");
+        assert!(config.cluster_settings().is_empty() && config.broker_settings().is_empty());
     }
 
     #[test]

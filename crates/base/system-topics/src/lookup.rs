@@ -9,7 +9,8 @@ const LOCAL_PREFIXES: [&str; 3] = ["__", "_confluent", OTTLA_PREFIX];
 
 /// The broker setting with the principals whose ACLs for all topics apply to those with secrets.
 pub const SECRET_READERS: &str = "authorizer.secret.topics.readers";
-/// The broker setting by which 0.3.0 took the topics with secrets out of ACLs for all topics.
+/// The broker setting by which 0.3.0 took the topics with secrets out of ACLs for all topics. It
+/// has no row in the table of settings: only an upgrade reads it, for the first [`SECRET_READERS`].
 pub const PROTECT_SECRETS: &str = "authorizer.protect.secret.topics";
 
 /// Returns all rows. Of those that match a name, the first counts.

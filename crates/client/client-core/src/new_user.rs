@@ -1,10 +1,10 @@
 //! What `ottla user create` and the console give a new user: a password, ACLs and client settings.
 
-use wire::acl::{ALL, ALLOW, GROUP, PREFIXED, TOPIC, TRANSACTIONAL_ID};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use env::Env;
 use wire::Str;
+use wire::acl::{ALL, ALLOW, GROUP, PREFIXED, TOPIC, TRANSACTIONAL_ID};
 
 use crate::{AclRule, BoxFuture, Cluster, ResourcePattern};
 

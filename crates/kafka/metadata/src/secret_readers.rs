@@ -7,10 +7,10 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALL, ALLOW, LITERAL, READ, TOPIC, WRITE};
 use config::StaticConfig;
 use system_topics::{PROTECT_SECRETS, SECRET_READERS};
 use wire::Str;
+use wire::acl::{ALL, ALLOW, LITERAL, READ, TOPIC, WRITE};
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 
 use crate::image::{Acl, Image, ResourceType};
@@ -19,7 +19,6 @@ const SEPARATOR: &str = ";";
 /// Stands for a list that a setting cannot hold.
 const EVERYBODY: &str = "*";
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
-
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum SecretReaders {

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use wire::acl::{ALL, ALLOW, LITERAL};
 use client_core::{Cluster, Connection};
 use env::{Env, Sim};
 use requests::Operation::{self, *};
 use requests::Resource::{self, Cluster as TheCluster, Group, Topic, TransactionalId};
+use wire::acl::{ALL, ALLOW, LITERAL};
 use wire::messages::{create_acls_request::AclCreation, delete_acls_request::DeleteAclsFilter, *};
 use wire::{ApiKey, ApiRequest, ErrorCode, Str, Uuid};
 

@@ -8,13 +8,13 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::Arc;
 
-use wire::acl::{LITERAL, PREFIXED};
 use arc_swap::ArcSwap;
 use config::{Origin, ServerConfig, StaticConfig};
 use env::Sim;
 use metadata::controller::{Controller, Random, Settings};
 use metadata::{Acl, AclFilter, Delta, Image, Provenance, ResourceType, TopicTable};
 use requests::{Access, AuditLog, Operation, Principal, Quotas, RequestContext, Resource};
+use wire::acl::{LITERAL, PREFIXED};
 use wire::stored::metadata::client_quota_record::EntityData;
 use wire::stored::metadata::{
     AccessControlEntryRecord, ClientQuotaRecord, ConfigRecord, DelegationTokenRecord,

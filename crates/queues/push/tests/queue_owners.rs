@@ -1,9 +1,9 @@
 //! Dead letters and trimming have the permissions of the queue's owner.
 
-use wire::acl::{ALLOW, DELETE, READ, WRITE};
 use client_core::{AclRule, ResourcePattern, ScramChange, Str};
 use job_status::{JobState, NewOwner, Owned};
 use queue_admin::Source;
+use wire::acl::{ALLOW, DELETE, READ, WRITE};
 use wire::extensions::export_credentials_response::ExportedCredential;
 use wire::offset_spec::EARLIEST;
 

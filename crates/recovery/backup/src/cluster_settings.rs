@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::acl::ANY;
 use client_core::{
     Admin, Cluster, ConfigEntry, ConfigResource, QuotaEntity, QuotaEntry, ResourcePattern,
     TOPIC_RESOURCE, check,
@@ -13,6 +12,7 @@ use client_core::{
 use env::Env;
 use feed::{AclKey, MetadataChanges};
 use sorting::SharedSort as _;
+use wire::acl::ANY;
 use wire::extension::{DESCRIBED_PRINCIPALS_MAX, Extension as _};
 use wire::extensions::describe_principals_request::NamedUser;
 use wire::extensions::{

@@ -1,7 +1,7 @@
 //! Whether a copy of a cluster would serve records to clients that its source keeps out.
 
-use wire::acl::ANY;
 use client_core::{Admin, BoxFuture, Cluster};
+use wire::acl::ANY;
 use wire::messages::DescribeAclsRequest;
 use wire::{ErrorCode, Str};
 

@@ -5,10 +5,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use wire::acl::{ALLOW, LITERAL, PREFIXED};
 use metadata::{Acl, Cidr, SecretReaders, SharedMap};
 use system_topics::Names;
 use wire::Str;
+use wire::acl::{ALLOW, LITERAL, PREFIXED};
 
 use crate::authorizer::Asked;
 use crate::groups::Groups;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use wire::acl::{ALLOW, GROUP, TOPIC, TRANSACTIONAL_ID};
 use client_core::{
     AclRule, Admin, ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ResourcePattern,
     ScramChange, TOPIC_RESOURCE, TenantDescription,
 };
 use system_topics::settings::PROTECTION;
 use system_topics::tenant_of;
+use wire::acl::{ALLOW, GROUP, TOPIC, TRANSACTIONAL_ID};
 use wire::{ErrorCode, Str};
 
 use crate::{DELETED, Error, alter, state};

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALL, DENY, LITERAL, PREFIXED, READ};
 use client_core::{AclRule, Admin, Error as ClientError, ResourcePattern, TOPIC_RESOURCE};
 use job_status::{Endpoint, JobStatus, NoReport};
+use wire::acl::{ALL, DENY, LITERAL, PREFIXED, READ};
 use wire::{ErrorCode, Str};
 
 use crate::sample::Sample;
 use crate::topic::{RETRY_BACKOFF, RETRY_TIMEOUT, Topic};
 use crate::{Error, Plan};
-
 
 pub(crate) fn add_offline_partition(topic: &Topic, plan: &mut Plan) {
     if let Some(index) = topic.leaders.iter().position(|leader| *leader < 0) {
@@ -99,7 +98,9 @@ async fn add_acls(admin: &Admin, old: &str, new: &str, plan: &mut Plan) -> Resul
     let acls = acls(admin, new, plan).await?;
     let principals = |pattern_type: i8| {
         let of_old = acls.iter().filter(|(pattern, _)| {
-            pattern.pattern_type == pattern_type && pattern.covers(TOPIC_RESOURCE, old) && !pattern.covers(TOPIC_RESOURCE, new)
+            pattern.pattern_type == pattern_type
+                && pattern.covers(TOPIC_RESOURCE, old)
+                && !pattern.covers(TOPIC_RESOURCE, new)
         });
         let principals = BTreeSet::from_iter(of_old.map(|(_, rule)| rule.principal.as_str()));
         (!principals.is_empty()).then(|| Vec::from_iter(principals).join(", "))

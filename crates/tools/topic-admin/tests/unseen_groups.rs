@@ -2,12 +2,11 @@
 
 use std::slice::from_ref;
 
-use wire::acl::{ALL, ALLOW, GROUP, PREFIXED, TOPIC};
 use client_core::{AclRule, Admin, ResourcePattern};
 use wire::Str;
+use wire::acl::{ALL, ALLOW, GROUP, PREFIXED, TOPIC};
 
 use crate::support::*;
-
 
 /// Runs a test with a user who may do everything with the topics and groups whose names begin with `t`.
 fn run_as_owner(test: impl AsyncFnOnce(&World<'_>, Admin)) {

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALLOW, PREFIXED};
 use security::{Acl, Groups, Operation, Role, RoleBinding, RoleMember};
 use serde::Serialize;
-
+use wire::acl::{ALLOW, PREFIXED};
 
 /// An ACL that is no part of a role binding.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -96,9 +95,9 @@ fn in_words(acl: &Acl) -> GrantedAcl {
 
 #[cfg(test)]
 mod tests {
-    use wire::acl::DENY;
     use security::Scope;
     use wire::Str;
+    use wire::acl::DENY;
 
     use super::*;
 

@@ -237,6 +237,8 @@ impl ServerConfig {
 
 /// Drops settings that cannot be dynamic, and adds the reason to `left_out`.
 fn retain_valid(settings: &mut DynamicSettings, of_cluster: bool, left_out: &mut Vec<Error>) {
+    // 0.3.0 stored one of these in every new cluster. It is no setting to list or to copy.
+    settings.retain(|name, _| !crate::warnings::ALWAYS_ON.contains(&name.as_str()));
     settings.retain(|name, text| {
         let why = if names::is_read_only(name) {
             "it cannot be updated dynamically"

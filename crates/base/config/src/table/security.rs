@@ -14,10 +14,6 @@ pub(super) const ROWS: &[Setting] = &[
         "Authorizer class; Kafka's StandardAuthorizer selects the built-in one. Empty disables \
          authorization.",
     ),
-    boolean(system_topics::PROTECT_SECRETS, false).cluster_wide().internal().own().works().doc(
-        "Stored by 0.3.0. If `true`, the upgrade leaves nobody in \
-         `authorizer.secret.topics.readers`.",
-    ),
     string(system_topics::SECRET_READERS, "").cluster_wide().own().works().doc(
         "The principals whose ACLs for the topic `*` still apply to the internal topics that hold \
          secrets, separated by semicolons. An upgrade or a migration lists those who had such an \

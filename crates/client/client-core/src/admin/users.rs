@@ -2,9 +2,9 @@
 
 use std::slice;
 
-use wire::acl::{LITERAL, USER};
 use authentication::{Mechanism, ScramHash};
 use sorting::SharedSort as _;
+use wire::acl::{LITERAL, USER};
 use wire::extension::SERVICE_ACCOUNT_PREFIX;
 use wire::{ErrorCode, Str};
 

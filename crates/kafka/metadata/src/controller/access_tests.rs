@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use wire::acl::{ALLOW, DENY};
 use config::{Origin, ServerConfig, StaticConfig};
+use wire::acl::{ALLOW, DENY};
 use wire::stored::metadata::register_broker_record::BrokerFeature;
 use wire::stored::metadata::{MetadataRecord, RegisterControllerRecord};
 use wire::{Bytes, Str, Uuid};

@@ -3,8 +3,10 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use wire::acl::{ALL, ALLOW, CLUSTER, DENY, LITERAL, MATCH, PREFIXED, TOPIC, TWO_PHASE_COMMIT, USER};
 use wire::Uuid;
+use wire::acl::{
+    ALL, ALLOW, CLUSTER, DENY, LITERAL, MATCH, PREFIXED, TOPIC, TWO_PHASE_COMMIT, USER,
+};
 use wire::stored::metadata::{MetadataRecord, RemoveAccessControlEntryRecord};
 
 use super::error::{Error, Reason, Result};

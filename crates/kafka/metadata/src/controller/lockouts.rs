@@ -3,8 +3,8 @@
 //! For each, the controller keeps a *lockout*: a DENY of everything, for every type of resource. Ottla
 //! goes by the mark, so its image has these ACLs apart. No request lists, copies or removes them.
 
-use wire::acl::{ALL, CLUSTER, DENY, LITERAL};
 use wire::Str;
+use wire::acl::{ALL, CLUSTER, DENY, LITERAL};
 use wire::stored::metadata::MetadataRecord;
 
 use super::{Controller, RECORDS_PER_REQUEST_MAX, acls};

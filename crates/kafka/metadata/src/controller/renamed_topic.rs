@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use wire::acl::{ALL, ALTER, ALTER_CONFIGS, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, LITERAL, READ, WRITE};
+use wire::acl::{
+    ALL, ALTER, ALTER_CONFIGS, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, LITERAL, READ, WRITE,
+};
 use wire::stored::metadata::MetadataRecord;
 use wire::{Str, Uuid};
 
@@ -14,7 +16,6 @@ use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
 use super::{Controller, Random, acls};
 use crate::image::Acl;
-
 
 fn rejected<T>(text: String) -> Result<T> {
     Err(Error::new(Reason::PolicyViolation, text))

@@ -1,10 +1,9 @@
 //! Filters that select ACLs, for requests that list or delete them.
 
-use wire::acl::{ALLOW, ANY, LITERAL, MATCH, PREFIXED, TWO_PHASE_COMMIT, USER, covers};
 use wire::Str;
+use wire::acl::{ALLOW, ANY, LITERAL, MATCH, PREFIXED, TWO_PHASE_COMMIT, USER, covers};
 
 use super::Acl;
-
 
 /// Selects ACLs. Its codes are those of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +23,7 @@ pub struct AclFilter {
 impl AclFilter {
     /// Tells whether all codes for the resources are known.
     pub fn knows_resources(&self) -> bool {
-        (ANY..=USER).contains(&self.resource_type)
-            && (ANY..=PREFIXED).contains(&self.pattern_type)
+        (ANY..=USER).contains(&self.resource_type) && (ANY..=PREFIXED).contains(&self.pattern_type)
     }
 
     /// Tells whether the codes of operation and permission are known.

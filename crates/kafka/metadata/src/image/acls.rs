@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use wire::acl::{ALLOW, ANY, LITERAL, PREFIXED, TOPIC};
 use sorting::SharedSort as _;
+use wire::acl::{ALLOW, ANY, LITERAL, PREFIXED, TOPIC};
 use wire::messages::create_acls_request::AclCreation;
 use wire::stored::metadata::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
 use wire::{Str, Uuid};

@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use wire::acl::{LITERAL, USER};
 use system_topics::hidden::{
     LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, ORDINARY_TOPIC_PREFIX, ORIGIN_PREFIX,
     TOPIC_CHANGE_PREFIX,
 };
 use system_topics::origin::TopicOrigin;
+use wire::acl::{LITERAL, USER};
 use wire::extension::SERVICE_ACCOUNT_PREFIX;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::topic_change::{LastBatches, TopicMark};
@@ -18,7 +18,6 @@ use wire::{Str, Uuid};
 
 use super::{Acl, ConfigResource, Image, Replayed, ResourceType};
 use crate::shared_tree::SharedTree;
-
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MarksImage {

@@ -3,8 +3,8 @@
 //! Every resource of a tenant's ACL has the prefix, the cluster too (`acme.kafka-cluster`). So an
 //! authorizer that knows nothing of tenants grants nothing outside the prefix.
 
-use wire::acl::{LITERAL, PREFIXED};
 use wire::Str;
+use wire::acl::{LITERAL, PREFIXED};
 
 use super::tenants::{RESOURCE_SEPARATOR, USER_SEPARATOR, after};
 use super::{Acl, QuotaEntity, Tenant};

@@ -1,7 +1,7 @@
 //! The feed names what its reader may export, though not describe.
 
-use wire::acl::{ALL, ALLOW, ALTER, CLUSTER, DENY, DESCRIBE_CONFIGS, GROUP, LITERAL};
 use client_core::{AclRule, Admin, ConfigResource, ResourcePattern};
+use wire::acl::{ALL, ALLOW, ALTER, CLUSTER, DENY, DESCRIBE_CONFIGS, GROUP, LITERAL};
 
 use super::reader::Reader;
 use crate::support::*;

@@ -1,7 +1,7 @@
 //! Who may disable whom.
 
-use wire::acl::{ALTER, ALTER_CONFIGS, CLUSTER, DESCRIBE};
 use client_core::{AclRule, ResourcePattern};
+use wire::acl::{ALTER, ALTER_CONFIGS, CLUSTER, DESCRIBE};
 
 use super::*;
 

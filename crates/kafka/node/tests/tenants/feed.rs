@@ -1,12 +1,11 @@
 //! The change feed has only what its reader may see, also after its permissions have changed.
 
-use wire::acl::{CLUSTER, GROUP};
 use client_core::{AclRule, ResourcePattern};
+use wire::acl::{CLUSTER, GROUP};
 
 use super::*;
 use crate::feed::commit;
 use crate::feed::reader::Reader;
-
 
 fn describe_acl(principal: &str, resource_type: i8, name: &str) -> [(ResourcePattern, AclRule); 1] {
     let pattern = ResourcePattern { resource_type, name: Str::copy_from(name), pattern_type: 3 };

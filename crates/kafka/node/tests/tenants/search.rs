@@ -1,8 +1,8 @@
 //! A search has the permissions, the names and the quota of a fetch.
 
-use wire::acl::{DESCRIBE, READ};
 use client_core::Admin;
 use records::BatchBuilder;
+use wire::acl::{DESCRIBE, READ};
 use wire::extension::tag::SEARCH;
 use wire::extension::{Extension as _, SEARCH_VALUES_MAX};
 use wire::extensions::search_request::{SearchTerm, SearchValue};
@@ -13,7 +13,6 @@ use wire::{ErrorCode, TaggedFields};
 use super::users::allow;
 use super::{AUTHORIZER, TOPIC, create, topic, with_tenants};
 use crate::support::{self, FETCH, LIMIT, decode, fetch_request, produce_one, produce_request};
-
 
 async fn produce(by: &Admin, key: &str, value: &str) {
     let mut batch = BatchBuilder::new(0);

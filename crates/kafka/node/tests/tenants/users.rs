@@ -1,8 +1,8 @@
 //! The users, ACLs and quotas of a tenant, and the changes of the tenant itself.
 
-use wire::acl::{ALL, CLUSTER};
 use client_core::{AclRule, Admin, ConfigChange, Error, ResourcePattern, ScramChange};
 use security::ScramHash;
+use wire::acl::{ALL, CLUSTER};
 use wire::messages::alter_configs_request::AlterConfigsResource;
 use wire::messages::broker_registration_request::{Feature, Listener};
 use wire::messages::{AlterConfigsRequest, BrokerRegistrationRequest};
@@ -13,7 +13,6 @@ use super::{
     topics, with_tenants,
 };
 use crate::support::LIMIT;
-
 
 pub(super) async fn allow(
     by: &Admin,

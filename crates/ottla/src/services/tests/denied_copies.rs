@@ -1,8 +1,8 @@
 //! Whoever may not read a topic may not read its branches and restored copies.
 
-use wire::acl::{ALL, DENY, LITERAL, PREFIXED, READ, WRITE};
 use client_core::{AclRule, Admin, ResourcePattern};
 use wire::Str;
+use wire::acl::{ALL, DENY, LITERAL, PREFIXED, READ, WRITE};
 
 use super::history::{SECOND, on_one_node, run};
 use super::recovering::exit_code;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use wire::acl::{GROUP, READ, TOPIC};
 use client_core::{AclRule, Admin, GroupOffset, NewTopic, ResourcePattern, StateTopic};
 use env::Sim;
 use serde_json::{Value, json};
 use wire::Str;
+use wire::acl::{GROUP, READ, TOPIC};
 
 use super::permissions::super_user;
 use super::{LIMIT, OF_USERS, World, allow, start};

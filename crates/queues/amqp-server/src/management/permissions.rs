@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALL, ALLOW, GROUP, LITERAL, PREFIXED, TOPIC};
 use amqp_core::names;
 use amqp_core::permissions::{self, Scope};
 use client_core::{AclRule, ErrorCode, ResourcePattern, Str};
 use serde_json::{Value as Json, json};
 use web::Response;
+use wire::acl::{ALL, ALLOW, GROUP, LITERAL, PREFIXED, TOPIC};
 
 use super::caller::Privilege;
 use super::{Call, Failure, Result, body_with, lists, saved, users};

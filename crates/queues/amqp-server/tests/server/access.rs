@@ -1,10 +1,10 @@
 //! Clients are the brokers' users, with their ACLs.
 
-use wire::acl::{ALL, GROUP, READ, TOPIC, WRITE};
 use amqp_codec::{Method, Properties, Table, Value, id};
 use amqp_server::RouteSelection;
 use security::{OwnedKind, Owner, Ownership};
 use wire::Str;
+use wire::acl::{ALL, GROUP, READ, TOPIC, WRITE};
 use wire::messages::create_acls_request::AclCreation;
 use wire::messages::delete_acls_request::DeleteAclsFilter;
 use wire::messages::{CreateAclsRequest, DeleteAclsRequest};
@@ -12,7 +12,6 @@ use wire::messages::{CreateAclsRequest, DeleteAclsRequest};
 use crate::bridge::exchange;
 use crate::peer::Peer;
 use crate::world::{Plan, World, run, seconds};
-
 
 pub(crate) async fn allow(
     world: &World,

@@ -1,15 +1,14 @@
 //! The requests of setup scripts and of Terraform's provider cyrilgdn/rabbitmq.
 
-use wire::acl::{ALL, CLUSTER, GROUP, TOPIC};
 use amqp_codec::Table;
 use amqp_server::Management;
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 use web::{Body, Credentials, Handler as _, HeaderMap, Request};
+use wire::acl::{ALL, CLUSTER, GROUP, TOPIC};
 
 use crate::access::allow;
 use crate::world::{Plan, World, on_one_node, run, seconds};
-
 
 struct Api<'a> {
     world: &'a World,

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALL, READ, TOPIC};
 use amqp_codec::{Method, Properties, Table, Value, id};
 use client_core::{Admin, NewTopic, Str, TOPIC_RESOURCE};
 use config::ENCRYPTION_KEY;
 use queue_admin::Redrive;
+use wire::acl::{ALL, READ, TOPIC};
 
 use crate::access::{allow, revoke};
 use crate::bridge::exchange;

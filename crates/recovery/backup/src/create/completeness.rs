@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{PREFIXED, TOPIC};
 use client_core::{Cluster, ClusterSnapshot};
+use wire::acl::{PREFIXED, TOPIC};
 use wire::{ErrorCode, Str};
 
 use super::CreateOptions;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use wire::acl::{DENY, LITERAL, PREFIXED, TOPIC, WRITE, covers};
 use serde::{Deserialize, Serialize};
+use wire::acl::{DENY, LITERAL, PREFIXED, TOPIC, WRITE, covers};
 use wire::extensions::export_credentials_response::ExportedCredential;
 use wire::queue;
 

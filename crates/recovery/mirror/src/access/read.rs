@@ -1,10 +1,10 @@
 //! Reads the items of a source and of its mirror.
 
-use wire::acl::{ANY, TOPIC};
 use client_core::{Admin, Cluster, QuotaEntity, check};
 use feed::AclKey;
 use sorting::SharedSort as _;
 use system_topics::hidden::DISABLED_USER_PREFIX;
+use wire::acl::{ANY, TOPIC};
 use wire::extension::Extension as _;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 use wire::messages::describe_client_quotas_request::ComponentData;

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{CLUSTER, GROUP, IDEMPOTENT_WRITE, LITERAL, TOPIC, TRANSACTIONAL_ID, USER};
 use client_core::ClusterSnapshot;
 use sorting::CollectMap as _;
+use wire::acl::{CLUSTER, GROUP, IDEMPOTENT_WRITE, LITERAL, TOPIC, TRANSACTIONAL_ID, USER};
 
 use super::{Item, Items, Kind, Value};
 use crate::link::Matcher;

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
-use wire::acl::{ALL, ALLOW, PREFIXED};
 use metadata::Acl;
+use wire::acl::{ALL, ALLOW, PREFIXED};
 
 use crate::groups::Groups;
 use crate::principal::{InvalidPrincipal, Principal};

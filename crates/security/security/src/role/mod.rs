@@ -12,9 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-use wire::acl::{ALLOW, CLUSTER, GROUP, LITERAL, PREFIXED, READ, TOPIC, TRANSACTIONAL_ID, USER};
 use metadata::Acl;
 use wire::Str;
+use wire::acl::{ALLOW, CLUSTER, GROUP, LITERAL, PREFIXED, READ, TOPIC, TRANSACTIONAL_ID, USER};
 
 use crate::groups::Groups;
 use crate::resource::Resource;
@@ -26,8 +26,6 @@ pub use predefined::ROLES;
 
 /// The type of principal that a custom role is.
 pub(crate) const CUSTOM: &str = "Role";
-
-
 
 /// A predefined role, with the name that it has in Confluent Platform.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,10 +1,12 @@
 //! What each predefined role allows.
 
-use wire::acl::{ALL, ALTER, ALTER_CONFIGS, CLUSTER, CREATE, DELEGATION_TOKEN, DELETE, DESCRIBE, DESCRIBE_CONFIGS, GROUP, READ, TOPIC, TRANSACTIONAL_ID, USER, WRITE};
+use wire::acl::{
+    ALL, ALTER, ALTER_CONFIGS, CLUSTER, CREATE, DELEGATION_TOKEN, DELETE, DESCRIBE,
+    DESCRIBE_CONFIGS, GROUP, READ, TOPIC, TRANSACTIONAL_ID, USER, WRITE,
+};
 
 use super::Role;
 use crate::service_resource::ServiceResource::{Connector, ServiceAccount, Subject};
-
 
 /// All predefined roles.
 pub static ROLES: [Role; 10] = [

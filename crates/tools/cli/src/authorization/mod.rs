@@ -11,7 +11,6 @@ mod why_denied;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use wire::acl::{ALLOW, PREFIXED};
 use client_core::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
 use metadata::{Acl, SecretReaders};
@@ -19,6 +18,7 @@ use security::{
     AclRules, Asked, Authorizer, Decision, Groups, Operation, Principal, Resource, RoleBinding,
 };
 use system_topics::Names;
+use wire::acl::{ALLOW, PREFIXED};
 use wire::{ErrorCode, Str};
 
 use super::Context;

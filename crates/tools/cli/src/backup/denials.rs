@@ -5,18 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALL, DENY, LITERAL, READ};
 use backup::{Plan, TargetState};
 use client_core::{AclRule, Error as ClientError, ResourcePattern, TOPIC_RESOURCE};
 use kafka_tools::error::Error;
 use metadata::controller::validate_topic_name;
+use wire::acl::{ALL, DENY, LITERAL, READ};
 use wire::{ErrorCode, Str};
 
 use super::note;
 use crate::Context;
 use crate::topic::no_such_topic;
 use crate::user::authorization::{self, Rules};
-
 
 pub(super) async fn add_to_branch(
     context: &mut Context<'_>,

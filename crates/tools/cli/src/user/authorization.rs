@@ -1,15 +1,14 @@
 //! The ACLs of a user.
 
 pub(super) use client_core::new_user::on_prefix;
-use wire::acl::{ALLOW, LITERAL};
 use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::Role;
 pub(crate) use tenant_admin::opens_tenant;
+use wire::acl::{ALLOW, LITERAL};
 use wire::{ErrorCode, Str};
 
 use super::super::Context;
-
 
 /// ACLs with the resources that they are for.
 pub(crate) type Rules = Vec<(ResourcePattern, AclRule)>;

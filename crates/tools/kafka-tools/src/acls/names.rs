@@ -1,10 +1,7 @@
 //! The names of resource types, pattern types, operations and permissions.
 
-use wire::acl::{CLUSTER, DELEGATION_TOKEN, GROUP, TOPIC, TRANSACTIONAL_ID, USER};
 use client_core::{AclRule, ResourcePattern};
-
-
-
+use wire::acl::{CLUSTER, DELEGATION_TOKEN, GROUP, TOPIC, TRANSACTIONAL_ID, USER};
 
 /// The names of Java's constants. The index is the number in the protocol.
 const RESOURCES: [&str; 8] =

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::acl::{ALLOW, CLUSTER, DELEGATION_TOKEN, DENY, GROUP, LITERAL, TOPIC, TRANSACTIONAL_ID, USER};
 use client_core::{AclRule, ResourcePattern};
 use wire::Str;
-
-use super::names::{self, operation
+use wire::acl::{
+    ALLOW, CLUSTER, DELEGATION_TOKEN, DENY, GROUP, LITERAL, TOPIC, TRANSACTIONAL_ID, USER,
 };
+
+use super::names::{self, operation};
 use crate::error::Error;
 use crate::options::{Given, Refused};
 

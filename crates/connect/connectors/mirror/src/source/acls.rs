@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use wire::acl::{ALL, ALLOW, LITERAL, READ, WRITE};
 use client_core::{AclRule, ResourcePattern, Str, TOPIC_RESOURCE};
-
+use wire::acl::{ALL, ALLOW, LITERAL, READ, WRITE};
 
 /// Returns the rules of literal topic names, without the permission to write.
 ///

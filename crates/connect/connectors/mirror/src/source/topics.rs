@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use wire::acl::{ALLOW, LITERAL};
 use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, ErrorCode, NewTopic, ResourcePattern, Str,
     TOPIC_RESOURCE, TopicPartition,
@@ -14,6 +13,7 @@ use connector::{Error, SettingError, Settings};
 use env::Env;
 use sorting::CollectMap as _;
 use wire::Uuid;
+use wire::acl::{ALLOW, LITERAL};
 
 use super::acls;
 use crate::background::{Results, Timer};

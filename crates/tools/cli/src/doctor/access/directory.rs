@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::acl::ALLOW;
 use config::ServerConfig;
 use env::Env;
 use ldap::{Graph, LdapServers, Memberships, Settings, UserGroups};
 use security::Role;
+use wire::acl::ALLOW;
 
 use super::{Access, Findings, JWKS_URL};
 use crate::show::counted;

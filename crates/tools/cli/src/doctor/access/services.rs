@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use wire::acl::{ALL, ALLOW, TOPIC};
 use metadata::Acl;
 use security::{Operation, Role};
+use wire::acl::{ALL, ALLOW, TOPIC};
 
 use super::Findings;
-
 
 fn holder(acl: &Acl) -> &str {
     Role::split(&acl.principal).1
