@@ -53,15 +53,16 @@ pub fn encode(jobs: &[JobStatus]) -> Vec<u8> {
 /// # Errors
 /// The brokers cannot be listed.
 pub fn list(admin: &Admin) -> BoxFuture<'_, Result<JobList, Error>> {
-    list_only(admin, "")
+    list_only(admin, "", true)
 }
 
-/// Lists only the source connectors of one name, at a cost that does not grow with the other jobs.
+/// Lists only the source connectors of one name, at a cost that does not grow with the other jobs. It
+/// leaves out fenced brokers: their tasks have moved, and a request to one may only time out.
 ///
 /// # Errors
 /// The brokers cannot be listed.
 pub async fn list_source(admin: &Admin, name: &str) -> Result<JobList, Error> {
-    let mut list = list_only(admin, name).await?;
+    let mut list = list_only(admin, name, false).await?;
     // A broker of an older release responds with all jobs.
     list.jobs.retain(|it| it.kind == "source" && it.name == name);
     Ok(list)
@@ -73,15 +74,19 @@ pub async fn list_source(admin: &Admin, name: &str) -> Result<JobList, Error> {
 /// # Errors
 /// The brokers cannot be listed.
 pub async fn list_plain_views(admin: &Admin) -> Result<JobList, Error> {
-    let mut list = list_only(admin, PLAIN_VIEWS).await?;
+    let mut list = list_only(admin, PLAIN_VIEWS, true).await?;
     list.jobs.retain(|it| it.kind == "view");
     Ok(list)
 }
 
 /// An empty name stands for all jobs.
-fn list_only<'a>(admin: &'a Admin, source: &'a str) -> BoxFuture<'a, Result<JobList, Error>> {
+fn list_only<'a>(
+    admin: &'a Admin,
+    source: &'a str,
+    with_fenced: bool,
+) -> BoxFuture<'a, Result<JobList, Error>> {
     Box::pin(async move {
-        let cluster = match admin.describe_cluster(true).await {
+        let cluster = match admin.describe_cluster(with_fenced).await {
             Ok(cluster) => cluster,
             // Apache Kafka before 4.0 cannot list fenced brokers.
             Err(Error::Encode(_)) => admin.describe_cluster(false).await?,
