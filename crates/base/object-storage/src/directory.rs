@@ -168,7 +168,17 @@ fn classify(error: &io::Error) -> Error {
         }
         _ => ErrorKind::Unavailable,
     };
-    Error::new(kind, error.to_string())
+    Error::new(kind, format!("{error}{}", advice(error)))
+}
+
+/// A systemd unit can write only to directories that it names.
+fn advice(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::ReadOnlyFilesystem => {
+            "; if systemd starts this process, add the directory to ReadWritePaths with `systemctl edit`"
+        }
+        _ => "",
+    }
 }
 
 #[async_trait]
@@ -289,5 +299,17 @@ impl Backend for Directory {
     async fn abort(&self, _: &str, upload: &str) -> Result<(), Error> {
         let path = self.aside(upload);
         self.run(move |this| this.files().remove_file(path)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_only_directory_names_the_setting_of_systemd() {
+        let error = classify(&io::ErrorKind::ReadOnlyFilesystem.into());
+        assert_eq!(error.kind, ErrorKind::Denied);
+        assert!(error.message.contains("ReadWritePaths"), "{error}");
     }
 }
