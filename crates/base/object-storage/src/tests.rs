@@ -214,6 +214,7 @@ fn no_error_of_s3_passes_for_a_complete_upload() {
         ("PUT", 403, "AccessDenied", ErrorKind::Denied),
         ("PUT", 403, "RetentionPolicyNotMet", ErrorKind::Immutable),
         ("PUT", 409, "BlobImmutableDueToLegalHold", ErrorKind::Immutable),
+        ("PUT", 409, "ObjectLockedByBucketPolicy", ErrorKind::Immutable),
     ] {
         // As often as a request is sent, and then once.
         let mut failures = if Error::new(kind, "").is_transient() { 5 } else { 1 };

@@ -58,7 +58,7 @@ impl AssumeRole {
         let (head, body) = self.transport.call(request).await?.into_parts();
         let xml = String::from_utf8_lossy(&body.bytes().await?).into_owned();
         if !head.status.is_success() {
-            return Err(failed(Failure::response(head.status.as_u16(), &xml)));
+            return Err(failed(Failure::response(head.status, &xml)));
         }
         let field = |name| element(&xml, name).ok_or_else(|| failed(format!("STS sent no {name}")));
         let expiry: jiff::Timestamp = field("Expiration")?.parse().map_err(failed)?;

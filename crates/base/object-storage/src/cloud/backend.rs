@@ -27,8 +27,8 @@ impl Bucket {
             (404, _) => ErrorKind::NotFound,
             (412, _) | (_, "BlobAlreadyExists") => ErrorKind::AlreadyExists,
             (416, _) => ErrorKind::Truncated,
-            // A response that cannot be parsed: cut off, or an error inside a 200.
-            (0, _) => ErrorKind::Unavailable,
+            // A response that cannot be parsed, because it was cut off.
+            (0, _) | (200, "") => ErrorKind::Unavailable,
             _ => ErrorKind::Invalid,
         };
         Error::new(kind, self.diagnose(failure).unwrap_or_else(|| failure.to_string()))

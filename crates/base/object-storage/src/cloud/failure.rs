@@ -2,23 +2,24 @@
 
 use std::error::Error as StdError;
 
+use hyper::StatusCode;
+use object_store::RetryError;
 use web::client::Unreachable;
 
 use super::credentials::ProfileMissing;
 use super::tokens::NoToken;
 
-/// How `object_store` reports a response. Its error types with status and body are private.
-const RESPONSE: &str = "non-2xx status code: ";
-
-/// How it reports the response to one delete in Azure's batch: `…KEY: REASON (code: STATUS)`.
+/// How `object_store` reports the response to one delete in Azure's batch, whose error type is private:
+/// `…KEY: REASON (code: STATUS)`.
 const BATCH_DELETE: &str = "Bulk delete request failed for key ";
 
-/// The error codes of write-once buckets: two of GCS, and two of Azure.
+/// The error codes of write-once buckets: two of GCS, two of Azure, and one of Cloudflare R2.
 const IMMUTABLE: &[&str] = &[
     "RetentionPolicyNotMet",
     "ObjectUnderActiveHold",
     "BlobImmutableDueToPolicy",
     "BlobImmutableDueToLegalHold",
+    "ObjectLockedByBucketPolicy",
 ];
 
 /// Error codes that come with a status of 400 or 403 although a retry can succeed.
@@ -46,7 +47,7 @@ pub(super) struct NoCredentials(#[source] pub(super) object_store::Error);
 /// Why a request failed.
 #[derive(Clone, Debug, Default)]
 pub struct Failure {
-    /// 0 if there was no response.
+    /// 0 if there was no response. S3 can report an error in the body of a 200.
     pub status: u16,
     /// The `Code` of the response, such as `NoSuchBucket`.
     pub code: String,
@@ -68,6 +69,8 @@ impl std::fmt::Display for Failure {
     }
 }
 
+impl StdError for Failure {}
+
 impl Failure {
     pub(super) fn local(message: String) -> Self {
         Failure { message, ..Failure::default() }
@@ -78,7 +81,10 @@ impl Failure {
         let unavailable = causes().find(|it| it.is::<Unreachable>() || it.is::<ProfileMissing>());
         let failure = match unavailable {
             Some(cause) => Failure { is_unavailable: true, ..Failure::local(cause.to_string()) },
-            None => Failure::parse(error.to_string()),
+            None => causes().find_map(Failure::of_response).unwrap_or_else(|| {
+                let text = error.to_string();
+                Failure::of_batch_delete(&text).unwrap_or_else(|| Failure::local(text))
+            }),
         };
         let of_token = causes().any(|it| it.is::<NoToken>());
         // Azure's metadata service responds with these while it is being updated.
@@ -90,14 +96,19 @@ impl Failure {
         }
     }
 
-    fn parse(text: String) -> Self {
-        let Some((_, response)) = text.split_once(RESPONSE) else {
-            return Failure::of_batch_delete(&text).unwrap_or_else(|| Failure::local(text));
+    /// Returns the response that this cause of an error has, if any.
+    fn of_response(cause: &(dyn StdError + 'static)) -> Option<Self> {
+        let Some(error) = cause.downcast_ref::<RetryError>() else {
+            return cause.downcast_ref::<Failure>().cloned();
         };
-        let message = element(response, "Message").unwrap_or_else(|| response.to_owned());
+        Some(Failure::response(error.status()?, error.body().unwrap_or_default()))
+    }
+
+    pub(super) fn response(status: StatusCode, body: &str) -> Self {
+        let message = element(body, "Message").unwrap_or_else(|| format!("{status}: {body}"));
         Failure {
-            status: response.get(..3).and_then(|status| status.parse().ok()).unwrap_or_default(),
-            code: element(response, "Code").unwrap_or_default(),
+            status: status.as_u16(),
+            code: element(body, "Code").unwrap_or_default(),
             message: message.lines().next().unwrap_or_default().chars().take(500).collect(),
             ..Failure::default()
         }
@@ -110,11 +121,6 @@ impl Failure {
         let (_, reason) = key_and_reason.rsplit_once(": ")?;
         let status = status.parse().ok()?;
         Some(Failure { status, message: reason.to_owned(), ..Failure::default() })
-    }
-
-    /// An error that [`Failure::of`] reads as this response.
-    pub(super) fn response(status: u16, body: &str) -> String {
-        format!("{RESPONSE}{status}: {body}")
     }
 
     pub fn is_transient(&self) -> bool {

@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use hyper::Method;
 use hyper::http::request::Parts;
-use hyper::{Method, StatusCode};
 use md5::{Digest as _, Md5};
 use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::client::{
@@ -118,19 +118,14 @@ impl HttpService for Signer {
         let is_protected = self.credentials.is_some() && is_https(&head);
         let send = |checksums| self.send(head.clone(), body.clone(), checksums);
         let send_without_crc32c = |has_md5| send(Checksums::without_crc32c(has_md5));
-        let response = if head.method != Method::PUT {
-            send_without_crc32c(false).await?
+        if head.method != Method::PUT {
+            send_without_crc32c(false).await
         } else if !has_upload {
-            self.object_checksum.send(&body, send).await?
+            self.object_checksum.send(&body, send).await
         } else if is_protected {
-            self.part_checksum.send(send_without_crc32c).await?
+            self.part_checksum.send(send_without_crc32c).await
         } else {
-            send_without_crc32c(true).await?
-        };
-        if completes && response.status().is_success() {
-            completion(response).await
-        } else {
-            Ok(response)
+            send_without_crc32c(true).await
         }
     }
 }
@@ -156,19 +151,6 @@ pub(super) async fn sign(
         .with_sign_payload(payload == Payload::Signed)
         .try_authorize(request, None)
         .map_err(failed)
-}
-
-/// S3 sends the status of a completion before it knows the result.
-async fn completion(response: HttpResponse) -> Result<HttpResponse, HttpError> {
-    let (mut head, body) = response.into_parts();
-    let mut text = String::from_utf8_lossy(&body.bytes().await?).into_owned();
-    if text.contains("<Error>") {
-        head.status = StatusCode::BAD_REQUEST;
-    } else {
-        // `object_store` takes these words for an error, even in the key.
-        text = text.replace("InternalError", "_").replace("SlowDown", "_");
-    }
-    Ok(HttpResponse::from_parts(head, text.into()))
 }
 
 impl HttpConnector for Signer {
