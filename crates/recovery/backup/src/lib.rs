@@ -52,14 +52,14 @@ pub use create::{CreateOptions, Created, create};
 pub use cut_offsets::CutReader;
 pub use cuts::{last_written, newest_cuts};
 pub use error::Error;
-pub use fence::{FenceSite, FenceState, FenceWatch, Notice, Record as FenceRecord, SourceState};
+pub use fence::{FenceSite, FenceState, FenceWatch, Fencing, Notice, Record as FenceRecord, SourceAlive, SourceState};
 pub use fetch::why_unreadable;
 pub use inheritance::{HoldingsSource, Inheritance, Inherited, NodeHoldings};
 pub use manifest::{Deliveries as StoredDeliveries, FailedTopic, Summary, format_time};
 pub use openness::Openness;
 pub use progress::Progress;
 pub use prune::{Pruned, Retention, prune};
-pub use recovery::{Drill, Recovery, RecoveryStatus};
+pub use recovery::{Drill, Recovery, RecoveryStatus, sign_of_life};
 pub use repository::{Listed, list};
 pub use restore::{
     Plan, RestoreOptions, TargetState, TopicPlan, count_offsets, gaps, offset_before_end,

@@ -13,6 +13,7 @@ mod config;
 mod dependents;
 pub mod discovery;
 pub mod doctor;
+mod fence_flags;
 mod group;
 mod history;
 mod job;

@@ -14,6 +14,7 @@
 //! [`FenceState`], unsigned, and its brokers sign and store it if their location lacks it. That is how
 //! the record of a failover gets there, and one that the command could not sign or write.
 
+mod decision;
 mod location;
 mod record;
 mod watch;
@@ -23,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use system_topics::settings::RECOVERY_FENCE;
 use wire::Str;
 
+pub use self::decision::{Fencing, SourceAlive};
 pub(crate) use self::location::Listing;
 pub(crate) use self::record::Replacement;
 pub use self::record::{Notice, Record, SourceState};

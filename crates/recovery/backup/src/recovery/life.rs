@@ -26,23 +26,34 @@ impl Recovery {
         store: Option<&'a Store>,
     ) -> BoxFuture<'a, Result<Option<String>, Error>> {
         Box::pin(async move {
-            let (env, own) = (cluster.env(), RecoveryStatus::read(cluster).await?.addresses);
-            let mut probes: Vec<BoxFuture<'_, Option<String>>> = Vec::new();
-            for address in &self.addresses {
-                // A rebuilt cluster often has the addresses of the lost one.
-                if !own.contains(address) {
-                    probes.push(Box::pin(responds(env, address, &self.cluster_id)));
-                }
-            }
-            let sign = repository::all(probes).await.into_iter().flatten().next();
+            let sign = sign_of_life(cluster, &self.cluster_id, &self.addresses).await?;
             match store.zip(self.backup.as_ref()) {
                 Some((store, backup)) if sign.is_none() && backup.is_scheduled => {
-                    writes(env, store, backup).await
+                    writes(cluster.env(), store, backup).await
                 }
                 _ => Ok(sign),
             }
         })
     }
+}
+
+/// Describes a broker of the source that responds at one of these addresses, each a `host:port`.
+pub fn sign_of_life<'a>(
+    cluster: &'a Cluster,
+    source_cluster_id: &'a str,
+    addresses: &'a [String],
+) -> BoxFuture<'a, Result<Option<String>, Error>> {
+    Box::pin(async move {
+        let own = RecoveryStatus::read(cluster).await?.addresses;
+        let mut probes: Vec<BoxFuture<'_, Option<String>>> = Vec::new();
+        for address in addresses {
+            // A rebuilt cluster often has the addresses of the lost one.
+            if !own.contains(address) {
+                probes.push(Box::pin(responds(cluster.env(), address, source_cluster_id)));
+            }
+        }
+        Ok(repository::all(probes).await.into_iter().flatten().next())
+    })
 }
 
 async fn responds(env: &Env, address: &str, cluster_id: &str) -> Option<String> {

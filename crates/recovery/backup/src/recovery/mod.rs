@@ -14,6 +14,7 @@ use system_topics::settings::{RECOVERY_ACTIVATED, RECOVERY_HOLD};
 use wire::Str;
 
 pub use self::drill::Drill;
+pub use self::life::sign_of_life;
 use crate::brokers::{self, retrying};
 use crate::fence::{FenceState, Notice, Record};
 use crate::manifest::Summary;
@@ -33,6 +34,9 @@ pub struct Recovery {
     pub cluster_id: String,
     pub addresses: Vec<String>,
     pub needs_verification: bool,
+    /// Whether the source is fenced, if the failover of the link has decided that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fence: Option<bool>,
     /// What the activation records about the source. It is not signed, or whoever can read the
     /// settings of a drill could fence production with it.
     #[serde(skip_serializing_if = "Option::is_none")]

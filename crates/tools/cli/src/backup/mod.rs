@@ -4,6 +4,7 @@ mod denials;
 mod fence;
 mod inherit;
 pub(crate) mod recover;
+mod recover_link;
 mod restore;
 
 use std::collections::BTreeSet;

@@ -1,22 +1,22 @@
 //! `ottla recover`: restore or fail over with all jobs held, verify, and activate.
 
 use backup::{
-    Drill, FenceRecord, Plan, Progress, Recovery, RecoveryStatus, RestoreOptions, format_time,
+    Drill, Fencing, Plan, Progress, Recovery, RecoveryStatus, RestoreOptions, format_time,
 };
 use clap::{ArgGroup, Args};
 use client_core::Cluster;
 use job_status::Outline;
 use kafka_tools::error::Error;
-use mirror::{Command, LinkReport, Links, Scope};
+use mirror::Links;
 use object_storage::Store;
 use table_admin::OnGap;
 
 use super::fence::{self, Consent};
 use super::inherit::{self, Takeover};
 use super::restore::{self, Restore};
-use super::{DRY_RUN, Location, failed, note, patient, showing, warn};
-use crate::mirror::Saved;
-use crate::show::{Cell, counted, duration, table};
+use super::{DRY_RUN, Location, failed, note, patient, recover_link, showing, warn};
+use crate::fence_flags::FenceFlags;
+use crate::show::{Cell, duration, table};
 use crate::{Context, Format, take_over};
 
 /// An interrupted activation can be repeated for this long.
@@ -55,16 +55,15 @@ const OF_BACKUP: [&str; 10] = [
     ArgGroup::new("of_backup").args(OF_BACKUP).multiple(true).requires("url").conflicts_with("link")
 ))]
 #[command(group(ArgGroup::new("fenced_by").args(["link", "activate"]).multiple(true)))]
+#[command(group(ArgGroup::new("fencing").args(["fence", "no_fence"]).requires("fenced_by")))]
 pub struct Recover {
     /// The location of the backups. Without it or `--link`, the command shows the hold.
     url: Option<String>,
     /// Fails over this mirror link of a standby. `--cut-all-topics` applies to it too.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["url", "at"])]
     link: Option<String>,
-    /// With `--activate`, holds the jobs of the other cluster even if it still runs. With `--link`,
-    /// makes the source's topics read-only as soon as it is reachable.
-    #[arg(long, requires = "fenced_by")]
-    fence: bool,
+    #[command(flatten)]
+    fence: FenceFlags,
     /// Starts the jobs, and takes over Iceberg tables and replication slots.
     #[arg(long)]
     activate: bool,
@@ -110,7 +109,10 @@ impl Recover {
             }
             (Some(url), _) => Box::pin(self.with_backup(context, &cluster, url, &options)).await?,
             (_, Some(name)) => {
-                Box::pin(self.with_link(context, &cluster, name, &status, &options)).await?
+                let fencing = self.fence.fencing();
+                let restore = &self.restore;
+                let failover = recover_link::fail_over(context, &cluster, name, &status, restore, &options, fencing);
+                Box::pin(failover).await?
             }
             _ if self.activate => {
                 return Box::pin(self.start_jobs(context, &cluster, &options)).await;
@@ -177,61 +179,6 @@ impl Recover {
         result
     }
 
-    async fn with_link(
-        &self,
-        context: &mut Context<'_>,
-        cluster: &Cluster,
-        name: &str,
-        status: &RecoveryStatus,
-        options: &RestoreOptions,
-    ) -> Result<(), Error> {
-        let links = Links::open(cluster).await.map_err(refused)?;
-        let mut link = links.report(name).map_err(refused)?;
-        let mut saved = None;
-        if !link.phase.has_ended() {
-            if let Some(path) = &self.restore.cut_all_topics {
-                let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
-                let passphrase = options.passphrase.clone();
-                saved = Some(Saved::new(cluster, path, passphrase, &topics).await?);
-            }
-            let scope = Scope { fence: self.fence, ..Scope::default() };
-            let plan = match self.restore.cut_all_topics {
-                Some(_) => links.plan_cut_of_all_topics(name, self.fence).map_err(refused)?,
-                None => links.plan(name, Command::Failover, &scope).map_err(refused)?,
-            };
-            plan.steps.iter().try_for_each(|step| note(context, step))?;
-            plan.warnings.iter().for_each(|text| warn(context, text));
-        } else if status.held.is_none() {
-            return Err(Error::Refused(format!("mirror link {name} has ended, and the jobs run")));
-        }
-        show_jobs(context, &link.jobs)?;
-        note(context, &loss_of(&link, context.env.clock().wall_ms()))?;
-        if !self.restore.execute {
-            return Ok(());
-        }
-        let mut recovery = Recovery {
-            link: Some(name.to_owned()),
-            cluster_id: link.source_cluster_id.clone(),
-            addresses: link.source.split(',').map(|it| it.trim().to_owned()).collect(),
-            needs_verification: true,
-            ..Recovery::default()
-        };
-        recovery.hold(cluster).await.map_err(failed)?;
-        if !link.phase.has_ended() {
-            link = crate::mirror::fail_over(context, &links, name, self.fence, saved).await?;
-        }
-        link.problems.iter().chain(&link.inexact).for_each(|text| warn(context, text));
-        link.not_copied.iter().for_each(|text| warn(context, &format!("not copied: {text}")));
-        let (cluster_id, topic_ids) = (&link.source_cluster_id, &link.source_topic_ids);
-        let record = FenceRecord::of_failover(cluster, cluster_id, topic_ids).await;
-        recovery.replaces = Some(record.map_err(failed)?);
-        recovery.hold(cluster).await.map_err(failed)?;
-        verify_link(&link)?;
-        recovery.needs_verification = false;
-        recovery.hold(cluster).await.map_err(failed)?;
-        note(context, &format!("Verified {}.", counted(link.topics.len() as u64, "topic")))
-    }
-
     fn on_gap(&self) -> OnGap {
         if self.keep_table_rows { OnGap::KeepRows } else { OnGap::RollBack }
     }
@@ -244,7 +191,7 @@ impl Recover {
     ) -> Result<(), Error> {
         let status = RecoveryStatus::read(cluster).await.map_err(failed)?;
         let now_ms = context.env.clock().wall_ms();
-        let consent = Consent { fence: self.fence, force: self.force };
+        let consent = Consent { fence: self.fence.fencing() == Fencing::Fence, force: self.force };
         let takeover = match status.held.as_ref().filter(|_| !self.keep_identity) {
             Some(held) => {
                 let passphrase = options.passphrase.as_ref();
@@ -299,37 +246,7 @@ impl Recover {
     }
 }
 
-fn verify_link(link: &LinkReport) -> Result<(), Error> {
-    if !link.phase.has_ended() {
-        return Err(Error::Refused(format!("mirror link {} is {}", link.name, link.phase.name())));
-    }
-    let incomplete = (link.topics.iter())
-        .filter(|it| it.is_first_copy || it.is_recreated || !it.stopped_partitions.is_empty());
-    let names = Vec::from_iter(incomplete.map(|it| it.name.as_str())).join(", ");
-    if names.is_empty() {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
-        "these mirrors may lack records of any age: {names}; to accept that, run \
-         `ottla recover --activate --force`, with --fence to fence the source"
-    )))
-}
-
-/// The lag is the last measurement, which says nothing about the time since the source was cut off.
-fn loss_of(link: &LinkReport, now_ms: i64) -> String {
-    let Some(complete_ms) = link.complete_ms else {
-        return "Lost: unknown, because the link has not measured its lag yet.".to_owned();
-    };
-    let first_copies = link.topics.iter().filter(|it| it.is_first_copy).count() as u64;
-    let older = match first_copies {
-        0 => String::new(),
-        count => format!(" Older records are missing too, in {}.", counted(count, "topic")),
-    };
-    let known = counted(link.lag_records, "record");
-    format!("{} The last known lag was {known}.{older}", lost_after(complete_ms, now_ms))
-}
-
-fn lost_after(end_ms: i64, now_ms: i64) -> String {
+pub(super) fn lost_after(end_ms: i64, now_ms: i64) -> String {
     let age = duration(now_ms.saturating_sub(end_ms).max(0));
     format!("Lost: what the source got after {}, {age} ago.", format_time(end_ms))
 }
@@ -350,7 +267,7 @@ fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
     note(context, &lost_after(plan.end_ms(), context.env.clock().wall_ms()))
 }
 
-fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(), Error> {
+pub(super) fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(), Error> {
     let row = |job: &Outline| {
         vec![
             Cell::from(&*job.kind),
@@ -409,7 +326,7 @@ fn open(context: &Context<'_>, url: &str) -> Result<Store, Error> {
     Location { url: url.to_owned() }.open(&context.env)
 }
 
-fn refused(error: mirror::Error) -> Error {
+pub(super) fn refused(error: mirror::Error) -> Error {
     Error::Refused(error.to_string())
 }
 
