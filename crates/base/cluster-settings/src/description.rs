@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::cluster::{BACKUP_URL, is_listener, need};
 use serde::{Deserialize, Serialize};
 
+use crate::directories::{BACKUP_DIRECTORY, Directory};
+
 /// The reason of a lack that ends with the broker's next start.
 pub(crate) const UNTIL_RESTART: &str = "it has not been restarted since the setting changed";
 
@@ -41,6 +43,9 @@ pub struct NodeState {
     pub lacks: BTreeMap<String, String>,
     /// Whether a secret has not been sealed for it.
     pub awaits_secret: bool,
+    /// Its `file://` stores, by setting. Only a broker that has peers looks at them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub directories: BTreeMap<String, Directory>,
 }
 
 /// A value from a broker's file, environment or command line.
@@ -92,6 +97,7 @@ impl NodeState {
         let reason = self.lacks.get(name)?;
         let effect = match name {
             need::BACKUPS => "it cannot take backups".to_owned(),
+            BACKUP_DIRECTORY => "it does not see the backups of the other brokers".to_owned(),
             need::TIERED_STORAGE => "it gets no replicas of tiered topics".to_owned(),
             need::WAREHOUSE => "it writes no Iceberg tables".to_owned(),
             need::SERVICES => "it does not serve what the cluster exposes".to_owned(),

@@ -10,6 +10,7 @@ use config::cluster::{
 
 use crate::alteration::{has_password, location};
 use crate::description::{NodeState, OwnSetting, UNTIL_RESTART};
+use crate::directories::Directory;
 use crate::sealing::NodeKey;
 use crate::stored::Stored;
 
@@ -54,6 +55,8 @@ pub struct Findings {
     pub has_tiered_topics: bool,
     /// Why it lacks each [`need`].
     pub lacks: BTreeMap<String, String>,
+    /// Its `file://` stores, by setting.
+    pub directories: BTreeMap<String, Directory>,
 }
 
 fn need_of(name: &str) -> &'static str {
@@ -149,8 +152,10 @@ impl LocalNode {
             own: self.own_settings(stored),
             lacks: findings.lacks.clone(),
             awaits_secret: wanted.awaits_secret,
+            directories: findings.directories.clone(),
             ..NodeState::default()
         };
+        state.lacks.extend(stored.unshared(self.id, &findings.directories));
         state.lacks.extend(wanted.lacks.clone());
         for name in wanted.values.keys().chain(at_start.keys()) {
             let [new, old] = [&wanted.values, at_start].map(|it| it.get(name).map(String::as_str));

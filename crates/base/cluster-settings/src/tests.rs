@@ -26,6 +26,8 @@ struct World {
     holdings: Holdings,
     /// Every value that the metadata log has had.
     log: String,
+    /// What each broker finds at its `file://` URLs.
+    directories: BTreeMap<i32, BTreeMap<String, Directory>>,
 }
 
 fn open(has_credentials: bool) -> impl Fn(&str) -> Option<String> {
@@ -36,7 +38,14 @@ impl World {
     fn new() -> Self {
         service_config::join();
         let (image, brokers) = Default::default();
-        Self { env: Env::sim(1), image, brokers, holdings: Holdings::default(), log: String::new() }
+        Self {
+            env: Env::sim(1),
+            image,
+            brokers,
+            holdings: Holdings::default(),
+            log: String::new(),
+            directories: BTreeMap::new(),
+        }
     }
 
     fn stored(&self) -> Stored {
@@ -92,14 +101,15 @@ impl World {
     }
 
     fn settle(&mut self) {
-        let findings = Findings {
-            has_tiered_topics: self.holdings.tiered_topic.is_some(),
-            ..Default::default()
-        };
         for _ in 0..5 {
             let mut is_settled = true;
             for id in Vec::from_iter(self.brokers.keys().copied()) {
                 let (stored, random) = (self.stored(), self.env.random());
+                let findings = Findings {
+                    has_tiered_topics: self.holdings.tiered_topic.is_some(),
+                    directories: self.directories.get(&id).cloned().unwrap_or_default(),
+                    ..Default::default()
+                };
                 let it = self.brokers.get_mut(&id).unwrap();
                 let wanted = it.node.inherit(&stored, &open(it.has_credentials));
                 let state = it.node.state(&stored, &wanted, &it.at_start, &it.config, &findings);
@@ -267,6 +277,33 @@ fn a_node_without_credentials_starts_and_says_what_it_lacks() {
     assert_eq!(world.notes()[0], "broker 2: it cannot take backups: backup.url: no credentials");
     world.start(2, &[]);
     assert!(!world.image.lacks(2, need::TIERED_STORAGE) && world.notes().is_empty());
+}
+
+#[test]
+fn a_directory_that_is_not_shared_is_lacked_by_the_broker_without_the_data() {
+    let mut world = World::new();
+    let found = |is_empty, now_ms| {
+        let id = new_directory_id(is_empty, now_ms, world.env.random());
+        let directory = Directory { url: "file:///mnt".to_owned(), id };
+        BTreeMap::from(SHARED_DIRECTORIES.map(|(name, _)| (name.to_owned(), directory.clone())))
+    };
+    // The new broker has the lower ID, and has looked first.
+    let empty = found(true, 1);
+    let used = found(false, 2);
+    world.directories = BTreeMap::from([(1, empty), (2, used.clone())]);
+    world.start(2, &[]);
+    assert_eq!(world.stored().directories_of_others(2), None);
+    world.start(1, &[]);
+    assert!(world.image.lacks(1, need::WAREHOUSE) && !world.image.lacks(2, need::WAREHOUSE));
+    let notes = world.notes();
+    assert_eq!(notes.len(), 2, "{notes:?}");
+    let expected = "broker 1: it does not see the backups of the other brokers: backup.url: \
+                    file:///mnt is not the directory that broker 2 has at that path";
+    assert!(notes[0].starts_with(expected), "{notes:?}");
+
+    world.directories.insert(1, used);
+    world.settle();
+    assert!(world.notes().is_empty() && !world.image.lacks(1, need::WAREHOUSE));
 }
 
 #[test]

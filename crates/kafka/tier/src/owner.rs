@@ -90,7 +90,8 @@ pub enum Refusal {
     #[error("the cluster's remote segments are in {0}")]
     Elsewhere(String),
     #[error(
-        "it lacks the marker that the cluster has written, so it is another store or was emptied"
+        "it lacks the marker that the cluster has written, so it is another store, a directory that the \
+         hosts do not share, or was emptied"
     )]
     NoMarker,
     #[error("it lacks the cluster's newest segments, such as {0}")]

@@ -52,7 +52,10 @@ pub use create::{CreateOptions, Created, create};
 pub use cut_offsets::CutReader;
 pub use cuts::{last_written, newest_cuts};
 pub use error::Error;
-pub use fence::{FenceSite, FenceState, FenceWatch, Fencing, Notice, Record as FenceRecord, SourceAlive, SourceState};
+pub use fence::{
+    FenceSite, FenceState, FenceWatch, Fencing, Notice, Record as FenceRecord, SourceAlive,
+    SourceState,
+};
 pub use fetch::why_unreadable;
 pub use inheritance::{HoldingsSource, Inheritance, Inherited, NodeHoldings};
 pub use manifest::{Deliveries as StoredDeliveries, FailedTopic, Summary, format_time};

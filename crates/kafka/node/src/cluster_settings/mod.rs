@@ -3,11 +3,12 @@
 //! The crate `cluster-settings` has the terms and the decisions.
 
 mod command;
+mod directories;
 mod key_file;
 mod probes;
 mod view;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use broker::Broker;
 use cluster_settings::{
-    Adoption, Edits, Findings, Inherited, LocalNode, NodeKey, NodeState, Stored,
+    Adoption, Directory, Edits, Findings, Inherited, LocalNode, NodeKey, NodeState, Stored,
 };
 use config::ServerConfig;
 use config::cluster::is_live;
@@ -66,11 +67,18 @@ pub(crate) struct Publisher {
     settings: Arc<ClusterSettings>,
     adoption: Adoption,
     findings: Findings,
-    /// The revision of the settings that `findings` are about.
-    checked: Option<String>,
+    checked: Option<Checked>,
     state: NodeState,
     /// The notes that were last logged.
     logged: Vec<String>,
+}
+
+/// What the findings are about. They are renewed when this changes.
+#[derive(PartialEq, Eq)]
+struct Checked {
+    revision: String,
+    /// A directory that all brokers share may have been emptied, and so have a new ID.
+    directories_of_others: Option<BTreeSet<Directory>>,
 }
 
 /// The controller has not stored a change.
@@ -310,10 +318,13 @@ impl Publisher {
     /// Stores whatever the metadata lacks of this broker.
     async fn step(&mut self) -> Result<(), NotStored> {
         let settings = Arc::clone(&self.settings);
-        let revision = settings.stored().revision();
-        if self.checked.as_ref() != Some(&revision) {
-            self.findings = Box::pin(probes::run(&settings)).await;
-            self.checked = Some(revision);
+        let checked = Checked {
+            revision: settings.stored().revision(),
+            directories_of_others: settings.stored().directories_of_others(settings.node().id),
+        };
+        if self.checked.as_ref() != Some(&checked) {
+            self.findings = Box::pin(probes::run(&settings, &self.findings)).await;
+            self.checked = Some(checked);
         }
         let config = settings.config.load_full();
         let lacks_tier = self.findings.has_tiered_topics && !config.remote_log.is_enabled();

@@ -11,7 +11,7 @@ use env::Env;
 use metadata::{ConfigMap, Image, ResourceType};
 use object_storage::{ErrorKind, Store, process_variables};
 
-use super::ClusterSettings;
+use super::{ClusterSettings, directories};
 
 /// A store that is slow or down says nothing about the credentials, and must not hold up a start.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,14 +46,15 @@ pub(super) fn tiered_topic(image: &Image) -> Option<&str> {
     tiered.find(|name| crate::tiered::may_be_tiered(name))
 }
 
-pub(super) async fn run(settings: &ClusterSettings) -> Findings {
+pub(super) async fn run(settings: &ClusterSettings, before: &Findings) -> Findings {
     let (env, config) = (&settings.env, settings.config.load_full());
     let (has_tiered_topics, keys) = {
         let image = settings.metadata.image();
         (tiered_topic(&image).is_some(), unused_keys(&image, config.node.node_id))
     };
     let mut lacks = lacking_keys(env, &config, keys).await;
-    let inherited = settings.inherited(&settings.stored()).values;
+    let stored = settings.stored();
+    let inherited = settings.inherited(&stored).values;
     for (name, need) in STORES {
         if let Some(url) = inherited.get(name).filter(|url| !url.is_empty())
             && let Some(error) = access_error(env, url).await
@@ -61,7 +62,14 @@ pub(super) async fn run(settings: &ClusterSettings) -> Findings {
             lacks.insert(need.to_owned(), format!("{name}: {error}"));
         }
     }
-    Findings { has_tiered_topics, lacks }
+    let node = settings.node();
+    let mut in_force = inherited;
+    in_force.extend(node.own.into_iter().map(|(name, own)| (name, own.value)));
+    let directories = match stored.directories_of_others(node.id) {
+        Some(_) => directories::find(env, &in_force, &before.directories).await,
+        None => BTreeMap::new(),
+    };
+    Findings { has_tiered_topics, lacks, directories }
 }
 
 /// The encryption keys of topics, except those that a replica of this broker has. The replicas report

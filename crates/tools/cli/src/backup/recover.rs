@@ -111,7 +111,9 @@ impl Recover {
             (_, Some(name)) => {
                 let fencing = self.fence.fencing();
                 let restore = &self.restore;
-                let failover = recover_link::fail_over(context, &cluster, name, &status, restore, &options, fencing);
+                let failover = recover_link::fail_over(
+                    context, &cluster, name, &status, restore, &options, fencing,
+                );
                 Box::pin(failover).await?
             }
             _ if self.activate => {

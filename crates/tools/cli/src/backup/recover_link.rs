@@ -22,52 +22,52 @@ pub(super) async fn fail_over(
     fencing: Fencing,
 ) -> Result<(), Error> {
     let fence = fencing == Fencing::Fence;
-        let links = Links::open(cluster).await.map_err(refused)?;
-        let mut link = links.report(name).map_err(refused)?;
-        let mut saved = None;
-        if !link.phase.has_ended() {
-            if let Some(path) = &restore.cut_all_topics {
-                let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
-                let passphrase = options.passphrase.clone();
-                saved = Some(Saved::new(cluster, path, passphrase, &topics).await?);
-            }
-            let scope = Scope { fence, ..Scope::default() };
-            let plan = match restore.cut_all_topics {
-                Some(_) => links.plan_cut_of_all_topics(name, fence).map_err(refused)?,
-                None => links.plan(name, Command::Failover, &scope).map_err(refused)?,
-            };
-            plan.steps.iter().try_for_each(|step| note(context, step))?;
-            plan.warnings.iter().for_each(|text| warn(context, text));
-        } else if status.held.is_none() {
-            return Err(Error::Refused(format!("mirror link {name} has ended, and the jobs run")));
+    let links = Links::open(cluster).await.map_err(refused)?;
+    let mut link = links.report(name).map_err(refused)?;
+    let mut saved = None;
+    if !link.phase.has_ended() {
+        if let Some(path) = &restore.cut_all_topics {
+            let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
+            let passphrase = options.passphrase.clone();
+            saved = Some(Saved::new(cluster, path, passphrase, &topics).await?);
         }
-        show_jobs(context, &link.jobs)?;
-        note(context, &loss_of(&link, context.env.clock().wall_ms()))?;
-        if !restore.execute {
-            return Ok(());
-        }
-        let mut recovery = Recovery {
-            link: Some(name.to_owned()),
-            cluster_id: link.source_cluster_id.clone(),
-            addresses: link.source.split(',').map(|it| it.trim().to_owned()).collect(),
-            needs_verification: true,
-            ..Recovery::default()
+        let scope = Scope { fence, ..Scope::default() };
+        let plan = match restore.cut_all_topics {
+            Some(_) => links.plan_cut_of_all_topics(name, fence).map_err(refused)?,
+            None => links.plan(name, Command::Failover, &scope).map_err(refused)?,
         };
-        recovery.hold(cluster).await.map_err(failed)?;
-        if !link.phase.has_ended() {
-            link = crate::mirror::fail_over(context, &links, name, fence, saved).await?;
-        }
-        link.problems.iter().chain(&link.inexact).for_each(|text| warn(context, text));
-        link.not_copied.iter().for_each(|text| warn(context, &format!("not copied: {text}")));
-        let (cluster_id, topic_ids) = (&link.source_cluster_id, &link.source_topic_ids);
-        let record = FenceRecord::of_failover(cluster, cluster_id, topic_ids).await;
-        recovery.replaces = Some(record.map_err(failed)?);
-        recovery.hold(cluster).await.map_err(failed)?;
-        verify_link(&link)?;
-        recovery.needs_verification = false;
-        recovery.hold(cluster).await.map_err(failed)?;
-        note(context, &format!("Verified {}.", counted(link.topics.len() as u64, "topic")))
+        plan.steps.iter().try_for_each(|step| note(context, step))?;
+        plan.warnings.iter().for_each(|text| warn(context, text));
+    } else if status.held.is_none() {
+        return Err(Error::Refused(format!("mirror link {name} has ended, and the jobs run")));
     }
+    show_jobs(context, &link.jobs)?;
+    note(context, &loss_of(&link, context.env.clock().wall_ms()))?;
+    if !restore.execute {
+        return Ok(());
+    }
+    let mut recovery = Recovery {
+        link: Some(name.to_owned()),
+        cluster_id: link.source_cluster_id.clone(),
+        addresses: link.source.split(',').map(|it| it.trim().to_owned()).collect(),
+        needs_verification: true,
+        ..Recovery::default()
+    };
+    recovery.hold(cluster).await.map_err(failed)?;
+    if !link.phase.has_ended() {
+        link = crate::mirror::fail_over(context, &links, name, fence, saved).await?;
+    }
+    link.problems.iter().chain(&link.inexact).for_each(|text| warn(context, text));
+    link.not_copied.iter().for_each(|text| warn(context, &format!("not copied: {text}")));
+    let (cluster_id, topic_ids) = (&link.source_cluster_id, &link.source_topic_ids);
+    let record = FenceRecord::of_failover(cluster, cluster_id, topic_ids).await;
+    recovery.replaces = Some(record.map_err(failed)?);
+    recovery.hold(cluster).await.map_err(failed)?;
+    verify_link(&link)?;
+    recovery.needs_verification = false;
+    recovery.hold(cluster).await.map_err(failed)?;
+    note(context, &format!("Verified {}.", counted(link.topics.len() as u64, "topic")))
+}
 
 fn verify_link(link: &LinkReport) -> Result<(), Error> {
     if !link.phase.has_ended() {
@@ -98,4 +98,3 @@ fn loss_of(link: &LinkReport, now_ms: i64) -> String {
     let known = counted(link.lag_records, "record");
     format!("{} The last known lag was {known}.{older}", lost_after(complete_ms, now_ms))
 }
-
