@@ -70,6 +70,9 @@ table! {
     /// Followed by a topic's ID: the last batches of the topic that it has replaced. It is removed 15
     /// minutes after the repartition.
     LAST_BATCHES_PREFIX = "topic.last.batches.", Controller, LeftOut;
+    /// Followed by a name that a rename has freed: the ID of the renamed topic. It is removed once that
+    /// topic is gone, or another has the name.
+    FORMER_NAME_PREFIX = "topic.former.name.", Controller, LeftOut;
     /// Followed by a topic's ID: its [origin](crate::origin), which backups and mirror links copy through
     /// [`KEY`](crate::origin::KEY). Once the topic is gone, the next such mark removes it.
     ORIGIN_PREFIX = "topic.origin.", Controller, LeftOut;

@@ -31,12 +31,15 @@ pub mod tag {
 
     /// DescribeCluster: a topic ID in a request, and the broker's [`Status`](super::Status) of that topic
     /// in the response. A big-endian `u32` after the ID asks for the
-    /// [`LastBatches`](super::LastBatches) of that many partitions, and a further byte of 1 for the
-    /// [`HiddenGroups`](super::HiddenGroups).
+    /// [`LastBatches`](super::LastBatches) of that many partitions. A further byte of 1 asks for the
+    /// [`HiddenGroups`](super::HiddenGroups), and one of 2 for each
+    /// [`RunningProducer`](super::RunningProducer).
     pub const STATUS: u32 = 10_290;
     /// A partition of Produce: the log end offset at which the batch must be appended, as a big-endian
     /// `i64`. The copy of a repartition takes only such batches, and no other topic takes them.
     pub const EXPECTED_END: u32 = 10_291;
+    /// CreatePartitions, empty: the topic follows the partitions of a source, so its keys do not move.
+    pub const FOLLOWS_SOURCE: u32 = 10_292;
 }
 
 /// The hash with which producers have chosen the partitions of keys.
@@ -145,6 +148,19 @@ pub struct Status {
     pub last_batches: LastBatches,
     /// If they were asked for.
     pub hidden_groups: HiddenGroups,
+    /// `None` unless they were asked for, and the broker can tell.
+    pub producers: Option<Vec<RunningProducer>>,
+}
+
+/// A client that is connected, and has lately written to a topic.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RunningProducer {
+    pub client_id: String,
+    pub host: String,
+    /// It has written a record with a key.
+    pub has_keys: bool,
+    /// It has written with `acks=0`, so it repeats nothing that is rejected.
+    pub skips_acks: bool,
 }
 
 /// A broker's groups that have a place in a topic, and that the client may not describe.
@@ -311,6 +327,27 @@ impl fmt::Display for HiddenGroups {
     }
 }
 
+impl RunningProducer {
+    fn parse_all(text: &str) -> Option<Vec<Self>> {
+        let mut fields = Fields::of(text, "producers")?;
+        let next = || {
+            Some(Self {
+                has_keys: fields.value()?,
+                skips_acks: fields.value()?,
+                host: fields.value()?,
+                client_id: fields.value()?,
+            })
+        };
+        Some(std::iter::from_fn(next).collect())
+    }
+
+    /// The client chooses its ID, so separators in it are replaced.
+    fn encode(&self) -> String {
+        let client_id = self.client_id.replace([' ', ','], "_");
+        format!("{},{},{},{client_id}", self.has_keys, self.skips_acks, self.host)
+    }
+}
+
 impl Status {
     pub fn parse(text: &str) -> Self {
         let mut drained = Vec::new();
@@ -324,6 +361,7 @@ impl Status {
             drained,
             last_batches: LastBatches::parse(text),
             hidden_groups: HiddenGroups::parse(text).unwrap_or_default(),
+            producers: RunningProducer::parse_all(text),
         }
     }
 
@@ -331,6 +369,33 @@ impl Status {
         let drained: Vec<String> =
             self.drained.iter().map(|(index, end)| format!("{index},{end}")).collect();
         let Self { mark, last_batches, hidden_groups, .. } = self;
-        format!("{} drained={} {last_batches} {hidden_groups}", mark.encode(), drained.join(","))
+        let drained = drained.join(",");
+        let mut text = format!("{} drained={drained} {last_batches} {hidden_groups}", mark.encode());
+        if let Some(producers) = &self.producers {
+            text.push_str(" producers=");
+            text.push_str(&Vec::from_iter(producers.iter().map(RunningProducer::encode)).join(","));
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_producers_differ_from_unknown_ones_and_a_client_id_adds_no_words() {
+        let producer = |client_id: &str| RunningProducer {
+            client_id: client_id.to_owned(),
+            host: "::1".to_owned(),
+            has_keys: true,
+            skips_acks: false,
+        };
+        let sent = |producers| Status::parse(&Status { producers, ..Status::default() }.encode());
+        assert_eq!(sent(None).producers, None);
+        assert_eq!(sent(Some(Vec::new())).producers, Some(Vec::new()));
+        let status = sent(Some(vec![producer("a seal=1,2"), producer("")]));
+        assert_eq!(status.producers, Some(vec![producer("a_seal=1_2"), producer("")]));
+        assert_eq!(status.mark, TopicMark::default());
     }
 }

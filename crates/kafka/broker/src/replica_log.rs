@@ -67,7 +67,7 @@ impl ShardLog for ReplicaLog {
     fn append(&self, leader_epoch: i32, batch: Bytes, verified: Verified) -> Result<i64, LogError> {
         let invalid = || LogError::Invalid("invalid record batch".to_owned());
         let batch = StampedBatch::new(&batch).ok().flatten().ok_or_else(invalid)?;
-        let batch = ValidBatch { batch, log_append_time: -1 };
+        let batch = ValidBatch { batch, log_append_time: -1, may_have_keys: true };
         let now_ms = self.env.clock().wall_ms();
         let appended = self.partition.append_coordinated(batch, leader_epoch, verified, now_ms);
         appended.map(|appended| appended.base_offset).map_err(|error| append_error(&error))

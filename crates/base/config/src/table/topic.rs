@@ -112,6 +112,10 @@ pub(super) const ROWS: &[Setting] = &[
         .internal()
         .works()
         .doc("Overrides `segment.bytes`. For testing only."),
+    boolean("key.remapping.enable", false).own().works().doc(
+        "Allow more partitions although the topic is compacted and has records, or a queue reads it \
+         in key order. Keys then map to other partitions; `ottla topic repartition` avoids that.",
+    ),
     list("leader.replication.throttled.replicas", "").valid(Valid::ThrottledReplicas).works().doc(
         "Replicas throttled by `leader.replication.throttled.rate`: `*`, or \
          `partition:broker,...`.",

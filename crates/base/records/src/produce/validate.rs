@@ -57,6 +57,8 @@ pub struct ValidBatch {
     /// The append time in ms since the Unix epoch if the topic uses it, else -1 (kafka-semantics
     /// 14).
     pub log_append_time: i64,
+    /// False if no record has a key. The records of a trusted batch are not read, so they may.
+    pub may_have_keys: bool,
 }
 
 impl ProducedBatch {
@@ -123,7 +125,8 @@ impl ProducedBatch {
             stamped
         };
         if rules.trusts_compressed && check.is_header_enough(compression) {
-            return Ok(ValidBatch { batch: unchanged(batch.max_timestamp()), log_append_time });
+            let batch = unchanged(batch.max_timestamp());
+            return Ok(ValidBatch { batch, log_append_time, may_have_keys: true });
         }
         let Codecs { decompressor, compressor } = codecs;
         let records = batch.records_with(decompressor, rules.max_decompressed_bytes)?;
@@ -136,7 +139,7 @@ impl ProducedBatch {
             check_size(rebuilt.len(), rules)?;
             StampedBatch::of_whole_v2(&rebuilt)
         };
-        Ok(ValidBatch { batch, log_append_time })
+        Ok(ValidBatch { batch, log_append_time, may_have_keys: found.has_keys })
     }
 }
 
@@ -166,6 +169,7 @@ struct RecordSummary {
     max_timestamp: i64,
     /// True if the offset deltas are 0, 1, 2 and so on.
     is_consecutive: bool,
+    has_keys: bool,
 }
 
 /// One pass over the records of a batch.
@@ -201,7 +205,7 @@ impl RecordCheck<'_> {
 
     /// Checks every record (kafka-semantics 11 to 13). Allocates memory only for invalid records.
     fn check(&self, records: &Records<'_>) -> Result<RecordSummary, Rejection> {
-        let mut found = RecordSummary { max_timestamp: NO_TIMESTAMP, is_consecutive: true };
+        let mut found = RecordSummary { max_timestamp: NO_TIMESTAMP, is_consecutive: true, has_keys: false };
         let mut errors = Vec::new();
         let mut total = 0;
         let mut has_invalid_timestamp = false;
@@ -223,6 +227,7 @@ impl RecordCheck<'_> {
             }
             found.max_timestamp = found.max_timestamp.max(record.timestamp);
             found.is_consecutive &= record.offset == index as i64;
+            found.has_keys |= record.key_size >= 0;
         }
         if total > 0 {
             let errors = RecordErrors { errors, total, has_invalid_timestamp };

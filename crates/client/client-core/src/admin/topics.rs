@@ -138,6 +138,34 @@ impl Admin {
         count: i32,
         assignment: Option<Vec<Vec<i32>>>,
     ) -> CallFuture<'a, ()> {
+        self.create_partitions_tagged(topic, count, assignment, TaggedFields::new())
+    }
+
+    /// Raises the number of partitions of a copy to the `count` of its source. Its records keep the
+    /// partitions that they have there, so this is allowed where keys must not move.
+    ///
+    /// # Errors
+    /// The broker rejects the request.
+    pub fn follow_partitions<'a>(&'a self, topic: &'a Str, count: i32) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            // The request has no tagged fields before Apache Kafka 2.5.
+            match self.create_partitions(topic, count, None).await {
+                Err(Error::Refused { code: ErrorCode::PolicyViolation, .. }) => {}
+                result => return result,
+            }
+            let mut tags = TaggedFields::new();
+            tags.push(wire::topic_change::tag::FOLLOWS_SOURCE, wire::Bytes::new());
+            self.create_partitions_tagged(topic, count, None, tags).await
+        })
+    }
+
+    fn create_partitions_tagged<'a>(
+        &'a self,
+        topic: &'a Str,
+        count: i32,
+        assignment: Option<Vec<Vec<i32>>>,
+        unknown_tagged_fields: TaggedFields,
+    ) -> CallFuture<'a, ()> {
         Box::pin(async move {
             let place = |broker_ids| CreatePartitionsAssignment {
                 broker_ids,
@@ -151,7 +179,8 @@ impl Admin {
                     ..CreatePartitionsTopic::default()
                 }],
                 timeout_ms: CHANGE_TIMEOUT_MS,
-                ..CreatePartitionsRequest::default()
+                validate_only: false,
+                unknown_tagged_fields,
             };
             let response = self.cluster.call(&request).await?;
             for result in response.results {

@@ -240,7 +240,7 @@ impl Cluster {
         let mut builder = BatchBuilder::new(0);
         builder.push_key_value(world.now_ms(), None, Some(value.as_bytes()));
         let batch = StampedBatch::new(&builder.build()).unwrap().unwrap();
-        let batch = ValidBatch { batch, log_append_time: -1 };
+        let batch = ValidBatch { batch, log_append_time: -1, may_have_keys: true };
         let appended =
             world.partition.append_produced(batch, -1, Verified::default(), world.now_ms());
         let awaits = appended.unwrap().awaits;

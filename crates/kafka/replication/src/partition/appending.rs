@@ -163,7 +163,7 @@ impl Partition {
 
     fn append(
         &self,
-        ValidBatch { batch, log_append_time }: ValidBatch,
+        ValidBatch { batch, log_append_time, .. }: ValidBatch,
         by: &Appender<'_>,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {

@@ -104,7 +104,7 @@ fn valid_batch(world: &World, value: &str) -> ValidBatch {
     let mut builder = BatchBuilder::new(0);
     builder.push_key_value(world.now_ms(), None, Some(value.as_bytes()));
     let batch = StampedBatch::new(&builder.build()).unwrap().unwrap();
-    ValidBatch { batch, log_append_time: -1 }
+    ValidBatch { batch, log_append_time: -1, may_have_keys: true }
 }
 
 fn produce(world: &World, value: &str) -> Appended {
