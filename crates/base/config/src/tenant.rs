@@ -25,7 +25,8 @@ const NAMING_TOPICS: [&str; 2] = ["errors.deadletterqueue.topic.name", "queue.to
 
 /// The beginnings of the unlisted topic and group settings that tenants may change, besides those
 /// of their jobs. Others are closed, since a setting can make the node act with its own permissions.
-const OWN_AND_OPEN: [&str; 5] = ["deletion.protection", "key.remapping.enable", "queue.", "streams.", "trash.keep.records"];
+const OWN_AND_OPEN: [&str; 5] =
+    ["deletion.protection", "key.remapping.enable", "queue.", "streams.", "trash.keep.records"];
 
 /// The broker settings that tenants see, besides the defaults of topic and group settings.
 const SHOWN: [&str; 9] = [

@@ -370,7 +370,8 @@ impl Status {
             self.drained.iter().map(|(index, end)| format!("{index},{end}")).collect();
         let Self { mark, last_batches, hidden_groups, .. } = self;
         let drained = drained.join(",");
-        let mut text = format!("{} drained={drained} {last_batches} {hidden_groups}", mark.encode());
+        let mut text =
+            format!("{} drained={drained} {last_batches} {hidden_groups}", mark.encode());
         if let Some(producers) = &self.producers {
             text.push_str(" producers=");
             text.push_str(&Vec::from_iter(producers.iter().map(RunningProducer::encode)).join(","));

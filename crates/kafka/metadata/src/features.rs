@@ -43,6 +43,10 @@ pub const JOB_TRANSACTIONS: &str = "ottla.job.transactions";
 /// Like [`TENANTS`]: the broker keeps the DENY ACLs of disabled users apart from the others.
 pub const LOCKOUTS: &str = "ottla.lockouts";
 
+/// Like [`TENANTS`]: the node knows `key.remapping.enable` and the former names of topics. A controller
+/// registers with it too.
+pub const KEY_GUARDS: &str = "ottla.key.guards";
+
 /// A range of feature levels. Both ends are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelRange {
@@ -149,14 +153,14 @@ pub fn check_supported(name: &str, level: i16) -> Result<(), UnsupportedFeature>
 /// Returns the features with which a broker registers.
 pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
     supported().chain(
-        [ENCRYPTION, JOB_TRANSACTIONS, LOCKOUTS, TENANTS, TOPIC_CHANGES, TRASH]
+        [ENCRYPTION, JOB_TRANSACTIONS, KEY_GUARDS, LOCKOUTS, TENANTS, TOPIC_CHANGES, TRASH]
             .map(|name| (name, LevelRange { min: 0, max: 1 })),
     )
 }
 
 /// Returns the features with which a controller registers.
 pub fn of_controller() -> impl Iterator<Item = (&'static str, LevelRange)> {
-    supported().chain([(TOPIC_CHANGES, LevelRange { min: 0, max: 1 })])
+    supported().chain([KEY_GUARDS, TOPIC_CHANGES].map(|name| (name, LevelRange { min: 0, max: 1 })))
 }
 
 /// Returns the feature levels of a new cluster at `version`, sorted by name as Kafka writes them.

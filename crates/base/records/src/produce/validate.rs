@@ -205,7 +205,8 @@ impl RecordCheck<'_> {
 
     /// Checks every record (kafka-semantics 11 to 13). Allocates memory only for invalid records.
     fn check(&self, records: &Records<'_>) -> Result<RecordSummary, Rejection> {
-        let mut found = RecordSummary { max_timestamp: NO_TIMESTAMP, is_consecutive: true, has_keys: false };
+        let mut found =
+            RecordSummary { max_timestamp: NO_TIMESTAMP, is_consecutive: true, has_keys: false };
         let mut errors = Vec::new();
         let mut total = 0;
         let mut has_invalid_timestamp = false;

@@ -21,7 +21,7 @@ use super::{
     Controller, Decision, PARTITIONS_PER_REQUEST_MAX, PartitionQuota, RECORDS_PER_REQUEST_MAX,
     Random, check_record_count,
 };
-use crate::features::TOPIC_CHANGES;
+use crate::features::{KEY_GUARDS, TOPIC_CHANGES};
 use crate::image::{ConfigMap, MarksImage, Partition, ResourceType, Topic};
 
 const TIERED: &str = "remote.storage.enable";
@@ -87,7 +87,8 @@ impl Controller {
                 self.check_access(&topic.name, &change.name, Grants::Move, &change.by)?;
                 check_seal(&mark, token, change)?;
                 let acls = self.move_acls(&topic.name, &change.name, Grants::Move, random)?;
-                [self.move_records(topic, topic, &change.name, mark), acls].concat()
+                let former_name = Vec::from_iter(self.former_name_record(topic));
+                [self.move_records(topic, topic, &change.name, mark), acls, former_name].concat()
             }
             Action::Replace(replace) => {
                 check_seal(&mark, replace.token, change)?;
@@ -213,6 +214,14 @@ impl Controller {
         self.check_stays_backed_up(&topic.name, name)
     }
 
+    /// Keeps clients from auto-creating the name that a topic gives up. An older broker would list the
+    /// mark among its settings.
+    fn former_name_record(&self, topic: &Topic) -> Option<MetadataRecord> {
+        let mut brokers = self.image.cluster.brokers.values();
+        let is_known = brokers.all(|it| it.features.contains_key(KEY_GUARDS));
+        is_known.then(|| MarksImage::former_name_record(&topic.name, Some(topic.id)))
+    }
+
     fn is_copy_of(&self, id: Uuid, topic: &Topic) -> bool {
         self.image.topic_mark(id).copy.is_some_and(|it| it.source == topic.id)
     }
@@ -322,6 +331,11 @@ impl Controller {
         });
         let mark = TopicMark { replaced, ..TopicMark::default() };
         records.extend(self.move_records(replacement, topic, name, mark));
+        for (former_name, _) in
+            self.image.marks.former_names.iter().filter(|(_, id)| **id == topic.id)
+        {
+            records.push(MarksImage::former_name_record(former_name, Some(replacement.id)));
+        }
         if !change.last_batches.0.is_empty() {
             let batches = Some(&change.last_batches);
             records.push(MarksImage::last_batches_record(replacement.id, batches));
@@ -360,7 +374,16 @@ impl Controller {
     pub(super) fn topic_marks_due_ms(&self) -> Option<i64> {
         let marks = self.image.marks.changed_topics.iter();
         let batches = self.image.marks.last_batches.keys().map(|id| self.last_batches_due_ms(*id));
-        marks.filter_map(|(id, mark)| self.mark_due_ms(*id, mark)).chain(batches).min()
+        let names = self.outdated_former_names().next().map(|_| i64::MIN);
+        marks.filter_map(|(id, mark)| self.mark_due_ms(*id, mark)).chain(batches).chain(names).min()
+    }
+
+    /// Those whose topic is gone, or that a topic has again.
+    fn outdated_former_names(&self) -> impl Iterator<Item = &Str> {
+        self.image.marks.former_names.iter().filter_map(|(name, id)| {
+            let is_outdated = !self.image.keeps_topic(*id) || self.image.topics.id(name).is_some();
+            is_outdated.then_some(name)
+        })
     }
 
     fn last_batches_due_ms(&self, id: Uuid) -> i64 {
@@ -372,7 +395,7 @@ impl Controller {
         if self.image.keeps_topic(id) { mark.seal.map(|it| it.until_ms) } else { Some(i64::MIN) }
     }
 
-    /// Removes abandoned seals, the marks of topics that are gone, and old [`LastBatches`].
+    /// Removes abandoned seals, the marks of topics that are gone, outdated former names, and old [`LastBatches`].
     pub(super) fn expire_topic_marks(&self, now_ms: i64, records: &mut Vec<MetadataRecord>) {
         let marks = self.image.marks.changed_topics.iter();
         let due = marks.filter(|it| self.mark_due_ms(*it.0, it.1).is_some_and(|ms| ms <= now_ms));
@@ -384,6 +407,9 @@ impl Controller {
         let due = ids.filter(|id| self.last_batches_due_ms(**id) <= now_ms);
         for id in due.take(RECORDS_PER_REQUEST_MAX / 10) {
             records.push(MarksImage::last_batches_record(*id, None));
+        }
+        for name in self.outdated_former_names().take(RECORDS_PER_REQUEST_MAX / 10) {
+            records.push(MarksImage::former_name_record(name, None));
         }
     }
 }

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use system_topics::hidden::{
-    LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, ORDINARY_TOPIC_PREFIX, ORIGIN_PREFIX,
-    TOPIC_CHANGE_PREFIX,
+    FORMER_NAME_PREFIX, LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, ORDINARY_TOPIC_PREFIX,
+    ORIGIN_PREFIX, TOPIC_CHANGE_PREFIX,
 };
 use system_topics::origin::TopicOrigin;
 use wire::acl::{LITERAL, USER};
@@ -31,6 +31,8 @@ pub struct MarksImage {
     pub(crate) origins: SharedTree<Uuid, Str>,
     /// For a topic that has lately replaced another, what producers may send again.
     pub last_batches: SharedTree<Uuid, Arc<LastBatches>>,
+    /// The names that renames have freed, each with the topic that had it.
+    pub(crate) former_names: SharedTree<Str, Uuid>,
 }
 
 /// What a deleted user has left. It is stored as `ID,ID,partial,at=MS,by=PRINCIPAL`.
@@ -84,6 +86,11 @@ impl MarksImage {
         record(format!("{LAST_BATCHES_PREFIX}{id}"), batches.map(LastBatches::to_string))
     }
 
+    /// Without an ID, the record removes the mark.
+    pub(crate) fn former_name_record(name: &str, id: Option<Uuid>) -> MetadataRecord {
+        record(format!("{FORMER_NAME_PREFIX}{name}"), id.map(|it| it.to_string()))
+    }
+
     pub(crate) fn origin_record(id: Uuid, origin: Option<&Str>) -> MetadataRecord {
         record(format!("{ORIGIN_PREFIX}{id}"), origin.map(Str::to_string))
     }
@@ -104,7 +111,9 @@ impl MarksImage {
         let batches = self.last_batches.iter();
         let batches = batches.map(|it| Self::last_batches_record(*it.0, Some(&**it.1)));
         let origins = self.origins.iter().map(|(id, text)| Self::origin_record(*id, Some(text)));
-        acls.chain(ordinary).chain(changed).chain(origins).chain(batches)
+        let names = self.former_names.iter();
+        let names = names.map(|(name, id)| Self::former_name_record(name, Some(*id)));
+        acls.chain(ordinary).chain(changed).chain(origins).chain(batches).chain(names)
     }
 }
 
@@ -134,6 +143,12 @@ impl Image {
             mark.copy = None;
         }
         mark
+    }
+
+    /// The present name of the topic that had this one before a rename.
+    pub fn renamed_to(&self, former_name: &str) -> Option<&Str> {
+        let id = self.marks.former_names.get(former_name)?;
+        self.topics.by_id(*id).map(|topic| &topic.name)
     }
 
     /// The encoded [`TopicOrigin`] of a topic that was restored or failed over, or is being restored.
@@ -185,6 +200,14 @@ impl Image {
                 None => marks.remove(user),
             };
             return Some(Replayed::Scram);
+        }
+        if let Some(name) = record.name.strip_prefix(FORMER_NAME_PREFIX) {
+            let marks = &mut Arc::make_mut(&mut self.marks).former_names;
+            match record.value.as_ref().and_then(|id| id.parse().ok()) {
+                Some(id) => marks.insert(Str::copy_from(name), id),
+                None => marks.remove(name),
+            };
+            return Some(Replayed::Nothing);
         }
         if let Some(id) = record.name.strip_prefix(ORIGIN_PREFIX) {
             let id: Uuid = id.parse().ok()?;
@@ -251,11 +274,13 @@ mod tests {
             ),
             MarksImage::ordinary_topic_record(id(1), true),
             record(format!("topic.origin.{}", id(1)), Some("event=restore".to_owned())),
+            record("topic.former.name.a.b".to_owned(), Some(id(1).to_string())),
         ];
         for mark in &marks {
             image.replay(0, mark).expect("a record");
         }
         assert!(image.is_ordinary_topic("t.ottla-old") && image.configs.is_empty());
+        assert_eq!(image.renamed_to("a.b").map(Str::as_str), Some("t.ottla-old"));
         let snapshot = image.to_records();
         assert!(marks.iter().all(|mark| snapshot.contains(mark)));
     }

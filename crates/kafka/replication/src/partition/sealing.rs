@@ -34,6 +34,14 @@ impl Partition {
         batches.iter().take(max).filter_map(|(_, offset)| fingerprint(offset.0)).collect()
     }
 
+    /// Keeps an idempotent producer's next batches from overtaking one that was rejected before its
+    /// append. librdkafka would take their acknowledgement for that of the rejected one too.
+    pub fn note_rejected(&self, header: &BatchHeader<'_>) {
+        if header.has_producer_id() {
+            self.context.producers.note_rejected(self, header);
+        }
+    }
+
     /// The log end offset of a sealed leader whose records are all replicated and decided.
     pub fn drained_end(&self) -> Option<i64> {
         let state = self.lock_to_serve().ok()?;

@@ -23,6 +23,7 @@ fn a_hidden_setting_is_written_only_by_its_writers_and_never_listed() {
         (format!("topic.ordinary.{id}"), "true", &[]),
         (format!("topic.change.{id}"), "seal=1,1", &[]),
         (format!("topic.last.batches.{id}"), "batches=", &[]),
+        ("topic.former.name.t".to_owned(), &id, &[]),
         (format!("topic.origin.{id}"), "event=restore", &[]),
         (format!("trash.topic.{id}.0"), "1", &[]),
         (format!("trash.records.{id}.0"), "1", &[]),
