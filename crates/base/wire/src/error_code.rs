@@ -163,13 +163,13 @@ error_codes! {
         "Commit fewer offsets or less metadata at a time.";
     29, TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED", Fatal,
         "Topic authorization failed.",
-        "Grant the principal the required permission: `kafka-acls --add --topic`.";
+        "`ottla why-denied USER OPERATION topic:NAME` names the missing ACL or the DENY.";
     30, GroupAuthorizationFailed, "GROUP_AUTHORIZATION_FAILED", Fatal,
         "Group authorization failed.",
-        "Grant the principal the required permission: `kafka-acls --add --group`.";
+        "`ottla why-denied USER OPERATION group:NAME` names the missing ACL or the DENY.";
     31, ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED", Fatal,
         "Cluster authorization failed.",
-        "Grant the principal the required permission: `kafka-acls --add --cluster`.";
+        "`ottla why-denied USER OPERATION cluster` names the missing ACL or the DENY.";
     32, InvalidTimestamp, "INVALID_TIMESTAMP", Fatal,
         "The timestamp of the message is out of acceptable range.",
         "Send a timestamp closer to the current time, or raise `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms` of the topic.";
@@ -235,7 +235,7 @@ error_codes! {
         "No action is needed: the new coordinator takes over.";
     53, TransactionalIdAuthorizationFailed, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", Fatal,
         "Transactional Id authorization failed.",
-        "Grant the principal the required permission: `kafka-acls --add --transactional-id`.";
+        "`ottla why-denied USER OPERATION transactional-id:NAME` names the missing ACL or the DENY.";
     54, SecurityDisabled, "SECURITY_DISABLED", Fatal,
         "Security features are disabled.",
         "Set `authorizer.class.name` before using ACLs.";

@@ -238,6 +238,14 @@ mod tests {
     }
 
     #[test]
+    fn a_denial_is_not_blamed_on_a_missing_grant() {
+        for code in [ErrorCode::TopicAuthorizationFailed, ErrorCode::GroupAuthorizationFailed] {
+            let text = shown(&ClientError::refused(code.code(), None).into());
+            assert!(text.contains("ottla why-denied") && !text.contains("--add"), "{text}");
+        }
+    }
+
+    #[test]
     fn a_login_at_a_listener_without_sasl_is_not_blamed_on_the_client() {
         let error = ClientError::refused(ErrorCode::IllegalSaslState.code(), None);
         assert!(shown(&error.into()).contains("leave out --user"));

@@ -99,7 +99,8 @@ async fn committed_offsets(
             Err(client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. })
         ) {
             return Err(Error::Refused(
-                "counting records from the end needs Read on the topic; give an offset or a time"
+                "finding the last records needs Read on the topic\n  `ottla why-denied USER read \
+                 topic:NAME` names the missing ACL or the DENY."
                     .to_owned(),
             ));
         }
