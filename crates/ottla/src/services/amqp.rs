@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_server::{Config, Definitions, Management, Server};
+use amqp_server::{Config, Definitions, Management, Registries, Server};
 use client_core::{ClientConfig, Cluster};
 use config::{Origin, ServerConfig};
 use env::{Env, ListenOptions};
@@ -16,6 +16,7 @@ use service::{
 };
 use service_config::AmqpConfig;
 
+use super::schema_registry::client_for_rules;
 use super::{amqp_management, amqp_owners, amqp_passwords, amqp_tls};
 
 const CLIENT_ID: &str = "ottla-amqp";
@@ -23,7 +24,7 @@ const LISTENERS: &str = system_topics::AMQP.listeners[0].setting;
 
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::AMQP,
-    needs: &[],
+    needs: &[&system_topics::REGISTRY],
     // Its start decides that.
     is_required: false,
     start: |host, running| Box::pin(start(host, running)),
@@ -77,7 +78,14 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         record_locks_max: share.max_partition_max_record_locks,
         owner_check: None,
         password_check: None,
+        registries: None,
     })
+}
+
+fn registries(host: Host<'_>) -> Registries {
+    let config = host.config.clone();
+    let own = host.needed(&system_topics::REGISTRY).api.clone();
+    Registries::new(move |env, tenant| client_for_rules(env, &config, own.as_ref(), tenant))
 }
 
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
@@ -88,6 +96,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let urls = host.listeners.iter().map(|listener| as_http(listener));
     let urls = urls.collect::<Result<Vec<_>, _>>()?;
     let mut server_config = server_config(env, config)?;
+    server_config.registries = Some(registries(host));
     let access = amqp_tls::access(host, CLIENT_ID, &urls).await.map_err(start_error)?;
     match access {
         Access::Open(_) => server_config.password_check = Some(amqp_passwords::check(host)),

@@ -12,17 +12,13 @@ use lakehouse::{
     Commands, Detached, LogHolds, Registries, Shared, TableSettings, Tables, claim_warehouse,
 };
 use node::StartError;
-use schema_client::Client;
 use service::{Host, Running, Service, publish_jobs, run_jobs};
 use web::Handler;
-use web::header::{HeaderName, HeaderValue};
 
 use super::commands::ManageTables;
-use super::schema_registry::TENANT_HEADER;
+use super::schema_registry::client_for_services;
 
 const CLIENT_ID: &str = "ottla-iceberg";
-const NO_REGISTRY: &str = "this broker's Schema Registry has not started; give it a free port with \
-                           schema.registry.listeners, or set confluent.schema.registry.url";
 
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::ICEBERG_WRITER,
@@ -94,25 +90,11 @@ impl Broker {
         Ok(self.thread.get_or_init(|| env))
     }
 
-    /// A tenant's schemas are always in the node's own registry.
     fn registries(&self, env: &Env) -> Registries {
         let (env, own, config) = (env.clone(), self.registry.clone(), self.config.clone());
         Box::new(move |table: &TableSettings| {
-            let url = &config.products.schema_registry_url;
-            if !url.is_empty() && table.tenant.is_none() {
-                let ssl =
-                    |name: &str| config.static_config().get(name.strip_prefix("schema.registry.")?);
-                return Client::from_settings(&env, url, ssl).map(Some);
-            }
-            let Some(own) = &own else {
-                // `auto` must not take a registry that has failed for one without the subject.
-                let is_disabled = config.products.registry_listeners.is_empty();
-                return if is_disabled { Ok(None) } else { Err(NO_REGISTRY.to_owned()) };
-            };
-            let client = Client::in_process(&env, Arc::clone(own));
-            let Some(tenant) = &table.tenant else { return Ok(Some(client)) };
-            let tenant = HeaderValue::from_str(tenant).map_err(|error| error.to_string())?;
-            Ok(Some(client.with_header(HeaderName::from_static(TENANT_HEADER), tenant)))
+            // `auto` must not take a registry that has failed for one without the subject.
+            client_for_services(&env, &config, own.as_ref(), table.tenant.as_deref())
         })
     }
 

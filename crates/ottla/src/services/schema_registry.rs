@@ -6,16 +6,18 @@ use std::time::Duration;
 
 use clap::Args;
 use client_core::{Cluster, Users};
-use config::StaticConfig;
+use config::{ServerConfig, StaticConfig};
 use env::Env;
 use node::{BrokerView, StartError, settings};
 use registry::{ForwardedWrites, Registry, Settings};
 use requests::Identity;
+use schema_client::Client;
 use service::{
     Access, Forwarding, Hold, Host, LoggedIn, REALM, RecoveryHold, Running, Service, start_error,
 };
 use service_config::RegistryConfig;
-use web::{Answering, Handler, Request};
+use web::header::{HeaderName, HeaderValue};
+use web::{Answering, Handler, Request, Response};
 use wire::Str;
 
 use crate::services::standalone::{ProductArguments, run_alone, tls_of};
@@ -27,6 +29,8 @@ const CLIENT_ID: &str = "schema-registry";
 const BESIDE_BROKER: &str = system_topics::REGISTRY.listeners[0].setting;
 /// In a request to [`Running::api`], the tenant whose registry is meant.
 pub(crate) const TENANT_HEADER: &str = "ottla-tenant";
+const NO_REGISTRY: &str = "this broker's Schema Registry has not started; give it a free port with \
+                           schema.registry.listeners, or set confluent.schema.registry.url";
 
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::REGISTRY,
@@ -183,6 +187,53 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     running.also(own.spawn("schemas", follow_topics(host.view.clone(), registry, recovery)));
     *started = running;
     Ok(())
+}
+
+/// Opens the registry of the broker's settings, or else the node's own, which always has a tenant's
+/// schemas. `None` means that the node has none.
+///
+/// # Errors
+/// The settings are invalid, or the node's registry has failed to start.
+pub(crate) fn client_for_services(
+    env: &Env,
+    config: &ServerConfig,
+    own: Option<&Arc<dyn Handler>>,
+    tenant: Option<&str>,
+) -> Result<Option<Client>, String> {
+    let url = &config.products.schema_registry_url;
+    if !url.is_empty() && tenant.is_none() {
+        let ssl = |name: &str| config.static_config().get(name.strip_prefix("schema.registry.")?);
+        return Client::from_settings(env, url, ssl).map(Some);
+    }
+    let Some(own) = own else {
+        let is_disabled = config.products.registry_listeners.is_empty();
+        return if is_disabled { Ok(None) } else { Err(NO_REGISTRY.to_owned()) };
+    };
+    let client = Client::in_process(env, Arc::clone(own));
+    let Some(tenant) = tenant else { return Ok(Some(client)) };
+    let tenant = HeaderValue::from_str(tenant).map_err(|error| error.to_string())?;
+    Ok(Some(client.with_header(HeaderName::from_static(TENANT_HEADER), tenant)))
+}
+
+/// For a service that needs the registry only for its rules for readers. If that cannot be opened, the
+/// records that name a schema wait as in an outage, and the others pass.
+pub(crate) fn client_for_rules(
+    env: &Env,
+    config: &ServerConfig,
+    own: Option<&Arc<dyn Handler>>,
+    tenant: Option<&str>,
+) -> Option<Client> {
+    client_for_services(env, config, own, tenant)
+        .unwrap_or_else(|reason| Some(Client::in_process(env, Arc::new(Unavailable(reason)))))
+}
+
+/// Responds to every request with the reason.
+struct Unavailable(String);
+
+impl Handler for Unavailable {
+    fn answer(&self, _: Request) -> Answering {
+        Box::pin(std::future::ready(Response::error(503, &self.0)))
+    }
 }
 
 /// The registry with the node's own permissions. No listener serves it.

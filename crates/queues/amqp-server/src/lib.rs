@@ -36,6 +36,7 @@ mod topics;
 pub use amqp_core::definitions::Definitions;
 pub use amqp_core::names;
 pub use amqp_core::topology::{OwnedRoute, Permission};
+pub use bridge::Registries;
 pub use management::Management;
 pub use owners::OwnerCheck;
 pub use server::{Access, Config, PasswordCheck, RouteSelection, Server};

@@ -59,6 +59,8 @@ pub struct Config {
     pub owner_check: Option<OwnerCheck>,
     /// Rejects logins with [`Access::Open`].
     pub password_check: Option<PasswordCheck>,
+    /// Without them, exchanges publish the records of a topic as they are stored.
+    pub registries: Option<bridge::Registries>,
 }
 
 impl Config {

@@ -13,7 +13,7 @@ use client_core::{
 use env::{Env, Instant};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use schema_client::{Part, ReadError, ReadRules, schema_header};
+use schema_client::{ReadError, ReadRules};
 use tls::Connector;
 use tokio::sync::oneshot;
 use web::client::Client;
@@ -162,16 +162,8 @@ impl Runner {
         record: &mut ConsumedRecord,
     ) -> Result<(), ReadError> {
         let Some(registry) = &self.registry else { return Ok(()) };
-        for (part, bytes) in [(Part::Key, &mut record.key), (Part::Value, &mut record.value)] {
-            let Some(stored) = bytes else { continue };
-            let header = schema_header(part, &record.headers);
-            if let Some(changed) =
-                rules.apply(registry, &record.topic, part, stored, header).await?
-            {
-                *stored = changed;
-            }
-        }
-        Ok(())
+        let ConsumedRecord { topic, key, value, headers, .. } = record;
+        rules.apply_to_record(registry, topic, (key, value), headers).await
     }
 
     fn client(&self) -> Client {

@@ -11,10 +11,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Env, Instant};
 use parking_lot::RwLock;
+use records::Header;
 use schema::framing::{Frame, Part, SchemaId};
 
 use crate::rules::{Origin, ReadError, RecordRules, has_rules};
-use crate::{Client, ParsedSchema, RequestError, Schema, subject};
+use crate::{Client, ParsedSchema, RequestError, Schema, schema_header, subject};
 
 /// A running reader applies a new rule to the records of an older version after this time.
 const TTL: Duration = Duration::from_secs(10);
@@ -111,6 +112,27 @@ impl ReadRules {
             return Ok(None);
         }
         self.find(client, records, None).await?.map_or(Ok(None), |it| it.apply(bytes, header))
+    }
+
+    /// Replaces the key and the value of a record by those that a reader gets.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn apply_to_record(
+        &self,
+        client: &Client,
+        topic: &str,
+        (key, value): (&mut Option<Bytes>, &mut Option<Bytes>),
+        headers: &[Header],
+    ) -> Result<(), ReadError> {
+        for (part, bytes) in [(Part::Key, key), (Part::Value, value)] {
+            let Some(stored) = bytes else { continue };
+            let header = schema_header(part, headers);
+            if let Some(changed) = self.apply(client, topic, part, stored, header).await? {
+                *stored = changed;
+            }
+        }
+        Ok(())
     }
 
     /// Like [`Self::apply`], for a reader that has this cache to itself, and so needs no lock.

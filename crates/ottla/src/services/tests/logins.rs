@@ -2,7 +2,7 @@
 
 #[allow(dead_code, reason = "the tests of amqp-server use the rest")]
 #[path = "../../../../queues/amqp-server/tests/server/peer.rs"]
-mod peer;
+pub(super) mod peer;
 
 use client_core::{Admin, ClientConfig, Cluster, NewTopic, ScramChange};
 use env::Sim;
@@ -29,7 +29,7 @@ const MIXED: [(&str, &str); 7] = [
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("super.users", "User:ANONYMOUS;User:node"),
 ];
-const AMQP: [(&str, &str); 4] = [
+pub(super) const AMQP: [(&str, &str); 4] = [
     ("amqp.listeners", "amqp://127.0.0.1:5672"),
     ("share.coordinator.state.topic.replication.factor", "1"),
     ("share.coordinator.state.topic.min.isr", "1"),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp_codec::{Method, Table};
 use client_core::{Admin, NewTopic, StateTopic};
 use env::Sim;
 use job_status::JobState;
@@ -10,6 +11,8 @@ use parking_lot::Mutex;
 use queue_admin::{NewQueue, Source};
 use serde_json::{Value, json};
 
+use super::logins::AMQP;
+use super::logins::peer::Peer;
 use super::permissions::super_user;
 use super::tenants::{jobs_of, with_tenants};
 use super::{OF_USERS, World, start};
@@ -175,6 +178,44 @@ fn jobs_apply_a_mask_and_stop_at_one_that_cannot_run() {
         }
         world.env.sleep(SETTLE).await;
         assert_masked(&world, &pushed, 3).await;
+    });
+}
+
+#[test]
+fn an_exchange_publishes_a_masked_record_or_waits() {
+    let sim = Sim::new(45);
+    let broker = sim.node("broker");
+    sim.block_on(async {
+        let world = start(broker.start(), &[&OF_USERS[..], &AMQP].concat(), None).await;
+        write(&world, register(&world, Some(MASK)).await).await;
+        let peer = Peer::dial(&world.env, ([127, 0, 0, 1], 5672).into()).await;
+        let mut peer = peer.open("node", "of node", "/").await.unwrap();
+        let arguments = [("x-from-topic", "t"), ("x-topic-offset", "earliest")];
+        let arguments = arguments.map(|(name, it)| (name.into(), amqp_codec::Value::text(it)));
+        let declare = Method::ExchangeDeclare {
+            exchange: "x",
+            kind: "fanout",
+            passive: false,
+            durable: true,
+            auto_delete: false,
+            internal: false,
+            no_wait: false,
+            arguments: Table(arguments.into_iter().collect()),
+        };
+        peer.call(declare).await.map(drop).unwrap();
+        peer.queue("q").await;
+        peer.bind("q", "x", "").await.unwrap();
+        let mut counts = async || {
+            world.env.sleep(Duration::from_secs(20)).await;
+            let text = peer.drain("q").await.concat();
+            ["***", "Oslo", "secret"].map(|it| text.matches(it).count())
+        };
+        assert_eq!(counts().await, [1, 1, 0]);
+
+        write(&world, register(&world, Some("hash(value)")).await).await;
+        assert_eq!(counts().await, [0, 0, 0]);
+        register(&world, Some("name == 'ssn' ; '**' + '*'")).await;
+        assert_eq!(counts().await, [1, 1, 0]);
     });
 }
 

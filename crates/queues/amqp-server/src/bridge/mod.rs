@@ -3,6 +3,7 @@
 
 mod declare;
 mod encryption;
+mod masks;
 mod sink;
 mod source;
 mod worker;
@@ -23,6 +24,7 @@ use wire::Uuid;
 
 use crate::node::Node;
 use crate::ticket::Ticket;
+pub use masks::Registries;
 use worker::{Health, Worker};
 
 /// Limits how often a busy topology is searched for bridges.

@@ -15,6 +15,7 @@ use env::Backoff;
 
 use super::current;
 use super::encryption::Keys;
+use super::masks::Masks;
 use super::worker::Worker;
 use crate::error::{OrException, Result, not_found};
 use crate::ticket::{Outcome, Ticket};
@@ -94,6 +95,7 @@ fn has_destination(Worker { node, bridge, .. }: &Worker) -> bool {
 async fn read(worker: &Worker, consumer: &mut Consumer) -> Result<Infallible> {
     let node = &worker.node;
     let mut keys = Keys::default();
+    let masks = Masks::new(worker);
     consumer.subscribe(std::slice::from_ref(&worker.bridge.topic));
     loop {
         // A paused member keeps the group's offsets from expiring.
@@ -115,7 +117,7 @@ async fn read(worker: &Worker, consumer: &mut Consumer) -> Result<Infallible> {
             continue;
         }
         keys.follow(worker).await?;
-        publish(worker, consumer, records, &mut keys).await?;
+        publish(worker, consumer, records, &mut keys, &masks).await?;
         worker.report(None);
     }
 }
@@ -125,6 +127,7 @@ async fn publish(
     consumer: &mut Consumer,
     records: Vec<ConsumedRecord>,
     keys: &mut Keys,
+    masks: &Masks,
 ) -> Result<()> {
     let (mut pending, mut result) = (Vec::new(), Ok(()));
     // The records before one that is too large are committed, so that they are not repeated.
@@ -140,11 +143,15 @@ async fn publish(
     }
     let mut rest = records.into_iter().take(count);
     let mut routed = 0;
-    while let Some(record) = rest.next() {
+    while let Some(mut record) = rest.next() {
         let position = ((record.topic.clone(), record.partition), record.offset);
         let first = pending.len();
-        route(worker, record, &mut pending)?;
-        if let Err(error) = check_keys(worker, keys, &pending[first..]).await {
+        let mut checked = masks.apply(&mut record).await;
+        if checked.is_ok() {
+            route(worker, record, &mut pending)?;
+            checked = check_keys(worker, keys, &pending[first..]).await;
+        }
+        if let Err(error) = checked {
             // As for a record that is too large, no destination gets this one or a later one.
             pending.truncate(first);
             let later = rest.by_ref().rev().map(|it| ((it.topic, it.partition), it.offset));

@@ -237,6 +237,7 @@ async fn live(
         certificate_logins: false,
         owner_check: plan.has_users.then(|| owner_check(&node)),
         password_check: None,
+        registries: None,
     };
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT));
     let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");
