@@ -1,10 +1,12 @@
 //! Reads the change history, and takes changes back, for the command line and the console.
 //!
 //! An undo makes ordinary requests with the caller's client, so it needs the permissions of those.
+//! An erasure cannot be taken back; [`remaining_copies`] names what it has not reached.
 
 mod accident;
 mod created;
 mod current;
+mod erased;
 mod list;
 mod mark;
 mod older;
@@ -25,6 +27,7 @@ mod values;
 use client_core::BoxFuture;
 use web::client::{ClientRequest, ClientResponse};
 
+pub use self::erased::{Erased, remaining_copies};
 pub use self::list::{Listing, list};
 pub use self::plan::{Options, Plan, plan};
 pub use self::shown::{ShownChange, ShownEntry};

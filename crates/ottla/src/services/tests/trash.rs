@@ -396,8 +396,11 @@ fn the_console_rejects_a_deletion_that_the_trash_cannot_keep() {
             let (status, text) = delete(path).await;
             assert!(status >= 400 && text.contains("--erase"), "{path}: {status} {text}");
         }
+        run(&world, "topic branch t child").await;
         for path in ["/api/topics/t/records?erase=true", "/api/topics/t?erase=true"] {
-            assert_eq!(delete(path).await.0, 204, "{path}");
+            let (status, text) = delete(path).await;
+            let names_copy = text.contains(r#""not_erased":["the topic child "#);
+            assert!(status == 200 && names_copy, "{path}: {status} {text}");
         }
     });
 }

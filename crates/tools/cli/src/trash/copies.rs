@@ -1,33 +1,11 @@
-//! Names what still has a copy of erased records.
+//! Ends an erasure: waits for it, and names what still has a copy.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
-use broker_reports::StorageReport;
-use client_core::{Admin, Error as ClientError, unless_withheld};
+use client_core::Admin;
 use kafka_tools::error::Error;
-use wire::{Str, Uuid};
+pub(crate) use undo::Erased;
 
 use crate::show::printable;
 use crate::{Context, advice};
-
-const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A topic that was erased, or whose removed records were.
-#[derive(Clone, Debug)]
-pub(crate) struct Erased {
-    pub(crate) name: Str,
-    pub(crate) id: Uuid,
-}
-
-impl Erased {
-    /// Looks up those of the topics that exist. Call it before they are deleted.
-    pub(crate) async fn find(admin: &Admin, names: &[Str]) -> Result<Vec<Self>, Error> {
-        let topics = admin.cluster().metadata(Some(names)).await?.topics;
-        let found = topics.into_iter().filter(|it| !it.topic_id.is_zero());
-        Ok(found.filter_map(|it| Some(Self { name: it.name?, id: it.topic_id })).collect())
-    }
-}
 
 /// Waits until the files of deleted topics are gone.
 pub(crate) async fn await_topics(admin: &Admin, topics: &[Erased]) -> Result<(), Error> {
@@ -42,7 +20,7 @@ pub(crate) async fn name(context: &mut Context<'_>, topics: &[Erased]) -> Result
     if topics.is_empty() {
         return Ok(());
     }
-    let lines = Box::pin(find(&context.admin, topics)).await.map_err(|error| {
+    let lines = undo::remaining_copies(&context.admin, topics).await.map_err(|error| {
         let reason = advice::shown(&Error::from(error));
         Error::Refused(format!("the erasure is done, but its other copies are unknown: {reason}"))
     })?;
@@ -50,69 +28,4 @@ pub(crate) async fn name(context: &mut Context<'_>, topics: &[Erased]) -> Result
         context.terminal.print_error(format!("not erased: {}", printable(&line)));
     }
     Ok(())
-}
-
-async fn find(admin: &Admin, topics: &[Erased]) -> Result<Vec<String>, ClientError> {
-    let mut lines = Vec::new();
-    let late = unless_withheld(admin.brokers_late_to_erase().await)?.unwrap_or_default();
-    for id in &late.down {
-        lines.push(format!("broker {id} is down, and erases any copy when it returns"));
-    }
-    for id in &late.older {
-        lines.push(format!("broker {id} runs an older release, and erases its copy once upgraded"));
-    }
-    let ids = Vec::from_iter(topics.iter().map(|it| it.id));
-    for name in admin.copies_of_topics(&ids).await? {
-        lines.push(format!("the topic {name} began as a branch or restored copy; erase there too"));
-    }
-    let tables = match table_admin::list(admin.cluster(), true).await {
-        Ok(tables) => tables,
-        // Only the tables of deleted topics need the catalog.
-        Err(_) => {
-            unless_withheld(table_admin::list(admin.cluster(), false).await)?.unwrap_or_default()
-        }
-    };
-    for table in tables {
-        if topics.iter().any(|it| it.name.as_str() == table.topic) {
-            lines.push(format!("the Iceberg table {} keeps its rows", table.table));
-        }
-    }
-    lines.extend(other_clusters_and_backups(admin, topics).await?);
-    Ok(lines)
-}
-
-async fn other_clusters_and_backups(
-    admin: &Admin,
-    topics: &[Erased],
-) -> Result<BTreeSet<String>, ClientError> {
-    let brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
-    let ids = Vec::from_iter(brokers.iter().map(|it| it.node_id));
-    let (reports, gaps) =
-        admin.read_reports::<StorageReport>(&ids, REPORT_TIMEOUT).await.into_parts();
-    let mut lines = BTreeSet::new();
-    for gap in gaps {
-        if !gap.is_denied() {
-            return Err(gap.error);
-        }
-        lines.insert(
-            "any backups and mirrors; naming them needs DescribeConfigs on the cluster".to_owned(),
-        );
-    }
-    for report in reports.into_values() {
-        if let Some(backups) = report.backups.filter(|it| it.count > 0 || it.is_running) {
-            lines.insert(format!(
-                "the backups in {} keep their records until they are pruned; see `ottla backup prune`",
-                backups.location
-            ));
-        }
-        for host in report.mirrors {
-            lines.insert(format!("the cluster at {host} mirrors this one; erase there too"));
-        }
-        for stray in report.strays {
-            if topics.iter().any(|it| it.name.as_str() == stray.topic) {
-                lines.insert(format!("broker {} has the stray log {}", stray.broker, stray.path));
-            }
-        }
-    }
-    Ok(lines)
 }

@@ -9,6 +9,7 @@ pub(crate) mod authorization;
 pub(crate) mod brokers;
 pub(crate) mod bundle;
 pub(crate) mod changes;
+mod erasure;
 pub(crate) mod flow;
 pub(crate) mod groups;
 pub(crate) mod history;

@@ -7,6 +7,7 @@ use serde_json::json;
 use sorting::CollectMap as _;
 use web::Response;
 
+use super::erasure;
 use super::groups::group_id;
 use super::paging::{Listing, Pager};
 use crate::call::{Call, json as answer};
@@ -174,12 +175,15 @@ pub(crate) async fn purge(mut call: Call) -> Result<Response, Error> {
         Purge::plan(&admin, &queue).await?
     };
     plan.erases = call.flag("erase");
+    let erased = erasure::topics(&admin, &plan.topics(), plan.erases && !preview).await?;
     if !preview {
         plan.execute(&admin).await?;
     }
+    let copies = erasure::remaining_copies(&admin, &erased).await;
     answer(&json!({
         "is_done": !preview,
         "records": plan.records,
         "deletes_records": plan.deletes_records,
+        "not_erased": copies,
     }))
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 use web::Response;
 use wire::Str;
 
+use super::erasure;
 use super::paging::{Listing, Page, Pager, choice, largest, switch};
 use crate::call::{Call, json as answer};
 use crate::error::Error;
@@ -259,7 +260,9 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
 pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
     let admin = call.admin();
     let names = [Str::copy_from(call.argument(0))];
-    let deletion = if call.flag("erase") {
+    let erases = call.flag("erase");
+    let erased = erasure::topics(&admin, &names, erases).await?;
+    let deletion = if erases {
         admin.erase_topics(&names)
     } else {
         admin.forecast_deletion(&names).await?.check()?;
@@ -272,7 +275,10 @@ pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
         .survey()
         .after_topic_change(call.argument(0), |partitions| partitions == 0)
         .await?;
-    Ok(Response::empty())
+    for topic in &erased {
+        admin.await_erased_topic(topic.id).await?;
+    }
+    erasure::response(&admin, &erased).await
 }
 
 #[derive(Deserialize)]
@@ -298,13 +304,14 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
     // -1 stands for the end.
     let before = partitions.iter().map(|p| ((topic.clone(), p.partition_index), -1)).collect();
     let admin = call.admin();
-    let deletion =
-        if call.flag("erase") { admin.erase_records(before) } else { admin.trim_records(before) };
+    let erases = call.flag("erase");
+    let erased = erasure::topics(&admin, &[topic], erases).await?;
+    let deletion = if erases { admin.erase_records(before) } else { admin.trim_records(before) };
     for (_, deleted) in deletion.await? {
         deleted?;
     }
     call.console.survey().after_change().await?;
-    Ok(Response::empty())
+    erasure::response(&admin, &erased).await
 }
 
 pub(crate) async fn schema_impact(mut call: Call) -> Result<Response, Error> {

@@ -91,7 +91,8 @@ const fn erasable(route: Route<Action>) -> Route<Action> {
     const ERASE: &[Parameter] = &[Parameter {
         name: "erase",
         kind: "boolean",
-        about: "Bypass the trash, which cannot be undone; required if the trash cannot keep the data",
+        about: "Bypass the trash, which cannot be undone; required if the trash cannot keep the data. \
+                The response is then 200, and its `not_erased` lists the remaining copies",
     }];
     Route { about: About { query: ERASE, ..route.about }, ..route }
 }

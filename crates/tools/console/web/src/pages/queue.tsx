@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { Button, Card, type Column, count, Destroy, duration, exact, Facts, FormDialog, Heading, Notice, type Paged, plural, Properties, send, setQuery, sortsOf, Table, Tabs, time, Title, to, Trouble, useAddress, useData, usePagedData, usePaging, Waiting } from "../ui";
+import { Button, Card, type Column, count, Destroy, duration, type Erasure, exact, Facts, FormDialog, Heading, Notice, type Paged, plural, Properties, send, setQuery, sortsOf, Table, Tabs, time, Title, to, toastCopies, Trouble, useAddress, useData, usePagedData, usePaging, Waiting } from "../ui";
 import { usePreview } from "./preview";
 import { age, DEPTH_SORTS, depthColumns, type PartitionDepth, type Push, PushState, type Queue } from "./queues";
 
@@ -86,7 +86,10 @@ function Purge({ queue, isDead, ...handlers }: DialogProps & { isDead: boolean }
   const records = isDead ? plural(queue.dead_letters ?? 0, "dead letter") : plural(queue.depth ?? 0, "unfinished record");
   const verb = isDead ? "Purge dead letters" : "Purge queue";
   const [erase, setErase] = useState(false);
-  const action = (): Promise<unknown> => send("POST", `${queuePath(queue.name)}/purge${erase ? "?erase=true" : ""}`, { dead_letters: isDead });
+  const action = async (): Promise<void> => {
+    const erasure = await send<Erasure>("POST", `${queuePath(queue.name)}/purge${erase ? "?erase=true" : ""}`, { dead_letters: isDead });
+    toastCopies(erasure?.not_erased ?? []);
+  };
   return (
     <Destroy title={verb} name={queue.name} what={`Discards ${records}. They will never be delivered.`} verb={verb} action={action} success={`Discarded ${records}`} {...handlers}>
       <label class="check"><input type="checkbox" checked={erase} onChange={(event) => setErase(event.currentTarget.checked)} />Bypass the trash, like --erase</label>

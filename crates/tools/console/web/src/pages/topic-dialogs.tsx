@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { Button, Destroy, forEach, FormDialog, go, Notice, plural, send, to, useData, useOverview } from "../ui";
+import { Button, Destroy, type Erasure, forEach, FormDialog, go, Notice, plural, send, to, toastCopies, useData, useOverview } from "../ui";
 import { CompactionWarning } from "./compaction-warning";
 import { COMMON_TOPIC_CONFIGS, meaning, RETENTIONS } from "./config-units";
 import type { TopicRow } from "./topic-row";
@@ -133,7 +133,14 @@ export function DestroyTopics({ topics, purge, ...handlers }: { topics: TopicRow
   const undo = erase ? " This cannot be undone." : kept;
   const verb = purge ? "Purge records" : names.length === 1 ? "Delete topic" : "Delete topics";
   const suffix = (purge ? "/records" : "") + (erase ? "?erase=true" : "");
-  const action = (): Promise<void> => forEach(names, (name) => send("DELETE", topicPath(name) + suffix));
+  const action = (): Promise<void> => {
+    const copies: string[] = [];
+    const destroy = async (name: string): Promise<void> => {
+      const erasure = await send<Erasure>("DELETE", topicPath(name) + suffix);
+      copies.push(...(erasure?.not_erased ?? []));
+    };
+    return forEach(names, destroy).finally(() => toastCopies(copies));
+  };
   return (
     <Destroy title={verb} name={subject} what={what + undo + consumers + internal} verb={verb} action={action} success={`${purge ? "Purged" : "Deleted"} ${subject}`} {...handlers}>
       <label class="check"><input type="checkbox" checked={erase} onChange={(event) => setErase(event.currentTarget.checked)} />Bypass the trash, like --erase</label>

@@ -22,6 +22,15 @@ export function toast(text: string, tone: Toast["tone"] = "good"): void {
   show?.({ id: nextId, text, tone });
 }
 
+/** The response to an erasure. A deletion that goes to the trash has none. */
+export type Erasure = { not_erased: string[] } | undefined;
+
+/** Names what still has a copy of erased records. It stays until it is dismissed. */
+export function toastCopies(copies: Iterable<string>): void {
+  const all = [...new Set(copies)];
+  if (all.length > 0) toast(all.map((copy) => `Not erased: ${copy}.`).join(" "), "bad");
+}
+
 export async function copyText(text: string): Promise<void> {
   try {
     await navigator.clipboard.writeText(text);
