@@ -28,7 +28,7 @@ const CLIENT_ID: &str = "schema-registry";
 /// Where a broker has its registry.
 const BESIDE_BROKER: &str = system_topics::REGISTRY.listeners[0].setting;
 /// In a request to [`Running::api`], the tenant whose registry is meant.
-pub(crate) const TENANT_HEADER: &str = "ottla-tenant";
+const TENANT_HEADER: &str = "ottla-tenant";
 const NO_REGISTRY: &str = "this broker's Schema Registry has not started; give it a free port with \
                            schema.registry.listeners, or set confluent.schema.registry.url";
 

@@ -3,17 +3,18 @@
 //! The query runs as the server, since the owner's password is stored nowhere. So the server asks
 //! its host what the ACLs say of the owner, and stops the query while they deny it.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client_core::OwnerError;
+use client_core::{Admin, OwnerError};
 use parking_lot::Mutex;
 use security::{JobDenial, Operation, Owner};
 use sql::{Catalog, PersistentQuery};
 use sql_syntax::{QueryAction, Statement};
 
-use crate::commands::Origin;
+use crate::commands::{Entry, Origin};
 use crate::error::{ApiError, Code};
 use crate::queries::written_topics;
 use crate::server::Server;
@@ -22,8 +23,26 @@ use crate::session::Session;
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const METADATA_LAG_MAX: Duration = Duration::from_secs(2);
 
-/// Checks that the owner of a query exists, and may do something with a topic.
-pub type CheckOwner = Arc<dyn Fn(&Owner, Operation, &str) -> Result<(), JobDenial> + Send + Sync>;
+/// Checks that the owner of a query exists, and may do something with a topic from an address.
+pub type CheckOwner =
+    Arc<dyn Fn(&Owner, Option<IpAddr>, Operation, &str) -> Result<(), JobDenial> + Send + Sync>;
+
+/// Whose permissions the objects of a statement get.
+pub(crate) struct Author {
+    owner: Option<Owner>,
+    address: Option<IpAddr>,
+}
+
+impl Author {
+    fn without_address(owner: Option<Owner>) -> Self {
+        Self { owner, address: None }
+    }
+
+    pub(crate) fn sign(self, entry: &mut Entry) {
+        entry.set_owner(self.owner);
+        entry.address = self.address;
+    }
+}
 
 /// What the ACLs last said of one query. While they cannot be read, that holds. A query that was
 /// never checked waits.
@@ -46,16 +65,18 @@ fn uses(query: &PersistentQuery) -> Vec<(Operation, &String)> {
 fn ask(
     check: &CheckOwner,
     owner: &Owner,
+    address: Option<IpAddr>,
     query: &PersistentQuery,
 ) -> Result<Option<String>, String> {
     let name = &owner.name;
     for (operation, topic) in uses(query) {
-        return match check(owner, operation, topic) {
+        return match check(owner, address, operation, topic) {
             Ok(()) => continue,
             Err(JobDenial::Undecided) => Err(format!("the groups of {name} are not known now")),
             Err(JobDenial::Denied) => Ok(Some(format!(
                 "Authorization denied to {operation:?} on topic(s): [{topic}] for {name}, the query's \
-                 author"
+                 author{}",
+                address.map(|it| format!(", at {it}")).unwrap_or_default()
             ))),
             Err(JobDenial::OwnerDisabled) => Ok(Some(format!(
                 "Authorization denied for {name}, the query's author, who is disabled"
@@ -96,37 +117,42 @@ impl Session {
     pub(crate) async fn owner_for(
         &self,
         query: Option<&PersistentQuery>,
-    ) -> Result<Option<Owner>, ApiError> {
+    ) -> Result<Author, ApiError> {
         let (user, setting) = (&self.user, Owner::SETTING);
-        let Some(query) = query else { return Ok(user.owner()) };
+        let Some(query) = query else { return Ok(Author::without_address(user.owner())) };
         let (Some(check), Some(mut owner)) = (&self.server.check_owner, user.owner()) else {
             let unavailable =
                 format!("{setting} needs the SQL server of a node that authenticates its users");
             return if self.owner.is_some() {
                 Err(ApiError::statement(unavailable))
             } else {
-                Ok(user.owner())
+                Ok(Author::without_address(user.owner()))
             };
         };
         let own_name = user.cluster.known_tenant_user().or_else(|| user.name());
-        if let Some(name) = self.owner.as_deref().filter(|name| Some(*name) != own_name) {
+        let address = if let Some(name) = self.owner.as_deref().filter(|name| Some(*name) != own_name) {
             owner = user.cluster.service_account(name).await.map_err(|error| match error {
                 OwnerError::Brokers(error) => error.into(),
                 error => ApiError::new(Code::Forbidden, error),
             })?;
             web::audit::detail("owner", owner.name.as_str());
-        }
+            None
+        } else {
+            let own = Admin::new(&user.cluster).whoami().await?;
+            own.and_then(|it| it.address.parse::<IpAddr>().ok())
+        };
         // This node may not yet know an owner that another broker has just described, or its account.
         let is_unknown = || {
-            let answer = check(&owner, Operation::Describe, "");
+            let answer = check(&owner, address, Operation::Describe, "");
             matches!(answer, Err(JobDenial::OwnerDeleted | JobDenial::Undecided))
         };
         let deadline = self.server.env.now() + METADATA_LAG_MAX;
         while is_unknown() && self.server.env.now() < deadline {
             self.server.env.sleep(METADATA_LAG_MAX / 100).await;
         }
-        match ask(check, &owner, query).map_err(|error| ApiError::new(Code::NotReady, error))? {
-            None => Ok(Some(owner)),
+        let answer = ask(check, &owner, address, query);
+        match answer.map_err(|error| ApiError::new(Code::NotReady, error))? {
+            None => Ok(Author { owner: Some(owner), address }),
             Some(denial) => Err(ApiError::new(
                 Code::Forbidden,
                 format!(
@@ -148,7 +174,7 @@ impl AuthorCheck {
         let (Some(check), Some(user)) = (&server.check_owner, owner_of(server, origin)) else {
             return Ok(());
         };
-        let answer = ask(check, user, query);
+        let answer = ask(check, user, origin.address, query);
         let has_warned = self.has_warned.swap(answer.is_err(), Ordering::Relaxed);
         match answer {
             Ok(denial) => *self.last.lock() = Some(denial.map_or(Ok(()), Err)),

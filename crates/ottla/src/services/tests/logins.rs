@@ -4,8 +4,11 @@
 #[path = "../../../../queues/amqp-server/tests/server/peer.rs"]
 pub(super) mod peer;
 
-use client_core::{Admin, ClientConfig, Cluster, NewTopic, ScramChange};
+use client_core::{
+    AclRule, Admin, ClientConfig, Cluster, NewTopic, ResourcePattern, ScramChange, acl,
+};
 use env::Sim;
+use job_status::JobState;
 use security::ScramHash;
 use serde_json::json;
 use web::Method;
@@ -14,6 +17,7 @@ use wire::Str;
 use self::peer::Peer;
 use super::permissions::super_user;
 use super::tenant_services::expect;
+use super::tenants::{jobs_of, with_tenants};
 use super::{LIMIT, PLAINTEXT, USERS, World, allow, check_connectors, produce, start};
 
 /// Users log in at LOGIN. The node itself has no password, and is anonymous at CLIENTS.
@@ -145,6 +149,39 @@ fn jobs_from_before_the_logins_keep_the_permissions_of_the_anonymous_user() {
         }
         let explain = json!({"ksql": "EXPLAIN CSAS_B_2;"});
         expect(&world, (NODE, "POST /ksql"), explain, (200, "for ANONYMOUS")).await;
+    });
+}
+
+#[test]
+fn a_deny_for_the_host_of_its_author_stops_a_running_query() {
+    with_tenants(async |world| {
+        let cluster = super_user(&world.env);
+        for topic in ["a", "b"] {
+            allow(&cluster, "alice", acl::ALL, topic).await;
+        }
+        let script = "CREATE STREAM a (id INT) WITH (kafka_topic='a', value_format='JSON', \
+                      partitions=1); CREATE STREAM b WITH (kafka_topic='b') AS SELECT * FROM a;";
+        expect(&world, ("alice:of alice", "POST /ksql"), json!({"ksql": script}), (200, "")).await;
+        let topic = ResourcePattern {
+            resource_type: acl::TOPIC,
+            name: Str::from_static("a"),
+            pattern_type: acl::LITERAL,
+        };
+        for (host, is_running) in [("192.0.2.1", true), ("127.0.0.1", false)] {
+            let rule = AclRule {
+                principal: Str::from_static("User:alice"),
+                host: Str::from_static(host),
+                operation: acl::READ,
+                permission: acl::DENY,
+            };
+            Admin::new(&cluster).create_acls(&topic, &[rule]).await.unwrap();
+            world.env.sleep(LIMIT).await;
+            let jobs = jobs_of(&world, "node:of node").await;
+            let query = jobs.iter().find(|it| it.kind == "query").expect("the query");
+            assert_eq!(query.state == JobState::Running, is_running, "{query:?}");
+            let names_host = query.reason.as_ref().is_some_and(|it| it.contains(host));
+            assert_eq!(names_host, !is_running, "{query:?}");
+        }
     });
 }
 

@@ -1,6 +1,7 @@
 //! The records of the command topic.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use security::Owner;
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,9 @@ pub(crate) struct Entry {
     /// [`Owner::identity`]. Older releases wrote none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     identity: String,
+    /// The address of a query's author, for the ACLs that name a host. A service account has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) address: Option<IpAddr>,
     /// An existing query that gets this owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hands_over: Option<String>,
@@ -90,6 +94,7 @@ impl Entry {
             id,
             user: None,
             identity: String::new(),
+            address: None,
             hands_over: None,
             properties,
             action,

@@ -1,6 +1,7 @@
 //! The state that the command topic describes, at one offset.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use security::Owner;
@@ -38,9 +39,18 @@ pub(crate) struct Origin {
     /// The offset of the command that created it. `CREATE OR REPLACE` keeps it.
     pub(crate) created: i64,
     pub(crate) user: Option<Owner>,
+    /// See [`Entry::address`].
+    pub(crate) address: Option<IpAddr>,
     pub(crate) properties: BTreeMap<String, String>,
     pub(crate) script: Script,
     pub(crate) topic_ids: Option<super::TopicIds>,
+}
+
+impl Origin {
+    fn hand_over(&mut self, entry: &Entry) {
+        self.user = entry.owner();
+        self.address = entry.address;
+    }
 }
 
 impl Snapshot {
@@ -96,6 +106,7 @@ impl Snapshot {
             before => Arc::new(Origin {
                 created: before.map_or(offset, |(origin, _)| origin.created),
                 user: entry.owner(),
+                address: entry.address,
                 properties: entry.properties.clone(),
                 script: Script::after(before.map(|it| &it.0.script), command),
                 topic_ids: entry.topic_ids.clone(),
@@ -111,7 +122,7 @@ impl Snapshot {
             let before = before.map(|(origin, old)| (origin, old.is_same(query)));
             let mut origin = origin(before);
             if entry.hands_over.as_ref() == Some(&query.id) {
-                Arc::make_mut(&mut origin).user = entry.owner();
+                Arc::make_mut(&mut origin).hand_over(entry);
             }
             (Arc::from(&*query.id), origin)
         });

@@ -152,7 +152,8 @@ impl Running {
         is_paused: bool,
     ) {
         if !matches!(&*self.desired.borrow(), Desired::Run(old, by, was)
-            if old.is_same(query) && *was == mode && by.user == origin.user)
+            if old.is_same(query) && *was == mode && by.user == origin.user
+                && by.address == origin.address)
         {
             self.request(Desired::Run(Arc::clone(query), Arc::clone(origin), mode));
         }

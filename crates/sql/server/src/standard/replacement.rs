@@ -177,6 +177,7 @@ impl Driver<'_> {
             let mut entry = Entry::new(snapshot.version, server.env.random().u64(), &name, action);
             if let Some(origin) = snapshot.queries.get(id) {
                 entry.set_owner(origin.user.clone());
+                entry.address = origin.address;
                 entry.properties.clone_from(&origin.properties);
             }
             record_drops(server, &mut entry, &snapshot.catalog, &after, &[]).await?;

@@ -205,7 +205,7 @@ async fn append(
         let new: Vec<_> =
             started.into_iter().filter(|it| snapshot.catalog.query(&it.id).is_none()).collect();
         let handed_over = session.handed_over(definition.ksql(), &after).await?;
-        let owner = session.owner_for(started.or(handed_over)).await?;
+        let author = session.owner_for(started.or(handed_over)).await?;
         if let Err(error) = server.check_no_old_state(&new).await {
             // The topics may be those of another server's statement, which was first.
             if server.commands.latest().await?.version == snapshot.version {
@@ -225,7 +225,7 @@ async fn append(
         }
         let action = Action::statement(plan.command.clone(), &snapshot.catalog, &server.host);
         let mut entry = Entry::new(snapshot.version, server.env.random().u64(), &plan.id, action);
-        entry.set_owner(owner);
+        author.sign(&mut entry);
         entry.topic_ids = Box::pin(server.topic_ids_of(started)).await?;
         entry.hands_over = handed_over.map(|query| query.id.clone());
         entry.properties.clone_from(session.properties());
