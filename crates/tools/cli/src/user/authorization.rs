@@ -5,7 +5,7 @@ use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::Role;
 pub(crate) use tenant_admin::opens_tenant;
-use wire::acl::{ALLOW, LITERAL};
+use wire::acl::{ALLOW, DENY, LITERAL};
 use wire::{ErrorCode, Str};
 
 use super::super::Context;
@@ -55,37 +55,35 @@ pub(super) async fn add(context: &Context<'_>, rules: &Rules) -> Result<(), Erro
     Ok(())
 }
 
-/// Returns the names that a user has permissions on, such as `team.*`, or `-`.
-pub(super) fn summary(rules: &Rules, principal: &Str) -> String {
-    let mut names: Vec<String> = Vec::new();
-    for (pattern, rule) in of(rules, principal) {
+/// The names on which ACLs have this permission, such as `team.*`.
+fn names(rules: &Rules, permission: i8) -> Vec<String> {
+    let mut names = Vec::new();
+    for (pattern, _) in rules.iter().filter(|(_, rule)| rule.permission == permission) {
         let end = if pattern.pattern_type == LITERAL { "" } else { "*" };
-        let sign = if rule.permission == ALLOW { "" } else { "not " };
-        let name = format!("{sign}{}{end}", pattern.name);
+        let name = format!("{}{end}", pattern.name);
         if !names.contains(&name) {
             names.push(name);
         }
     }
-    if names.is_empty() { "-".to_owned() } else { names.join(" ") }
+    names
+}
+
+fn clause(word: &str, names: &[String]) -> Option<String> {
+    (!names.is_empty()).then(|| format!("{word} on {}", names.join(", ")))
+}
+
+/// Describes a user's ACLs for a column: `team.* logs; DENY on secret`, or `-`.
+pub(super) fn summary(rules: &Rules, principal: &Str) -> String {
+    let own = of(rules, principal);
+    let allowed = Some(names(&own, ALLOW).join(" ")).filter(|it| !it.is_empty());
+    let parts = Vec::from_iter(allowed.into_iter().chain(clause("DENY", &names(&own, DENY))));
+    if parts.is_empty() { "-".to_owned() } else { parts.join("; ") }
 }
 
 /// Describes ACLs for a sentence: `ALLOW on team.*, logs; DENY on secret`.
 pub(super) fn in_words(rules: &Rules) -> String {
-    let mut parts = Vec::new();
-    for (word, allows) in [("ALLOW", true), ("DENY", false)] {
-        let mut names: Vec<String> = Vec::new();
-        for (pattern, rule) in rules {
-            let end = if pattern.pattern_type == LITERAL { "" } else { "*" };
-            let name = format!("{}{end}", pattern.name);
-            if (rule.permission == ALLOW) == allows && !names.contains(&name) {
-                names.push(name);
-            }
-        }
-        if !names.is_empty() {
-            parts.push(format!("{word} on {}", names.join(", ")));
-        }
-    }
-    parts.join("; ")
+    let parts = [clause("ALLOW", &names(rules, ALLOW)), clause("DENY", &names(rules, DENY))];
+    Vec::from_iter(parts.into_iter().flatten()).join("; ")
 }
 
 #[cfg(test)]
@@ -102,8 +100,9 @@ mod tests {
             name: Str::from_static("secret"),
             pattern_type: LITERAL,
         };
-        rules[1].1.permission = 2;
-        assert_eq!(summary(&rules, &ann), "team.* not secret");
+        rules[1].1.permission = DENY;
+        assert_eq!(summary(&rules, &ann), "team.*; DENY on secret");
+        assert_eq!(summary(&rules[1..2].to_vec(), &ann), "DENY on secret");
         assert_eq!(summary(&rules, &Str::from_static("User:bob")), "-");
         assert_eq!(of(&rules, &ann).len(), 3);
     }
@@ -113,7 +112,7 @@ mod tests {
         let ann = Str::from_static("User:ann");
         let mut rules = [on_prefix("team.", &ann), on_prefix("hr.", &ann)].concat();
         assert_eq!(in_words(&rules), "ALLOW on team.*, hr.*");
-        rules[0].1.permission = 2;
+        rules[0].1.permission = DENY;
         assert_eq!(in_words(&rules), "ALLOW on team.*, hr.*; DENY on team.*");
     }
 }
