@@ -4,6 +4,7 @@
 mod directory;
 mod names;
 mod services;
+mod super_users;
 
 use std::collections::BTreeSet;
 
@@ -57,19 +58,23 @@ pub(super) async fn look(admin: &Admin, broker: i32, local: Option<&ServerConfig
     let Some(config) = local else { return secrets.all };
     let (mut of_ldap, mut findings) = (Findings::of("ldap"), Findings::of("upgrade"));
     let directory = directory::read(admin.cluster().env(), config, &mut of_ldap).await;
-    match Access::before_upgrade(admin, broker, config, &mut findings).await {
-        Ok(None) => {}
+    let checked = match Access::before_upgrade(admin, broker, config, &mut findings).await {
+        Ok(None) => Box::pin(super_users::look(admin, broker, config, &mut findings)).await,
         Ok(Some(access)) => {
             names::look(&access, &mut findings);
             if let Some(directory) = &directory {
                 directory.look(&access, &mut findings);
             }
             services::look(&access.acls, &mut findings);
+            Ok(())
         }
-        Err(error) => findings.warning(
+        Err(error) => Err(error),
+    };
+    if let Err(error) = checked {
+        findings.warning(
             format!("cannot check whose access an upgrade changes: {error}"),
             "Run the command on a broker, or with the --config of a super user.",
-        ),
+        );
     }
     of_ldap.all.extend(findings.all);
     of_ldap.all.extend(secrets.all);
@@ -77,16 +82,7 @@ pub(super) async fn look(admin: &Admin, broker: i32, local: Option<&ServerConfig
 }
 
 impl<'a> Access<'a> {
-    /// `None` if the cluster is already upgraded.
-    async fn before_upgrade(
-        admin: &Admin,
-        broker: i32,
-        config: &'a ServerConfig,
-        findings: &mut Findings,
-    ) -> Result<Option<Self>, Error> {
-        if admin.whoami().await?.is_some() {
-            return Ok(None);
-        }
+    async fn read(admin: &Admin, config: &'a ServerConfig) -> Result<Self, Error> {
         let acls = match acls_of(admin).await {
             // There is no authorizer.
             Err(Error::Refused(_)) => Vec::new(),
@@ -100,7 +96,20 @@ impl<'a> Access<'a> {
         access
             .local_users
             .extend(options.iter().filter_map(|it| Some(it.strip_prefix("user_")?.to_owned())));
+        Ok(access)
+    }
 
+    /// `None` if the cluster already keeps the sources of names apart.
+    async fn before_upgrade(
+        admin: &Admin,
+        broker: i32,
+        config: &'a ServerConfig,
+        findings: &mut Findings,
+    ) -> Result<Option<Self>, Error> {
+        if admin.whoami().await?.is_some() {
+            return Ok(None);
+        }
+        let access = Self::read(admin, config).await?;
         let running =
             admin.describe_config_synonyms(BROKER, &Str::from(broker.to_string())).await?;
         for name in [LDAP_URL, JWKS_URL] {

@@ -12,6 +12,7 @@ use kafka_tools::properties::Properties;
 use serde_json::Value;
 use web::client::ClientRequest;
 
+pub(super) use self::readers::has_old_broker;
 use self::rules::Connector;
 use super::{Finding, Findings};
 use crate::discovery::Service;

@@ -64,7 +64,7 @@ pub(super) async fn list(
 }
 
 /// A broker of 0.3.0 has no journal.
-async fn has_old_broker(admin: &Admin) -> Result<bool, Error> {
+pub(in crate::doctor) async fn has_old_broker(admin: &Admin) -> Result<bool, Error> {
     for broker in admin.cluster().metadata(Some(&[])).await?.brokers {
         let report = admin.read_report::<TrafficReport>(broker.node_id).await?;
         if report.is_some_and(|it| it.journal_bytes.is_none()) {
