@@ -130,17 +130,18 @@ impl Session {
             };
         };
         let own_name = user.cluster.known_tenant_user().or_else(|| user.name());
-        let address = if let Some(name) = self.owner.as_deref().filter(|name| Some(*name) != own_name) {
-            owner = user.cluster.service_account(name).await.map_err(|error| match error {
-                OwnerError::Brokers(error) => error.into(),
-                error => ApiError::new(Code::Forbidden, error),
-            })?;
-            web::audit::detail("owner", owner.name.as_str());
-            None
-        } else {
-            let own = Admin::new(&user.cluster).whoami().await?;
-            own.and_then(|it| it.address.parse::<IpAddr>().ok())
-        };
+        let address =
+            if let Some(name) = self.owner.as_deref().filter(|name| Some(*name) != own_name) {
+                owner = user.cluster.service_account(name).await.map_err(|error| match error {
+                    OwnerError::Brokers(error) => error.into(),
+                    error => ApiError::new(Code::Forbidden, error),
+                })?;
+                web::audit::detail("owner", owner.name.as_str());
+                None
+            } else {
+                let own = Admin::new(&user.cluster).whoami().await?;
+                own.and_then(|it| it.address.parse::<IpAddr>().ok())
+            };
         // This node may not yet know an owner that another broker has just described, or its account.
         let is_unknown = || {
             let answer = check(&owner, address, Operation::Describe, "");

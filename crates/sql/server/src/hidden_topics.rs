@@ -148,7 +148,9 @@ impl Session {
             let Some(origin) = origin else { continue };
             let denied_author = |topic: &str| {
                 let (author, check) = (origin.user.as_ref()?, server.check_owner.as_ref()?);
-                let lacks = |it: &Operation| check(author, origin.address, *it, topic) == Err(JobDenial::Denied);
+                let lacks = |it: &Operation| {
+                    check(author, origin.address, *it, topic) == Err(JobDenial::Denied)
+                };
                 (!user.owns(origin) && NEEDED.iter().any(lacks)).then_some(author)
             };
             let mut topics = server.hidden_topics(&snapshot.catalog, name).await;
