@@ -123,6 +123,22 @@ def test_a_view_keeps_the_collations_of_its_columns(english: Rig):
         eventually(query, lambda query=query: sql(query), english.source(query), 45)
 
 
+DOMAINS = "CREATE DOMAIN code AS char(8); CREATE DOMAIN email AS citext;"
+DOMAIN_QUERIES = ("SELECT id, length(code) FROM {} WHERE code = 'apple'", "SELECT id FROM {} WHERE email = 'BANANA'")
+
+
+def test_char_and_citext_in_domains_and_arrays(rig: Rig):
+    rig.source(f"""CREATE EXTENSION citext; {DOMAINS}
+        CREATE TABLE t (id int PRIMARY KEY, code code, email email, codes char(8)[], emails citext[]);
+        INSERT INTO t SELECT n, it, it, ARRAY[it], ARRAY[it]
+        FROM unnest('{{apple,Banana}}'::text[]) WITH ORDINALITY u (it, n)""")
+    rig.create()
+    sql = connect(rig)
+    for query in (*DOMAIN_QUERIES, "SELECT id, length(codes[1]) FROM {} WHERE 'apple' = ANY (codes)",
+                  "SELECT id FROM {} WHERE 'BANANA' = ANY (emails)"):
+        eventually(query, lambda query=query: sql(query.format("t")), rig.source(query.format("t")))
+
+
 def test_what_cannot_be_compared_as_in_the_source_is_rejected(rig: Rig):
     rig.source("CREATE COLLATION blind (provider = icu, locale = 'und-u-ks-level1', deterministic = false)")
     columns = 'swedish text COLLATE "sv-x-icu", blind text COLLATE blind, icu text COLLATE "und-x-icu", mail citext'
@@ -159,15 +175,17 @@ PLAIN_JSON = {"key.converter": JSON, "value.converter": JSON, "key.converter.sch
 
 @pytest.mark.requires("localedef")
 def test_a_cdc_topic_of_postgresql_outside_a_copy(english: Rig):
-    english.source("""CREATE EXTENSION citext; CREATE TYPE size AS ENUM ('small', 'large');
-        CREATE TABLE t (id int PRIMARY KEY, own text, c text COLLATE "C", mail citext, size size, ch char(8));
-        INSERT INTO t SELECT n, it, it, it, 'small', it
+    english.source(f"CREATE EXTENSION citext; {DOMAINS}")
+    english.source("""CREATE TYPE size AS ENUM ('small', 'large');
+        CREATE TABLE t (id int PRIMARY KEY, own text, c text COLLATE "C", mail citext, size size, ch char(8),
+                        code code, email email);
+        INSERT INTO t SELECT n, it, it, it, 'small', it, it, it
         FROM unnest('{apple,Banana,Äpple}'::text[]) WITH ORDINALITY u (it, n)""")
     english.cluster.connectors("PUT", "cdc/config", PLAIN_JSON | english.source_connector("cdc"))
     sql = connect(english, "ottla")
     for query in ("SELECT id FROM {} ORDER BY own", "SELECT id FROM {} ORDER BY c",
                   "SELECT lower(c) FROM {} ORDER BY id", "SELECT id FROM {} WHERE mail = 'BANANA'",
-                  "SELECT id, length(ch) FROM {} WHERE ch = 'apple'"):
+                  "SELECT id, length(ch) FROM {} WHERE ch = 'apple'", *DOMAIN_QUERIES):
         eventually(query, lambda query=query: sql(query.format("cdc.public.t")), english.source(query.format("t")))
     assert "enum" in sql.error("SELECT id FROM cdc.public.t ORDER BY size")
 

@@ -29,6 +29,8 @@ pub(crate) struct SourceType {
     pub(crate) name: String,
     pub(crate) length: Option<i64>,
     pub(crate) scale: Option<i64>,
+    /// In PostgreSQL, the name of the type below any domains and arrays. Debezium does not report it.
+    pub(crate) base: String,
 }
 
 /// All settings about columns.
@@ -429,7 +431,7 @@ fn masked(column: &Column, mask: &Mask) -> Option<(Schema, Option<Mask>)> {
 }
 
 fn with_source_type(column: &Column) -> Schema {
-    let SourceType { name, length, scale } = &column.source;
+    let SourceType { name, length, scale, .. } = &column.source;
     // The doc of a struct describes its logical type.
     let is_comment = |doc: &&str| !doc.is_empty() && column.schema.fields().is_empty();
     let comment = column.schema.doc.as_deref().filter(is_comment);

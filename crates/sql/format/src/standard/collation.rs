@@ -2,8 +2,9 @@
 
 use connector::Schema;
 pub use connector::fidelity::COLLATIONS;
-use connector::fidelity::{COLLATION, TableCollations, enum_labels, pg_collation};
+use connector::fidelity::{COLLATION, PgType, TableCollations, enum_labels, pg_collation};
 use serde::{Deserialize, Serialize};
+use sql_scalar::Type;
 
 use super::SourceTable;
 
@@ -146,10 +147,9 @@ impl ColumnCollation {
         let labels = if is_set { Some(Vec::new()) } else { enum_labels(column) };
         let labels = labels.filter(|_| is_mysql && !has_other_values(column));
         let name = column.parameters.get(COLLATION).cloned();
-        let source_type = column.parameters.get("__debezium.source.column.type");
         let found = ColumnCollation {
             name: name.or_else(|| labels.is_some().then(|| UNNAMED.to_owned())),
-            is_citext: source_type.is_some_and(|it| it == "CITEXT"),
+            is_citext: has_base_type(column, "citext"),
             labels,
         };
         (found != Self::default()).then_some(found)
@@ -175,6 +175,31 @@ impl ColumnCollation {
             ENUM => "only a database copy has the order of an enum's labels".to_owned(),
             name => format!("the collation {name} is not supported"),
         }
+    }
+}
+
+/// Whether a column has this type of PostgreSQL, also in an array or below a domain.
+pub(super) fn has_base_type(column: &Schema, name: &str) -> bool {
+    fn is_base(of: &PgType, wanted: &str) -> bool {
+        match of {
+            PgType::Builtin(name, _) | PgType::Extension { name, .. } => name == wanted,
+            PgType::Array(inner) | PgType::Domain { base: inner, .. } => is_base(inner, wanted),
+            _ => false,
+        }
+    }
+    // Debezium names an array as its element after an underscore, and a domain only by its own name.
+    let named = column.parameters.get("__debezium.source.column.type");
+    named.is_some_and(|it| it.trim_start_matches('_').eq_ignore_ascii_case(name))
+        || PgType::of(column).is_some_and(|it| is_base(&it, name))
+}
+
+/// Returns the type of a `char(n)`, or of an array of them, that a schema has as text. It has no
+/// length, which a migration may raise; the values are padded already.
+pub fn padded(ty: Type) -> Type {
+    match ty {
+        Type::Text => Type::BPCHAR,
+        Type::Array(element) if *element == Type::Text => Type::array(Type::BPCHAR),
+        other => other,
     }
 }
 

@@ -13,7 +13,7 @@ pub use topic_rows::detect::is_mostly_framed;
 use topic_rows::detect::{Detected, LookUp, Sample, detect, is_text, newest_frame};
 use topic_rows::infer::{self, Found, JsonType, Members};
 
-use super::collation::has_other_values;
+use super::collation::{has_base_type, has_other_values, padded};
 use super::{
     Codec, ColumnCollation, Convention, Form, SourceColumn, folded, logical, standard_type,
 };
@@ -233,17 +233,15 @@ pub(super) fn inferred_type(schema: &Schema) -> Result<Type> {
 fn type_of(schema: &Schema, depth: usize, budget: &mut usize) -> Result<Type> {
     let too_large = || Error::Invalid(format!("The schema has more than {PARTS_MAX} fields"));
     *budget = budget.checked_sub(1).ok_or_else(too_large)?;
+    let as_in_source = |ty: Type| if has_base_type(schema, "bpchar") { padded(ty) } else { ty };
     if let Some(ty) = logical::scalar_type(schema) {
-        // Without its length, which a migration may raise. The values are padded already.
-        let source = schema.parameters.get("__debezium.source.column.type");
-        let is_padded = ty == Type::Text && source.is_some_and(|it| it == "BPCHAR");
-        return Ok(if is_padded { Type::BPCHAR } else { ty });
+        return Ok(as_in_source(ty));
     }
     let is_union =
         |field: &connector::Field| field.name.starts_with("io.confluent.connect.json.OneOf");
     Ok(match &schema.kind {
         Kind::Array(item) if depth > 0 && !matches!(item.kind, Kind::Array(_)) => {
-            Type::array(type_of(item, depth - 1, budget)?)
+            as_in_source(Type::array(type_of(item, depth - 1, budget)?))
         }
         Kind::Struct(fields) if depth > 0 && !fields.iter().all(is_union) => {
             let field = |it: &connector::Field| {

@@ -27,7 +27,7 @@ mod writer;
 use serde::{Deserialize, Serialize};
 
 pub use self::avro::avro_schema;
-pub use self::collation::{COLLATIONS, ColumnCollation, EventCollations, LetterCase};
+pub use self::collation::{COLLATIONS, ColumnCollation, EventCollations, LetterCase, padded};
 pub use self::connect::ConnectRows;
 pub use self::epoch::EpochUnit;
 pub use self::evolution::RelationFields;

@@ -161,3 +161,30 @@ fn the_newest_schema_reads_values_without_a_schema_id() {
         assert!(matches!(row[0], Value::Integer(7)));
     }
 }
+
+#[test]
+fn char_and_citext_are_found_in_arrays_and_below_domains() {
+    use connector::fidelity::{PgType, TYPE};
+    use connector::{Kind, Schema};
+
+    let text = || Schema::new(Kind::String);
+    let array = |name: &str| {
+        Schema::new(Kind::Array(text().into())).parameter("__debezium.source.column.type", name)
+    };
+    let domain = |base: PgType| {
+        let of = PgType::Domain { path: ["public".into(), "code".into()], base: Box::new(base) };
+        text().parameter(TYPE, serde_json::json!(of).to_string())
+    };
+    for (schema, expected) in [
+        (array("_BPCHAR"), Type::array(Type::BPCHAR)),
+        (array("_VARCHAR"), Type::array(Type::Text)),
+        (domain(PgType::Builtin("bpchar".into(), 7)), Type::BPCHAR),
+        (domain(PgType::Builtin("varchar".into(), 7)), Type::Text),
+    ] {
+        assert_eq!(super::infer::inferred_type(&schema).unwrap(), expected, "{schema:?}");
+    }
+    let citext = PgType::Extension { extension: "citext".into(), name: "citext".into(), modifier: -1 };
+    for schema in [array("_CITEXT"), domain(citext)] {
+        assert!(ColumnCollation::of(&schema, false).unwrap().is_citext, "{schema:?}");
+    }
+}

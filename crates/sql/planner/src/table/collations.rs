@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use sql_format::standard::{COLLATIONS, ColumnCollation, EventCollations, Inference};
+use sql_format::standard::{COLLATIONS, ColumnCollation, EventCollations, Inference, padded};
 use sql_scalar::Type;
 
 use super::{Defined, Shape};
@@ -55,8 +55,8 @@ impl Shape {
     pub(super) fn observe_padding(&mut self, context: &Context<'_>, topic: &str) -> Result<()> {
         let event = newest_event(context, topic, None)?;
         for column in &mut self.columns {
-            if column.ty == Type::Text && event.is_padded(&column.name) {
-                column.ty = Type::BPCHAR;
+            if event.is_padded(&column.name) {
+                column.ty = padded(column.ty.clone());
             }
         }
         Ok(())

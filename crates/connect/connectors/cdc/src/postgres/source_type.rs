@@ -8,7 +8,15 @@ const UNLIMITED: i64 = i32::MAX as i64;
 /// Describes a type as change events have it.
 pub(super) fn streamed(of: &CatalogType, modifier: i32) -> SourceType {
     let (length, scale) = size(of, modifier);
-    SourceType { name: of.name.clone(), length: Some(length), scale: Some(scale) }
+    let base = base_name(of).to_owned();
+    SourceType { name: of.name.clone(), length: Some(length), scale: Some(scale), base }
+}
+
+fn base_name(of: &CatalogType) -> &str {
+    match &of.kind {
+        CatalogKind::Domain(inner, _) | CatalogKind::Array(inner) => base_name(inner),
+        CatalogKind::Plain | CatalogKind::Enum(_) => &of.name,
+    }
 }
 
 /// Describes a type as snapshot events have it, which also depends on the column's default.
@@ -67,6 +75,15 @@ mod tests {
 
     fn plain(name: &str) -> CatalogType {
         CatalogType { name: name.to_owned(), kind: CatalogKind::Plain }
+    }
+
+    #[test]
+    fn a_domain_of_an_array_has_the_base_of_its_elements() {
+        let kind = CatalogKind::Array(Box::new(plain("bpchar")));
+        let array = CatalogType { name: "_bpchar".to_owned(), kind };
+        let kind = CatalogKind::Domain(Box::new(array), 6);
+        let domain = streamed(&CatalogType { name: "codes".to_owned(), kind }, -1);
+        assert_eq!((&*domain.name, &*domain.base), ("codes", "bpchar"));
     }
 
     /// The numbers are those of Debezium 3.6.1.

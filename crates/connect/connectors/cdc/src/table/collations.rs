@@ -35,9 +35,9 @@ impl Table {
             if let Some(collation) = collation {
                 all.columns.entry(collation.clone()).or_default().push(name.clone());
             }
-            if column.source.name.eq_ignore_ascii_case("citext") {
+            if column.source.base == "citext" {
                 all.citext.push(name);
-            } else if column.source.name.eq_ignore_ascii_case("bpchar") {
+            } else if column.source.base == "bpchar" {
                 all.padded.push(name);
             } else if ["Enum", "EnumSet"].iter().any(|it| is_debezium_type(column, it)) {
                 all.enums.push(name);
