@@ -129,11 +129,19 @@ fn named(name: &Value) -> Result<Collation> {
     Collation::find(name.text()).ok_or_else(unknown)
 }
 
-fn unknown_character(collation: &Value) -> Error {
+/// An accent or a special space cannot be told by its looks alone.
+fn describe(character: char) -> String {
+    format!("the character \"{}\" (U+{:04X})", character.escape_debug(), u32::from(character))
+}
+
+/// The way out is in the message, since a view stores no hint for a failing row.
+fn unknown_character(collation: Collation, name: &Value, text: &str) -> Error {
+    let unknown = text.chars().find(|it| collation.key(&it.to_string()).is_none());
     let message = format!(
-        "a text has a character whose place in the source's collation {} is unknown; compare it \
-         by code point with COLLATE \"C\"",
-        collation.text()
+        "cannot compare a text as its database does: the place of {} in the collation {} is \
+         unknown; to compare by code point, add COLLATE \"C\"",
+        unknown.map_or_else(|| "a character".to_owned(), describe),
+        name.text()
     );
     Error::new(code::CHARACTER_NOT_IN_REPERTOIRE, message)
 }
@@ -141,28 +149,32 @@ fn unknown_character(collation: &Value) -> Error {
 fn key(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
     let text = args[0].text();
     let lowered: Option<String> = args[2].bool().then(|| text.chars().map(lower).collect());
-    let key = named(&args[1])?.key(lowered.as_deref().unwrap_or(text));
-    string(&key.ok_or_else(|| unknown_character(&args[1]))?)
+    let compared = lowered.as_deref().unwrap_or(text);
+    let collation = named(&args[1])?;
+    let key = collation.key(compared);
+    string(&key.ok_or_else(|| unknown_character(collation, &args[1], compared))?)
 }
 
 fn fold(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
-    let Collation::Mysql { weights: Some(weights), .. } = named(&args[1])? else {
+    let collation = named(&args[1])?;
+    let Collation::Mysql { weights: Some(weights), .. } = collation else {
         return Ok(args[0].clone());
     };
     let folded = keys::folded(weights.table(), args[0].text());
-    string(&folded.ok_or_else(|| unknown_character(&args[1]))?)
+    string(&folded.ok_or_else(|| unknown_character(collation, &args[1], args[0].text()))?)
 }
 
 /// Guards a function that would give other letters than ASCII's a case.
 fn ascii_only(args: &[Value], _: &crate::Call<'_>) -> Result<Value> {
-    if args[0].text().is_ascii() {
+    let Some(other) = args[0].text().chars().find(|it| !it.is_ascii()) else {
         return Ok(args[0].clone());
-    }
-    Err(Error::new(
-        code::CHARACTER_NOT_IN_REPERTOIRE,
-        "initcap and ~* take only ASCII in a collation in which no other letter has a case; for \
-         the letter case of Unicode, add COLLATE pg_c_utf8",
-    ))
+    };
+    let message = format!(
+        "initcap and ~* do not support {} in a collation such as \"C\", in which only ASCII letters \
+         have a case; for the letter case of Unicode, add COLLATE pg_c_utf8",
+        describe(other)
+    );
+    Err(Error::new(code::CHARACTER_NOT_IN_REPERTOIRE, message))
 }
 
 /// MySQL stores an invalid value as the empty string, which comes first.

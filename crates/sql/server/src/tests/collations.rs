@@ -149,3 +149,22 @@ fn an_unknown_order_is_rejected_until_the_statement_names_one() {
         assert_eq!(value(&api, "SELECT id FROM t WHERE name = 'Banana'").await, 1);
     });
 }
+
+#[test]
+fn an_error_names_the_character_or_the_rule_that_is_not_supported() {
+    for (collation, call, expected) in [
+        ("iso14651", "min(name)", "(U+0301) in the collation iso14651"),
+        ("C, ASCII case", "initcap(name)", "(U+0301) in a collation such as"),
+        ("und-x-icu", "initcap(name)", "initcap lacks ICU's rules"),
+    ] {
+        simulate(async |world| {
+            let (_api, session) = world.launch("a", &[], |_| ());
+            fill(world, collation, &["e\u{301}"]).await;
+            let error = match Box::pin(session.query(&format!("SELECT {call} FROM t;"))).await {
+                Ok(mut rows) => Box::pin(rows.next()).await.err().unwrap(),
+                Err(error) => error,
+            };
+            assert!(error.message.contains(expected), "{}", error.message);
+        });
+    }
+}

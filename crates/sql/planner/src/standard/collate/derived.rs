@@ -200,11 +200,17 @@ impl Derived {
 
     pub(super) fn case_rejection(&self) -> Error {
         let reason = match self.collation() {
-            Some(_) => "its rules for letter case are not supported".to_owned(),
+            Some(_) if self.case == LetterCase::Icu && !self.is_citext => {
+                "initcap lacks ICU's rules for the beginnings of words".to_owned()
+            }
+            Some(_) => "the rules of its collation are not supported".to_owned(),
             None => ColumnCollation::explain(&self.name),
         };
-        let error = self.rejection(&format!("its letter case is unknown, because {reason}"));
-        if self.is_citext { error } else { error.with_hint(CASE_HINT) }
+        let what = self.subject();
+        let message =
+            format!("cannot change or ignore the letter case of {what} as its database does: {reason}");
+        let hint = if self.is_citext { CITEXT_HINT } else { CASE_HINT };
+        Error::new(code::INDETERMINATE_COLLATION, message).with_hint(hint)
     }
 
     fn known_name(&self) -> Result<&str> {
@@ -212,11 +218,12 @@ impl Derived {
         self.collation().map(|_| &*self.name).ok_or_else(unknown)
     }
 
+    fn subject(&self) -> String {
+        self.column.as_ref().map_or_else(|| "a text".to_owned(), |it| format!("column \"{it}\""))
+    }
+
     pub(super) fn rejection(&self, reason: &str) -> Error {
-        let what = self
-            .column
-            .as_ref()
-            .map_or_else(|| "a text".to_owned(), |it| format!("column \"{it}\""));
+        let what = self.subject();
         let message = format!("cannot compare {what} as its database does: {reason}");
         Error::new(code::INDETERMINATE_COLLATION, message).with_hint(if self.is_citext {
             CITEXT_HINT
