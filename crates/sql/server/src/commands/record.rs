@@ -56,6 +56,9 @@ pub(crate) struct Entry {
     /// The IDs of the topics that it adds to the catalog, for which an earlier drop no longer counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) added_topics: Vec<String>,
+    /// That of its record, once it has been read from the topic.
+    #[serde(skip)]
+    pub(super) timestamp_ms: i64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -104,6 +107,7 @@ impl Entry {
             dropped_topics: Vec::new(),
             dropped_groups: Vec::new(),
             added_topics: Vec::new(),
+            timestamp_ms: 0,
         }
     }
 

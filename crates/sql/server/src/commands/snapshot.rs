@@ -38,6 +38,8 @@ pub(crate) struct Snapshot {
 pub(crate) struct Origin {
     /// The offset of the command that created it. `CREATE OR REPLACE` keeps it.
     pub(crate) created: i64,
+    /// The time of that command.
+    pub(crate) created_ms: i64,
     pub(crate) user: Option<Owner>,
     /// See [`Entry::address`].
     pub(crate) address: Option<IpAddr>,
@@ -105,6 +107,7 @@ impl Snapshot {
             }
             before => Arc::new(Origin {
                 created: before.map_or(offset, |(origin, _)| origin.created),
+                created_ms: before.map_or(entry.timestamp_ms, |(origin, _)| origin.created_ms),
                 user: entry.owner(),
                 address: entry.address,
                 properties: entry.properties.clone(),

@@ -71,6 +71,10 @@ impl State {
                 continue;
             }
             let entry = Entry::parse(record.value.as_deref().unwrap_or_default());
+            let entry = entry.map(|mut entry| {
+                entry.timestamp_ms = record.timestamp.max(0);
+                entry
+            });
             if let Err(reason) = entry.and_then(|entry| self.apply(&entry, record.offset)) {
                 let fault = format!(
                     "The record at offset {} of the command topic {} {reason}",

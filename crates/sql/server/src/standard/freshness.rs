@@ -1,6 +1,6 @@
 //! When a read waits for a materialized view, and what it says about one that is not up to date.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -11,6 +11,8 @@ use sql_scalar::{Error, code, quote_ident};
 
 use super::Severity;
 use super::captured::LOAD_WAIT;
+use super::reads::different_times;
+use crate::commands::Snapshot;
 use crate::epochs;
 use crate::error::{Code, Result};
 use crate::session::Session;
@@ -46,6 +48,18 @@ impl Writes {
         let mut topics = upstream.iter().flat_map(|query| query.topics());
         topics.any(|topic| self.written.get(topic).unwrap_or(&self.forgotten) > reflected)
     }
+}
+
+/// The topics of these relations, and all that their rows are made of.
+fn topics_under(catalog: &Catalog, sources: &[Arc<Source>]) -> BTreeSet<String> {
+    let mut topics = BTreeSet::new();
+    for source in sources {
+        topics.insert(source.topic.clone());
+        for query in catalog.upstream(source) {
+            topics.extend(query.topics().cloned());
+        }
+    }
+    topics
 }
 
 impl Session {
@@ -95,7 +109,7 @@ impl Session {
             self.notices.push(Severity::Warning, format!("the result may be stale: {reason}"));
             reported.push(query.id.as_str());
         }
-        Box::pin(self.check_first_results(&snapshot.catalog, &upstream)).await?;
+        Box::pin(self.check_first_results(&snapshot, &upstream)).await?;
         let lacks_writes = self.writes.lock().are_missing_from(view, &upstream);
         let is_switching = upstream.iter().any(|it| snapshot.catalog.is_held(&it.id));
         if is_switching && !lacks_writes {
@@ -138,12 +152,13 @@ impl Session {
     }
 
     /// While one of these queries is paused, a read takes the last result of each. Fails if one has
-    /// none yet, since its empty store would pass for a result.
+    /// none yet, since its empty or half-filled store would pass for a result.
     async fn check_first_results(
         &self,
-        catalog: &Catalog,
+        snapshot: &Snapshot,
         upstream: &[Arc<QueryDefinition>],
     ) -> Result<()> {
+        let catalog = &snapshot.catalog;
         let Some(paused) = upstream.iter().find(|it| catalog.is_paused(&it.id)) else {
             return Ok(());
         };
@@ -152,17 +167,55 @@ impl Session {
             if running.is_some_and(|it| it.has_caught_up.load(Ordering::Relaxed)) {
                 continue;
             }
-            if !query.has_epochs() {
+            let (lack, cause) = if query.has_epochs() {
+                if Box::pin(epochs::progress(&self.server, &query.id)).await?.done > 0 {
+                    continue;
+                }
+                ("has no result yet", paused)
+            } else if catalog.is_paused(&query.id) {
+                let created_ms = snapshot.queries.get(&*query.id).map(|it| it.created_ms);
+                if Box::pin(self.has_processed(query, created_ms)).await? {
+                    continue;
+                }
+                ("has no complete result", query)
+            } else {
                 // It needs only what the paused query has already written.
-                if !catalog.is_paused(&query.id) {
-                    Box::pin(self.catch_up_or_successor(query)).await?;
-                }
-            } else if Box::pin(epochs::progress(&self.server, &query.id)).await?.done == 0 {
-                let mut message = format!("{} has no result yet", self.name_of(query).await);
-                if let Some(reason) = self.stoppage_with_remedy(paused).await {
-                    message = format!("{message}: {reason}");
-                }
-                return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+                Box::pin(self.catch_up_or_successor(query)).await?;
+                continue;
+            };
+            let mut message = format!("{} {lack}", self.name_of(query).await);
+            if let Some(reason) = self.stoppage_with_remedy(cause).await {
+                message = format!("{message}: {reason}");
+            }
+            return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+        }
+        Ok(())
+    }
+
+    /// Fails if an input comes through a paused query that is behind, and another has newer records of
+    /// the same topics. Only a query without epochs needs this: `reads` waits for the others.
+    pub(super) async fn check_paused_inputs(&self, inputs: &[Arc<Source>]) -> Result<()> {
+        if inputs.len() < 2 {
+            return Ok(());
+        }
+        let snapshot = self.server.commands.snapshot();
+        let catalog = &snapshot.catalog;
+        let mut paused = Vec::new();
+        for view in inputs.iter().filter(|it| it.is_materialized_view()) {
+            paused.extend(catalog.upstream(view));
+        }
+        paused.retain(|it| !it.has_epochs() && catalog.is_paused(&it.id));
+        for query in paused {
+            let read = topics_under(catalog, &query.sources);
+            let is_bypassed = inputs.iter().any(|other| {
+                catalog.upstream(other).iter().all(|it| it.id != query.id)
+                    && !topics_under(catalog, std::slice::from_ref(other)).is_disjoint(&read)
+            });
+            if is_bypassed
+                && !Box::pin(self.has_processed(&query, None)).await?
+                && let Some(reason) = Box::pin(self.stoppage_with_remedy(&query)).await
+            {
+                return Err(different_times(&reason));
             }
         }
         Ok(())

@@ -77,15 +77,50 @@ fn distance(ends: &Offsets, positions: impl IntoIterator<Item = i64>) -> i64 {
     ends.values().zip(positions).map(|(end, position)| (end - position).max(0)).sum()
 }
 
+fn source_topics(query: &QueryDefinition) -> Vec<String> {
+    query.sources.iter().map(|it| it.topic.clone()).collect()
+}
+
+/// The topics between the stages of a query.
+fn exchange_topics(query: &QueryDefinition, group: &str) -> Vec<String> {
+    let mut topics = query.internal_topics(group);
+    topics.retain(|topic| topic.ends_with("-repartition"));
+    topics
+}
+
 impl Session {
+    /// Whether a query without epochs has processed its input in all stages. With `before_ms`, each
+    /// input partition counts only up to its first record of that time. It does not wait.
+    pub(super) async fn has_processed(
+        &self,
+        query: &QueryDefinition,
+        before_ms: Option<i64>,
+    ) -> Result<bool> {
+        let group = self.server.config.group_of(&query.id);
+        let mut wait = Wait { session: self, query, pace: Pace::new(self) };
+        let exchanges = exchange_topics(query, &group);
+        for (topics, before_ms) in [(source_topics(query), before_ms), (exchanges, None)] {
+            let mut ends = wait.ends(&topics).await?;
+            if let Some(time) = before_ms {
+                let firsts = wait.list(&ends, (time, Isolation::ReadUncommitted)).await?;
+                for (end, first) in ends.values_mut().zip(firsts).filter(|it| it.1 >= 0) {
+                    *end = first;
+                }
+            }
+            let starts = wait.list(&ends, (EARLIEST, Isolation::ReadUncommitted)).await?;
+            if wait.lag(&group, &ends, &starts).await? > 0 {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     pub(super) async fn catch_up(&self, query: &QueryDefinition) -> Result<()> {
         let group = self.server.config.group_of(&query.id);
         let mut wait = Wait { session: self, query, pace: Pace::new(self) };
-        let sources: Vec<_> = query.sources.iter().map(|it| it.topic.clone()).collect();
-        let mut ends = wait.ends(&sources).await?;
+        let mut ends = wait.ends(&source_topics(query)).await?;
         wait.processed(&group, &ends).await?;
-        let mut exchanges = query.internal_topics(&group);
-        exchanges.retain(|topic| topic.ends_with("-repartition"));
+        let exchanges = exchange_topics(query, &group);
         let depth = query.plan()?.exchange_depth().unwrap_or(exchanges.len());
         for _ in 0..if query.has_epochs() { 0 } else { depth } {
             let before = std::mem::replace(&mut ends, wait.ends(&exchanges).await?);
@@ -135,16 +170,20 @@ impl Wait<'_> {
         Ok(distance(ends, self.list(ends, (LATEST, Isolation::ReadCommitted)).await?) > 0)
     }
 
-    async fn processed(&mut self, group: &str, ends: &Offsets) -> Result<()> {
+    /// It needs the `starts` of the partitions, since a task commits nothing for one without records.
+    async fn lag(&self, group: &str, ends: &Offsets, starts: &[i64]) -> Result<i64> {
         let (cluster, group) = (&self.session.server.own.cluster, Str::copy_from(group));
         let admin = Admin::new(cluster);
-        // A task commits nothing for a partition without records.
+        let committed = cluster.retrying(|| admin.group_offsets(&group, None)).await?;
+        let positions = (ends.keys().zip(starts))
+            .map(|(id, start)| committed.get(id).map_or(*start, |it| it.offset.max(*start)));
+        Ok(distance(ends, positions))
+    }
+
+    async fn processed(&mut self, group: &str, ends: &Offsets) -> Result<()> {
         let mut starts = self.list(ends, (EARLIEST, Isolation::ReadUncommitted)).await?;
         loop {
-            let committed = cluster.retrying(|| admin.group_offsets(&group, None)).await?;
-            let positions = (ends.keys().zip(&starts))
-                .map(|(id, start)| committed.get(id).map_or(*start, |it| it.offset.max(*start)));
-            let mut reason = match distance(ends, positions) {
+            let mut reason = match self.lag(group, ends, &starts).await? {
                 0 => return Ok(()),
                 behind => format!("its lag is {behind}"),
             };

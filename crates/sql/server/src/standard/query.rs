@@ -144,6 +144,7 @@ impl Session {
             let tables = Box::pin(server.copied_tables(&sources, Asked::AfterTheCall)).await;
             let block = self.snapshot.as_ref().and_then(|it| it.get());
             if tables.are_current_since(block.map_or(&before, |it| &it.table_versions)) {
+                Box::pin(self.check_paused_inputs(&sources)).await?;
                 return Ok(readers);
             }
             if block.is_some() || server.env.now() >= deadline {

@@ -85,6 +85,45 @@ fn a_new_view_over_a_paused_one_has_no_result_until_that_is_resumed() {
 }
 
 #[test]
+fn a_paused_view_of_a_plain_topic_has_a_result_only_with_its_history_and_without_that_topic() {
+    for lacks_history in [true, false] {
+        simulate(async |world| {
+            let api = world.start("a", &[]);
+            world.create("clicks", 1, &[]).await;
+            let producer = Producer::new(&world.cluster, ProducerConfig::default());
+            let click = async |timestamp: Option<i64>| {
+                let value = Some(r#"{"page": "home"}"#.into());
+                let record =
+                    ProducerRecord { topic: "clicks".into(), value, timestamp, ..Default::default() };
+                producer.send(record).await.unwrap().settled().await.unwrap();
+            };
+            let earlier_ms = world.env.clock().wall_ms();
+            click(None).await;
+            world.settle().await;
+            let view = "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM clicks;";
+            let created = api.execute(view).await;
+            let id = created[0]["commandStatus"]["queryId"].as_str().unwrap();
+            // Without a read, by which the server would know that the view has caught up.
+            world.sleep(20).await;
+            api.execute(&format!("PAUSE {id};")).await;
+            world.settle().await;
+            click(lacks_history.then_some(earlier_ms)).await;
+            let both = "VALUES ((SELECT count(*) FROM clicks), (SELECT n FROM total));";
+            let (rejected, expected) = if lacks_history {
+                ("SELECT n FROM total;", "view total has no complete result")
+            } else {
+                assert_eq!(api.rows("SELECT n FROM total;").await, json!([[1]]));
+                (both, "different times")
+            };
+            let error = api.query_error(rejected).await;
+            assert!(error.contains(expected) && error.contains("RESUME total"), "{error}");
+            api.execute(&format!("RESUME {id};")).await;
+            assert_eq!(api.rows(both).await, json!([[2, 2]]));
+        });
+    }
+}
+
+#[test]
 fn a_paused_or_failed_view_says_so() {
     simulate(async |world| {
         let api = world.start("a", &[]);

@@ -60,12 +60,14 @@ pub(crate) async fn open(
     match outcome {
         Ok(()) => Ok((inputs.origins, inputs.room)),
         Err(Stop::Failed(error)) => Err(error),
-        Err(Stop::Stalled(reason)) => {
-            let message = format!("the rows would be of different times: {reason}");
-            let error = Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
-            Err(error.with_hint("Run the query again once that has ended.").into())
-        }
+        Err(Stop::Stalled(reason)) => Err(different_times(&reason)),
     }
+}
+
+pub(crate) fn different_times(reason: &str) -> ApiError {
+    let message = format!("the rows would be of different times: {reason}");
+    let error = Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+    error.with_hint("Run the query again once that has ended.").into()
 }
 
 fn snapshot_lost(source: &Source) -> Stop {

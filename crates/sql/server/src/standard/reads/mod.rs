@@ -9,7 +9,7 @@ mod stamps;
 mod timeline;
 mod wait;
 
-pub(super) use self::align::{Purpose, open};
+pub(super) use self::align::{Purpose, different_times, open};
 pub(super) use self::compaction::{OnCompaction, check_compaction, set_compaction_lag};
 pub(super) use self::origin::{Origin, StoreRows, unless_closed};
 pub(crate) use self::position::Position;
