@@ -2,7 +2,7 @@
 //!
 //! Reads use a cached job list, and refresh it in the background. The server's own list decides what
 //! is stale. The text of a warning comes from the reader's list, which the brokers have filtered.
-//! The states of a copy's tables have to be newer, so the job of its source is also listed alone.
+//! The states of captured tables have to be newer, so the job of their source is also listed alone.
 //!
 //! A source reports a load before it writes any of its records. So the offsets of a table are a state of
 //! its database if a list from after them has the table as current, and has the version of one from before.
@@ -37,6 +37,8 @@ const JOBS: Ages = Ages { refresh: Duration::from_secs(5), max: Duration::from_s
 const TABLES: Ages = Ages { refresh: Duration::from_millis(250), max: Duration::from_millis(500) };
 /// Without a usable list, reads wait until the refresh has run this long, and then warn of that.
 const WAIT_MAX: Duration = Duration::from_secs(1);
+/// As [`WAIT_MAX`], for a reader that cannot go on without the list. A broker has 3 seconds to respond.
+const ANEW_WAIT_MAX: Duration = Duration::from_secs(4);
 /// Above this number of cached sources, all are forgotten. A client can name any database.
 const SOURCES_MAX: usize = 1_000;
 const HIDDEN_CAUSE: &str = "a job or topic that feeds it is not healthy";
@@ -45,22 +47,25 @@ pub(crate) struct TableFault {
     pub(crate) text: String,
     /// Otherwise the table has failed.
     pub(crate) is_loading: bool,
+    pub(crate) is_copied: bool,
 }
 
-/// By the name of a copy's source, its [`JobStatus::tables_version`].
+/// By the name of a source, its [`JobStatus::tables_version`].
 pub(crate) type TableVersions = BTreeMap<String, Option<u32>>;
 
-/// What the sources of copies report of some tables.
+/// What CDC sources report of some tables.
 #[derive(Default)]
-pub(crate) struct CopiedTables {
+pub(crate) struct CapturedTables {
+    /// By topic, the name of its source.
+    pub(crate) sources: BTreeMap<String, String>,
     pub(crate) versions: TableVersions,
     /// By topic, the tables that are not current.
     pub(crate) stale: BTreeMap<String, StaleTable>,
-    /// The topics whose source could not be asked.
+    /// The topics whose source may run on a broker that has not responded.
     pub(crate) unknown: BTreeSet<String>,
 }
 
-impl CopiedTables {
+impl CapturedTables {
     /// Whether the tables have been current at all times since their sources had these versions.
     pub(crate) fn are_current_since(&self, before: &TableVersions) -> bool {
         self.stale.is_empty() && self.versions.iter().all(|(name, it)| before.get(name) == Some(it))
@@ -78,7 +83,7 @@ pub(crate) enum Asked {
 #[derive(Clone, Default)]
 pub(crate) struct JobCache(watch::Sender<Cached>);
 
-/// The jobs of copies' sources as one user sees them, by name.
+/// The jobs of CDC sources as one user sees them, by name.
 #[derive(Default)]
 pub(crate) struct SourceCache(Mutex<BTreeMap<String, JobCache>>);
 
@@ -101,8 +106,8 @@ pub(crate) struct Report {
     pub(crate) jobs: Vec<JobStatus>,
     /// By topic.
     stale: BTreeMap<String, Cause>,
-    /// By topic, the index of the copy's source that writes it.
-    copy_sources: BTreeMap<String, usize>,
+    /// By topic, the index of the source connector that writes it.
+    sources: BTreeMap<String, usize>,
     /// Some or all jobs could not be listed.
     pub(crate) is_unknown: bool,
 }
@@ -122,13 +127,13 @@ impl SourceCache {
         let mut changes = sender.subscribe();
         let running = changes.borrow().refreshing;
         if let Some(began) = running
-            && !is_refreshed(env, &mut changes, began).await
+            && !is_refreshed(env, &mut changes, began + ANEW_WAIT_MAX).await
         {
             return None;
         }
         let (before, mut changes) = cache.start_refresh(env, cluster, Scope::Source(name));
         let began = before.refreshing.unwrap_or_else(|| env.now());
-        let is_new = is_refreshed(env, &mut changes, began).await;
+        let is_new = is_refreshed(env, &mut changes, began + ANEW_WAIT_MAX).await;
         let report = changes.borrow().report.clone();
         report.filter(|_| is_new).map(|(_, report)| report)
     }
@@ -142,12 +147,12 @@ impl SourceCache {
     }
 }
 
-/// Waits for the refresh that has begun at this time. Returns false if it is overdue.
-async fn is_refreshed(env: &Env, changes: &mut watch::Receiver<Cached>, began: Instant) -> bool {
+/// Waits for the running refresh. Returns false if it is overdue.
+async fn is_refreshed(env: &Env, changes: &mut watch::Receiver<Cached>, due: Instant) -> bool {
     tokio::select! {
         biased;
         changed = changes.changed() => changed.is_ok(),
-        () = env.sleep_until(began + WAIT_MAX) => false,
+        () = env.sleep_until(due) => false,
     }
 }
 
@@ -187,7 +192,7 @@ impl JobCache {
         let now = env.now();
         let (before, mut changes) = self.start_refresh(env, cluster, scope);
         if before.younger(ages.max, now).is_none() {
-            is_refreshed(env, &mut changes, before.refreshing.unwrap_or(now)).await;
+            is_refreshed(env, &mut changes, before.refreshing.unwrap_or(now) + WAIT_MAX).await;
         }
         self.0.borrow().younger(ages.max, now)
     }
@@ -222,7 +227,9 @@ impl JobCache {
     async fn read_source(self, cluster: Cluster, name: String) {
         let report = match job_status::list_source(&Admin::new(&cluster), &name).await {
             Ok(JobList { jobs, unknown }) => {
-                let is_unknown = unknown.iter().any(|(_, it)| !matches!(it, NoReport::Unsupported));
+                // A starting broker runs no task, but it may be the only one that has the connector.
+                let may_have_job = |it: &NoReport| jobs.is_empty() && matches!(it, NoReport::Starting);
+                let is_unknown = unknown.iter().any(|(_, it)| hides_jobs(it) || may_have_job(it));
                 Report { jobs, is_unknown, ..Report::default() }
             }
             Err(error) => {
@@ -314,14 +321,14 @@ impl Report {
                 stale.insert(topic, cause);
             }
         }
-        let mut copy_sources = BTreeMap::new();
+        let mut sources = BTreeMap::new();
         for (index, job) in jobs.iter().enumerate() {
-            if job.name.ends_with(SOURCE_SUFFIX) {
+            if job.kind == "source" {
                 let topics = job.writes.iter().filter_map(Endpoint::topic);
-                copy_sources.extend(topics.map(|it| (it.to_owned(), index)));
+                sources.extend(topics.map(|it| (it.to_owned(), index)));
             }
         }
-        Self { jobs, stale, copy_sources, is_unknown: false }
+        Self { jobs, stale, sources, is_unknown: false }
     }
 
     /// Describes a cause in another user's `jobs`, with only what this list has of it.
@@ -344,31 +351,43 @@ impl Report {
 }
 
 impl Server {
-    /// Reports on those of the relations that are tables of copies. It lists only their sources.
-    pub(crate) async fn copied_tables(
+    /// The source connector that writes a relation, if that is a captured table.
+    async fn source_name(&self, source: &Source) -> Option<String> {
+        let shape = source.shape.as_ref().filter(|it| it.is_captured())?;
+        if shape.is_copied() {
+            // The copy may be newer than the list.
+            return source_of(&source.topic);
+        }
+        let report = self.own.jobs.get(&self.env, &self.own.cluster, true).await?;
+        let job = report.jobs.get(*report.sources.get(&source.topic)?)?;
+        Some(job.name.clone())
+    }
+
+    /// Reports on those of the relations that are captured tables. It asks only for their sources.
+    pub(crate) async fn captured_tables(
         &self,
         sources: &[Arc<Source>],
         asked: Asked,
-    ) -> CopiedTables {
+    ) -> CapturedTables {
+        let mut found = CapturedTables::default();
         let mut topics = BTreeMap::<String, Vec<&String>>::new();
-        for source in sources.iter().filter(|it| it.shape.as_ref().is_some_and(|it| it.is_copied()))
-        {
-            if let Some(name) = source_of(&source.topic) {
+        for source in sources {
+            if let Some(name) = self.source_name(source).await {
+                found.sources.insert(source.topic.clone(), name.clone());
                 topics.entry(name).or_default().push(&source.topic);
             }
         }
-        let mut found = CopiedTables::default();
         for (name, topics) in topics {
             let report = match asked {
                 Asked::Lately => self.own.sources.get(&self.own.cluster, &name).await,
                 Asked::AfterTheCall => self.own.sources.get_anew(&self.own.cluster, &name).await,
             };
-            let Some(job) = report.as_ref().and_then(|it| it.jobs.first()) else {
-                if report.as_ref().is_none_or(|it| it.is_unknown) {
-                    found.unknown.extend(topics.into_iter().cloned());
-                }
+            // Only the broker that runs the task knows at once that a load has begun.
+            let Some(report) = report.filter(|it| !it.is_unknown) else {
+                found.unknown.extend(topics.into_iter().cloned());
                 continue;
             };
+            let Some(job) = report.jobs.first() else { continue };
             for topic in topics {
                 found.stale.extend(job.stale_table(topic).map(|it| (topic.clone(), it.clone())));
             }
@@ -377,7 +396,7 @@ impl Server {
         found
     }
 
-    /// The versions of all copies.
+    /// The versions of all sources.
     pub(crate) async fn table_versions(&self) -> Result<TableVersions, client_core::Error> {
         let JobList { jobs, .. } = job_status::list(&Admin::new(&self.own.cluster)).await?;
         let mut versions = TableVersions::new();
@@ -416,13 +435,13 @@ impl Session {
             .push(Severity::Warning, format!("the result may differ from the database: {text}"));
     }
 
-    /// Returns why a relation is not current, if it is the table of a copy.
+    /// Returns why a relation is not current, if it is a captured table.
     pub(crate) async fn table_fault(&self, source: &Source) -> Option<TableFault> {
         let (server, user) = (&self.server, &self.user);
         let shape = source.shape.as_ref().filter(|it| it.is_captured())?;
         let topic = source.topic.as_str();
         let general = server.own.jobs.get(&server.env, &server.own.cluster, true).await;
-        let writer = general.as_ref().and_then(|it| it.jobs.get(*it.copy_sources.get(topic)?));
+        let writer = general.as_ref().and_then(|it| it.jobs.get(*it.sources.get(topic)?));
         let name = match writer {
             // A view of an earlier release does not know that it reads a copy.
             Some(job) => job.name.clone(),
@@ -442,9 +461,11 @@ impl Session {
         };
         let table =
             if is_visible { format!("table {topic}") } else { "a table that feeds it".to_owned() };
+        let is_copied = name.ends_with(SOURCE_SUFFIX);
         let StaleTable::Failed(cause) = state else {
-            let text = format!("the copy is still loading {table}");
-            return Some(TableFault { text, is_loading: true });
+            let loader = if is_copied { "the copy" } else { "the source connector" };
+            let text = format!("{loader} is still loading {table}");
+            return Some(TableFault { text, is_loading: true, is_copied });
         };
         let mut cause = cause.clone();
         if user.credentials.is_some() {
@@ -457,7 +478,7 @@ impl Session {
         }
         let separator = if cause.is_empty() { "" } else { ": " };
         let text = format!("the copy of {table} has failed{separator}{cause}");
-        Some(TableFault { text, is_loading: false })
+        Some(TableFault { text, is_loading: false, is_copied })
     }
 
     /// Warns with the first cause if a topic's records are stale or incomplete. `reported` has the IDs

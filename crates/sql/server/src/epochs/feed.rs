@@ -22,7 +22,6 @@ use crate::facts;
 use crate::queries::offsets;
 use crate::server::Server;
 use crate::staleness::{Asked, TableVersions};
-use crate::standard::source_of;
 
 /// The pause between two looks at a view below is a quarter of the wait so far, within these bounds.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -101,7 +100,7 @@ struct Feed {
     withdraws: bool,
     /// Whether the query writes to the view's topic.
     is_writer: bool,
-    /// The tables of copies that were loading or had failed, by topic. Once one is current again, it
+    /// The captured tables that were loading, had failed or were unknown, by topic. Once one is current again, it
     /// has the ends that the next cut must reach.
     loads: BTreeMap<String, Option<Vec<i64>>>,
     /// As of the last look at those tables.
@@ -181,21 +180,22 @@ impl Feed {
     async fn hold_for_tables(&mut self, server: &Server, id: &str) -> Result<Option<String>> {
         let snapshot = server.commands.snapshot();
         let Some(query) = snapshot.catalog.query(id) else { return Ok(None) };
-        let tables = server.copied_tables(&query.sources, Asked::AfterTheCall).await;
+        let tables = server.captured_tables(&query.sources, Asked::AfterTheCall).await;
         let mut reason = None;
         for source in &query.sources {
             let topic = &source.topic;
             // A whole load may lie between two looks, with a pending cut in its middle.
-            let may_have_loaded = source_of(topic).is_some_and(|name| {
-                tables.versions.get(&name).is_some_and(|it| self.versions.get(&name) != Some(it))
+            let may_have_loaded = tables.sources.get(topic).is_some_and(|name| {
+                let version = tables.versions.get(name).filter(|it| it.is_some());
+                version.is_some() && self.versions.get(name) != version
             });
             if let Some(state) = tables.stale.get(topic) {
                 let state = if *state == StaleTable::Loading { "is loading" } else { "has failed" };
-                reason = Some(format!("Waiting for the copy of table {topic}, which {state}"));
+                reason = Some(format!("Waiting for table {topic}, which {state}"));
                 self.loads.insert(topic.clone(), None);
-            } else if tables.unknown.contains(topic) && self.loads.get(topic) == Some(&None) {
-                reason =
-                    Some(format!("Waiting to learn whether the copy of table {topic} is current"));
+            } else if tables.unknown.contains(topic) {
+                reason = Some(format!("Waiting to learn whether table {topic} is being loaded"));
+                self.loads.insert(topic.clone(), None);
             } else if may_have_loaded || self.loads.get(topic) == Some(&None) {
                 // The view has to wait also if the request fails.
                 self.loads.insert(topic.clone(), None);

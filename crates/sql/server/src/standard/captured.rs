@@ -14,7 +14,7 @@ use super::{Planned, Severity};
 use crate::error::{ApiError, Result};
 use crate::facts::{TopicConfigs, is_trimmed};
 use crate::session::Session;
-use crate::staleness::TableFault;
+use crate::staleness::{Asked, CapturedTables, TableFault};
 
 /// How long a query waits for a load. That of a small table, as after a migration, is over by then.
 pub(super) const LOAD_WAIT: Duration = Duration::from_secs(10);
@@ -122,7 +122,28 @@ impl Session {
         Ok(())
     }
 
-    /// Waits while a copy loads a table, and fails if the table has failed. Returns whether it has waited.
+    /// Asks the sources of those relations that are captured tables, until all brokers respond. One that
+    /// has failed is fenced before the wait ends.
+    pub(super) async fn current_tables(&self, sources: &[Arc<Source>]) -> Result<CapturedTables> {
+        let env = &self.server.env;
+        let deadline = env.now() + LOAD_WAIT;
+        let pace = Pace::new(self);
+        loop {
+            let tables = Box::pin(self.server.captured_tables(sources, Asked::AfterTheCall)).await;
+            let Some(topic) = tables.unknown.first() else { return Ok(tables) };
+            if env.now() >= deadline {
+                let message = format!(
+                    "cannot tell whether table {topic} is being loaded, because a broker does not \
+                     report its jobs"
+                );
+                return Err(incomplete(message, "`ottla job list` names the broker."));
+            }
+            self.server.check_running()?;
+            pace.sleep(self).await;
+        }
+    }
+
+    /// Waits while a source loads a table, and fails if the table has failed. Returns whether it has waited.
     pub(super) async fn await_table(
         &self,
         source: &Source,
@@ -131,15 +152,18 @@ impl Session {
         let env = &self.server.env;
         let deadline = timeout.map(|it| env.now() + it);
         let (mut pace, mut has_waited) = (Pace::new(self), false);
-        while let Some(TableFault { text, is_loading }) = Box::pin(self.table_fault(source)).await {
+        while let Some(fault) = Box::pin(self.table_fault(source)).await {
+            let TableFault { text, is_loading, is_copied } = fault;
             if !is_loading {
                 return Err(incomplete(text, "`ottla copy status` shows how to repair the table."));
             }
             if deadline.is_some_and(|it| env.now() >= it) {
-                return Err(incomplete(
-                    text,
-                    "Retry when `ottla copy status` shows the table as live.",
-                ));
+                let hint = if is_copied {
+                    "Retry when `ottla copy status` shows the table as live."
+                } else {
+                    "Retry after the load. `ottla connector status` shows whether the source runs."
+                };
+                return Err(incomplete(text, hint));
             }
             if pace.is_notice_due(self) {
                 pace.tell(self, format!("waiting: {text}"))?;

@@ -127,7 +127,7 @@ impl Session {
         })
     }
 
-    /// Fixes the rows of each input at a time at which no copy was loading one of them.
+    /// Fixes the rows of each input at a time at which no source was loading one of them.
     async fn inputs_between_loads(
         &self,
         env: &env::Env,
@@ -139,16 +139,16 @@ impl Session {
         let deadline = server.env.now() + LOAD_WAIT;
         let bytes_max = plan.bytes_max;
         loop {
-            let before = Box::pin(server.copied_tables(&sources, Asked::Lately)).await.versions;
+            let before = Box::pin(server.captured_tables(&sources, Asked::Lately)).await.versions;
             let readers = Box::pin(self.inputs(env, plan, purpose)).await?;
-            let tables = Box::pin(server.copied_tables(&sources, Asked::AfterTheCall)).await;
+            let tables = Box::pin(self.current_tables(&sources)).await?;
             let block = self.snapshot.as_ref().and_then(|it| it.get());
             if tables.are_current_since(block.map_or(&before, |it| &it.table_versions)) {
                 Box::pin(self.check_paused_inputs(&sources)).await?;
                 return Ok(readers);
             }
             if block.is_some() || server.env.now() >= deadline {
-                let message = "could not serialize access, because a copy has loaded a table";
+                let message = "could not serialize access, because a source has loaded a table";
                 let error = Error::new(code::SERIALIZATION_FAILURE, message);
                 return Err(error.with_hint("The transaction might succeed if retried.").into());
             }

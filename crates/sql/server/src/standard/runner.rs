@@ -231,7 +231,7 @@ impl Runner {
     ) -> Result<()> {
         let sources = Vec::from_iter(self.inputs.iter().map(|it| Arc::clone(&it.source)));
         let mut versions =
-            Box::pin(self.session.server.copied_tables(&sources, Asked::Lately)).await.versions;
+            Box::pin(self.session.server.captured_tables(&sources, Asked::Lately)).await.versions;
         while !self.is_done {
             Box::pin(self.check_views()).await?;
             Box::pin(feed.check_if_due()).await?;
@@ -480,14 +480,14 @@ impl Runner {
     }
 }
 
-/// Returns whether no copy has loaded one of these tables since it had the `versions`, and updates those.
+/// Returns whether no source has loaded one of these tables since it had the `versions`, and updates those.
 /// Fails while it does, since the events of a load are no states of the table.
 async fn is_between_loads(
     session: &Session,
     sources: &[Arc<Source>],
     versions: &mut TableVersions,
 ) -> Result<bool> {
-    let tables = session.server.copied_tables(sources, Asked::AfterTheCall).await;
+    let tables = session.current_tables(sources).await?;
     for source in sources.iter().filter(|it| tables.stale.contains_key(&it.topic)) {
         if let Some(fault) = Box::pin(session.table_fault(source)).await {
             return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, fault.text).into());

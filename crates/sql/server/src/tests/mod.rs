@@ -13,6 +13,7 @@ mod epochs;
 mod inputs;
 mod limits;
 mod lineage;
+mod loads;
 mod losses;
 mod migration;
 mod oracle;
@@ -31,6 +32,7 @@ mod transaction_requests;
 mod upgrade;
 mod warnings;
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -40,7 +42,7 @@ use client_core::{
 };
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
-use node::{Loggers, Node, NodeOptions};
+use node::{BrokerView, Loggers, Node, NodeOptions};
 use serde_json::{Value as Json, json};
 use web::client::{Client, ClientRequest, StreamedResponse};
 use web::{HeaderMap, Method, header};
@@ -61,6 +63,8 @@ struct World {
     cluster: Cluster,
     broker: Env,
     broker_node: SimNode,
+    /// Set before a test begins.
+    broker_view: OnceCell<BrokerView>,
     /// What the servers are told.
     has_older_node: Arc<AtomicBool>,
 }
@@ -102,9 +106,10 @@ fn simulate_seed(seed: u64, test: impl AsyncFnOnce(&World)) {
         NodeOptions { config, cluster_id: None, data_threads: 1, loggers: Loggers::none() };
     let cluster = Cluster::new(&env, ClientConfig::new("broker:9092", "test").unwrap());
     let has_older_node = Arc::default();
-    let world = World { sim, env, cluster, broker: broker.clone(), broker_node, has_older_node };
+    let world = World { sim, env, cluster, broker: broker.clone(), broker_node, broker_view: OnceCell::new(), has_older_node };
     world.sim.block_on(async {
-        let _node = Node::start(&broker, options).await.unwrap();
+        let node = Node::start(&broker, options).await.unwrap();
+        world.broker_view.get_or_init(|| node.broker_view().unwrap());
         test(&world).await;
     });
 }
