@@ -186,7 +186,10 @@ def test_no_write_is_left_out_or_half_done_in_silence(node: StandardNode, sql: C
     many = "SELECT * FROM generate_series(1, 30000)"
     for script, cause in (
         ("DELETE FROM t; INSERT INTO t VALUES (1 / 0)", "Nothing has changed"),
+        ("DELETE FROM t; SELECT 1 / 0", "Nothing has changed"),
         ("DELETE FROM t; BEGIN", "Nothing has changed"),
+        ("BEGIN", "a transaction ends with its request"),
+        ("BEGIN; COMMIT; DELETE FROM t; SELECT 1 / 0", "up to statement 2 is committed"),
         ("BEGIN; SELECT 1; COMMIT; SELECT 1 / 0", "Statement 4"),
         (f"{many}; DELETE FROM t", "have not run"),
     ):

@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 use sql::standard::is_command;
-use sql_binder::{Dialect, SessionCommand, Statement as S};
-use sql_scalar::{Datum as _, Error};
+use sql_binder::{Dialect, SessionCommand, Statement as S, TransactionMode};
+use sql_scalar::{Datum as _, Error, code};
 
 use super::{
     Call, DATABASE, Planned, SERVER_VERSION, columns, is_change, is_listing, kind_name, tag,
@@ -16,9 +16,21 @@ use crate::statements::{self, entity, tabular};
 /// The ID in the status of a statement without a command. Its message is PostgreSQL's command tag.
 const TAGGED_ID: &str = "table/rows/execute";
 
+/// The error of a `BEGIN`, `COMMIT` or `ROLLBACK` whose counterpart may be in another request.
+pub(super) fn spans_requests(message: &str) -> Error {
+    Error::new(code::FEATURE_NOT_SUPPORTED, format!("{message}: a transaction ends with its request"))
+        .with_hint("Send BEGIN, the statements and COMMIT together: as one script, or to POST /transaction.")
+}
+
 /// Rejects what needs a connection.
 pub(super) fn check_available(statement: &S) -> Result<(), Error> {
     let what = match statement {
+        S::Session(SessionCommand::Begin(TransactionMode { isolation: None, is_read_only: None })) => {
+            return Err(spans_requests("BEGIN has no COMMIT"));
+        }
+        S::Session(SessionCommand::Commit | SessionCommand::Rollback) => {
+            return Err(spans_requests("there is no transaction in progress"));
+        }
         S::Session(SessionCommand::Show(Some(name))) if is_listing(name) => return Ok(()),
         S::Session(_) | S::Declare { .. } | S::Execute { .. } => "this statement",
         S::CopyFrom(_) | S::CopyTo(..) => "COPY",

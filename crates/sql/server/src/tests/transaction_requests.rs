@@ -25,6 +25,8 @@ fn an_error_undoes_the_statements_since_the_last_commit() {
         for (statements, index) in [
             (&["DELETE FROM t", failing][..], json!(1)),
             (&["CREATE TABLE u (n int)", "DROP TABLE t", failing], json!(2)),
+            (&["DELETE FROM t", "SELECT 1 / 0"], json!(1)),
+            (&["ROLLBACK", "DELETE FROM t"], json!(0)),
             (&["DELETE FROM t", "PAUSE ALL"], json!(1)),
             (&["DELETE FROM t", "BEGIN"], Json::Null),
         ] {
@@ -34,6 +36,10 @@ fn an_error_undoes_the_statements_since_the_last_commit() {
             assert_eq!(rows(&api).await, json!(["[1]"]), "{statements:?}");
         }
         assert_ne!(run(&api, &["TABLE u"]).await["error"], Json::Null);
+        for lone in ["BEGIN", "COMMIT", "ROLLBACK"] {
+            let (_, error) = api.refusal("/ksql", json!({"ksql": lone, "dialect": "postgres"})).await;
+            assert!(error.contains("a transaction ends with its request"), "{error}");
+        }
         let block = ["BEGIN", "INSERT INTO t VALUES (2)", "COMMIT", "DELETE FROM t", failing];
         assert_eq!(run(&api, &block).await["entities"].as_array().unwrap().len(), 3);
         assert_eq!(rows(&api).await, json!(["[1]", "[2]"]));

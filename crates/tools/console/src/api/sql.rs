@@ -283,19 +283,32 @@ impl Script {
     }
 }
 
-fn reads(statement: &StatementText<'_>) -> bool {
-    tokenize(statement.text).next().is_none_or(|first| READING.iter().any(|word| first.is(word)))
+fn begins_with(statement: &StatementText<'_>, words: &[&str]) -> bool {
+    tokenize(statement.text).next().is_some_and(|first| words.iter().any(|word| first.is(word)))
 }
 
-/// Returns the statements from the first write to the last, if those differ. They are one transaction.
-/// The queries after them follow its commit, so they can stream, and see the views over its writes.
-fn transaction(session: &Session, statements: &[StatementText<'_>]) -> Option<Range<usize>> {
-    let writes = |it: &StatementText<'_>| {
-        !reads(it) && !sql_syntax::is_query(it.text) && !session.is_local(it.text)
-    };
+fn reads(statement: &StatementText<'_>) -> bool {
+    tokenize(statement.text).next().is_none() || begins_with(statement, &READING)
+}
+
+fn writes(statement: &StatementText<'_>) -> bool {
+    !reads(statement)
+        && !sql_syntax::is_query(statement.text)
+        && !begins_with(statement, &["UNSET", "DEFINE", "UNDEFINE"])
+}
+
+/// Returns the statements of standard SQL that run as one transaction, if those are several. As in a
+/// message of PostgreSQL, a failed query undoes the writes before it. Only the reads that precede the
+/// first write or follow the last `COMMIT` are left out, so that they can stream, and those that never end.
+fn transaction(statements: &[StatementText<'_>]) -> Option<Range<usize>> {
     let first = statements.iter().position(writes)?;
     let last = statements.iter().rposition(writes)?;
-    (session.is_postgres && first < last).then_some(first..last + 1)
+    let mut end = last + 1;
+    if !begins_with(&statements[last], &["COMMIT", "END", "ROLLBACK", "ABORT"]) {
+        let ends = |it: &&StatementText<'_>| !begins_with(it, &["SUBSCRIBE", "PRINT"]);
+        end += statements[end..].iter().take_while(ends).count();
+    }
+    (end - first > 1).then_some(first..end)
 }
 
 #[derive(Deserialize, PartialEq, Eq)]
@@ -328,7 +341,7 @@ impl<'a> Run<'a> {
         }
         let statements = script.statements();
         Self {
-            transaction: transaction(&session, &statements),
+            transaction: transaction(&statements).filter(|_| session.is_postgres),
             session,
             statements,
             begun: 0,
@@ -363,7 +376,7 @@ impl<'a> Run<'a> {
         {
             let line = statement.position.line;
             error.message = format!("Statement {}, at line {line}: {}", self.begun, error.message);
-            if self.begun > 1 {
+            if self.statements[..self.begun - 1].iter().any(writes) {
                 error.message += "\nThe statements before it have run, and are not rolled back.";
             }
         }
@@ -382,13 +395,14 @@ impl<'a> Run<'a> {
             let number = range.start + index + 1;
             message = format!("Statement {number}, at line {}: {message}", statement.position.line);
         }
-        match statements.get(outcome.ended).filter(|_| is_rolled_back) {
-            Some(_) if outcome.ended == 0 => message += "\nNothing has changed.",
-            Some(first) => {
-                let line = first.position.line;
-                message = format!("{message}\nThe statements from line {line} on are rolled back.");
+        if outcome.ended > 0 {
+            let last = range.start + outcome.ended;
+            message = format!("{message}\nEverything up to statement {last} is committed.");
+            if is_rolled_back {
+                message += " The statements after it have changed nothing.";
             }
-            None => {}
+        } else if is_rolled_back {
+            message += "\nNothing has changed.";
         }
         self.failure = Some(Error::new(if status == 403 { 403 } else { 400 }, message));
         Ok(())
@@ -519,7 +533,23 @@ async fn collect(session: Session, script: &Script, limit: usize) -> Result<Resp
 
 #[cfg(test)]
 mod tests {
-    use super::{Dialect, Script};
+    use super::{Dialect, Script, transaction};
+
+    #[test]
+    fn a_transaction_lasts_from_the_first_write_to_the_end_of_the_script() {
+        for (sql, expected) in [
+            ("DELETE FROM t; SELECT 1 / 0", Some(0..2)),
+            ("TABLE t; DELETE FROM t; SHOW TABLES; TABLE t", Some(1..4)),
+            ("BEGIN; DELETE FROM t; COMMIT; TABLE t", Some(0..3)),
+            ("DELETE FROM t; TABLE t; SUBSCRIBE t", Some(0..2)),
+            ("DELETE FROM t; SUBSCRIBE t", None),
+            ("DEFINE n = '1'; SET 'a' = 'b'; PAUSE v", None),
+            ("SELECT 1; SELECT 2", None),
+        ] {
+            let script = Script { sql: sql.to_owned(), from_beginning: false, dialect: None };
+            assert_eq!(transaction(&script.statements()), expected, "{sql}");
+        }
+    }
 
     #[test]
     fn a_script_is_split_and_checked_in_its_dialect() {

@@ -280,7 +280,7 @@ const CHANGES: &[Tool] = &[
     changes(
         "execute_sql",
         "Run SQL statements, in PostgreSQL's dialect, that create, change or drop tables and views. \
-         They are one transaction.",
+         They are one transaction; put COMMIT between a write and a read of its view.",
         ("POST", "/api/sql/statements?agent=true"),
         &[
             needed("sql", Location::Body, "The statements"),

@@ -137,7 +137,8 @@ fn changed(before: &Snapshot, after: &Snapshot) -> Vec<i64> {
 
 /// The error of a statement that needs what its transaction has not committed.
 pub(crate) fn uncommitted(message: String) -> ApiError {
-    let hint = "Commit first. Without BEGIN, the statements of one message are a transaction too.";
+    let hint = "Put COMMIT before this statement. Without BEGIN, the statements of one message or \
+                script are a transaction too.";
     Error::new(code::ACTIVE_SQL_TRANSACTION, message).with_hint(hint).into()
 }
 

@@ -10,7 +10,7 @@ use sql_syntax::tokenize;
 
 use crate::error::{ApiError, Result};
 use crate::session::Session;
-use crate::standard::http::check_available;
+use crate::standard::http::{check_available, spans_requests};
 use crate::standard::{Planned, columns, is_administration, is_definition, write_json};
 use crate::statements::{run_script, tabular};
 
@@ -98,7 +98,7 @@ impl Script {
             }
         }
         if self.is_in_block {
-            return Err((None, ApiError::statement("BEGIN has no COMMIT")));
+            return Err((None, spans_requests("BEGIN has no COMMIT").into()));
         }
         self.commit(statements.len()).await.map_err(|error| (None, error))
     }
@@ -119,7 +119,10 @@ impl Script {
                 S::Session(C::Commit) => {
                     self.commit(self.entities.len() + 1).await.map(|()| done("COMMIT"))
                 }
-                S::Session(C::Rollback) => self.roll_back().await.map(|()| done("ROLLBACK")),
+                // As the first statement, it is meant for the writes of an earlier request.
+                S::Session(C::Rollback) if !self.entities.is_empty() => {
+                    self.roll_back().await.map(|()| done("ROLLBACK"))
+                }
                 S::Subscribe(..) => Err(Error::unsupported("SUBSCRIBE before a write").into()),
                 statement => {
                     check_available(statement)?;
@@ -150,7 +153,8 @@ impl Script {
                     write_json(&mut json, value, ty);
                 }
                 json.push(b']');
-                let message = "the queries before the last write return more than 16 MiB";
+                let message = "the queries of the transaction return more than 16 MiB; add a LIMIT, \
+                               or put a query after the last COMMIT";
                 let room = self.room.checked_sub(json.len());
                 self.room =
                     room.ok_or_else(|| Error::new(code::PROGRAM_LIMIT_EXCEEDED, message))?;
