@@ -228,7 +228,8 @@ impl JobCache {
         let report = match job_status::list_source(&Admin::new(&cluster), &name).await {
             Ok(JobList { jobs, unknown }) => {
                 // A starting broker runs no task, but it may be the only one that has the connector.
-                let may_have_job = |it: &NoReport| jobs.is_empty() && matches!(it, NoReport::Starting);
+                let may_have_job =
+                    |it: &NoReport| jobs.is_empty() && matches!(it, NoReport::Starting);
                 let is_unknown = unknown.iter().any(|(_, it)| hides_jobs(it) || may_have_job(it));
                 Report { jobs, is_unknown, ..Report::default() }
             }

@@ -183,7 +183,8 @@ fn char_and_citext_are_found_in_arrays_and_below_domains() {
     ] {
         assert_eq!(super::infer::inferred_type(&schema).unwrap(), expected, "{schema:?}");
     }
-    let citext = PgType::Extension { extension: "citext".into(), name: "citext".into(), modifier: -1 };
+    let citext =
+        PgType::Extension { extension: "citext".into(), name: "citext".into(), modifier: -1 };
     for schema in [array("_CITEXT"), domain(citext)] {
         assert!(ColumnCollation::of(&schema, false).unwrap().is_citext, "{schema:?}");
     }

@@ -18,14 +18,22 @@ const TAGGED_ID: &str = "table/rows/execute";
 
 /// The error of a `BEGIN`, `COMMIT` or `ROLLBACK` whose counterpart may be in another request.
 pub(super) fn spans_requests(message: &str) -> Error {
-    Error::new(code::FEATURE_NOT_SUPPORTED, format!("{message}: a transaction ends with its request"))
-        .with_hint("Send BEGIN, the statements and COMMIT together: as one script, or to POST /transaction.")
+    Error::new(
+        code::FEATURE_NOT_SUPPORTED,
+        format!("{message}: a transaction ends with its request"),
+    )
+    .with_hint(
+        "Send BEGIN, the statements and COMMIT together: as one script, or to POST /transaction.",
+    )
 }
 
 /// Rejects what needs a connection.
 pub(super) fn check_available(statement: &S) -> Result<(), Error> {
     let what = match statement {
-        S::Session(SessionCommand::Begin(TransactionMode { isolation: None, is_read_only: None })) => {
+        S::Session(SessionCommand::Begin(TransactionMode {
+            isolation: None,
+            is_read_only: None,
+        })) => {
             return Err(spans_requests("BEGIN has no COMMIT"));
         }
         S::Session(SessionCommand::Commit | SessionCommand::Rollback) => {

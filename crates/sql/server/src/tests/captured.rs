@@ -9,7 +9,13 @@ use super::{Api, World, simulate};
 
 impl World {
     /// Writes an event with its schema to the topic `t`. The table has one `char` column beside its key.
-    pub(super) async fn change(&self, id: Option<i32>, column: &str, op: &str, rows: [Option<&str>; 2]) {
+    pub(super) async fn change(
+        &self,
+        id: Option<i32>,
+        column: &str,
+        op: &str,
+        rows: [Option<&str>; 2],
+    ) {
         self.change_by(id.map(|id| json!({"id": id})), column, op, rows).await;
     }
 

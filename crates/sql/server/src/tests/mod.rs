@@ -106,7 +106,15 @@ fn simulate_seed(seed: u64, test: impl AsyncFnOnce(&World)) {
         NodeOptions { config, cluster_id: None, data_threads: 1, loggers: Loggers::none() };
     let cluster = Cluster::new(&env, ClientConfig::new("broker:9092", "test").unwrap());
     let has_older_node = Arc::default();
-    let world = World { sim, env, cluster, broker: broker.clone(), broker_node, broker_view: OnceCell::new(), has_older_node };
+    let world = World {
+        sim,
+        env,
+        cluster,
+        broker: broker.clone(),
+        broker_node,
+        broker_view: OnceCell::new(),
+        has_older_node,
+    };
     world.sim.block_on(async {
         let node = Node::start(&broker, options).await.unwrap();
         world.broker_view.get_or_init(|| node.broker_view().unwrap());

@@ -93,8 +93,12 @@ fn a_paused_view_of_a_plain_topic_has_a_result_only_with_its_history_and_without
             let producer = Producer::new(&world.cluster, ProducerConfig::default());
             let click = async |timestamp: Option<i64>| {
                 let value = Some(r#"{"page": "home"}"#.into());
-                let record =
-                    ProducerRecord { topic: "clicks".into(), value, timestamp, ..Default::default() };
+                let record = ProducerRecord {
+                    topic: "clicks".into(),
+                    value,
+                    timestamp,
+                    ..Default::default()
+                };
                 producer.send(record).await.unwrap().settled().await.unwrap();
             };
             let earlier_ms = world.env.clock().wall_ms();

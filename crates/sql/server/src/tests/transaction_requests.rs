@@ -37,7 +37,8 @@ fn an_error_undoes_the_statements_since_the_last_commit() {
         }
         assert_ne!(run(&api, &["TABLE u"]).await["error"], Json::Null);
         for lone in ["BEGIN", "COMMIT", "ROLLBACK"] {
-            let (_, error) = api.refusal("/ksql", json!({"ksql": lone, "dialect": "postgres"})).await;
+            let (_, error) =
+                api.refusal("/ksql", json!({"ksql": lone, "dialect": "postgres"})).await;
             assert!(error.contains("a transaction ends with its request"), "{error}");
         }
         let block = ["BEGIN", "INSERT INTO t VALUES (2)", "COMMIT", "DELETE FROM t", failing];

@@ -65,7 +65,8 @@ impl Mapped {
             unsigned.push(column.is_unsigned());
             let (length, scale) = column.dimensions();
             let (length, scale) = (length.map(i64::from), scale.map(i64::from));
-            let source = SourceType { name: column.type_name.clone(), length, scale, base: String::new() };
+            let source =
+                SourceType { name: column.type_name.clone(), length, scale, base: String::new() };
             described.push(Column { name: column.name.clone(), schema, source });
         }
         let table = Table::new(options, source, path, described, definition.key())?;

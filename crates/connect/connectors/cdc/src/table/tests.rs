@@ -26,7 +26,11 @@ fn insert(given: &[(&str, &str)], text: &str) -> Result<(Table, Record), Setting
         ("b", Kind::String, "text", i32::MAX.into(), Value::text(text)),
     ] {
         if options.columns.is_read(["public", "t"], name, &primary)? {
-            let source = SourceType { name: type_name.into(), length: Some(length), ..SourceType::default() };
+            let source = SourceType {
+                name: type_name.into(),
+                length: Some(length),
+                ..SourceType::default()
+            };
             columns.push(Column { name: name.to_owned(), schema: Schema::new(kind), source });
             row.push(value);
         }

@@ -207,8 +207,9 @@ impl Derived {
             None => ColumnCollation::explain(&self.name),
         };
         let what = self.subject();
-        let message =
-            format!("cannot change or ignore the letter case of {what} as its database does: {reason}");
+        let message = format!(
+            "cannot change or ignore the letter case of {what} as its database does: {reason}"
+        );
         let hint = if self.is_citext { CITEXT_HINT } else { CASE_HINT };
         Error::new(code::INDETERMINATE_COLLATION, message).with_hint(hint)
     }
