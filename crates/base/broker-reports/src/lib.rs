@@ -25,6 +25,8 @@ pub use self::push::PushReport;
 pub use self::queue_records::{QueueRecordsReport, StateRange};
 pub use self::recovery::RecoveryReport;
 pub use self::services::ServicesReport;
-pub use self::storage::{DamagedRange, FailedShards, Remote, StorageReport, Stray, Unenforced};
+pub use self::storage::{
+    DamagedRange, FailedShards, LocalDamage, Remote, StorageReport, Stray, Unenforced,
+};
 pub use self::traffic::{Histogram, TopicTraffic, TrafficReport};
 pub use self::writers::{WriterCount, WritersReport};

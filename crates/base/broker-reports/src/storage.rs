@@ -2,6 +2,7 @@
 //!
 //! - `ottla.storage`: Ottla's version.
 //! - `damaged.TOPIC:PARTITION:START`: `END IS_REBUILDABLE REASON`.
+//! - `unreadable.TOPIC:PARTITION:START`: `BROKER END REASON`.
 //! - `remote.TOPIC`: `BYTES LAG_BYTES LAG_MS`.
 //! - `tiering.error`, `recovery.hold`, `recovery.replaced` and `zookeeper.ignored`.
 //! - `coordinator.TOPIC`: `BROKER PARTITIONS`.
@@ -26,6 +27,7 @@ pub struct StorageReport {
     /// Ottla's version.
     pub version: Option<String>,
     pub damage: Vec<DamagedRange>,
+    pub local_damage: Vec<LocalDamage>,
     /// The tiered topics with partitions that the broker leads.
     pub remote: BTreeMap<String, Remote>,
     /// Why the broker does not use its store, for all partitions or for one.
@@ -56,6 +58,18 @@ pub struct DamagedRange {
     /// Exclusive.
     pub end_offset: i64,
     pub is_rebuildable: bool,
+    pub reason: String,
+}
+
+/// Offsets of a replica that are corrupt or lost, and that no other replica has provided.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LocalDamage {
+    pub broker: i32,
+    pub topic: String,
+    pub partition: i32,
+    pub start_offset: i64,
+    /// Exclusive.
+    pub end_offset: i64,
     pub reason: String,
 }
 
@@ -110,6 +124,11 @@ impl Report for StorageReport {
             let name = format!("damaged.{topic}:{partition}:{start_offset}");
             entries.push((name, format!("{end_offset} {} {}", range.is_rebuildable, range.reason)));
         }
+        for range in &self.local_damage {
+            let LocalDamage { broker, topic, partition, start_offset, end_offset, reason } = range;
+            let name = format!("unreadable.{topic}:{partition}:{start_offset}");
+            entries.push((name, format!("{broker} {end_offset} {reason}")));
+        }
         for (topic, Remote { bytes, lag_bytes, lag_ms }) in &self.remote {
             entries.push((format!("remote.{topic}"), format!("{bytes} {lag_bytes} {lag_ms}")));
         }
@@ -159,6 +178,17 @@ impl StorageReport {
                 topic: part().text()?,
                 end_offset: words.parse()?,
                 is_rebuildable: words.parse()?,
+                reason: words.text()?,
+            });
+        } else if let Some(place) = name.strip_prefix("unreadable.") {
+            let mut parts = place.rsplitn(3, ':');
+            let mut part = || Words::new(name, parts.next().unwrap_or_default());
+            self.local_damage.push(LocalDamage {
+                start_offset: part().parse()?,
+                partition: part().parse()?,
+                topic: part().text()?,
+                broker: words.parse()?,
+                end_offset: words.parse()?,
                 reason: words.text()?,
             });
         } else if let Some(topic) = name.strip_prefix("remote.") {

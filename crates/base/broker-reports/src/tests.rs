@@ -83,6 +83,20 @@ fn load() {
 }
 
 #[test]
+fn local_damage() {
+    let local_damage = vec![LocalDamage {
+        broker: 2,
+        topic: "a.b".to_owned(),
+        partition: 1,
+        start_offset: 10,
+        end_offset: 20,
+        reason: "it is gone".to_owned(),
+    }];
+    let report = StorageReport { local_damage, ..StorageReport::default() };
+    assert_text(report, &[("unreadable.a.b:1:10", "2 20 it is gone")]);
+}
+
+#[test]
 fn storage() {
     let damage = DamagedRange {
         topic: "a.b".to_owned(),
@@ -95,6 +109,7 @@ fn storage() {
     let report = StorageReport {
         version: text("0.2.0"),
         damage: vec![damage],
+        local_damage: Vec::new(),
         remote: [("a.b".to_owned(), Remote { bytes: 10, lag_bytes: 1, lag_ms: 5 })].into(),
         tiering_error: text("it is foreign"),
         is_held: true,
