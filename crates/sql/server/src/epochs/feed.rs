@@ -100,8 +100,8 @@ struct Feed {
     withdraws: bool,
     /// Whether the query writes to the view's topic.
     is_writer: bool,
-    /// The captured tables that were loading, had failed or were unknown, by topic. Once one is current again, it
-    /// has the ends that the next cut must reach.
+    /// The captured tables that were loading, had failed or were unknown, by topic. Once one is
+    /// current again, it has the ends that the next cut must reach.
     loads: BTreeMap<String, Option<Vec<i64>>>,
     /// As of the last look at those tables.
     versions: TableVersions,

@@ -480,8 +480,8 @@ impl Runner {
     }
 }
 
-/// Returns whether no source has loaded one of these tables since it had the `versions`, and updates those.
-/// Fails while it does, since the events of a load are no states of the table.
+/// Returns whether no source has loaded one of these tables since it had the `versions`, and updates
+/// those. Fails while it does, since the events of a load are no states of the table.
 async fn is_between_loads(
     session: &Session,
     sources: &[Arc<Source>],
