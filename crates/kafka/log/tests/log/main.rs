@@ -4,6 +4,7 @@
 
 mod support;
 
+mod any_bytes;
 mod append;
 mod compaction;
 mod compaction_crash;
@@ -12,6 +13,7 @@ mod damage;
 mod dirs;
 mod encrypted;
 mod erasure;
+mod flipped_bits;
 mod identity;
 mod idle;
 mod journal;
