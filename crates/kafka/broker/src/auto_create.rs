@@ -31,6 +31,8 @@ type Settings = [(&'static str, Str)];
 #[derive(Debug, Default)]
 pub(crate) struct AutoCreation {
     under_way: Mutex<BTreeSet<Str>>,
+    /// The former names that the log has mentioned. Clients request them several times a second.
+    logged: Mutex<BTreeSet<Str>>,
 }
 
 impl AutoCreation {
@@ -49,6 +51,7 @@ impl AutoCreation {
         let new: Vec<Str> = {
             let mut under_way = lock(&broker.auto_creation);
             let free = names.iter().filter(|name| !broker.is_appending_to(name));
+            let free = free.filter(|name| !broker.was_renamed(name));
             free.map(Str::detach).filter(|name| under_way.insert(name.clone())).collect()
         };
         if new.is_empty() {
@@ -71,6 +74,22 @@ impl Broker {
     pub(crate) fn is_appending_to(&self, name: &str) -> bool {
         let (image, old) = (self.image(), [name, system_topics::appending::OLD].concat());
         image.topics.id(&old).is_some() || image.trash.iter().any(|it| it.name.as_str() == old)
+    }
+
+    /// Whether a rename has freed the name. Nobody would read a topic that a client created there.
+    fn was_renamed(&self, name: &Str) -> bool {
+        let image = self.image();
+        let Some(new_name) = image.renamed_to(name) else { return false };
+        let mut logged = self.auto_creation.logged.lock();
+        if !logged.contains(name) {
+            logged.retain(|it| image.renamed_to(it).is_some());
+            logged.insert(name.detach());
+            tracing::warn!(
+                "topic {name} is not auto-created, since it was renamed to {new_name}; give its \
+                 clients the new name, or run `ottla topic create {name}`"
+            );
+        }
+        true
     }
 
     /// Creates `__remote_log_metadata` through the controller, in the background.

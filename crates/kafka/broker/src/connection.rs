@@ -14,10 +14,12 @@ use crate::address::ClientLocation;
 use crate::dispatch;
 use crate::fetch_session::LastFetch;
 use crate::request::Request;
+use crate::running_producers::ConnectionWrites;
 use crate::schemas::ProduceOrder;
 use crate::state::Broker;
 use crate::succession::LastAsked;
 use crate::telemetry::Session;
+use crate::transactions::stalled_offsets::OffsetsWatch;
 
 /// Handles the requests on a broker's listeners.
 #[derive(Debug)]
@@ -39,6 +41,9 @@ pub(crate) struct ConnectionState {
     /// Initialized by the first response that has the address of a cluster's only broker.
     pub(crate) location: OnceLock<ClientLocation>,
     pub(crate) last_fetch: Mutex<Option<Box<LastFetch>>>,
+    /// Initialized by the first valid batch.
+    pub(crate) writes: OnceLock<Arc<ConnectionWrites>>,
+    pub(crate) offsets_watch: OffsetsWatch,
 }
 
 impl BrokerHandler {
@@ -115,6 +120,8 @@ impl Handler for BrokerHandler {
             multiplexed: OnceLock::new(),
             location: OnceLock::new(),
             last_fetch: Mutex::default(),
+            writes: OnceLock::new(),
+            offsets_watch: OffsetsWatch::default(),
         })
     }
 
@@ -135,6 +142,9 @@ impl Handler for BrokerHandler {
         let state = connection.state::<ConnectionState>();
         if let Some(id) = state.and_then(|state| state.telemetry.client_instance()) {
             self.broker.telemetry.disconnected(id);
+        }
+        if let Some(state) = state {
+            self.broker.running_producers.disconnected(connection.id(), state);
         }
         self.broker.share_connection_closed(connection.id());
     }

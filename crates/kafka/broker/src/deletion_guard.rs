@@ -31,9 +31,15 @@ pub(crate) async fn forward(
     if let wire::Request::DeleteTopics(deletion) = &mut message {
         rejected = Box::pin(take_used(request, deletion)).await;
     }
+    let mut not_grown = Vec::new();
+    if let wire::Request::CreatePartitions(growth) = &mut message {
+        not_grown = Box::pin(crate::growth_guard::take_rejected(request, growth)).await;
+    }
     let mut response = request.broker.ask_controller(message, context).await?;
-    if let Response::DeleteTopics(response) = &mut response {
-        response.responses.append(&mut rejected);
+    match &mut response {
+        Response::DeleteTopics(response) => response.responses.append(&mut rejected),
+        Response::CreatePartitions(response) => response.results.append(&mut not_grown),
+        _ => {}
     }
     Ok(response)
 }

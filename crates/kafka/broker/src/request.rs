@@ -66,6 +66,12 @@ impl Request {
         self.connection.state::<ConnectionState>().is_some_and(|it| it.multiplexed.get().is_some())
     }
 
+    /// Whether the client says that it is Ottla's own.
+    pub(crate) fn is_of_ottla(&self) -> bool {
+        let (name, _) = self.session().software();
+        name == "ottla"
+    }
+
     /// The connection's telemetry state.
     pub(crate) fn session(&self) -> &Session {
         static NONE: LazyLock<Session> = LazyLock::new(Session::default);

@@ -9,6 +9,7 @@ use wire::{ErrorCode, Str};
 
 use crate::error_map;
 use crate::request::Request;
+use crate::transactions::stalled_offsets;
 
 /// The first version whose clients understand PRODUCER_FENCED (kafka-apis 44).
 const PRODUCER_FENCED_FROM: i16 = 2;
@@ -19,10 +20,8 @@ pub(crate) async fn handle(
     message: AddOffsetsToTxnRequest,
 ) -> AddOffsetsToTxnResponse {
     let broker = &request.broker;
-    let offsets = TopicPartition {
-        topic: Str::from_static(GROUP_TOPIC),
-        partition: broker.groups.partition_for(&message.group_id),
-    };
+    let shard = broker.groups.partition_for(&message.group_id);
+    let offsets = TopicPartition { topic: Str::from_static(GROUP_TOPIC), partition: shard };
     let add = AddPartitions {
         transactional_id: message.transactional_id.clone(),
         producer: ProducerIdAndEpoch { id: message.producer_id, epoch: message.producer_epoch },
@@ -31,7 +30,10 @@ pub(crate) async fn handle(
         connection: request.connection.id(),
     };
     let code = match broker.transactions.call(&message.transactional_id, add).await {
-        Ok(Ok(())) => ErrorCode::None,
+        Ok(Ok(())) => {
+            stalled_offsets::offsets_added(&request, shard);
+            ErrorCode::None
+        }
         Ok(Err(txn::Error::ProducerFenced)) if request.version < PRODUCER_FENCED_FROM => {
             ErrorCode::InvalidProducerEpoch
         }

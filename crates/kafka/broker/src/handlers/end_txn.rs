@@ -7,7 +7,7 @@ use wire::messages::{EndTxnRequest, EndTxnResponse};
 
 use crate::error_map;
 use crate::request::Request;
-use crate::transactions::rejections;
+use crate::transactions::{rejections, stalled_offsets};
 
 /// The first version whose clients understand PRODUCER_FENCED (kafka-apis 44).
 const PRODUCER_FENCED_FROM: i16 = 2;
@@ -15,6 +15,7 @@ const PRODUCER_FENCED_FROM: i16 = 2;
 const EPOCH_BUMP_FROM: i16 = 5;
 
 pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> Reply<EndTxnResponse> {
+    stalled_offsets::transaction_ends(&request, message.committed);
     let producer_id = message.producer_id;
     let (code, producer) = match end(&request, message).await {
         Ok(Ok(producer)) => (ErrorCode::None, producer),

@@ -33,7 +33,9 @@ pub(crate) async fn handle(mut request: Request, message: MetadataRequest) -> Me
     if request.version < TOPIC_IDS && message.topics.iter().flatten().any(is_by_id) {
         return refused(message.topics.unwrap_or_default());
     }
-    let lost = await_successors(&mut request, message.topics.as_deref().unwrap_or_default()).await;
+    let named = message.topics.as_deref().unwrap_or_default();
+    super::topic_change::await_switch(&mut request, named).await;
+    let lost = await_successors(&mut request, named).await;
     // If one response both replaces a leader and omits its broker, librdkafka often leaves the
     // partitions without a broker until its next topic scan, for up to a second: the old leader's
     // exiting thread undoes the move. Its consumers, which create no topics, must still see the
@@ -113,7 +115,7 @@ async fn topics(request: &mut Request, message: MetadataRequest) -> Vec<Metadata
 /// Only Ottla's clients find the copy of a repartition in the list of all topics. The patterns of other
 /// clients may match internal topics too, and their consumers would read each record again.
 fn is_listed(request: &Request, topic: &Topic) -> bool {
-    request.image.topic_mark(topic.id).copy.is_none() || request.session().software().0 == "ottla"
+    request.image.topic_mark(topic.id).copy.is_none() || request.is_of_ottla()
 }
 
 /// Removes the topics that the client may not create from `missing`, and returns their errors.

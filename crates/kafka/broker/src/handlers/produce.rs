@@ -22,6 +22,7 @@ use crate::extensions;
 use crate::isolation;
 use crate::leader_hint::LeaderHints;
 use crate::request::Request;
+use crate::running_producers::Write;
 use crate::schemas::SchemaViolations;
 use crate::topic_name;
 use crate::transactions::membership::Support;
@@ -105,7 +106,9 @@ fn with_leader_hints(request: &Request, mut response: ProduceResponse) -> Produc
             let by_id = request.image.topics.by_id(topic.topic_id);
             let name = by_id.map_or(&topic.name, |known| &known.name);
             let error = ErrorCode::from(failed.error_code);
-            if let Some(leader) = hints.leader_for(request, name, failed.index, error) {
+            if !topic_change::needs_refresh(request, name)
+                && let Some(leader) = hints.leader_for(request, name, failed.index, error)
+            {
                 failed.current_leader = LeaderIdAndEpoch {
                     leader_id: leader.id,
                     leader_epoch: leader.epoch,
@@ -414,17 +417,17 @@ impl<'a> Produce<'a> {
         let connection = keeps_epoch.then(|| request.connection.id());
         let (rules, replaced) = replica.produce_checks();
         let valid = broker.codecs.with(|codecs| batch.validate(&rules, self.now_ms, codecs));
-        if let (Some(replaced), Ok(valid)) = (&replaced, &valid) {
-            let (stored, now_ms) = (&valid.batch, self.now_ms);
-            topic_change::check_after_switch(
-                request,
-                &replica,
-                replaced,
-                record_data,
-                stored,
-                now_ms,
-            )
-            .map_err(NotAppended::Other)?;
+        if let (Ok(valid), None) = (&valid, target.expected_end) {
+            let write = Write {
+                topic_id: replica.topic_id(),
+                client_id: client,
+                host: request.client_address.ip(),
+                has_keys: valid.may_have_keys,
+                skips_acks: self.acks == NONE,
+                now_ms: self.now_ms,
+            };
+            topic_change::admit(request, &replica, replaced, record_data, &valid.batch, &write)
+                .map_err(NotAppended::Other)?;
         }
         let appended = match valid {
             Ok(valid) if let Some(end) = target.expected_end => {

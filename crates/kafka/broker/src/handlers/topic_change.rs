@@ -1,12 +1,15 @@
 //! A broker's part in renaming and repartitioning a topic ([`wire::topic_change`]).
 
+use std::time::Duration;
+
 use client_core::Partitioner;
 use coordination::Error;
 use group::{FetchOffsets, GROUP_TOPIC, GroupType, ListGroups, ListStates, ListedGroup};
-use metadata::Topic;
+use metadata::{Image, Topic};
 use records::{BatchView, StampedBatch};
 use replication::Partition;
 use requests::{Operation, Resource};
+use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::topic_change::{
     HiddenGroups, KEY_GUARD_MS, KeyHash, LAST_BATCHES_MAX, Replaced, Status, tag,
 };
@@ -15,7 +18,11 @@ use wire::{Bytes, ErrorCode, Str, TaggedFields, Uuid};
 use crate::commands::{Command, Malformed, Refused, Rejection, Reply, Row, table};
 use crate::error_map;
 use crate::request::Request;
+use crate::running_producers::Write;
 use crate::transactions::producing::BatchError;
+
+/// The longest that a Metadata response waits for a switch.
+const SWITCH_MAX: Duration = Duration::from_secs(1);
 
 /// Asks for the [`Status`] of a topic.
 pub(crate) struct TopicStatus {
@@ -23,6 +30,7 @@ pub(crate) struct TopicStatus {
     /// For so many partitions, the status has the last batches.
     kept_partitions: usize,
     counts_hidden_groups: bool,
+    names_producers: bool,
 }
 
 impl Command for TopicStatus {
@@ -39,6 +47,7 @@ impl Command for TopicStatus {
             id: Uuid(*id),
             kept_partitions: rest.first_chunk().map_or(0, |it| u32::from_be_bytes(*it) as usize),
             counts_hidden_groups: rest.get(size_of::<u32>()) == Some(&1),
+            names_producers: rest.get(size_of::<u32>()) == Some(&2),
         })
     }
 
@@ -54,8 +63,8 @@ impl Command for TopicStatus {
 
 /// The status of an unknown topic is empty.
 pub(crate) async fn status(request: &Request, asked: TopicStatus) -> (Status, Option<ErrorCode>) {
-    let TopicStatus { id, kept_partitions, counts_hidden_groups } = asked;
-    let mut status = Status::default();
+    let TopicStatus { id, kept_partitions, counts_hidden_groups, names_producers } = asked;
+    let mut status = Status { producers: names_producers.then(Vec::new), ..Status::default() };
     if let Some(topic) = request.image.topics.by_id(id)
         && request.may_unlogged(Operation::Describe, Resource::Topic(&topic.name))
     {
@@ -78,9 +87,12 @@ pub(crate) async fn status(request: &Request, asked: TopicStatus) -> (Status, Op
             status.last_batches.0.extend(request.broker.env.blocking(read).await);
         }
         // The controller rejects either change without this permission.
-        if counts_hidden_groups
-            && request.may_unlogged(Operation::Delete, Resource::Topic(&topic.name))
-        {
+        let may_change = request.may_unlogged(Operation::Delete, Resource::Topic(&topic.name));
+        if names_producers && may_change {
+            let now_ms = request.broker.env.clock().wall_ms();
+            status.producers = Some(request.broker.running_producers.of_topic(topic.id, now_ms));
+        }
+        if counts_hidden_groups && may_change {
             match count_hidden_groups(request, topic).await {
                 Ok(hidden) => status.hidden_groups = hidden,
                 Err(error) => return (status, Some(error)),
@@ -151,23 +163,58 @@ pub(super) fn expected_end(tags: &TaggedFields) -> Option<i64> {
     value.first_chunk().map(|bytes| i64::from_be_bytes(*bytes))
 }
 
-/// Checks a valid batch for a topic that has replaced another, since its producer may not know that yet.
+/// Delays the metadata of a sealed topic until the switch. A producer that got the old partitions again
+/// would back off, and choose among them for that much longer. The command itself must not wait.
+pub(super) async fn await_switch(request: &mut Request, asked: &[MetadataRequestTopic]) {
+    let is_open = |image: &Image| {
+        let mut topics = asked.iter().filter_map(|it| super::metadata::find(image, it));
+        topics.all(|topic| image.topic_mark(topic.id).seal.is_none())
+    };
+    if is_open(&request.image) || request.is_of_ottla() {
+        return;
+    }
+    tokio::select! {
+        biased;
+        () = request.broker.published_image.until(is_open) => {}
+        () = request.broker.env.sleep(SWITCH_MAX) => {}
+    }
+    request.image = request.broker.image();
+}
+
+/// Whether a rejected producer needs all metadata of the topic. Given the leader of its partition,
+/// librdkafka requests none, and keeps the old number of partitions.
+pub(super) fn needs_refresh(request: &Request, topic: &str) -> bool {
+    let image = request.broker.published_image.committed();
+    let mark = image.topics.id(topic).map(|id| image.topic_mark(id)).unwrap_or_default();
+    let is_recent = |it: Replaced| is_guarded(&it, request.broker.env.clock().wall_ms());
+    mark.seal.is_some() || mark.replaced.is_some_and(is_recent)
+}
+
+fn is_guarded(replaced: &Replaced, now_ms: i64) -> bool {
+    now_ms.saturating_sub(replaced.time_ms) < KEY_GUARD_MS
+}
+
+/// Notes the producer of a valid batch. If the topic has `replaced` another, it checks the batch, since
+/// the producer may not know that yet.
 /// `sent` has the bytes of the request, and `batch` what would be stored.
-pub(super) fn check_after_switch(
+pub(super) fn admit(
     request: &Request,
     replica: &Partition,
-    replaced: &Replaced,
+    replaced: Option<Replaced>,
     sent: &[u8],
     batch: &StampedBatch,
-    now_ms: i64,
+    write: &Write<'_>,
 ) -> Result<(), BatchError> {
-    if now_ms.saturating_sub(replaced.time_ms) >= KEY_GUARD_MS {
-        return Ok(());
+    let writes = request.writes();
+    if let Some(writes) = writes {
+        writes.note(write);
     }
+    let Some(replaced) = replaced.filter(|it| is_guarded(it, write.now_ms)) else { return Ok(()) };
     let (image, counts) = (&request.image, &request.broker.repartitions);
     let id = replica.topic_id();
-    if image.topic_mark(id).replaced != Some(*replaced) {
+    if image.topic_mark(id).replaced != Some(replaced) {
         // The request has arrived before the switch, so its image lacks the last batches.
+        replica.note_rejected(&batch.header());
         return Err(ErrorCode::NotLeaderOrFollower.into());
     }
     if let Some(last) = image.marks.last_batches.get(&id)
@@ -181,14 +228,19 @@ pub(super) fn check_after_switch(
     let count = replaced.partitions as usize;
     // Whoever has added partitions since has given up the order of keys.
     let has_grown = image.topics.by_id(id).is_some_and(|it| it.partition_count() != count);
-    let Some(hash) = replaced.hash.filter(|_| !has_grown) else { return Ok(()) };
-    if has_own_keys(replica, sent, hash, count) {
-        return Ok(());
+    let violated = replaced.hash.filter(|hash| !has_grown && !has_own_keys(replica, sent, *hash, count));
+    // No client refreshes its metadata after INVALID_RECORD. KafkaJS partitions a whole send again, and
+    // skips the brokers that have acknowledged their part, so a batch that fits is rejected too.
+    if writes.is_some_and(|it| it.is_stale(write, replaced.topic_id, violated.is_some())) {
+        replica.note_rejected(&batch.header());
+        return Err(ErrorCode::NotLeaderOrFollower.into());
     }
+    let Some(hash) = violated else { return Ok(()) };
+    replica.note_rejected(&batch.header());
     counts.rejected_batches.add(1);
     let message = format!(
         "the topic was repartitioned, and {} puts a key of this batch in another of its {count} \
-         partitions; restart the producer, or give it that partitioner, and send the records again",
+         partitions; send the records again, and if that fails too, give the producer that partitioner",
         hash.name()
     );
     Err(BatchError { code: ErrorCode::InvalidRecord, message: Some(Str::from(message)) })

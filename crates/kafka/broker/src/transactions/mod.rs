@@ -7,6 +7,7 @@ pub(crate) mod membership_request;
 mod outcomes;
 pub(crate) mod producing;
 pub(crate) mod rejections;
+pub(crate) mod stalled_offsets;
 
 use std::sync::{Arc, Weak};
 

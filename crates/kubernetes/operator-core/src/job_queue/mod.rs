@@ -121,11 +121,14 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
                 );
                 return Err(Stop::not_ready("NotSupported", message));
             }
+            let mut growth = Vec::new();
             for (at, name) in own.iter().enumerate() {
-                check_topic(pass, cluster, name, spec.partitions.filter(|_| at == 0))?;
+                growth.extend(check_topic(pass, cluster, name, spec.partitions.filter(|_| at == 0))?);
             }
             let has_secrets = hash == declared::applied(pass, cluster, SECRETS_HASH);
             update(pass, &reader, &spec, &found, settings, has_secrets)?;
+            // Brokers add no partitions while the queue has key order, which the update may end.
+            growth.iter().try_for_each(|call| pass.call(call))?;
         }
     }
     declared::bind(pass, cluster, &[(OWNED_TOPICS, own.into()), (SECRETS_HASH, hash)]);
@@ -170,8 +173,8 @@ fn create(pass: &Pass<'_>, queue: QueueRef, spec: Spec, settings: Settings) -> S
     pass.call(&Create { queue, topic, from_beginning, partitions, has_dead_letters, settings })
 }
 
-/// Checks that one of the queue's own topics exists, and gives it its partitions.
-fn check_topic(pass: &Pass<'_>, cluster: Cluster<'_>, name: &str, partitions: Option<i32>) -> Step {
+/// Checks that one of the queue's own topics exists, and returns the call that gives it its partitions.
+fn check_topic(pass: &Pass<'_>, cluster: Cluster<'_>, name: &str, partitions: Option<i32>) -> Step<Option<topic::calls::AddPartitions>> {
     let describe = topic::calls::Describe { cluster: cluster.reference(), name: name.to_owned() };
     let Some(found) = pass.call(&describe)? else {
         let message =
@@ -190,9 +193,9 @@ fn check_topic(pass: &Pass<'_>, cluster: Cluster<'_>, name: &str, partitions: Op
                 && !found.config.contains_key(system_topics::settings::MIRROR_LINK) =>
         {
             let topic::calls::Describe { cluster, name } = describe;
-            pass.call(&topic::calls::AddPartitions { cluster, name, partitions })
+            Ok(Some(topic::calls::AddPartitions { cluster, name, partitions }))
         }
-        _ => Ok(()),
+        _ => Ok(None),
     }
 }
 

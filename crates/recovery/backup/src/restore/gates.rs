@@ -51,7 +51,7 @@ impl Plan {
                 let shut = (system_topics::settings::RESTORE_MARK.to_owned(), "0".to_owned());
                 gate::configure(cluster, &[(name.clone(), [shut].into())]).await?;
             }
-            Admin::new(cluster).create_partitions(name, topic.parts.len() as i32, None).await?;
+            Admin::new(cluster).follow_partitions(name, topic.parts.len() as i32).await?;
         }
         gate::configure(cluster, &[(name.clone(), closed)]).await?;
         let all: Vec<_> =

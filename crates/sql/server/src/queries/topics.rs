@@ -166,7 +166,7 @@ impl Server {
         }
         if facts::layout(cluster, &changelog).await?.is_some_and(|(count, _)| count < tasks) {
             match Admin::new(cluster)
-                .create_partitions(&Str::copy_from(&changelog), tasks, None)
+                .follow_partitions(&Str::copy_from(&changelog), tasks)
                 .await
             {
                 // Another server was first.

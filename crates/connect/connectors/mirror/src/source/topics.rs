@@ -150,7 +150,7 @@ impl Topics {
         let factor = self.replication_factor;
         let (step, result) = if has > 0 {
             let step = format!("add partitions to topic {remote}");
-            (step, self.target.create_partitions(remote, count, None).await)
+            (step, self.target.follow_partitions(remote, count).await)
         } else {
             let configs = self.source_configs(std::slice::from_ref(topic)).await?.pop();
             let configs = configs.into_iter().flat_map(|(_, configs)| configs);

@@ -34,6 +34,7 @@ pub(crate) use peek::record_states;
 pub(crate) use restored::{queue_offset, sole_queues};
 pub(super) use served::Served;
 pub(super) use settings::QueueSettings;
+pub(crate) use settings::queues_with_key_order;
 pub(super) use stats::Counters;
 pub(crate) use target::{RemoteDeadLetters, check_dead_letter_topic};
 pub(super) use unattended::Unattended;

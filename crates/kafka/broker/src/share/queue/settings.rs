@@ -49,7 +49,7 @@ impl QueueSettings {
                 delay_ms: number(own, "queue.delay.ms"),
                 ttl_ms: ttl_ms.into_iter().chain(super::tenant_retention::ttl_ms(image, own)).min(),
                 has_header_times: has_headers,
-                has_key_order: text("queue.order") == "key",
+                has_key_order: has_key_order(own),
                 has_header_priority: priority == "header"
                     || (priority == "partition" && has_headers),
             },
@@ -82,6 +82,17 @@ impl QueueSettings {
         }
         Parking::default()
     }
+}
+
+fn has_key_order(own: &ConfigMap) -> bool {
+    own.get("queue.order").is_some_and(|order| order.trim() == "key")
+}
+
+/// The groups with `queue.order=key`, each with its `queue.topics`.
+pub(crate) fn queues_with_key_order(image: &Image) -> Vec<(Str, Vec<Str>)> {
+    let groups = image.configs.of_type(ResourceType::Group).into_iter();
+    let ordered = groups.filter(|(_, own)| has_key_order(own));
+    ordered.map(|(group_id, own)| (group_id.clone(), topics(own))).collect()
 }
 
 /// `queue.topics`, deduplicated.
