@@ -48,6 +48,8 @@ pub enum TopicCommand {
     /// Creates topics.
     Create(NewTopics),
     /// Adds partitions to topics. Keys may map to other partitions then; `repartition` keeps their order.
+    ///
+    /// A compacted topic with records, and one that a queue reads in key order, need `repartition`.
     AddPartitions {
         /// The names of the topics.
         #[arg(required = true)]

@@ -50,6 +50,10 @@ pub struct RepartitionArguments {
     /// Accepts that the trash cannot keep the old topic.
     #[arg(long)]
     without_undo: bool,
+    /// Switches although producers are running. Some of the records that they send around the switch
+    /// fail, and have to be sent again.
+    #[arg(long)]
+    accept_failed_deliveries: bool,
     /// The most bytes to copy per second, before compression.
     #[arg(long, value_name = "BYTES", default_value = "50MB", value_parser = rate)]
     throttle: u64,
@@ -72,7 +76,7 @@ fn rate(text: &str) -> Result<u64, &'static str> {
     Some(units::size(text)?).filter(|it| *it > 0).ok_or("expected more than 0 bytes")
 }
 
-fn failure(error: topic_admin::Error) -> Error {
+pub(crate) fn failure(error: topic_admin::Error) -> Error {
     match error {
         topic_admin::Error::Client(error) => error.into(),
         topic_admin::Error::UnknownTopic(name) => no_such_topic(&name),
@@ -149,6 +153,8 @@ pub(super) async fn repartition(
         partitioner: arguments.partitioner,
         order_by_timestamp: arguments.order_by_timestamp,
         without_undo: arguments.without_undo,
+        accepts_failed_deliveries: arguments.accept_failed_deliveries,
+        copies_only: false,
         throttle: Some(arguments.throttle),
         time_limit: arguments.max_time.map(|ms| Duration::from_millis(ms.unsigned_abs())),
     };
@@ -188,7 +194,12 @@ async fn execute(context: &mut Context<'_>, options: &Options) -> Result<Outcome
         }
     };
     let outcome = topic_admin::repartition(&admin, options, &mut observer).await;
-    outcome.map_err(|error| Error::Refused(format!("{error}\nTo finish, {RESUME}.")))
+    outcome.map_err(|error| {
+        // A producer chooses the ID by which the error names it.
+        let text = error.to_string();
+        let lines = Vec::from_iter(text.lines().map(printable));
+        Error::Refused(format!("{}\nTo finish, {RESUME}.", lines.join("\n")))
+    })
 }
 
 fn describe(report: &Report) -> String {
@@ -203,6 +214,7 @@ fn describe(report: &Report) -> String {
         Stage::Waiting { groups } => {
             format!("waiting for these groups to stop: {}", printable(groups))
         }
+        Stage::Ready => "ready to switch".to_owned(),
         Stage::MovingOffsets => "moving the offsets of groups".to_owned(),
         Stage::Switching => "switching".to_owned(),
     }

@@ -74,7 +74,6 @@ pub struct Console(Arc<Inner>);
 
 struct Inner {
     cluster: Cluster,
-    producer: Producer,
     registry: schema_client::Registry,
     survey: Survey,
     problems: Problems,
@@ -253,16 +252,8 @@ impl Console {
         (chats, operations): (Arc<Chats>, Arc<Operations>),
         is_of_tenant: bool,
     ) -> Self {
-        let producing = ProducerConfig {
-            linger: Duration::ZERO,
-            block_max: REQUEST_TIMEOUT,
-            delivery_timeout: CALL_MAX,
-            request_size_max: RECORD_BYTES_MAX,
-            ..ProducerConfig::default()
-        };
         let observer = Arc::new(Observer::new(&cluster.separate(), settings.node_id));
         Self(Arc::new(Inner {
-            producer: Producer::new(&cluster, producing),
             registry: registry(cluster.env(), &settings),
             survey: Survey::new(&cluster, observer),
             problems: Problems::default(),
@@ -283,8 +274,17 @@ impl Console {
         &self.0.cluster
     }
 
-    pub(crate) fn producer(&self) -> &Producer {
-        &self.0.producer
+    /// A producer for one request. One that stayed connected would stop a repartition, and keep the old
+    /// number of partitions after it.
+    pub(crate) fn producer(&self) -> Producer {
+        let producing = ProducerConfig {
+            linger: Duration::ZERO,
+            block_max: REQUEST_TIMEOUT,
+            delivery_timeout: CALL_MAX,
+            request_size_max: RECORD_BYTES_MAX,
+            ..ProducerConfig::default()
+        };
+        Producer::new(&self.0.cluster.separate(), producing)
     }
 
     pub(crate) fn registry(&self) -> &schema_client::Registry {

@@ -9,7 +9,7 @@ use wire::messages::list_groups_response::ListedGroup;
 use wire::topic_change::HiddenGroups;
 use wire::{Bytes, ErrorCode, Reader, Str};
 
-use crate::topic::{Detail, RETRY_BACKOFF, RETRY_TIMEOUT, Topic};
+use crate::topic::{Detail, Topic, until_settled};
 use crate::{Error, Plan};
 
 const CONCURRENT_GROUPS: usize = 32;
@@ -125,28 +125,16 @@ fn reject_share_groups(hidden: &HiddenGroups, topic: &Topic) -> Result<(), Error
 
 /// Waits for coordinators that are loading or moving.
 async fn find_hidden(admin: &Admin, topic: &Topic) -> Result<HiddenGroups, Error> {
-    let env = admin.cluster().env();
-    let deadline = env.now() + RETRY_TIMEOUT;
-    loop {
-        match count_hidden(admin, topic).await {
-            Err(error) if error.may_pass() && env.now() < deadline => {
-                env.sleep(RETRY_BACKOFF).await
-            }
-            result => return result,
-        }
-    }
+    until_settled(admin, || count_hidden(admin, topic)).await
 }
 
 /// Adds up the brokers' counts. Fails unless they cover all groups of the cluster.
 async fn count_hidden(admin: &Admin, topic: &Topic) -> Result<HiddenGroups, Error> {
-    let brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
-    let statuses =
-        brokers.iter().map(|it| topic.status_at(admin, it.node_id, Detail::HiddenGroups));
-    let mut statuses = join_all(statuses).await.into_iter();
+    let mut statuses = topic.statuses(admin, Detail::HiddenGroups).await?.into_iter();
     let no_broker = || Error::Unsettled("no broker is available".to_owned());
-    let mut total = statuses.next().ok_or_else(no_broker)??.hidden_groups;
+    let mut total = statuses.next().ok_or_else(no_broker)?.hidden_groups;
     for status in statuses {
-        let hidden = status?.hidden_groups;
+        let hidden = status.hidden_groups;
         total.count += hidden.count;
         total.share_groups += hidden.share_groups;
         total.skipped_shards.retain(|shard| hidden.skipped_shards.contains(shard));

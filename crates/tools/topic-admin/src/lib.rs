@@ -6,6 +6,7 @@
 mod copy;
 mod groups;
 mod placement;
+mod producers;
 mod progress;
 mod reader;
 mod references;
@@ -22,7 +23,7 @@ use serde::Serialize;
 pub use wire::topic_change::KeyHash;
 
 pub use self::rename::{plan_rename, rename};
-pub use self::repartition::{Options, Outcome, Report, Stage, cancel, repartition};
+pub use self::repartition::{Options, Outcome, Report, Stage, cancel, check_no_copy, repartition};
 pub use self::repartition_plan::plan_repartition;
 pub use self::revert::{plan_revert, revert};
 

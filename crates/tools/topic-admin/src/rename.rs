@@ -44,9 +44,7 @@ pub fn plan_rename<'a>(
         if !running.is_empty() {
             plan.warnings.push(format!("these running groups must subscribe to {new}: {running}"));
         }
-        plan.warnings.push(format!(
-            "a client that still uses the name {old} fails, or creates an empty topic of that name"
-        ));
+        plan.warnings.push(format!("a client that still uses the name {old} fails"));
         Box::pin(references::add_names(admin, &topic, new, &mut plan)).await?;
         Ok(plan)
     })

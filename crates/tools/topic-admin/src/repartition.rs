@@ -2,7 +2,7 @@
 //!
 //! 1. Its records are copied while clients run, until the copy has caught up.
 //! 2. Once no consumer group runs, each group gets offsets in the copy.
-//! 3. The topic is sealed, and its last records are copied.
+//! 3. Unless a producer runs whose deliveries would fail, the topic is sealed, and its last records are copied.
 //! 4. The copy takes the topic's name, and the topic goes to the trash.
 //!
 //! Until the last step, which is atomic, the topic is unchanged.
@@ -25,7 +25,7 @@ use crate::repartition_plan::{Survey, check_tombstones, survey};
 use crate::seal::{Drained, Seal};
 use crate::topic::{RETRY_BACKOFF, RETRY_TIMEOUT, Topic, copy_name};
 use crate::translation::move_group;
-use crate::{Error, Plan, references};
+use crate::{Error, Plan, producers, references};
 
 /// The copy has caught up once a round takes less, or only one step.
 const ROUND_MAX: Duration = Duration::from_secs(2);
@@ -41,6 +41,10 @@ pub struct Options {
     pub order_by_timestamp: bool,
     /// Accepts that the trash cannot keep the old topic.
     pub without_undo: bool,
+    /// Switches although producers are running.
+    pub accepts_failed_deliveries: bool,
+    /// Returns at [`Stage::Ready`] instead of switching, so that the caller can still cancel.
+    pub copies_only: bool,
     /// In bytes of uncompressed records per second.
     pub throttle: Option<u64>,
     /// After this time, the call returns between two steps.
@@ -55,6 +59,8 @@ pub enum Stage {
     Waiting {
         groups: String,
     },
+    /// The copy has caught up, and no group runs.
+    Ready,
     MovingOffsets,
     Switching,
 }
@@ -77,7 +83,7 @@ pub enum Outcome {
         records: i64,
         pause_ms: u64,
     },
-    /// The time limit has passed. Another call continues.
+    /// The time limit has passed, or the call only copies. Another call continues.
     Unfinished(Report),
 }
 
@@ -119,6 +125,23 @@ pub fn cancel<'a>(admin: &'a Admin, name: &'a Str) -> BoxFuture<'a, Result<bool,
         erase(admin, &copy).await?;
         forget_progress(admin, &copy.name).await;
         Ok(true)
+    })
+}
+
+/// Explains why brokers delete none of a topic's records, since their response has no message.
+///
+/// # Errors
+/// The topic has an unfinished copy.
+pub fn check_no_copy<'a>(admin: &'a Admin, name: &'a Str) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        // The caller has the brokers' error to show, also if it may not describe the copy.
+        let Ok(Some(Occupant { copy_of: Some(_), .. })) = Occupant::find(admin, name).await else {
+            return Ok(());
+        };
+        Err(Error::Rejected(format!(
+            "an unfinished repartition of {name} would bring the records back; finish it, or end it \
+             with `ottla topic repartition {name} --cancel`"
+        )))
     })
 }
 
@@ -238,6 +261,8 @@ impl Run<'_> {
                 stage = Stage::Waiting { groups: running };
                 self.report(stage.clone());
                 env.sleep(GROUP_POLL_INTERVAL).await;
+            } else if self.options.copies_only {
+                return Ok(Outcome::Unfinished(self.report(Stage::Ready)));
             } else {
                 match Box::pin(self.switch(&groups, &mut seal)).await {
                     Ok(pause) => break pause,
@@ -327,6 +352,7 @@ impl Run<'_> {
         }
         Box::pin(references::check_jobs(admin, topic)).await?;
         Box::pin(check_hidden(admin, topic)).await?;
+        Box::pin(producers::check(admin, topic, self.options)).await?;
         // Moving a group that lags far behind takes long, and the topic has grown meanwhile.
         self.copy_up_to(&topic.offsets(admin, LATEST).await?).await?;
         self.copier.check_source().await?;
@@ -338,6 +364,8 @@ impl Run<'_> {
         // The seal keeps them from committing, so these offsets are final.
         self.move_groups(&Groups::read(admin, topic).await?).await?;
         self.copier.check_ends().await?;
+        // One may have started since.
+        Box::pin(producers::check(admin, topic, self.options)).await?;
         let Copier { copy, progress, .. } = &self.copier;
         let replace = Replace {
             token: seal.token,

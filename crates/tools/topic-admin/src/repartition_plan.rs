@@ -5,7 +5,7 @@ use std::slice::from_ref;
 use client_core::{Admin, BoxFuture, Error as ClientError};
 use wire::ErrorCode;
 use wire::offset_spec::{EARLIEST, LATEST};
-use wire::topic_change::{Action, KEY_GUARD_MS, KeyHash};
+use wire::topic_change::{Action, KeyHash};
 
 use crate::groups::{Group, Groups, check_hidden};
 use crate::placement::Placement;
@@ -14,7 +14,7 @@ use crate::reader::Reader;
 use crate::repartition::{Occupant, find_copy};
 use crate::sample::Sample;
 use crate::topic::Topic;
-use crate::{Error, Options, Plan, references};
+use crate::{Error, Options, Plan, producers, references};
 
 /// The most groups whose repeats are estimated. Each takes some requests.
 const ESTIMATED_GROUPS_MAX: usize = 20;
@@ -82,6 +82,7 @@ pub(crate) async fn survey(admin: &Admin, options: &Options) -> Result<Survey, E
     Box::pin(add_groups(admin, &topic, placement, &mut plan)).await?;
     Box::pin(references::add_jobs(admin, &topic, &mut plan)).await;
     Box::pin(references::add_copy_readers(admin, &topic, &mut plan)).await?;
+    Box::pin(producers::add_to_plan(admin, &topic, options, &mut plan)).await?;
     Box::pin(add_switch(admin, &topic, options, &mut plan)).await?;
     Ok(Survey { topic, placement: plan.obstacles.is_empty().then_some(placement), plan })
 }
@@ -329,11 +330,6 @@ async fn add_switch(
                     undone; to accept that, add --without-undo";
         plan.obstacles.push(text.to_owned());
     }
-    plan.warnings.push(format!(
-        "a running producer can get errors at the switch; for {} minutes, brokers reject a key in \
-         the wrong partition",
-        KEY_GUARD_MS / 60_000
-    ));
     let text = "offsets change: stop and reset what keeps its own, such as Flink, Spark, a Kafka \
                 Streams application, or a mirror link of another cluster";
     plan.warnings.push(text.to_owned());

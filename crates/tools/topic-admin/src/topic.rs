@@ -4,6 +4,7 @@ use std::slice::from_ref;
 use std::time::Duration;
 
 use client_core::{Admin, ConfigEntry, Error as ClientError, TOPIC_RESOURCE, check};
+use futures_util::future::join_all;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::{CreateTopicsRequest, DescribeClusterRequest, DescribeClusterResponse};
 use wire::topic_change::{Action, CONFIG, LastBatches, Replace, Request, Status, TopicMark, tag};
@@ -34,6 +35,7 @@ pub(crate) enum Detail {
         partitions: usize,
     },
     HiddenGroups,
+    Producers,
 }
 
 /// The settings in effect.
@@ -119,6 +121,7 @@ impl Topic {
             Detail::None => {}
             Detail::LastBatches { partitions } => value.extend((partitions as u32).to_be_bytes()),
             Detail::HiddenGroups => value.extend([0, 0, 0, 0, 1]),
+            Detail::Producers => value.extend([0, 0, 0, 0, 2]),
         }
         request.unknown_tagged_fields.push(tag::STATUS, Bytes::from(value));
         request
@@ -139,6 +142,13 @@ impl Topic {
     ) -> Result<Status, Error> {
         let connection = admin.cluster().broker(broker).await?;
         status_in(&connection.call(&self.status_request(detail)).await?)
+    }
+
+    /// The status at each broker. Fails unless all respond.
+    pub(crate) async fn statuses(&self, admin: &Admin, detail: Detail) -> Result<Vec<Status>, Error> {
+        let brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
+        let statuses = brokers.iter().map(|it| self.status_at(admin, it.node_id, detail));
+        join_all(statuses).await.into_iter().collect()
     }
 
     /// Has the controller take a step. Every step may be repeated.
@@ -217,6 +227,22 @@ impl Topic {
             Err(error) if error.is_retriable() => Err(Error::Unsettled(error.to_string())),
             Err(error) => Err(Error::Rejected(error.to_string())),
         }
+    }
+}
+
+/// Repeats an attempt while brokers or coordinators are failing over.
+pub(crate) async fn until_settled<T, F>(admin: &Admin, attempt: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let env = admin.cluster().env();
+    let deadline = env.now() + RETRY_TIMEOUT;
+    loop {
+        match attempt().await {
+            Err(error) if error.may_pass() && env.now() < deadline => {}
+            result => return result,
+        }
+        env.sleep(RETRY_BACKOFF).await;
     }
 }
 

@@ -65,7 +65,8 @@ async fn interrupted_repartition(
     let writer =
         keep_writing(world.producer(Partitioner::Murmur2, None), world.env.clone(), name, &is_done);
     let commands = async {
-        let (admin, options) = (Admin::new(&world.client()), options(name, shape.1));
+        let admin = Admin::new(&world.client());
+        let options = accepting(options(name, shape.1));
         let polls = killed_at(limit, topic_admin::repartition(&admin, &options, &mut |_| {})).await;
         drop(admin);
         if let Some(id) = victim {

@@ -1,5 +1,6 @@
 //! Renames and repartitions on simulated clusters, as one test binary.
 
+mod added_partitions;
 mod crashes;
 mod platform;
 mod renames;

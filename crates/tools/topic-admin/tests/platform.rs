@@ -105,6 +105,7 @@ fn a_tiered_topic_keeps_its_remote_records() {
             let delivery = producer.send(ProducerRecord { value, ..record("a", number) }).await;
             delivery.expect("room").settled().await.expect("a delivery");
         }
+        drop(producer);
         let is_remote = async |name| world.offset(name, 0, EARLIEST_LOCAL).await > 0;
         world.until("records are only remote", async || is_remote("a").await).await;
         let before = rows(&world.read("a").await);

@@ -2,6 +2,8 @@
 
 use client_core::{Isolation, NewTopic, Partitioner};
 use wire::Str;
+use wire::messages::metadata_request::MetadataRequestTopic;
+use wire::messages::{ApiVersionsRequest, MetadataRequest};
 use wire::topic_change::{Action, CONFIG, Request};
 
 use crate::support::*;
@@ -178,5 +180,69 @@ fn an_abandoned_seal_holds_back_writes_and_offsets_until_it_expires() {
         let waits: [_; 3] = tokio::join!(biased; write, commit, fetch).into();
         assert!(waits.iter().all(|it| (SECOND * 25..SECOND * 35).contains(it)), "{waits:?}");
         assert_rejected(step(Action::Rename { token: 1 }).await, "have resumed");
+    });
+}
+
+#[test]
+fn the_metadata_of_a_sealed_topic_waits_for_the_switch() {
+    run(1, &[], async |world| {
+        world.create("a", 1, &[]).await;
+        let topic_id = world.topic("a").await.expect("a topic").0;
+        let step = async |action| {
+            let configs = vec![(CONFIG.into(), Request { topic_id, action }.to_string().into())];
+            let topic = NewTopic { name: "b".into(), configs, ..NewTopic::default() };
+            let mut results = world.admin.create_topics(vec![topic]).await.expect("a response");
+            results.remove(0).1.expect("a step");
+            world.env.sleep(SECOND / 4).await;
+        };
+        let cluster = world.client();
+        cluster.metadata(Some(&[])).await.expect("the brokers");
+        let connection = cluster.broker(1).await.expect("a connection");
+        let greeting = ApiVersionsRequest {
+            client_software_name: "librdkafka".into(),
+            client_software_version: "1".into(),
+            ..ApiVersionsRequest::default()
+        };
+        connection.call(&greeting).await.expect("versions");
+        let asked = MetadataRequestTopic { name: Some("a".into()), ..Default::default() };
+        let request = MetadataRequest { topics: Some(vec![asked]), ..Default::default() };
+        let partitions = async || connection.call(&request).await.expect("metadata").topics[0].partitions.len();
+
+        step(Action::Seal { token: 1 }).await;
+        assert_eq!(partitions().await, 1, "the wait has a limit");
+        let switch = async {
+            world.env.sleep(SECOND / 4).await;
+            step(Action::Rename { token: 1 }).await;
+        };
+        let (count, ()) = tokio::join!(biased; partitions(), switch);
+        assert_eq!(count, 0);
+    });
+}
+
+#[test]
+fn an_old_name_is_not_auto_created_but_that_of_a_deleted_topic_is() {
+    run(1, &[], async |world| {
+        let is_created = async |name: &str| {
+            let names = [Str::copy_from(name)];
+            world.admin.cluster().metadata_creating(Some(&names), true).await.expect("metadata");
+            world.env.sleep(SECOND).await;
+            world.topic(name).await.is_some()
+        };
+        let delete = async |name: &str| {
+            world.admin.delete_topics(&[Str::copy_from(name)]).await.expect("a deletion");
+            world.env.sleep(SECOND).await;
+        };
+        world.create("a", 1, &[]).await;
+        world.rename("a", "b").await.expect("a rename");
+        world.rename("b", "c").await.expect("a rename");
+        // The topic gets another ID.
+        world.repartition(&options("c", 2)).await.expect("a repartition");
+        assert!(!is_created("a").await && !is_created("b").await);
+
+        world.create("a", 1, &[]).await;
+        delete("a").await;
+        assert!(is_created("a").await && !is_created("b").await);
+        delete("c").await;
+        assert!(is_created("b").await && is_created("c").await);
     });
 }

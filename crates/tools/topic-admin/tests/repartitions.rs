@@ -62,6 +62,7 @@ fn only_committed_records_are_copied() {
             };
             end.await.expect("an end");
         }
+        drop(producer);
         let committed = rows(&world.read_with("t", Isolation::ReadCommitted).await);
         world.repartition(&options("t", 2)).await.expect("a repartition");
         assert_eq!((committed.len(), rows(&world.read("t").await)), (60, committed));
@@ -97,6 +98,7 @@ fn the_switch_waits_for_a_running_group_and_a_cancellation_leaves_the_topic() {
         assert_rejected(world.repartition(&options("t", 5)).await, "--cancel");
         let trimmed = world.admin.trim_records([((Str::from("t"), 0), 1)].into()).await;
         assert!(trimmed.expect("a response").values().all(Result::is_err));
+        assert_rejected(topic_admin::check_no_copy(&world.admin, &"t".into()).await, "--cancel");
         assert_rejected(world.rename("t", "u").await, "is being repartitioned");
         assert!(topic_admin::cancel(&world.admin, &"t".into()).await.expect("a cancellation"));
         assert_eq!((world.read("t").await, world.topic("t").await), (before, topic));
@@ -240,6 +242,7 @@ fn a_compacted_topic_keeps_its_settings_but_not_a_copy_older_than_its_tombstones
         for tens in 0..20 {
             send(&producer, "t", tens * 10..tens * 10 + 9).await;
         }
+        drop(producer);
         let limited = Options { time_limit: Some(SECOND), ..options("t", 2) };
         assert!(matches!(world.repartition(&limited).await, Ok(Outcome::Unfinished(_))));
         world.env.sleep(SECOND * 30).await;
@@ -360,6 +363,7 @@ fn keys_that_added_partitions_have_spread_are_gathered_at_the_same_count() {
             record.timestamp = Some(1_000_000 + number as i64);
             producer.send(record).await.expect("room").settled().await.expect("a delivery");
         }
+        drop(producer);
         let before = world.read("t").await;
         let plan = topic_admin::plan_repartition(&world.admin, &options("t", 4)).await;
         let plan = plan.expect("a plan");
@@ -390,5 +394,22 @@ fn an_expired_group_keeps_its_place() {
         world.repartition(&options("t", 4)).await.expect("a repartition");
         world.env.sleep(SECOND * 3).await;
         assert_eq!(world.passed("monthly", "t").await, passed);
+    });
+}
+
+#[test]
+fn a_call_that_only_copies_never_switches() {
+    run(1, &[], async |world| {
+        world.create("t", 2, &[FOREVER]).await;
+        world.fill("t", 0..40).await;
+        let before = world.topic("t").await;
+        let copying = Options { copies_only: true, ..options("t", 4) };
+        let Ok(Outcome::Unfinished(report)) = world.repartition(&copying).await else {
+            panic!("no pause")
+        };
+        assert_eq!((report.stage, report.copied), (Stage::Ready, 40));
+        assert_eq!(world.topic("t").await, before);
+        let outcome = world.repartition(&options("t", 4)).await;
+        assert!(matches!(outcome, Ok(Outcome::Switched { records: 40, .. })));
     });
 }

@@ -297,6 +297,11 @@ pub(crate) fn options(topic: &str, partitions: i32) -> Options {
     }
 }
 
+/// For a switch beside a running producer.
+pub(crate) fn accepting(options: Options) -> Options {
+    Options { accepts_failed_deliveries: true, ..options }
+}
+
 /// Every tenth record has no key.
 pub(crate) fn record(topic: &str, number: u64) -> ProducerRecord {
     let header = Header { key: "trace".into(), value: Some(format!("t{number}").into()) };

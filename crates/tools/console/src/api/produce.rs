@@ -118,9 +118,10 @@ pub(super) async fn deliver(
     } else {
         Tombstones { records: vec![record], warning: None }
     };
+    let producer = console.producer();
     let mut deliveries = Vec::new();
     for record in records {
-        deliveries.push(console.producer().send(record).await?);
+        deliveries.push(producer.send(record).await?);
     }
     let mut positions = Vec::new();
     for delivery in deliveries {

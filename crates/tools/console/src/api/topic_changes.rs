@@ -41,6 +41,11 @@ struct Repartition {
     order_by_timestamp: bool,
     #[serde(default)]
     without_undo: bool,
+    #[serde(default)]
+    accept_failed_deliveries: bool,
+    /// The page requests the switch apart from the copy, so that none follows its Cancel.
+    #[serde(default)]
+    copy_only: bool,
 }
 
 async fn options(call: &mut Call) -> Result<Options, Error> {
@@ -53,6 +58,8 @@ async fn options(call: &mut Call) -> Result<Options, Error> {
         partitioner: partitioner.transpose()?,
         order_by_timestamp: body.order_by_timestamp,
         without_undo: body.without_undo,
+        accepts_failed_deliveries: body.accept_failed_deliveries,
+        copies_only: body.copy_only,
         throttle: Some(THROTTLE),
         time_limit: Some(SLICE),
     })

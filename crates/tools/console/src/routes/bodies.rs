@@ -107,7 +107,8 @@ pub(crate) fn schemas() -> Value {
         json!({"type": "object", "required": ["name"], "properties": {"name": text}});
     all["Repartition"] = json!({"type": "object", "required": ["partitions"], "properties": {
         "partitions": {"type": "integer"}, "partitioner": {"enum": ["murmur2", "crc32", "fnv1a", null]},
-        "order_by_timestamp": flag, "without_undo": flag,
+        "order_by_timestamp": flag, "without_undo": flag, "accept_failed_deliveries": flag,
+        "copy_only": flag,
     }});
     all["SchemaImpact"] = new_version();
     for (name, schema) in operations::schemas() {

@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Button, exact, FormDialog, Notice, send, Waiting } from "../ui";
+import { Button, exact, FormDialog, Notice, send, toast, Waiting } from "../ui";
 import { topicPath } from "./topic-dialogs";
 import type { TopicRow } from "./topic-row";
 
@@ -63,41 +63,67 @@ export function RenameTopic({ topic, onClose, onDone }: { topic: TopicRow; onClo
 }
 
 function describe({ stage, groups, copied = 0, remaining = 0 }: Outcome): string {
+  if (stage === "ready") return "Switching to the new partitions. This can no longer be cancelled.";
   if (stage === "waiting") return `The copy has caught up. Stop these consumer groups to switch: ${groups ?? ""}`;
-  return `Copied ${exact(copied)} records, about ${exact(remaining)} left. Closing this dialog pauses the copy.`;
+  return `Copied ${exact(copied)} records, about ${exact(remaining)} left. Cancel deletes the copy, and leaves the topic as it is.`;
 }
 
-export function RepartitionTopic({ topic, ...handlers }: { topic: TopicRow; onClose: () => void; onDone: () => void }): JSX.Element {
+/** The last cancellation. It waits for the request that is copying, and must not delete a later copy. */
+let cancellation: Promise<unknown> = Promise.resolve();
+
+/** Deletes the copy once `work` has ended, unless that has switched. */
+function cancelAfter(work: Promise<void>, path: string, name: string): void {
+  cancellation = work
+    .catch(() => send("DELETE", path).then(() => toast(`Cancelled the repartition of ${name}`)))
+    .catch((error: unknown) => toast(`Cannot delete the copy of ${name}: ${error instanceof Error ? error.message : String(error)}`));
+}
+
+export function RepartitionTopic({ topic, onClose, onDone }: { topic: TopicRow; onClose: () => void; onDone: () => void }): JSX.Element {
   const [wanted, setWanted] = useState(String(topic.partitions));
   const [partitioner, setPartitioner] = useState("");
   const [byTimestamp, setByTimestamp] = useState(false);
   const [withoutUndo, setWithoutUndo] = useState(false);
+  const [acceptsFailures, setAcceptsFailures] = useState(false);
   const [progress, setProgress] = useState<Outcome>();
   const [round, setRound] = useState(0);
   const isOpen = useRef(true);
+  const work = useRef<Promise<void> | undefined>(undefined);
   useEffect(() => () => {
     isOpen.current = false;
   }, []);
   const path = `${topicPath(topic.name)}/repartition`;
-  const body = { partitions: Number(wanted), partitioner: partitioner || null, order_by_timestamp: byTimestamp, without_undo: withoutUndo };
+  const body = { partitions: Number(wanted), partitioner: partitioner || null, order_by_timestamp: byTimestamp, without_undo: withoutUndo, accept_failed_deliveries: acceptsFailures };
   const plan = usePlan(path, Number.isInteger(body.partitions) && body.partitions > 0 ? body : null, round);
-  const action = async (): Promise<void> => {
+  const run = async (): Promise<void> => {
     try {
-      setProgress({ outcome: "unfinished", remaining: topic.records ?? 0 });
+      let outcome: Outcome = { outcome: "unfinished", remaining: topic.records ?? 0 };
+      setProgress(outcome);
+      await cancellation;
       while (isOpen.current) {
-        const outcome = await send<Outcome>("POST", path, body);
+        // A request cannot be taken back, so only one that is sent for that purpose may switch.
+        const copyOnly: boolean = outcome.stage !== "ready";
+        outcome = await send<Outcome>("POST", path, { ...body, copy_only: copyOnly });
         if (outcome.outcome !== "unfinished") return;
         setProgress(outcome);
       }
-      throw new Error("The copy is paused.");
+      throw new Error("The repartition has stopped.");
     } finally {
       setProgress(undefined);
     }
   };
+  const action = (): Promise<void> => {
+    work.current = run();
+    return work.current;
+  };
+  const close = (): void => {
+    if (isOpen.current && work.current) cancelAfter(work.current, path, topic.name);
+    isOpen.current = false;
+    onClose();
+  };
   const hasCopy = plan?.obstacles.some((obstacle) => obstacle.includes("--cancel"));
   const cancel = (): void => void send("DELETE", path).finally(() => setRound(round + 1));
   return (
-    <FormDialog title="Repartition topic" verb="Repartition" large disabled={!isPossible(plan)} action={action} success={`${topic.name} now has ${wanted} partitions`} buttons={hasCopy && <Button onClick={cancel}>Delete the unfinished copy</Button>} {...handlers}>
+    <FormDialog title="Repartition topic" verb="Repartition" large disabled={!isPossible(plan)} action={action} success={`${topic.name} now has ${wanted} partitions`} buttons={hasCopy && <Button onClick={cancel}>Delete the unfinished copy</Button>} onClose={close} onDone={onDone}>
       {progress ? <Notice>{describe(progress)}</Notice> : (
         <>
           <label>Partitions<input type="number" required autofocus min="1" value={wanted} onInput={(event) => setWanted(event.currentTarget.value)} /></label>
@@ -112,6 +138,7 @@ export function RepartitionTopic({ topic, ...handlers }: { topic: TopicRow; onCl
           </label>
           <label class="check"><input type="checkbox" checked={byTimestamp} onInput={(event) => setByTimestamp(event.currentTarget.checked)} />Order by timestamp if a key is in several partitions</label>
           <label class="check"><input type="checkbox" checked={withoutUndo} onInput={(event) => setWithoutUndo(event.currentTarget.checked)} />Go on without undo if the trash cannot keep the old topic</label>
+          <label class="check"><input type="checkbox" checked={acceptsFailures} onInput={(event) => setAcceptsFailures(event.currentTarget.checked)} />Accept failed deliveries of running producers</label>
           {wanted !== "" && <PlanView plan={plan} />}
         </>
       )}
