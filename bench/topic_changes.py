@@ -125,6 +125,7 @@ def report(node: nodes.Ottla, options: argparse.Namespace) -> None:
     renamed = peak_mib(pid)
     probe = Probe(server)
     flags = ["--partitions", options.after, "--throttle", options.throttle, "--without-undo"]
+    flags.append("--accept-failed-deliveries")
     repartition = measure(server, "repartition", TOPIC, *flags)
     pause = probe.stop()
     expect(stored_records(server, options.after) == records + len(probe.times), "the number of records is wrong")

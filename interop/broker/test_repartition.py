@@ -1,10 +1,12 @@
-"""`ottla topic repartition` on five brokers, under producers of the Java client, librdkafka and Sarama.
+"""`ottla topic repartition` on five brokers, under producers of the Java client, librdkafka, Sarama and KafkaJS.
 
-Each acknowledged record is there once, in its key's partition and order, and a group skips none. A retry after the
-switch is written once.
+Each of them stops the switch. With the flag, its deliveries fail for less than a second after the pause. Each
+acknowledged record is there once, in its key's partition and order, and a group skips none. A retry after the switch
+is written once.
 """
 
 import json
+import re
 import socket
 import subprocess
 import threading
@@ -16,10 +18,10 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
-from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import AdminClient, NewPartitions
 from sarama import sarama_program
 
-from harness import nodes
+from harness import nodes, scenarios
 from harness.eventually import eventually
 from harness.local_cluster import LocalCluster, error_of, ottla, retry, start
 from harness.waiting import TIMEOUT_SECONDS
@@ -58,7 +60,7 @@ def process(command: list[str], parse: Callable[[str], str | None], is_signalled
 def java(servers: str, topic: str, run: int, directory: Path) -> AbstractContextManager[list[str]]:
     config = directory / "producer.properties"
     timeouts = f"request.timeout.ms={DELIVERY_TIMEOUT_MS // 2}\ndelivery.timeout.ms={DELIVERY_TIMEOUT_MS}\n"
-    config.write_text(f"enable.idempotence=true\nretries=2147483647\n{timeouts}")
+    config.write_text(f"client.id=java\nenable.idempotence=true\nretries=2147483647\n{timeouts}")
     options = ["--bootstrap-server", servers, "--topic", topic, "--throughput", "200", "--command-config", str(config)]
     options += ["--repeating-keys", str(KEYS), "--value-prefix", str(run)]
 
@@ -73,11 +75,16 @@ def sarama(servers: str, topic: str, run: int, _: Path) -> AbstractContextManage
     return process([str(program), servers, topic, str(KEYS), str(run)], str.strip, is_signalled=False)
 
 
+def kafkajs(servers: str, topic: str, run: int, _: Path) -> AbstractContextManager[list[str]]:
+    program = scenarios.with_kafkajs(Path(__file__).parent / "clients" / "kafkajs_stream.mjs")
+    return process([*program, servers, topic, str(KEYS), str(run)], str.strip, is_signalled=False)
+
+
 @contextmanager
-def librdkafka(servers: str, topic: str, run: int, _: Path) -> Iterator[list[str]]:
+def librdkafka(servers: str, topic: str, run: int, _: Path, is_idempotent: bool = True) -> Iterator[list[str]]:
     acknowledged: list[str] = []
     stop = threading.Event()
-    settings = {"enable.idempotence": True, "message.timeout.ms": DELIVERY_TIMEOUT_MS}
+    settings = {"enable.idempotence": is_idempotent, "message.timeout.ms": DELIVERY_TIMEOUT_MS}
     producer = Producer({"bootstrap.servers": servers, **settings})
 
     def delivered(error: KafkaError | None, message: Message) -> None:
@@ -135,27 +142,49 @@ def values(messages: list[Message]) -> list[str]:
     return [(it.value() or b"").decode() for it in messages]
 
 
+def failing_ms(stored: list[dict[str, object]]) -> int:
+    """The time between the running producer's last record before its first failure, and its first after the last."""
+    times = {int(str(it["value"])[2:]): int(str(it["timestamp"])) for it in stored if str(it["value"]).startswith("1.")}
+    failed = [it for it in range(max(times)) if it not in times]
+    return times[failed[-1] + 1] - times[failed[0] - 1] if failed else 0
+
+
+#: Without idempotence, which is its default, librdkafka reorders the batches that it retries.
+PLAIN_LIBRDKAFKA = partial(librdkafka, is_idempotent=False)
+
+
 @pytest.mark.parametrize(("before", "after"), [(12, 3), (3, 12), (5, 7)])
 @pytest.mark.parametrize(
-    ("client", "partitioner"),
+    ("client", "client_id", "partitioner"),
     [
-        pytest.param(java, "murmur2", marks=pytest.mark.requires("Apache Kafka"), id="java"),
-        pytest.param(librdkafka, "crc32", id="librdkafka"),
-        pytest.param(sarama, "fnv1a", marks=pytest.mark.requires("go"), id="sarama"),
+        pytest.param(java, "java", "murmur2", marks=pytest.mark.requires("Apache Kafka"), id="java"),
+        pytest.param(librdkafka, "rdkafka", "crc32", id="librdkafka"),
+        pytest.param(PLAIN_LIBRDKAFKA, "rdkafka", "crc32", id="plain-librdkafka"),
+        pytest.param(sarama, "sarama", "fnv1a", marks=pytest.mark.requires("go"), id="sarama"),
+        pytest.param(kafkajs, "kafkajs", "murmur2", marks=pytest.mark.requires("node", "npm"), id="kafkajs"),
     ],
 )
-def test_each_record_is_in_its_partition_or_was_rejected(
-    cluster: LocalCluster[nodes.Ottla], client: Client, partitioner: str, before: int, after: int, tmp_path: Path
+def test_a_producer_stops_the_switch_or_fails_briefly(
+    cluster: LocalCluster[nodes.Ottla],
+    client: Client,
+    client_id: str,
+    partitioner: str,
+    before: int,
+    after: int,
+    tmp_path: Path,
 ) -> None:
-    topic, servers = f"{partitioner}-{before}-{after}", cluster.bootstrap
+    topic, servers = f"{client_id}-{before}-{after}-{client is PLAIN_LIBRDKAFKA}", cluster.bootstrap
     cluster.ottla("topic", "create", topic, "-p", before, "-r", 3)
+    repartition = partial(cluster.ottla, "topic", "repartition", topic, "--partitions", after, "--execute")
     with client(servers, topic, 1, tmp_path) as left_running:
         retry("records are written", lambda: len(left_running) > 400 or None)
         read_before = values(consume(servers, topic, topic, lambda it: len(it) >= 200))
-        output = cluster.ottla("topic", "repartition", topic, "--partitions", after, "--execute")
+        assert f"would fail at the switch: {client_id} at 127.0.0.1" in error_of(repartition)
+        output = repartition("--accept-failed-deliveries")
         assert f"keys by {partitioner}" in output
         at_switch = len(left_running)
-        retry("the producer goes on", lambda: len(left_running) > at_switch + 50 or None)
+        # That takes three seconds or more, so a producer that has kept the old count fails for too long.
+        retry("the producer goes on", lambda: len(left_running) > at_switch + 600 or None)
     with client(servers, topic, 2, tmp_path) as restarted:
         retry("records are written", lambda: len(restarted) > 2 * KEYS or None)
     first, second = ([int(it.split(".")[1]) for it in run] for run in (left_running, restarted))
@@ -164,6 +193,9 @@ def test_each_record_is_in_its_partition_or_was_rejected(
 
     stored = [json.loads(it) for it in cluster.ottla("record", "read", topic, "--format", "json").splitlines()]
     assert sorted(str(it["value"]) for it in stored) == sorted(left_running + restarted)
+    pause_ms = int(re.findall(r"paused for (\d+) ms", output)[0])
+    print(f"deliveries failed for {failing_ms(stored)} ms, with a pause of {pause_ms} ms")
+    assert failing_ms(stored) < pause_ms + 1000
     by_key: dict[str, list[dict[str, object]]] = {}
     for record in sorted(stored, key=lambda it: it["offset"]):
         by_key.setdefault(record["key"], []).append(record)
@@ -171,7 +203,7 @@ def test_each_record_is_in_its_partition_or_was_rejected(
         # The restarted producer has put each key where the client's own partitioner wants it.
         assert len({it["partition"] for it in records}) == 1
         order = [tuple(map(int, str(it["value"]).split("."))) for it in records]
-        assert order == sorted(order)
+        assert order == sorted(order) or client is PLAIN_LIBRDKAFKA
 
     unread = set(left_running + restarted) - set(read_before)
     read_after = values(consume(servers, topic, topic, lambda it: unread <= set(values(it))))
@@ -283,3 +315,25 @@ def test_a_mirror_link_follows_a_rename_and_stops_at_a_repartition(directory: Pa
     assert [records(standby, it) for it in ("old", "split", "split.ottla-new")] == [["first"], ["first"], []]
     ottla("topic", "delete", "split", "--server", standby)
     eventually("the new partitions", lambda: records(standby, "split"), ["first", "second"])
+
+
+def test_a_compacted_topic_grows_only_by_its_setting_and_its_mirror_follows(directory: Path, stack: ExitStack) -> None:
+    source, standby = (start(stack, nodes.Ottla(directory / it, nodes.NO_HTTP)).bootstrap for it in ("a", "b"))
+
+    def partitions(server: str) -> int:
+        topics = AdminClient({"bootstrap.servers": server}).list_topics(timeout=TIMEOUT_SECONDS).topics
+        return len(topics["t"].partitions) if "t" in topics else 0
+
+    ottla("topic", "create", "t", "-p", 2, "--set", "cleanup.policy=compact", "--server", source)
+    ottla("record", "write", "t", "value", "--key", "k", "--server", source)
+    ottla("mirror", "create", "dr", "--from", source, "--server", standby)
+    eventually("the mirror", lambda: ottla("record", "read", "t", "--values", "--server", standby).split(), ["value"])
+    grow = partial(ottla, "topic", "add-partitions", "t", "-n", 1, "--server", source)
+    assert "ottla topic repartition t --partitions 3" in error_of(grow)
+    admin = AdminClient({"bootstrap.servers": source})
+    with pytest.raises(KafkaException, match=r"key\.remapping\.enable=true"):
+        admin.create_partitions([NewPartitions("t", 3)])["t"].result(TIMEOUT_SECONDS)
+    ottla("config", "set", "topic", "t", "key.remapping.enable=true", "--server", source)
+    grow()
+    ottla("config", "unset", "topic", "t", "key.remapping.enable", "--server", source)
+    eventually("the partitions of the mirror", partial(partitions, standby), 3)

@@ -100,6 +100,7 @@ def test_a_partitioner_chooses_as_its_client_does(partitioner: str, server: str)
 def test_a_key_is_deleted_wherever_it_is_after_the_topic_has_grown(server: str) -> None:
     for produce in CLIENTS.values():
         produce(server, KEYS)
+    ottla("config", "set", "topic", TOPIC, "key.remapping.enable=true", "--server", server)
     ottla("topic", "add-partitions", TOPIC, "-n", 1, "--server", server)
     for key in KEYS:
         write(server, key, "--tombstone")

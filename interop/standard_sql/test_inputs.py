@@ -61,6 +61,7 @@ def test_views_follow_added_partitions(node, sql):
         INSERT INTO t SELECT generate_series(1, 8), 1; INSERT INTO log VALUES (0);
         CREATE MATERIALIZED VIEW total AS SELECT count(*), sum(n) FROM t; TABLE total;
         CREATE MATERIALIZED VIEW copied AS TABLE log; TABLE copied""")
+    ottla("config", "set", "topic", "t", "key.remapping.enable=true", "--server", node.bootstrap)
     for topic in ("t", "log"):
         ottla("kafka-topics", "--bootstrap-server", node.bootstrap, "--alter", "--topic", topic, "--partitions", 4)
         produce(node, topic, [(str(key), '{"n": 2}') for key in range(1, 13)])
