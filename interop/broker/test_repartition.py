@@ -144,7 +144,7 @@ def values(messages: list[Message]) -> list[str]:
 
 def failing_ms(stored: list[dict[str, object]]) -> int:
     """The time between the running producer's last record before its first failure, and its first after the last."""
-    times = {int(str(it["value"])[2:]): int(str(it["timestamp"])) for it in stored if str(it["value"]).startswith("1.")}
+    times = {int(str(it["value"])[2:]): int(str(it["time"])) for it in stored if str(it["value"]).startswith("1.")}
     failed = [it for it in range(max(times)) if it not in times]
     return times[failed[-1] + 1] - times[failed[0] - 1] if failed else 0
 

@@ -125,9 +125,8 @@ async fn find_queue(request: &Request, topic: &Topic) -> Option<String> {
         }
         _ => "a queue".to_owned(),
     };
-    let reads = |group_id: &Str| {
-        format!("{} reads it in key order, which would break", describe(group_id))
-    };
+    let reads =
+        |group_id: &Str| format!("{} reads it in key order, which would break", describe(group_id));
     let mut keys = Vec::new();
     for (group_id, topics) in queues_with_key_order(&request.image) {
         if topics.contains(&topic.name) {

@@ -122,7 +122,12 @@ impl ConnectionWrites {
 
     /// Whether a noted write is rejected to make its client refresh the metadata. That happens once, if
     /// the connection has written to the replaced topic or has a key in the wrong partition.
-    pub(crate) fn is_stale(&self, write: &Write<'_>, replaced_id: Uuid, is_misplaced: bool) -> bool {
+    pub(crate) fn is_stale(
+        &self,
+        write: &Write<'_>,
+        replaced_id: Uuid,
+        is_misplaced: bool,
+    ) -> bool {
         let mut topics = self.0.lock();
         let may_be_stale = is_misplaced || topics.contains_key(&replaced_id);
         let Some(known) = topics.get_mut(&write.topic_id).filter(|_| may_be_stale) else {

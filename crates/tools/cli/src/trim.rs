@@ -78,7 +78,9 @@ pub(super) async fn run(arguments: TrimArguments, context: &mut Context<'_>) -> 
         if let Err(ClientError::Refused { code: ErrorCode::PolicyViolation, .. }) = &result {
             reject_compacted(&admin, topic).await?;
             let name = Str::copy_from(topic);
-            topic_admin::check_no_copy(&admin, &name).await.map_err(crate::topic_change::failure)?;
+            topic_admin::check_no_copy(&admin, &name)
+                .await
+                .map_err(crate::topic_change::failure)?;
         }
         let name = format!("{topic}-{partition}");
         let line = result.map(|start| format!("{name} starts at offset {start}"));

@@ -36,7 +36,8 @@ pub(crate) async fn add_to_plan(
         Err(error) => return plan.add_rejection(Err(error)),
     };
     if options.accepts_failed_deliveries {
-        plan.warnings.push(format!("some deliveries of these producers fail at the switch: {names}"));
+        plan.warnings
+            .push(format!("some deliveries of these producers fail at the switch: {names}"));
     } else {
         plan.steps.push(format!(
             "stop here unless these producers have stopped, or you add --accept-failed-deliveries: \

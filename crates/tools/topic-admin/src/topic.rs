@@ -145,7 +145,11 @@ impl Topic {
     }
 
     /// The status at each broker. Fails unless all respond.
-    pub(crate) async fn statuses(&self, admin: &Admin, detail: Detail) -> Result<Vec<Status>, Error> {
+    pub(crate) async fn statuses(
+        &self,
+        admin: &Admin,
+        detail: Detail,
+    ) -> Result<Vec<Status>, Error> {
         let brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
         let statuses = brokers.iter().map(|it| self.status_at(admin, it.node_id, detail));
         join_all(statuses).await.into_iter().collect()

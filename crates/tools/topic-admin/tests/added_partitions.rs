@@ -1,10 +1,11 @@
 //! More partitions are rejected where keys must stay in theirs.
 
-use client_core::{Error, GROUP_RESOURCE, TOPIC_RESOURCE};
+use client_core::{Error, TOPIC_RESOURCE};
 use wire::Str;
 
 use crate::support::*;
 
+const GROUP_RESOURCE: i8 = 32;
 const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
 const ALLOWED_BY: &str = "key.remapping.enable";
 

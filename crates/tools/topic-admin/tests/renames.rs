@@ -206,7 +206,8 @@ fn the_metadata_of_a_sealed_topic_waits_for_the_switch() {
         connection.call(&greeting).await.expect("versions");
         let asked = MetadataRequestTopic { name: Some("a".into()), ..Default::default() };
         let request = MetadataRequest { topics: Some(vec![asked]), ..Default::default() };
-        let partitions = async || connection.call(&request).await.expect("metadata").topics[0].partitions.len();
+        let partitions =
+            async || connection.call(&request).await.expect("metadata").topics[0].partitions.len();
 
         step(Action::Seal { token: 1 }).await;
         assert_eq!(partitions().await, 1, "the wait has a limit");

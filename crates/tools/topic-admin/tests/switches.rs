@@ -8,8 +8,8 @@ use job_status::{END_OF_LIST, Endpoint, JobStatus};
 use records::{BatchBuilder, Producer};
 use topic_admin::Report;
 use wire::messages::ProduceRequest;
-use wire::messages::produce_response::PartitionProduceResponse;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use wire::messages::produce_response::PartitionProduceResponse;
 use wire::topic_change::KEY_GUARD_MS;
 use wire::{ErrorCode, Records};
 
@@ -20,7 +20,12 @@ async fn produce(world: &World<'_>, sequence: i32, key: Option<&[u8]>, number: u
     response_to(world, sequence, key, number).await.error_code.into()
 }
 
-async fn response_to(world: &World<'_>, sequence: i32, key: Option<&[u8]>, number: u64) -> PartitionProduceResponse {
+async fn response_to(
+    world: &World<'_>,
+    sequence: i32,
+    key: Option<&[u8]>,
+    number: u64,
+) -> PartitionProduceResponse {
     let producer = Producer { id: 7_000, epoch: 0, base_sequence: sequence };
     let mut batch = BatchBuilder::new(0).producer(producer);
     batch.push_key_value(1_000_000, key, Some(number.to_string().as_bytes()));
@@ -45,7 +50,8 @@ async fn response_to(world: &World<'_>, sequence: i32, key: Option<&[u8]>, numbe
 /// A key that murmur2 puts in this one of four partitions.
 fn key_of(partition: usize) -> String {
     let mut keys = (0..).map(|it: u32| it.to_string());
-    keys.find(|it| Partitioner::Murmur2.partition_for_key(it.as_bytes(), 4) == partition).expect("a key")
+    keys.find(|it| Partitioner::Murmur2.partition_for_key(it.as_bytes(), 4) == partition)
+        .expect("a key")
 }
 
 #[test]

@@ -228,7 +228,8 @@ pub(super) fn admit(
     let count = replaced.partitions as usize;
     // Whoever has added partitions since has given up the order of keys.
     let has_grown = image.topics.by_id(id).is_some_and(|it| it.partition_count() != count);
-    let violated = replaced.hash.filter(|hash| !has_grown && !has_own_keys(replica, sent, *hash, count));
+    let violated =
+        replaced.hash.filter(|hash| !has_grown && !has_own_keys(replica, sent, *hash, count));
     // No client refreshes its metadata after INVALID_RECORD. KafkaJS partitions a whole send again, and
     // skips the brokers that have acknowledged their part, so a batch that fits is rejected too.
     if writes.is_some_and(|it| it.is_stale(write, replaced.topic_id, violated.is_some())) {

@@ -27,8 +27,8 @@ pub(crate) use fetch::{FetchAsk, Found};
 pub(crate) use parked::unpark;
 pub(crate) use persister::{Attempts, ask_coordinators};
 pub(crate) use queue::{
-    RemoteConsumers, RemoteDeadLetters, check_dead_letter_topic, queue_offset, queues_with_key_order, record_states,
-    sole_queues,
+    RemoteConsumers, RemoteDeadLetters, check_dead_letter_topic, queue_offset,
+    queues_with_key_order, record_states, sole_queues,
 };
 pub(crate) use settings::is_enabled;
 pub(crate) use state::{StateCall, coordinator, state_key};

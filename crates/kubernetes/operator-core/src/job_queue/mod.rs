@@ -123,7 +123,12 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
             }
             let mut growth = Vec::new();
             for (at, name) in own.iter().enumerate() {
-                growth.extend(check_topic(pass, cluster, name, spec.partitions.filter(|_| at == 0))?);
+                growth.extend(check_topic(
+                    pass,
+                    cluster,
+                    name,
+                    spec.partitions.filter(|_| at == 0),
+                )?);
             }
             let has_secrets = hash == declared::applied(pass, cluster, SECRETS_HASH);
             update(pass, &reader, &spec, &found, settings, has_secrets)?;
@@ -174,7 +179,12 @@ fn create(pass: &Pass<'_>, queue: QueueRef, spec: Spec, settings: Settings) -> S
 }
 
 /// Checks that one of the queue's own topics exists, and returns the call that gives it its partitions.
-fn check_topic(pass: &Pass<'_>, cluster: Cluster<'_>, name: &str, partitions: Option<i32>) -> Step<Option<topic::calls::AddPartitions>> {
+fn check_topic(
+    pass: &Pass<'_>,
+    cluster: Cluster<'_>,
+    name: &str,
+    partitions: Option<i32>,
+) -> Step<Option<topic::calls::AddPartitions>> {
     let describe = topic::calls::Describe { cluster: cluster.reference(), name: name.to_owned() };
     let Some(found) = pass.call(&describe)? else {
         let message =

@@ -165,10 +165,7 @@ impl Server {
             tasks = tasks.max(facts::layout(cluster, &source.topic).await?.unwrap_or_default().0);
         }
         if facts::layout(cluster, &changelog).await?.is_some_and(|(count, _)| count < tasks) {
-            match Admin::new(cluster)
-                .follow_partitions(&Str::copy_from(&changelog), tasks)
-                .await
-            {
+            match Admin::new(cluster).follow_partitions(&Str::copy_from(&changelog), tasks).await {
                 // Another server was first.
                 Err(client_core::Error::Refused { code: ErrorCode::InvalidPartitions, .. }) => {}
                 result => result?,

@@ -308,7 +308,9 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
     let erased = erasure::topics(&admin, &[topic], erases).await?;
     let deletion = if erases { admin.erase_records(before) } else { admin.trim_records(before) };
     for (_, deleted) in deletion.await? {
-        if let Err(client_core::Error::Refused { code: wire::ErrorCode::PolicyViolation, .. }) = &deleted {
+        if let Err(client_core::Error::Refused { code: wire::ErrorCode::PolicyViolation, .. }) =
+            &deleted
+        {
             topic_admin::check_no_copy(&admin, &topic).await?;
         }
         deleted?;
