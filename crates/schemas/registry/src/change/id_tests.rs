@@ -78,7 +78,23 @@ fn a_lost_id_is_not_taken_from_another_context() {
     topic.begin_range(5_000);
     assert_eq!(topic.kind(2, "a"), None);
     assert_eq!(topic.kind(2, ":.t:a").unwrap(), "long");
-    assert_eq!(topic.kind(2, "b").unwrap(), "long");
+    // The default context may have lost the whole subject.
+    assert_eq!(topic.kind(2, "b"), None);
+    assert_eq!(topic.register(":.t:b", "bytes", None).unwrap(), 5_001);
+    assert_eq!(topic.kind(5_001, "b").unwrap(), "bytes");
+}
+
+#[test]
+fn an_id_that_another_context_has_lost_is_not_taken_from_the_default_one() {
+    let mut topic = Topic::default();
+    for (subject, kind) in [("x", "int"), ("y", "long"), (":.t:a", "string")] {
+        topic.register(subject, kind, None).unwrap();
+    }
+    topic.begin_range(5_000);
+    assert_eq!(topic.kind(2, "a"), None);
+    assert_eq!(topic.kind(1, "a").unwrap(), "string");
+    assert_eq!(topic.kind(2, "y").unwrap(), "long");
+    assert_eq!(topic.kind(2, "unknown").unwrap(), "long");
 }
 
 #[test]

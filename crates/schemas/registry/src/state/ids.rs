@@ -11,7 +11,7 @@ use system_topics::schema_ids::{self, MARGIN};
 use super::context::Context;
 use super::{State, Version};
 use crate::stored::{IdValue, Key, Record, Value};
-use crate::subject::DEFAULT_CONTEXT;
+use crate::subject::{DEFAULT_CONTEXT, Subject};
 
 /// The range in which all contexts assign IDs.
 #[derive(Debug, Default)]
@@ -128,16 +128,24 @@ impl State {
         self.retired(context, id).is_some_and(|it| it.value.fingerprint != identity.md5())
     }
 
-    /// Whether a subject of the default context may have had the ID of `other` for another schema,
-    /// which is deleted or lost.
-    pub(super) fn may_mean_another(&self, subject: &str, other: &Version) -> bool {
-        if let Some(retired) = self.retired(DEFAULT_CONTEXT, other.id) {
-            return retired.value.subject == subject
-                && self.had_another(DEFAULT_CONTEXT, other.id, other.identity);
-        }
-        other.id <= self.range_start(DEFAULT_CONTEXT)
-            && self.first_of(DEFAULT_CONTEXT, other.id).is_none()
-            && !self.versions(subject).is_empty()
+    /// Whether a subject of the default context has had the ID of `other` for a schema that is deleted.
+    pub(super) fn meant_another(&self, subject: &str, other: &Version) -> bool {
+        self.retired(DEFAULT_CONTEXT, other.id).is_some_and(|it| it.value.subject == subject)
+            && self.had_another(DEFAULT_CONTEXT, other.id, other.identity)
+    }
+
+    /// Whether an earlier registry may have given the ID to a lost schema of a subject with this name.
+    /// The default context counts even without the subject, since that may be lost as a whole.
+    pub(super) fn may_be_lost(&self, name: &str, id: i32) -> bool {
+        let is_lost_in = |context: &str| {
+            id <= self.range_start(context)
+                && self.first_of(context, id).is_none()
+                && self.retired(context, id).is_none()
+        };
+        let has_subject =
+            |context: &str| !self.versions(&Subject { context, name }.qualified()).is_empty();
+        is_lost_in(DEFAULT_CONTEXT)
+            || self.contexts.keys().any(|context| is_lost_in(context) && has_subject(context))
     }
 
     /// Puts the records that preserve IDs before those of a change, of which only a part may be written.

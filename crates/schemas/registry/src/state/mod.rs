@@ -243,7 +243,7 @@ impl State {
     }
 
     /// The version that stands for an id. Without a context it is looked for in the default one,
-    /// and if `subject` names a subject, also where other contexts have it.
+    /// and if `subject` names a subject, also where other contexts have it, unless it may be lost.
     pub(crate) fn by_id(&self, id: i32, subject: Option<&str>) -> Option<&Arc<Version>> {
         let Some(subject) = subject else { return self.first_of(DEFAULT_CONTEXT, id) };
         let wanted = Subject::read(subject);
@@ -262,8 +262,11 @@ impl State {
         if found.is_some() || wanted.context != DEFAULT_CONTEXT {
             return found;
         }
+        if self.may_be_lost(wanted.name, id) {
+            return None;
+        }
         let mut others = self.contexts.keys().filter_map(|context| in_context(context));
-        let other = others.find(|other| !self.may_mean_another(wanted.name, other));
+        let other = others.find(|other| !self.meant_another(wanted.name, other));
         other.or_else(|| self.first_of(DEFAULT_CONTEXT, id))
     }
 
