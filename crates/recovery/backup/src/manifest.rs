@@ -72,9 +72,6 @@ pub struct Summary {
     /// Whether neither a broker's schedule nor a periodic job has taken it. Older releases left it false.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_manual: bool,
-    /// Whether its cluster was restored from another one's backup, and was not activated.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub is_trial: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -116,13 +116,13 @@ fn the_plan_names_the_backup_before_a_retention_typo() {
 }
 
 #[test]
-fn another_history_of_the_topic_or_the_cluster_is_named_and_stops_no_restore() {
+fn another_history_of_the_topic_is_named_and_stops_no_restore() {
     run(4, async |world| {
         let (site, good) = backed_up(world).await;
         delete(&site).await;
         site.create("orders", 1, &[]).await;
         fill(&site.producer(None), "orders", 9, 9, 1).await;
-        let last = world.backup(&site).await.id;
+        world.backup(&site).await;
         let newest = renamed("orders", "newest");
         let warnings = plan(world, &site, &newest).await.warnings.concat();
         assert!(warnings.contains(&good) && warnings.contains("re-created"), "{warnings}");
@@ -131,15 +131,30 @@ fn another_history_of_the_topic_or_the_cluster_is_named_and_stops_no_restore() {
         let chosen = RestoreOptions { backup: Some(good), ..renamed("orders", "copy") };
         world.restore(&site, &chosen).await.expect("a restore");
         assert_eq!(site.read("copy", 0).await.len(), 5);
+    });
+}
 
-        let discarded = world.site("discarded", 1, &[]).await;
-        discarded.create("stray", 1, &[]).await;
-        world.env.sleep(SECOND).await;
-        world.backup(&discarded).await;
+#[test]
+fn a_location_with_the_backups_of_production_and_staging_asks_which_is_meant() {
+    run(5, async |world| {
+        let (production, id) = backed_up(world).await;
+        let staging = world.site("staging", 1, &[]).await;
+        staging.create("orders", 1, &[]).await;
+        staging.create("stray", 1, &[]).await;
+        let newest = world.backup(&staging).await;
         let new = world.site("new", 1, &[]).await;
-        let whole = plan(world, &new, &RestoreOptions::default()).await;
-        assert!(whole.warnings.concat().contains(&last), "{:?}", whole.warnings);
-        whole.check().expect("only a warning");
+        for options in [RestoreOptions::default(), renamed("orders", "orders")] {
+            let error = world.restore(&new, &options).await.expect_err("a question").to_string();
+            let names_both = error.contains(&id) && error.contains(&newest.id);
+            assert!(names_both && error.contains("--source"), "{error}");
+        }
+        let source = Some(newest.history.clone());
+        let of_staging = RestoreOptions { source, ..RestoreOptions::default() };
+        assert_eq!(plan(world, &new, &of_staging).await.backup.id, newest.id);
+        let unknown = RestoreOptions { source: Some("typo".to_owned()), ..of_staging };
+        world.restore(&new, &unknown).await.expect_err("no such cluster");
+        // A topic that only staging has does not come from there by itself.
+        world.restore(&production, &renamed("stray", "stray")).await.expect_err("not its own");
     });
 }
 

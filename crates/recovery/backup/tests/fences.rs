@@ -2,7 +2,7 @@
 
 use backup::{
     CreateOptions, FenceRecord, FenceSite, FenceState, FenceWatch, Passphrase, Plan, Progress,
-    Recovery, RecoveryStatus, RestoreOptions, SourceState, Summary,
+    Purpose, Recovery, RecoveryStatus, RestoreOptions, SourceState, Summary,
 };
 
 use crate::support::*;
@@ -162,34 +162,28 @@ fn the_later_backups_of_a_replaced_cluster_are_not_the_default() {
 
         let real = world.backup(&new).await;
         add_records(&old, 90).await;
-        let late = world.backup(&old).await;
+        world.backup(&old).await;
         let chosen = plan(world, &third, None).await;
         assert_eq!(chosen.backup.id, real.id);
-        let passed_over = format!("backup {} is newer, but its cluster was replaced", late.id);
-        assert!(has(&chosen.warnings, &passed_over), "{:?}", chosen.warnings);
-        assert!(!has(&chosen.warnings, "older backup"), "{:?}", chosen.warnings);
+        assert!(!has(&chosen.warnings, "replaced"), "{:?}", chosen.warnings);
     });
 }
 
 #[test]
-fn a_trial_is_passed_over_while_it_is_held_and_otherwise_not_chosen_in_silence() {
+fn a_restored_copy_is_held_and_does_not_succeed_its_source() {
     run(4, async |world| {
-        let old = production(world, None).await;
-        let (trial, third) = (world.site("trial", 1, &[]).await, world.site("third", 1, &[]).await);
-        let mut restore = plan(world, &trial, None).await;
-        assert!(restore.hold_beside_source(None).await.unwrap().is_some());
-        restore.execute(&Progress::default()).await.unwrap();
-        add_records(&old, 90).await;
-        let real = world.backup(&old).await;
-        assert!(world.backup(&trial).await.is_trial);
-        let chosen = plan(world, &third, None).await;
-        assert_eq!(chosen.backup.id, real.id);
-        assert!(has(&chosen.warnings, "was not activated"), "{:?}", chosen.warnings);
+        production(world, None).await.destroy();
+        let copy = world.site("copy", 1, &[]).await;
+        let mut restore = plan(world, &copy, None).await;
+        restore.execute_held(None, Purpose::Copy, &Progress::default()).await.unwrap();
+        let held = RecoveryStatus::read(&copy.cluster).await.unwrap().held.unwrap();
+        assert!(held.is_copy && !held.needs_verification, "{held:?}");
+        assert!(world.bucket.keys().iter().all(|it| !it.starts_with("fences/")));
 
-        Recovery::activate(&trial.cluster).await.unwrap();
-        assert!(!world.backup(&trial).await.is_trial);
-        let warnings = plan(world, &third, None).await.warnings;
-        assert!(has(&warnings, &format!("{} is of another cluster", real.id)), "{warnings:?}");
+        world.backup(&copy).await;
+        let third = world.site("third", 1, &[]).await;
+        let error = world.restore(&third, &RestoreOptions::default()).await.unwrap_err();
+        assert!(error.to_string().contains("the backups of 2 clusters"), "{error}");
     });
 }
 

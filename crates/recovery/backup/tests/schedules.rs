@@ -30,7 +30,10 @@ fn a_cluster_that_is_rebuilt_with_its_old_id_neither_hides_nor_deletes_the_backu
         let status = run_for(world, &new, 1, 45).await;
         assert!(status.foreign == 1 && status.backups[0].cluster_id == real.cluster_id);
         assert_eq!(prune(world).await.kept, 2);
-        world.restore(&new, &RestoreOptions::default()).await.expect("a restore");
+        world.restore(&new, &RestoreOptions::default()).await.expect_err("two clusters");
+        let source = Some(real.history.clone());
+        let options = RestoreOptions { source, ..RestoreOptions::default() };
+        world.restore(&new, &options).await.expect("a restore");
         assert_eq!(new.read("orders", 0).await.len(), 3);
 
         let only = Retention { only: vec![real.id.clone()], ..Retention::default() };

@@ -125,13 +125,14 @@ fn transfers_are_whole_from_three_nodes_to_one_and_back() {
                 write(&producer, "ledger", partition, "later", Some(amount)).await;
             }
             producer.commit_transaction().await.expect("a commit");
-            world.backup(&second).await;
+            let source = Some(world.backup(&second).await.history);
             let ledger = audit(&second, "ledger").await;
             assert_eq!(ledger[0].last().map(|row| row.1.as_str()), Some("later"));
             second.destroy();
 
             let third = world.site("third", 3, &[]).await;
-            world.restore(&third, &RestoreOptions::default()).await.expect("a restore");
+            let options = RestoreOptions { source, ..RestoreOptions::default() };
+            world.restore(&third, &options).await.expect("a restore");
             assert_eq!(audit(&third, "ledger").await, ledger);
             let partitions = third
                 .cluster

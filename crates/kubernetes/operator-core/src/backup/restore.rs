@@ -40,6 +40,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
 
 fn read_selection(spec: &Field<'_>, command: &mut Command) {
     command.option("backup", spec.get("backup").str());
+    command.option("source", spec.get("source").str());
     let at = spec.get("at").str();
     // A duration would mean another time in each attempt.
     if at.is_some_and(|at| at.as_bytes().get(4) != Some(&b'-')) {

@@ -156,15 +156,12 @@ async fn attempt(
     {
         tracing::warn!("the backup uploads the records of the cuts again: {error}");
     }
-    // A held cluster takes no scheduled backups.
-    let is_trial = !is_scheduled && crate::recovery::is_trial(cluster).await?;
     let mut tables = Box::pin(tables::copy(uploader, &base, options, full)).await?;
     let mut described = Box::pin(describe::describe(uploader, options)).await?;
     let summary = &mut uploader.manifest.summary;
     summary.history.clone_from(&base.history.label);
     summary.is_scheduled = is_scheduled;
     summary.is_manual = !is_scheduled && !options.is_periodic;
-    summary.is_trial = is_trial;
     summary.new_bytes = base.adopted_bytes;
     tables.add_to(&mut uploader.manifest);
     let shortcomings =

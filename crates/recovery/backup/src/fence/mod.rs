@@ -26,7 +26,6 @@ use wire::Str;
 
 pub use self::decision::{Fencing, SourceAlive};
 pub(crate) use self::location::Listing;
-pub(crate) use self::record::Replacement;
 pub use self::record::{Notice, Record, SourceState};
 pub use self::watch::{FenceSite, FenceWatch};
 use crate::Error;

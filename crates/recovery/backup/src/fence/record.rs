@@ -10,7 +10,7 @@ use crate::brokers::retrying;
 use crate::history::{History, Witnesses};
 use crate::manifest::{Contents, Secrets, Summary, format_time};
 use crate::secrets::Key;
-use crate::{Error, Passphrase, repository};
+use crate::{Error, Listed, Passphrase, repository};
 
 /// As many as a manifest has for its cluster.
 const WITNESSES_MAX: usize = 16;
@@ -69,8 +69,16 @@ impl Party {
         Ok(Self { cluster_id: own.cluster_id.clone(), history: None, witnesses: own.into_stored() })
     }
 
-    pub(crate) fn is(&self, history: &History) -> bool {
-        self.cluster_id == history.cluster_id && self.history.as_ref() == Some(&history.label)
+    /// The history of its backups. It is a new one if none of `listed` belongs to it.
+    pub(crate) async fn history_in(
+        &self,
+        store: &Store,
+        listed: &[Listed],
+    ) -> Result<History, Error> {
+        match &self.history {
+            Some(label) => Ok(History { cluster_id: self.cluster_id.clone(), label: label.clone() }),
+            None => self.as_witnesses().history(store, listed).await,
+        }
     }
 
     pub(super) fn as_witnesses(&self) -> Witnesses {

@@ -129,24 +129,6 @@ impl Recovery {
     }
 }
 
-/// Whether the cluster is held after a restore, as a drill is, or a restore beside its source.
-pub(crate) async fn is_trial(cluster: &Cluster) -> Result<bool, Error> {
-    retrying(cluster.env(), &|| {
-        Box::pin(async {
-            let brokers = cluster.snapshot(Some(&[])).await?.broker_ids();
-            let Some(&broker) = brokers.first() else { return Ok(false) };
-            let report = match Admin::new(cluster).read_report::<RecoveryReport>(broker).await {
-                // A user may back up topics without the permission to read reports.
-                Err(error) if !error.may_pass() => None,
-                report => report?,
-            };
-            let hold = report.and_then(|it| serde_json::from_str::<Recovery>(&it.hold?).ok());
-            Ok(hold.is_some_and(|it| it.backup.is_some()))
-        })
-    })
-    .await
-}
-
 async fn store(cluster: &Cluster, held: Option<&Recovery>) -> Result<(), Error> {
     let set = |name, value: String| (Str::from_static(name), ConfigChange::Set(Str::from(value)));
     let changes = match held {

@@ -7,12 +7,10 @@ use sorting::CollectMap as _;
 use system_topics::jobs::must_be_contiguous;
 
 use super::RestoreOptions;
-use super::choose::{continues, is_selective};
 use super::gap::SMALLEST_GAP;
-use super::superseded::Superseded;
 use super::warnings::listed;
 use crate::history::History;
-use crate::manifest::{Chunk, Manifest, Partition, Summary, Topic};
+use crate::manifest::{Chunk, Manifest, Topic};
 use crate::repository::Listed;
 use crate::{Error, topics};
 
@@ -35,25 +33,8 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Returns warnings.
-    pub(super) async fn run(
-        &self,
-        own: &History,
-        rebuilds: &[&Summary],
-        superseded: &Superseded,
-    ) -> Result<Vec<String>, Error> {
-        let mut found = self.in_same_cluster().await?;
-        if let Some(other) = self.other_cluster(own, rebuilds, superseded).await? {
-            found.push(format!(
-                "the older backup {other} is of another cluster, and may have records that this one \
-                 lacks; --backup chooses it"
-            ));
-        }
-        Ok(found)
-    }
-
     /// Names the newest backup that has the lost records of each topic.
-    async fn in_same_cluster(&self) -> Result<Vec<String>, Error> {
+    pub(super) async fn run(&self) -> Result<Vec<String>, Error> {
         let (history, chosen) = (History::from(&self.chosen.summary), &self.chosen.summary.id);
         let (mut found, mut named, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
         for entry in self.all.iter().rev() {
@@ -86,61 +67,6 @@ impl Comparison<'_> {
             }
         }
         Ok(found)
-    }
-
-    /// Returns the last backup of a cluster that may be the wanted one, and not just a predecessor.
-    async fn other_cluster(
-        &self,
-        own: &History,
-        rebuilds: &[&Summary],
-        superseded: &Superseded,
-    ) -> Result<Option<String>, Error> {
-        let (chosen, is_whole) = (&self.chosen.summary, self.options.topics.is_empty());
-        let history = History::from(chosen);
-        let first = self.all.iter().find(|it| it.is_of(&history)).map_or(&chosen.id, |it| &it.id);
-        let mut seen = vec![history.clone(), own.clone()];
-        seen.extend(rebuilds.iter().map(|it| History::from(*it)));
-        for entry in self.all.iter().rev() {
-            let Ok(summary) = &entry.summary else { continue };
-            if is_selective(summary)
-                || superseded.has(summary)
-                || seen.contains(&History::from(summary))
-            {
-                continue;
-            }
-            seen.push(History::from(summary));
-            // Clusters that ran side by side, such as a drill, continue each other's offsets too.
-            let is_concurrent = entry.id > *first;
-            if entry.id > chosen.id || summary.bytes == 0 || (is_concurrent && history == *own) {
-                continue;
-            }
-            let Some(older) = entry.load_if_intact(self.store).await? else { continue };
-            let is_rival = if is_concurrent {
-                older.contents.topics.iter().any(|it| !self.options.names_of(it).is_empty())
-            } else if is_whole {
-                !continues(&self.chosen.contents, &older.contents)
-            } else {
-                !self.losses(&older).is_empty()
-            };
-            if is_rival || (history != *own && self.was_restored_short_of(&older)) {
-                return Ok(Some(entry.id.clone()));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Whether a wanted topic was restored from an earlier state than `older` has. The gap after a
-    /// restore hides that from a comparison of end offsets.
-    fn was_restored_short_of(&self, older: &Manifest) -> bool {
-        let newer: BTreeMap<&str, &Topic> =
-            self.chosen.contents.topics.iter().map(|it| (&*it.name, it)).collect_map();
-        let is_comparable = |it: &&Topic| !it.is_compacted && !must_be_contiguous(&it.name);
-        let mut wanted = (older.contents.topics.iter().filter(is_comparable))
-            .filter(|old| !self.options.names_of(old).is_empty());
-        wanted.any(|old| {
-            let partitions = newer.get(&*old.name).into_iter().flat_map(|new| &new.partitions);
-            old.partitions.iter().zip(partitions).any(|(old, new)| is_short_of(new, old))
-        })
     }
 
     /// The wanted topics of `older` that have lost records other than by routine.
@@ -176,14 +102,6 @@ impl Comparison<'_> {
         }
         losses
     }
-}
-
-/// Whether `new` has clearly fewer bytes than `old` in the offsets of `old`. Equal records can differ
-/// a little in size, since each chunk is encrypted by itself.
-fn is_short_of(new: &Partition, old: &Partition) -> bool {
-    let covering = new.chunks.partition_point(|it| it.end < old.end) + 1;
-    let kept: u64 = new.chunks.iter().take(covering).map(|it| u64::from(it.size)).sum();
-    new.start <= old.start && kept < old.bytes() - old.bytes() / 10
 }
 
 /// A restored topic has a new ID too, but either a gap or the old records.

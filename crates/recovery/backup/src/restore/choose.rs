@@ -1,20 +1,20 @@
 //! Chooses the backup or cut to restore, and for an earlier time also the one before that time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use client_core::Cluster;
 use object_storage::Store;
-use sorting::{CollectMap as _, SharedSort as _};
+use sorting::SharedSort as _;
 
 use super::RestoreOptions;
 use super::alternatives::Comparison;
+use super::clusters::Clusters;
 use super::mark::{Mark, Marks};
-use super::superseded::Superseded;
 use crate::Error;
 use crate::brokers::retrying;
 use crate::cuts::{self, StoredCut};
 use crate::history::{self, History};
-use crate::manifest::{Contents, Manifest, Summary, Topic, id_at};
+use crate::manifest::{Manifest, Summary, id_at};
 use crate::repository::{self, Listed, no_such_backup};
 
 pub(super) struct Choice {
@@ -25,7 +25,7 @@ pub(super) struct Choice {
     pub(super) is_own: bool,
 }
 
-/// An unfinished restore keeps its choice. Otherwise it is the best backup with the wanted topics.
+/// An unfinished restore keeps its choice. Otherwise it is the source's best backup with the wanted topics.
 pub(super) async fn backups(
     cluster: &Cluster,
     store: &Store,
@@ -33,14 +33,12 @@ pub(super) async fn backups(
 ) -> Result<Choice, Error> {
     let (env, full) = (cluster.env(), repository::list(store).await?);
     let own = retrying(env, &|| Box::pin(history::of(cluster, store, &full))).await?;
-    let rebuilds =
-        if options.backup.is_none() { rebuilds(store, &full).await? } else { Vec::new() };
     let (mut at_ms, mut warnings) = (options.at_ms, Vec::new());
     let is_wanted = |name: &str| options.topics.is_empty() || source_of(options, name).is_some();
     let (_, marks) = retrying(env, &|| Box::pin(Marks::read(cluster, &is_wanted))).await?;
     let all = Box::pin(with_cuts(store, &full, &own, &marks, options)).await?;
-    let superseded = Box::pin(Superseded::read(store, &own, options)).await?;
-    let mut candidates = ranked(&all, &own, &rebuilds, &superseded, options);
+    let clusters = Box::pin(Clusters::read(store, &full, &own)).await?;
+    let mut candidates = ordered(&all, options);
     let abandoned = marks.begun.keys().filter(|name| source_of(options, name).is_none());
     warnings.extend(abandoned.map(|name| {
         format!("topic {name} is excluded, but partly restored and closed to producers; delete it")
@@ -56,7 +54,13 @@ pub(super) async fn backups(
             ));
         }
         (candidates, at_ms) = (vec![candidates[place]], first_at_ms.or(at_ms));
+    } else if options.backup.is_none() {
+        let summaries = Vec::from_iter(all.iter().flat_map(|it| &it.summary));
+        let source = clusters.choose(store, &summaries, options)?;
+        // One that cannot be read keeps its place: an older one must not silently stand in for it.
+        candidates.retain(|it| it.summary.is_err() || source.iter().any(|of| it.is_of(of)));
     }
+    let has_others = candidates.len() < all.len();
     let mut lacking = None;
     for listed in candidates {
         let backup = listed.load(store).await?;
@@ -72,16 +76,20 @@ pub(super) async fn backups(
             lacking.get_or_insert(name);
             continue;
         }
-        warnings.append(&mut passed_over(&all, &rebuilds, &backup.summary, options));
-        warnings.extend(superseded.warnings(&all, &backup.summary, options.backup.is_some()));
+        warnings.extend(passed_over(&all, &backup.summary, options));
+        warnings.extend(clusters.warnings(&backup.summary, at_ms));
         if resumed.is_none() && options.backup.is_none() && at_ms.is_none() {
             let comparison = Comparison { store, all: &full, chosen: &backup, options };
-            warnings.extend(Box::pin(comparison.run(&own, &rebuilds, &superseded)).await?);
+            warnings.extend(Box::pin(comparison.run()).await?);
         }
         return Ok(Choice { backup, earlier, at_ms, warnings, is_own: listed.is_of(&own) });
     }
     Err(match (lacking, &options.backup) {
         (Some(name), Some(id)) => Error::Rejected(format!("backup {id} has no topic {name}")),
+        (Some(name), None) if has_others => Error::Rejected(format!(
+            "no backup of this source has topic {name}; `ottla backup list` shows the other clusters \
+             in {store}, and --source chooses one"
+        )),
         (Some(name), None) => Error::Rejected(format!("no backup in {store} has topic {name}")),
         (None, id) => no_such_backup(store, id.as_deref()),
     })
@@ -145,38 +153,19 @@ fn first_at_ms(mark: Mark, options: &RestoreOptions) -> Option<i64> {
     options.at_ms.map(|at| options.ago_ms.map_or(at, |ago| mark.first_at_ms(at, ago)))
 }
 
-fn passed_over(
-    all: &[Listed],
-    rebuilds: &[&Summary],
-    chosen: &Summary,
-    options: &RestoreOptions,
-) -> Vec<String> {
-    let replaces =
-        |it: &&Summary| it.cluster_id == chosen.cluster_id && it.history != chosen.history;
-    let rebuilt = rebuilds
-        .iter()
-        .copied()
-        .filter(replaces)
-        .map(|it| (it, "its cluster was rebuilt without these records"));
-    let wants_newest =
-        options.topics.is_empty() && options.backup.is_none() && options.at_ms.is_none();
-    let selective = all
-        .iter()
-        .filter_map(|it| it.summary.as_ref().ok())
-        .rfind(|it| wants_newest && is_selective(it));
-    let others = rebuilt.chain(selective.map(|it| (it, "has only selected topics")));
-    let newer = others.filter(|(it, _)| it.id > chosen.id);
-    let newer = newer.map(|(it, why)| format!("backup {} is newer, but {why}", it.id));
-    // The chosen cluster may have been restored from that one.
-    let spans_time = |it: &&Summary| before(all, it, options.at_ms).is_some();
-    let other = all.iter().filter_map(|it| it.summary.as_ref().ok()).find(spans_time);
-    let other = other.filter(|it| it.cluster_id != chosen.cluster_id && !spans_time(&chosen));
-    let other = other.map(|it| format!("backup {} of another cluster covers that time", it.id));
-    newer.chain(other).map(|text| format!("{text}; --backup chooses it")).collect()
+/// Names a newer backup of the same cluster that a whole restore does not take.
+fn passed_over(all: &[Listed], chosen: &Summary, options: &RestoreOptions) -> Option<String> {
+    if !options.topics.is_empty() || options.backup.is_some() || options.at_ms.is_some() {
+        return None;
+    }
+    let history = History::from(chosen);
+    let mut newer = all.iter().filter(|it| it.id > chosen.id && it.is_of(&history));
+    let id = &newer.rfind(|it| it.summary.as_ref().is_ok_and(is_selective))?.id;
+    Some(format!("backup {id} is newer, but has only selected topics; --backup chooses it"))
 }
 
 /// A backup that only excludes some topics still stands for its cluster.
-pub(super) fn is_selective(backup: &Summary) -> bool {
+fn is_selective(backup: &Summary) -> bool {
     !backup.selection.is_empty() && !backup.selection.starts_with("* except ")
 }
 
@@ -188,50 +177,20 @@ pub(super) fn label(backup: &Summary, earlier: Option<&Summary>, at_ms: Option<i
     }
 }
 
-/// The newest comes first, or the first after the time. A cluster that is restored as a whole is
-/// new, so its own backups come late; for single topics they come first. Those of a replaced cluster
-/// or a trial come after all others that can stand for production.
-fn ranked<'a>(
-    all: &'a [Listed],
-    own: &History,
-    rebuilds: &[&Summary],
-    superseded: &Superseded,
-    options: &RestoreOptions,
-) -> Vec<&'a Listed> {
-    let is_whole = options.topics.is_empty();
-    let time = |listed: &Listed| listed.summary.as_ref().map_or(i64::MAX, |it| it.time_ms);
-    let mut candidates: Vec<&Listed> = all
-        .iter()
-        .rev()
-        .filter(|it| options.backup.as_ref().is_none_or(|id| it.id == *id))
-        .collect();
+/// The newest comes first, or the first after the time. Selected topics stand for a whole cluster only
+/// if there is nothing else.
+fn ordered<'a>(all: &'a [Listed], options: &RestoreOptions) -> Vec<&'a Listed> {
+    let mut candidates = Vec::from_iter(all.iter().rev());
+    candidates.retain(|it| {
+        options.backup.as_ref().is_none_or(|id| it.id == *id)
+            && it.summary.iter().all(|summary| options.allows(&History::from(summary)))
+    });
     if let Some(at_ms) = options.at_ms {
+        let time = |listed: &Listed| listed.summary.as_ref().map_or(i64::MAX, |it| it.time_ms);
         candidates.shared_sort_by_key(|it| (time(it) < at_ms, time(it).abs_diff(at_ms)));
     }
-    // Of the histories of a cluster ID, the one with backups on both sides of the time existed then.
-    let alive = all
-        .iter()
-        .filter_map(|it| it.summary.as_ref().ok())
-        .find(|it| before(all, it, options.at_ms).is_some());
-    // One that cannot be read keeps its place: an older one must not silently stand in for it.
-    candidates.sort_by_cached_key(|it| {
-        it.summary.as_ref().map_or([false; 4], |summary| {
-            [
-                alive.is_some_and(|alive| {
-                    alive.cluster_id == summary.cluster_id && alive.history != summary.history
-                }),
-                rebuilds.iter().any(|rebuild| it.is_of(&History::from(*rebuild))),
-                it.is_of(own) == is_whole,
-                is_whole && is_selective(summary),
-            ]
-        })
-    });
-    let is_superseded = |it: &Listed| it.summary.as_ref().is_ok_and(|it| superseded.has(it));
-    if candidates.iter().any(|it| is_superseded(it)) {
-        let is_no_better = |it: &Listed| {
-            is_whole && (it.is_of(own) || it.summary.as_ref().is_ok_and(is_selective))
-        };
-        candidates.sort_by_cached_key(|it| is_superseded(it) || is_no_better(it));
+    if options.topics.is_empty() {
+        candidates.shared_sort_by_key(|it| it.summary.as_ref().is_ok_and(is_selective));
     }
     candidates
 }
@@ -268,38 +227,4 @@ fn begun_at(
         let own = Mark::new(&label(backup, earlier, at_ms), at_ms, None, source_of(options, name)?);
         own.with(options).is_of_same_restore(*mark).then_some(at_ms)
     })
-}
-
-/// The newest backup of each history that has replaced a larger one without being restored from it.
-async fn rebuilds<'a>(store: &Store, all: &'a [Listed]) -> Result<Vec<&'a Summary>, Error> {
-    let mut readable =
-        Vec::from_iter(all.iter().filter_map(|it| Some((it, it.summary.as_ref().ok()?))));
-    readable.shared_sort_by_key(|(_, summary)| !is_selective(summary));
-    let newest = readable.into_iter().map(|it| (History::from(it.1), it)).collect_map();
-    let mut rebuilds = Vec::<&Summary>::new();
-    let mut newest = Vec::from_iter(newest.into_values());
-    newest.shared_sort_by_key(|(_, summary)| summary.time_ms);
-    // The last history of each cluster ID that is not a rebuild.
-    let mut real = BTreeMap::<&str, (&Listed, &Summary)>::new();
-    for (listed, summary) in newest {
-        if let Some(&(older, of_older)) = real.get(&*summary.cluster_id)
-            && summary.bytes < of_older.bytes
-            && let Some(older) = older.load_if_intact(store).await?
-            && let Some(newer) = listed.load_if_intact(store).await?
-            && !continues(&newer.contents, &older.contents)
-        {
-            rebuilds.push(summary);
-        } else {
-            real.insert(&summary.cluster_id, (listed, summary));
-        }
-    }
-    Ok(rebuilds)
-}
-
-/// Whether topics with at least half of the older cluster's offsets have reached them again.
-pub(super) fn continues(newer: &Contents, older: &Contents) -> bool {
-    let end = |topic: &Topic| topic.partitions.iter().map(|it| i128::from(it.end)).sum::<i128>();
-    let ends = newer.topics.iter().map(|it| (&it.name, end(it))).collect_map();
-    let vote = |it: &Topic| if ends.get(&it.name) >= Some(&end(it)) { end(it) } else { -end(it) };
-    older.topics.iter().map(vote).sum::<i128>() >= 0
 }

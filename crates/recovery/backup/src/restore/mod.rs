@@ -6,6 +6,7 @@
 mod alternatives;
 mod append;
 mod choose;
+mod clusters;
 mod commits;
 mod execute;
 mod failures;
@@ -25,7 +26,6 @@ mod reserved_ids;
 mod rest;
 mod select;
 mod source;
-mod superseded;
 mod tables;
 mod target;
 mod time;
@@ -56,6 +56,8 @@ use crate::secrets::Passphrase;
 pub struct RestoreOptions {
     /// The ID of a backup. By default it is the newest that fits the other options.
     pub backup: Option<String>,
+    /// The cluster whose backups are meant: its ID, or the label of its history.
+    pub source: Option<String>,
     /// Restores the state at this time, in milliseconds since 1970.
     pub at_ms: Option<i64>,
     /// The duration before now that `at_ms` was given as. The same duration resumes a restore.

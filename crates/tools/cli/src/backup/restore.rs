@@ -17,6 +17,10 @@ pub struct Restore {
     /// that time.
     #[arg(long, value_name = "ID")]
     backup: Option<String>,
+    /// The cluster to restore, if the location has the backups of several: its ID or its history, as
+    /// `ottla backup list` shows them.
+    #[arg(long, value_name = "CLUSTER", conflicts_with = "backup", allow_hyphen_values = true)]
+    source: Option<String>,
     /// Restores the state at a UTC time (2026-01-31T12:30), or a duration before now (2h).
     #[arg(long, value_name = "TIME")]
     at: Option<Time>,
@@ -73,6 +77,7 @@ impl Restore {
         });
         Ok(RestoreOptions {
             backup: self.backup.clone(),
+            source: self.source.clone(),
             at_ms: self.at.map(|at| at.ms(&context.env)),
             ago_ms: match self.at {
                 Some(Time::Ago(ms)) => Some(ms),
