@@ -34,6 +34,9 @@ pub struct Recovery {
     pub cluster_id: String,
     pub addresses: Vec<String>,
     pub needs_verification: bool,
+    /// Whether a restore has made it. Then it replaces the source only if the activation says so.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_copy: bool,
     /// Whether the source is fenced, if the failover of the link has decided that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fence: Option<bool>,

@@ -44,6 +44,7 @@ use wire::Str;
 pub use self::gap::{count_offsets, gaps, offset_before_end};
 use self::mark::Mark;
 use self::part::Part;
+pub use self::recovering::Purpose;
 use self::source::{Origin, Source};
 pub use self::target::TargetState;
 use crate::Error;

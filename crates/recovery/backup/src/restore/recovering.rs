@@ -9,7 +9,16 @@ use super::Plan;
 use super::source::Source;
 use crate::brokers::{self, retrying};
 use crate::fence::Record;
-use crate::{Error, Openness, Recovery, topics};
+use crate::{Error, Openness, Progress, Recovery, topics};
+
+/// What a restored cluster is to its source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Its activation fences the source.
+    Replacement,
+    /// Its activation leaves the source alone, unless the user says otherwise.
+    Copy,
+}
 
 impl Plan {
     pub fn recovery(&self, url: Option<&str>) -> Recovery {
@@ -75,35 +84,45 @@ impl Plan {
         jobs
     }
 
-    /// Before a whole restore, holds all jobs if the source still runs. Returns a warning then.
-    pub fn hold_beside_source<'a>(
-        &'a self,
+    /// Whether it restores the cluster, and not only some topics.
+    pub fn is_whole(&self) -> bool {
+        self.is_whole
+    }
+
+    /// Like [`Plan::execute`]. A whole restore first holds all jobs until the activation, and in the end
+    /// verifies its result. `url` is that of the location, for the activation.
+    pub fn execute_held<'a>(
+        &'a mut self,
         url: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Option<String>, Error>> {
+        purpose: Purpose,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
-            if !self.is_whole || self.is_own {
-                return Ok(None);
+            if !self.is_whole {
+                return self.execute(progress).await;
             }
+            // A cluster that is not empty keeps its jobs.
+            self.check()?;
             let mut recovery = self.recovery(url);
-            let sign = match recovery.sign_of_life(&self.cluster, Some(&self.store)).await {
-                Err(Error::Rejected(reason)) => {
-                    return Ok(Some(format!("jobs start even if the source still runs: {reason}")));
-                }
-                sign => sign?,
-            };
-            let Some(sign) = sign else { return Ok(None) };
+            recovery.is_copy = purpose == Purpose::Copy;
             recovery.replaces = self.fence_record().await?;
+            recovery.needs_verification = true;
             recovery.hold(&self.cluster).await?;
-            Ok(Some(format!(
-                "all jobs are held, because the source still runs ({sign}); stop it, and then start \
-                 them with `ottla recover --activate`"
-            )))
+            let mut warnings = self.execute(progress).await?;
+            progress.doing("verifying");
+            if let Err(error) = self.verify().await {
+                self.warnings.append(&mut warnings);
+                return Err(error);
+            }
+            recovery.needs_verification = false;
+            recovery.hold(&self.cluster).await?;
+            Ok(warnings)
         })
     }
 
     /// After the execution, which has checked all checksums: each partition serves all of its
     /// offsets, each consumer group has its offsets, and the backup had read all topics.
-    pub fn verify(&self) -> BoxFuture<'_, Result<(), Error>> {
+    fn verify(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.check_topics()?;
             retrying(self.cluster.env(), &|| Box::pin(self.verify_ends())).await?;

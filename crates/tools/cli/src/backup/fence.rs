@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use backup::{
-    FenceRecord, FenceState, Passphrase, Progress, Recovery, RecoveryStatus, SourceState,
+    FenceRecord, FenceState, Fencing, Passphrase, Progress, Recovery, RecoveryStatus, SourceState,
 };
 use client_core::Cluster;
 use kafka_tools::error::Error;
@@ -16,20 +16,18 @@ use crate::Context;
 const SOURCE_WAIT_MAX: Duration = Duration::from_secs(90);
 const SOURCE_POLL: Duration = Duration::from_secs(1);
 pub(super) const HOW_TO_LIFT: &str = "If the other cluster is production, stop this one. Otherwise \
-    run `ottla recover --activate --fence` here, which holds the other cluster instead, or \
-    `ottla recover --activate --force`, which lets both run.";
-const UNSIGNED: &str = "only a backup with a passphrase can hold the jobs of its cluster, and the \
+    run `ottla recover --activate --fence` here, which fences the other cluster instead, or \
+    `ottla recover --activate --no-fence`, which lets both run.";
+const UNSIGNED: &str = "only a backup with a passphrase can fence its cluster, and the \
     activation needs that passphrase too (--passphrase-file)";
-const NOT_FENCED: &str = "the source is not fenced, because --force is given without --fence; if it \
-    comes back, both clusters run their jobs";
+const NOT_FENCED: &str = "The source is not fenced: while it runs, both clusters accept writes and run their jobs.";
 
 /// What the user has said about the other cluster.
 #[derive(Clone, Copy)]
 pub(super) struct Consent {
-    /// It is to be held, even if it runs.
-    pub(super) fence: bool,
-    /// This cluster's jobs start even if that one's do not stop. Alone, it never stops those.
-    pub(super) force: bool,
+    pub(super) fencing: Fencing,
+    /// This cluster's jobs start even if that one's do not stop.
+    force: bool,
 }
 
 /// Whether the cluster is a replaced one, and not being recovered itself, as in a failback.
@@ -48,12 +46,13 @@ pub(super) async fn lift(
     let Some(notice) = status.replaced.iter().max_by_key(|it| it.is_authentic) else {
         return Ok(());
     };
-    if !consent.fence && !consent.force {
+    if consent.fencing == Fencing::Unspecified {
         return Err(Error::Refused(format!("not activated: {notice}. {HOW_TO_LIFT}")));
     }
     let mut state = status.fence.clone();
     state.lift(&status.replaced);
-    if consent.fence {
+    let fences = consent.fencing == Fencing::Fence;
+    if fences {
         state.replaces = Some(notice.reversed(&context.env));
         // Without a hold, the sinks have never stopped.
         if status.held.is_some() {
@@ -62,10 +61,10 @@ pub(super) async fn lift(
     }
     state.store(cluster).await.map_err(failed)?;
     note(context, "This cluster no longer counts as replaced.")?;
-    let of_other = if consent.fence {
-        "The other cluster holds its jobs within seconds, if it has this backup location and passphrase."
+    let of_other = if fences {
+        "The other cluster is fenced within seconds, if it has this backup location and passphrase."
     } else {
-        "The other cluster is not held: stop it if both have the same sinks."
+        "The other cluster is not fenced: stop it if both have the same sinks."
     };
     note(context, of_other)
 }
@@ -81,13 +80,24 @@ pub(super) async fn replace_source(
     let Some(recovery) = &status.held else { return Ok(()) };
     if recovery.needs_verification {
         let unverified = Error::Refused("the recovery has not passed its verification".into());
-        consent.check(context, Err(unverified))?;
+        consent.check(context, Err(unverified)).map_err(|error| {
+            Error::Refused(format!("{error}; --force accepts that, with --fence or --no-fence"))
+        })?;
     }
     let mut state = status.fence.clone();
     state.lift(&status.replaced);
-    let recorded =
-        Box::pin(record(context, cluster, recovery, consent, passphrase, &mut state)).await;
-    consent.check(context, recorded)?;
+    let fencing = match consent.fencing {
+        Fencing::Unspecified => Fencing::from_choice(recovery.fence),
+        given => given,
+    };
+    if fencing == Fencing::NoFence {
+        note(context, NOT_FENCED)?;
+    } else {
+        let consent = Consent { fencing, ..consent };
+        let recorded =
+            Box::pin(record(context, cluster, recovery, consent, passphrase, &mut state)).await;
+        consent.check(context, recorded)?;
+    }
     if state != status.fence {
         state.store(cluster).await.map_err(failed)?;
     }
@@ -95,24 +105,24 @@ pub(super) async fn replace_source(
 }
 
 impl Consent {
+    pub(super) fn new(fencing: Fencing, force: bool) -> Self {
+        // Scripts force the activation of a copy beside production, which need not show a sign of life.
+        let is_forced_alone = force && fencing == Fencing::Unspecified;
+        Self { fencing: if is_forced_alone { Fencing::NoFence } else { fencing }, force }
+    }
+
     /// With `--force`, an obstacle is only a warning.
     fn check(self, context: &mut Context<'_>, result: Result<(), Error>) -> Result<(), Error> {
         match result {
             Err(error) if self.force => warn(context, &error.to_string()),
-            Err(error) => {
-                return Err(Error::Refused(format!(
-                    "not activated: {error}; `ottla recover --activate --force` overrides this, and \
-                     fences the source only together with --fence"
-                )));
-            }
+            Err(error) => return Err(Error::Refused(format!("not activated: {error}"))),
             Ok(()) => {}
         }
         Ok(())
     }
 }
 
-/// Puts the record into `state` and the location, unless the source runs and is not to be fenced.
-/// Fails if the source's jobs may run on.
+/// Puts the record into `state` and the location. Fails if the source runs, and is not fenced by that.
 async fn record(
     context: &mut Context<'_>,
     cluster: &Cluster,
@@ -125,6 +135,11 @@ async fn record(
     let store = recovery.url.as_ref().map(open).transpose()?;
     let looking = recovery.sign_of_life(cluster, store.as_ref());
     let sign = showing(context, &Progress::default(), looking).await?;
+    consent.fencing.decide(sign.as_deref()).map_err(|alive| Error::Refused(alive.to_string()))?;
+    // A copy in staging cannot reach production, which would look lost.
+    if recovery.is_copy && consent.fencing == Fencing::Unspecified {
+        return note(context, NOT_FENCED);
+    }
     let signed = match (&recovery.replaces, &store, &recovery.backup, passphrase) {
         (Some(record), Some(store), Some(backup), Some(passphrase)) => {
             Some(record.signed_for(&context.env, store, backup, passphrase).await.map_err(failed)?)
@@ -132,20 +147,15 @@ async fn record(
         _ => None,
     };
     let can_hold = signed.as_ref().is_some_and(FenceRecord::is_signed);
-    if let Some(sign) = sign.as_ref().filter(|_| !(consent.fence && (can_hold || consent.force))) {
-        let advice = match (can_hold, &recovery.link) {
-            (true, _) => "stop it, or hold its jobs with `ottla recover --activate --fence`",
-            (false, None) if consent.fence => UNSIGNED,
-            (false, _) => "stop it",
-        };
-        return Err(Error::Refused(format!("the source still runs ({sign}); {advice}")));
+    // The link of a failover fences the source itself.
+    let can_fence = can_hold || recovery.fence == Some(true);
+    if let Some(sign) = sign.as_ref().filter(|_| !can_fence && !consent.force) {
+        let reason = if store.is_some() { UNSIGNED } else { "this activation cannot reach it" };
+        return Err(Error::Refused(format!(
+            "the source still runs ({sign}), and cannot be fenced: {reason}; stop it, or add --no-fence"
+        )));
     }
     let Some(record) = &recovery.replaces else { return Ok(()) };
-    // Scripts force the activation of a copy beside production, which need not show a sign of life.
-    if consent.force && !consent.fence {
-        warn(context, NOT_FENCED);
-        return Ok(());
-    }
     state.replaces = Some(record.clone());
     let Some(store) = &store else {
         return note(
@@ -171,7 +181,7 @@ async fn record(
         (Ok(()), _) if !can_hold => {
             warn(context, &format!("keep the source from starting again: {UNSIGNED}"));
         }
-        (Ok(()), None) => note(context, "If the source comes back, it holds its jobs.")?,
+        (Ok(()), None) => note(context, "If the source comes back, it is fenced.")?,
         (Ok(()), Some(_)) => wait_until_held(context, record, store).await?,
     }
     Ok(())
@@ -189,10 +199,10 @@ async fn wait_until_held(
             return Err(Error::Refused(format!(
                 "the source has not confirmed that its jobs are held; that needs {store} as its \
                  backup.url, the same passphrase, and a release with fencing. It holds them whenever \
-                 it reads the record"
+                 it reads the record; --fence --force activates without waiting for that"
             )));
         }
         context.env.sleep(SOURCE_POLL).await;
     }
-    note(context, "The source has stopped its jobs.")
+    note(context, "The source has stopped its jobs, and is read-only.")
 }

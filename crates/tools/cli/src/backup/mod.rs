@@ -112,7 +112,8 @@ pub enum BackupCommand {
     },
     /// Restores a backup into a running cluster, with the same offsets. It overwrites no record.
     ///
-    /// Without `--execute` it only shows the plan. If interrupted, run it again to resume.
+    /// Without `--execute` it only shows the plan. If interrupted, run it again to resume. Without
+    /// `--topic`, all jobs are then held until `ottla recover --activate`.
     Restore {
         #[command(flatten)]
         location: Location,

@@ -1,7 +1,7 @@
 //! `ottla recover`: restore or fail over with all jobs held, verify, and activate.
 
 use backup::{
-    Drill, Fencing, Plan, Progress, Recovery, RecoveryStatus, RestoreOptions, format_time,
+    Drill, Fencing, Plan, Progress, Purpose, Recovery, RecoveryStatus, RestoreOptions, format_time,
 };
 use clap::{ArgGroup, Args};
 use client_core::Cluster;
@@ -21,8 +21,8 @@ use crate::{Context, Format, take_over};
 
 /// An interrupted activation can be repeated for this long.
 const REPEAT_WITHIN_MS: i64 = 3_600_000;
-const ON_ACTIVATION: &str = "Activation records that this cluster replaces the source, which holds \
-    its jobs when it reads that. It starts the jobs, alerts and scheduled backups, and takes \
+const ON_ACTIVATION: &str = "Activation records that this cluster replaces the source, which is \
+    fenced when it reads that. It starts the jobs, alerts and scheduled backups, and takes \
     over Iceberg tables and replication slots. Tables go back to their topics, and built-in CDC takes \
     a new snapshot if changes are missing. MongoDB's snapshot writes no deletes, so its topics keep \
     the documents that were deleted meanwhile. Java sources are not checked: reset the offsets of \
@@ -68,8 +68,8 @@ pub struct Recover {
     /// Starts the jobs, and takes over Iceberg tables and replication slots.
     #[arg(long)]
     activate: bool,
-    /// Activates even if the source still runs, or the recovery is not verified. On a cluster that
-    /// was replaced, lets both run.
+    /// Activates even if the recovery is not verified, or the source cannot be fenced. Without
+    /// `--fence`, it implies `--no-fence`.
     #[arg(long, requires = "activate")]
     force: bool,
     /// Keeps the rows of lost records in Iceberg tables, instead of rolling the tables back.
@@ -155,7 +155,7 @@ impl Recover {
                     return plan.check_topics().map_err(failed);
                 }
                 lacks_secrets = plan.backup.lacks_secrets && !options.without_secrets;
-                self.restore_held(context, cluster, &mut plan, url).await
+                self.restore.apply(context, &mut plan, url, Purpose::Replacement).await
             }
             Err(error) => Err(error),
         };
@@ -194,8 +194,9 @@ impl Recover {
     ) -> Result<(), Error> {
         let status = RecoveryStatus::read(cluster).await.map_err(failed)?;
         let now_ms = context.env.clock().wall_ms();
-        let consent = Consent { fence: self.fence.fencing() == Fencing::Fence, force: self.force };
-        let takeover = match status.held.as_ref().filter(|_| !self.keep_identity) {
+        let consent = Consent::new(self.fence.fencing(), self.force);
+        let is_replacement = |held: &&Recovery| !held.is_copy || consent.fencing == Fencing::Fence;
+        let takeover = match status.held.as_ref().filter(is_replacement).filter(|_| !self.keep_identity) {
             Some(held) => {
                 let passphrase = options.passphrase.as_ref();
                 Box::pin(Takeover::of_recovery(context, cluster, held, passphrase)).await?
@@ -229,23 +230,6 @@ impl Recover {
         note(context, "Activated. `ottla job list` shows the jobs as they catch up.")?;
         note(context, TARGETS)?;
         if are_running { Ok(()) } else { Err(Error::Ended(1)) }
-    }
-
-    async fn restore_held(
-        &self,
-        context: &mut Context<'_>,
-        cluster: &Cluster,
-        plan: &mut Plan,
-        url: &str,
-    ) -> Result<(), Error> {
-        let mut recovery = Recovery { needs_verification: true, ..plan.recovery(Some(url)) };
-        recovery.replaces = plan.fence_record().await.map_err(failed)?;
-        recovery.hold(cluster).await.map_err(failed)?;
-        self.restore.apply(context, plan).await?;
-        showing(context, &Progress::default(), plan.verify()).await?;
-        recovery.needs_verification = false;
-        recovery.hold(cluster).await.map_err(failed)?;
-        note(context, "Verified the checksums, and the offsets of partitions and groups.")
     }
 }
 
@@ -308,7 +292,7 @@ async fn show_hold(
         }
         return note(context, "This cluster is not held for a recovery.");
     };
-    note(context, HELD)?;
+    note(context, if recovery.is_copy { restore::HELD } else { HELD })?;
     if recovery.needs_verification {
         warn(context, "the recovery has not passed its verification");
     }
@@ -365,6 +349,10 @@ mod tests {
             ("recover --activate --at 1h", false),
             ("recover file:///b --fence", false),
             ("recover --activate --fence", true),
+            ("recover --activate --no-fence", true),
+            ("recover --activate --fence --no-fence", false),
+            ("recover file:///b --no-fence", false),
+            ("recover file:///b --source -c", true),
             ("recover --link dr --fence --execute", true),
         ] {
             let command = Recover::augment_args(clap::Command::new("recover"));

@@ -1,13 +1,15 @@
 //! `ottla backup restore`.
 
-use backup::{Plan, Progress, RestoreOptions, TargetState, format_time};
+use backup::{Plan, Progress, Purpose, RestoreOptions, TargetState, format_time};
 use clap::Args;
 use kafka_tools::error::Error;
 
-use super::{DRY_RUN, Location, Secrets, denials, failed, note, patient, showing, size, warn};
+use super::{DRY_RUN, Location, Secrets, failed, note, patient, showing, size, warn};
 use crate::Context;
 use crate::show::{Cell, Tint, counted, table};
 use crate::units::{Time, setting_value};
+
+pub(super) const HELD: &str = "All jobs are held. To start them, run `ottla recover --activate`.";
 
 #[derive(Debug, Args)]
 // The subcommand has a group of the same name.
@@ -120,27 +122,21 @@ impl Restore {
             note(context, DRY_RUN)?;
             return plan.check_topics().map_err(failed);
         }
-        Box::pin(denials::add_to_restored(context, &plan)).await?;
-        let holding = plan.hold_beside_source(Some(&location.url));
-        let held = showing(context, &progress, holding).await?;
-        let result = self.apply(context, &mut plan).await;
-        if let Some(text) = held {
-            warn(context, &text);
-        } else if self.topics.is_empty() && plan.jobs().iter().any(|it| it.kind == "table") {
-            warn(context, "Iceberg tables wait for `ottla table resume --all --take-over`");
-        }
-        result
+        self.apply(context, &mut plan, &location.url, Purpose::Copy).await?;
+        if plan.is_whole() { note(context, HELD) } else { Ok(()) }
     }
 
     pub(super) async fn apply(
         &self,
         context: &mut Context<'_>,
         plan: &mut Plan,
+        url: &str,
+        purpose: Purpose,
     ) -> Result<(), Error> {
         let progress = Progress::default();
         note(context, "If this is interrupted, run the same command again.")?;
         let shown = plan.warnings.len();
-        let result = showing(context, &progress, plan.execute(&progress)).await;
+        let result = showing(context, &progress, plan.execute_held(Some(url), purpose, &progress)).await;
         for warning in plan.warnings.iter().skip(shown).chain(result.iter().flatten()) {
             warn(context, warning);
         }
@@ -151,7 +147,11 @@ impl Restore {
                 &format!("to write the later records again: ottla mirror replay {path}"),
             )?;
         }
-        note(context, &format!("restored {}", counted(plan.topics.len() as u64, "topic")))
+        note(context, &format!("restored {}", counted(plan.topics.len() as u64, "topic")))?;
+        if plan.is_whole() {
+            note(context, "Verified the checksums, and the offsets of partitions and groups.")?;
+        }
+        Ok(())
     }
 }
 

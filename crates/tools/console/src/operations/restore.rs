@@ -1,6 +1,6 @@
 //! Restores the cluster or one topic from the node's backup location.
 
-use backup::{RestoreOptions, TargetState, TopicPlan, format_time};
+use backup::{Purpose, RestoreOptions, TargetState, TopicPlan, format_time};
 use serde::Deserialize;
 use serde_json::json;
 use web::Response;
@@ -13,6 +13,7 @@ use crate::error::Error;
 use crate::words::count;
 
 const GAP: &str = "Leave a gap in the offsets, so that no new record gets that of a lost one.";
+const HOLD: &str = "Hold all jobs, until you start them with `ottla recover --activate`.";
 const WITHOUT_SECRETS: &str = "Users, connectors and encrypted topics are not restored: they \
     require the 'cluster action' permission on the cluster.";
 
@@ -69,19 +70,18 @@ pub(super) async fn restore(mut call: Call, mode: Mode) -> Result<Response, Erro
     let title = format!("Restore of {what} from backup {}{at}", plan.backup.id);
     jobs::start(&call, (Kind::Restore, title), |progress| {
         Box::pin(async move {
-            let held = plan.hold_beside_source(None).await;
-            let result = match held {
-                Ok(warning) => {
-                    plan.warnings.extend(warning);
-                    plan.execute(&progress).await.map_err(Error::from)
-                }
-                Err(error) => Err(Error::from(error)),
-            };
+            let result = plan.execute_held(None, Purpose::Copy, &progress).await;
+            let result = result.map_err(Error::from);
             let mut warnings = std::mem::take(&mut plan.warnings);
             let result = result.map(|mut later| {
                 later.retain(|text| !warnings.contains(text));
                 warnings.append(&mut later);
-                format!("Restored {}.", count(plan.topics.len(), "topic", "topics"))
+                let topics = count(plan.topics.len(), "topic", "topics");
+                if plan.is_whole() {
+                    format!("Restored {topics}. All jobs are held until `ottla recover --activate`.")
+                } else {
+                    format!("Restored {topics}.")
+                }
             });
             Outcome { result, warnings }
         })
@@ -105,6 +105,7 @@ fn shown(plan: &backup::Plan) -> Plan {
     let others = others.iter().filter(|(number, _)| *number > 0);
     let others: Vec<_> = others.map(|(number, it)| count(number, it, &format!("{it}s"))).collect();
     steps.extend((!others.is_empty()).then(|| format!("Restore {}.", others.join(", "))));
+    steps.extend(plan.is_whole().then(|| HOLD.to_owned()));
     let pinned = [("backup".to_owned(), json!(id)), ("at_ms".to_owned(), json!(plan.at_ms))];
     let blocked = plan.check().err().map(|error| error.to_string());
     Plan { steps, warnings, blocked, command: None, pinned: pinned.into_iter().collect() }
