@@ -40,6 +40,7 @@ mod other_brokers;
 mod producer_ids;
 mod push;
 mod remote_metadata_topic;
+mod replaced;
 mod replica_log;
 mod request;
 mod restrictions;

@@ -132,6 +132,8 @@ fn a_replaced_cluster_confirms_its_hold_and_only_its_own_state_lifts_the_record(
         world.until("it is confirmed", async || !watching.write(&state).await.unwrap()).await;
         assert_eq!(record.source_state(&world.store).await.unwrap(), SourceState::Held);
         assert_eq!(RecoveryStatus::read(&old.cluster).await.unwrap().replaced, notices);
+        try_write(&old.producer(None), "t", 0, "late", None).await.expect_err("it is read-only");
+        assert_eq!(old.read("t", 0).await.len(), 10);
 
         state.lift(&notices);
         state.replaces = Some(notices[0].reversed(&world.env));

@@ -358,8 +358,9 @@ impl<'a> Produce<'a> {
         if topic_name::is_internal(topic) && *self.request.client_id != *ADMIN_CLIENT {
             return error_response(index, ErrorCode::InvalidTopicException);
         }
-        if let Some(message) = self.request.broker.storage_limit_reached(&self.request.image, topic)
-        {
+        let image = &self.request.image;
+        let over_limit = || self.request.broker.storage_limit_reached(image, topic);
+        if let Some(message) = crate::replaced::rejection(image, topic).or_else(over_limit) {
             let refusal = error_response(index, ErrorCode::PolicyViolation);
             return PartitionProduceResponse { error_message: Some(message), ..refusal };
         }
