@@ -14,6 +14,7 @@ mod branch;
 mod brokers;
 mod cluster_settings;
 mod continuous;
+mod copy_access;
 mod create;
 mod cut;
 mod cut_offsets;

@@ -1,5 +1,6 @@
 //! Backups, restores and branches of simulated clusters, as one test binary.
 
+mod access;
 mod accidents;
 mod branches;
 mod continuous;

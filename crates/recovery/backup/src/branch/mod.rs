@@ -22,6 +22,7 @@ use wire::{ErrorCode, Str};
 
 use self::probe::Probe;
 use crate::brokers::{self, RETRY_FOR, Retry, retrying};
+use crate::copy_access::CopyAccess;
 use crate::fetch::{Cursor, Event, Reader};
 use crate::hold::Hold;
 use crate::import::Importer;
@@ -43,7 +44,8 @@ pub struct Branched {
     pub records: i64,
     pub shared_bytes: u64,
     pub copied_bytes: u64,
-    /// Why the branch may differ from the parent as it was, or `records` may be too high.
+    /// Why the branch may differ from the parent as it was, or `records` may be too high, and which
+    /// DENY ACLs it has got.
     pub warnings: Vec<String>,
 }
 
@@ -69,8 +71,11 @@ pub fn branch<'a>(
     Box::pin(async move {
         let (parent, name) = (Str::copy_from(parent), Str::copy_from(name));
         let mut layout = cluster.snapshot(Some(&[parent.clone(), name.clone()])).await?;
-        if let Some(error) = layout.errors.remove(&parent) {
-            return Err(Error::about(format!("topic {parent}"), error));
+        // A name that the user may not see could be that of another topic, which a DENY would close.
+        for topic in [&parent, &name] {
+            if let Some(error) = layout.errors.remove(topic) {
+                return Err(Error::about(format!("topic {topic}"), error));
+            }
         }
         let reason = match layout.topics.remove(&parent) {
             None => format!("topic {parent} does not exist"),
@@ -79,6 +84,9 @@ pub fn branch<'a>(
                 format!("topic {name} already exists")
             }
             Some(layout) => {
+                let access = Box::pin(CopyAccess::read(cluster)).await?;
+                access.check(&parent, &name)?;
+                let denied = Box::pin(access.deny(cluster, &parent, &name)).await?;
                 let mut branch = Branch {
                     cluster,
                     parent,
@@ -91,7 +99,9 @@ pub fn branch<'a>(
                 let mut hold = Hold::new(cluster);
                 let result = branch.create(&mut hold, at_ms, progress).await;
                 hold.release().await;
-                return result;
+                let mut branched = result?;
+                branched.warnings.extend(denied);
+                return Ok(branched);
             }
         };
         Err(Error::Rejected(reason))

@@ -3,6 +3,7 @@
 //! Every step can be repeated, and the topics themselves say how far a restore is. So the same
 //! command resumes one that was interrupted.
 
+mod access;
 mod alternatives;
 mod append;
 mod choose;
@@ -84,6 +85,8 @@ pub struct RestoreOptions {
     pub without_secrets: bool,
     /// The cluster's users that are the backup's users of the same names. `*` matches any characters.
     pub same_users: Vec<String>,
+    /// Restores single topics of a cluster with an authorizer although every client can read them here.
+    pub allow_everyone: bool,
     /// Needed if a topic was encrypted at rest.
     pub key_store: Option<KeyStore>,
 }
@@ -236,6 +239,7 @@ impl Plan {
             plan.inspect().await?;
             retrying(cluster.env(), &|| Box::pin(plan.check_append())).await?;
             plan.validate().await?;
+            Box::pin(plan.check_new_names()).await?;
             plan.warn(brokers.len());
             Box::pin(plan.warn_of_cluster()).await;
             Ok(plan)

@@ -9,7 +9,7 @@ use super::Plan;
 use super::source::Source;
 use crate::brokers::{self, retrying};
 use crate::fence::Record;
-use crate::{Error, Openness, Progress, Recovery, topics};
+use crate::{Error, Progress, Recovery, topics};
 
 /// What a restored cluster is to its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,18 +42,6 @@ impl Plan {
             let Source { summary, contents, .. } = self.latest();
             Record::of_backup(&self.cluster, summary, contents).await.map(Some)
         })
-    }
-
-    /// Rejects a whole restore into a cluster that would serve more clients than the source did.
-    pub(super) async fn check_is_as_closed(&self) -> Result<(), Error> {
-        let contents = &self.latest().contents;
-        // Of an older release, only its ACLs tell.
-        let has_authorizer = contents.has_authorizer || !contents.acls.is_empty();
-        if !self.is_whole || !has_authorizer {
-            return Ok(());
-        }
-        let source = if contents.denies_by_default { Openness::Nothing } else { Openness::Unknown };
-        Openness::read(&self.cluster).await?.check_copy_of(source)
     }
 
     /// The jobs that are restored. Backups of older releases list none.

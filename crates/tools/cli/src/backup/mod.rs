@@ -1,6 +1,5 @@
 //! `ottla backup`, and `ottla topic branch`.
 
-mod denials;
 mod fence;
 mod inherit;
 pub(crate) mod recover;
@@ -420,7 +419,6 @@ pub(super) async fn branch(
 ) -> Result<(), Error> {
     let (cluster, progress, at_ms) =
         (patient(context), Progress::default(), at.map(|at| at.ms(&context.env)));
-    Box::pin(denials::add_to_branch(context, parent, name)).await?;
     let branched =
         showing(context, &progress, backup::branch(&cluster, parent, name, at_ms, &progress))
             .await?;

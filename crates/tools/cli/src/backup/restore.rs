@@ -61,6 +61,9 @@ pub struct Restore {
     /// ACLs and jobs. `*` matches any characters. Can be repeated.
     #[arg(long = "same-user", value_name = "USER")]
     same_users: Vec<String>,
+    /// Restores topics of a cluster with an authorizer into one where every client can read them.
+    #[arg(long, requires = "topics")]
+    allow_everyone: bool,
     /// Leaves no gap in offsets or schema IDs. New records and schemas may then get those of lost ones.
     #[arg(long)]
     reuse_offsets: bool,
@@ -101,6 +104,7 @@ impl Restore {
             passphrase: self.secrets.passphrase(&context.env)?,
             key_store: self.secrets.key_store(&context.env)?,
             without_secrets: self.without_secrets,
+            allow_everyone: self.allow_everyone,
             same_users: self.same_users.clone(),
         })
     }
