@@ -1,4 +1,5 @@
-//! A restored registry does not assign the IDs of lost schemas again.
+//! A schema ID keeps its meaning: a restored registry does not assign those of lost schemas again, and
+//! a single topic brings its schemas along.
 
 use backup::RestoreOptions;
 use system_topics::schema_ids::{RESERVATION_KEY, range_start};
@@ -103,5 +104,75 @@ fn a_registry_that_the_backup_lacks_gets_a_range_too() {
             [""; 0]
         );
         assert_eq!(new.read(REGISTRIES[0], 0).await[0].1, RESERVATION_KEY);
+    });
+}
+
+/// Stores version 1 of a subject as a registry does. The schema stands for its text.
+async fn register(site: &Site, subject: &str, id: i32, schema: &str) {
+    let key = format!(r#"{{"keytype":"SCHEMA","subject":"{subject}","version":1,"magic":1}}"#);
+    let value = serde_json::json!({"subject": subject, "version": 1, "id": id, "schema": schema});
+    write(&site.producer(None), REGISTRIES[0], 0, &key, Some(&value.to_string())).await;
+}
+
+/// Backs up `payments`, whose schema has ID 1, `notes` without a schema, and `events`, whose only record
+/// with a schema is in a partition that a plan does not sample.
+async fn back_up_payments(world: &World) {
+    let old = world.site("old", 1, &[]).await;
+    old.create(REGISTRIES[0], 1, &COMPACTED).await;
+    register(&old, "payments-value", 1, "payee").await;
+    register(&old, "shop.Event", 2, "event").await;
+    let producer = old.producer(None);
+    for (topic, value) in [("payments", "\0\0\0\0\x01ann"), ("notes", "text")] {
+        old.create(topic, 1, &[]).await;
+        write(&producer, topic, 0, "k", Some(value)).await;
+    }
+    old.create("events", 6, &[]).await;
+    for partition in 0..6 {
+        let value = if partition == 5 { "\0\0\0\0\x02e" } else { "text" };
+        write(&producer, "events", partition, "k", Some(value)).await;
+    }
+    world.backup(&old).await;
+    old.destroy();
+}
+
+#[test]
+fn a_single_topic_returns_with_its_schemas() {
+    run(5, async |world| {
+        back_up_payments(world).await;
+        let new = world.site("new", 1, &[]).await;
+        for topic in ["notes", "payments", "events"] {
+            world.restore(&new, &renamed(topic, topic)).await.expect("a restore");
+        }
+        let stored = new.read(REGISTRIES[0], 0).await;
+        let values = Vec::from_iter(stored.into_iter().filter_map(|(_, _, value)| value));
+        let expected = [
+            r#"{"id":1,"schema":"payee","subject":"payments-value","version":1}"#,
+            r#"{"id":2,"schema":"event","subject":"shop.Event","version":1}"#,
+        ];
+        assert_eq!(values, expected);
+    });
+}
+
+#[test]
+fn a_topic_whose_schema_id_is_taken_is_not_restored() {
+    run(6, async |world| {
+        back_up_payments(world).await;
+        let new = world.site("new", 1, &[]).await;
+        new.create(REGISTRIES[0], 1, &COMPACTED).await;
+        register(&new, "invoices-value", 1, "payer").await;
+        register(&new, "refunds-value", 2, "refund").await;
+        let excluded = vec![REGISTRIES[0].to_owned()];
+        let whole = RestoreOptions { excluded, ..RestoreOptions::default() };
+        for options in [renamed("payments", "payments"), renamed("events", "events"), whole] {
+            let error = world.restore(&new, &options).await.expect_err("a conflict").to_string();
+            assert!(error.contains("another schema with ID"), "{error}");
+        }
+        let topics = new.cluster.snapshot(None).await.expect("metadata").topics;
+        assert!(topics.contains_key("notes"));
+        assert!(!topics.contains_key("payments") && !topics.contains_key("events"));
+        assert_eq!(new.read(REGISTRIES[0], 0).await.len(), 2);
+
+        let forced = RestoreOptions { without_schemas: true, ..renamed("payments", "payments") };
+        world.restore(&new, &forced).await.expect("a restore");
     });
 }

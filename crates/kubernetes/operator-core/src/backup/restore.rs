@@ -63,7 +63,7 @@ fn read_selection(spec: &Field<'_>, command: &mut Command) {
     let settings = clients::settings(&spec.get("config"));
     command.option("set", settings.iter().map(|(name, value)| format!("{name}={value}")));
     for (field, flag) in
-        [("withoutSecrets", "--without-secrets"), ("reuseOffsets", "--reuse-offsets")]
+        [("withoutSecrets", "--without-secrets"), ("withoutSchemas", "--without-schemas"), ("allowEveryone", "--allow-everyone"), ("reuseOffsets", "--reuse-offsets")]
     {
         if spec.get(field).bool() == Some(true) {
             command.arguments.push(flag.to_owned());

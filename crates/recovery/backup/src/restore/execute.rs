@@ -82,6 +82,7 @@ impl Plan {
             self.validate().await?;
             warnings.extend(Box::pin(self.reserve_ids_of_absent_registries()).await?);
         }
+        Box::pin(self.restore_schemas(progress)).await?;
         warnings.extend(Box::pin(self.deny_new_names()).await?);
         // A service is held while the topic with its jobs is closed: from first to last.
         let all = Vec::from_iter(0..self.topics.len());

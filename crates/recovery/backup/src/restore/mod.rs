@@ -25,6 +25,7 @@ mod queries;
 mod recovering;
 mod reserved_ids;
 mod rest;
+mod schemas;
 mod select;
 mod source;
 mod tables;
@@ -42,6 +43,7 @@ use object_storage::Store;
 use system_topics::SystemTopic;
 use wire::Str;
 
+use self::choose::Choice;
 pub use self::gap::{count_offsets, gaps, offset_before_end};
 use self::mark::Mark;
 use self::part::Part;
@@ -83,6 +85,8 @@ pub struct RestoreOptions {
     pub passphrase: Option<Passphrase>,
     /// Leaves out the users' credentials, and the topics and settings that hold secrets.
     pub without_secrets: bool,
+    /// Restores topics although the cluster's registry lacks their schemas, or has others with their IDs.
+    pub without_schemas: bool,
     /// The cluster's users that are the backup's users of the same names. `*` matches any characters.
     pub same_users: Vec<String>,
     /// Restores single topics of a cluster with an authorizer although every client can read them here.
@@ -101,6 +105,8 @@ pub struct Plan {
     pub topics: Vec<TopicPlan>,
     /// What the user should know before the restore. A failed execution adds its own.
     pub warnings: Vec<String>,
+    /// Whether the cluster's registry gets schemas for topics that are restored without theirs.
+    pub adds_schemas: bool,
     cluster: Cluster,
     store: Store,
     options: RestoreOptions,
@@ -195,30 +201,7 @@ impl Plan {
             })
             .await?;
             let choice = Box::pin(choose::backups(cluster, store, options)).await?;
-            let mut plan = Plan {
-                backup: choice.backup.summary.clone(),
-                earlier: choice.earlier.as_ref().map(|it| it.summary.clone()),
-                at_ms: choice.at_ms,
-                topics: Vec::new(),
-                warnings: choice.warnings,
-                cluster: cluster.clone(),
-                store: store.clone(),
-                options: options.clone(),
-                sources: choice
-                    .earlier
-                    .into_iter()
-                    .chain([choice.backup])
-                    .map(Source::new)
-                    .collect(),
-                is_whole: options.topics.is_empty(),
-                is_own: choice.is_own,
-                namesakes: BTreeSet::new(),
-                groups: Vec::new(),
-                active_groups: BTreeSet::new(),
-                aborted: BTreeSet::new(),
-                query_producers: commits::Producers::new(),
-                is_last_attempt: false,
-            };
+            let mut plan = Plan::of(choice, cluster, store, options);
             retrying(cluster.env(), &|| Box::pin(plan.check_is_as_closed())).await?;
             Box::pin(plan.unlock()).await?;
             plan.namesakes = retrying(cluster.env(), &|| Box::pin(plan.find_namesakes())).await?;
@@ -240,10 +223,40 @@ impl Plan {
             retrying(cluster.env(), &|| Box::pin(plan.check_append())).await?;
             plan.validate().await?;
             Box::pin(plan.check_new_names()).await?;
+            Box::pin(plan.check_schemas()).await?;
             plan.warn(brokers.len());
             Box::pin(plan.warn_of_cluster()).await;
             Ok(plan)
         })
+    }
+
+    /// A plan without topics.
+    fn of(choice: Choice, cluster: &Cluster, store: &Store, options: &RestoreOptions) -> Self {
+            Plan {
+                backup: choice.backup.summary.clone(),
+                earlier: choice.earlier.as_ref().map(|it| it.summary.clone()),
+                at_ms: choice.at_ms,
+                topics: Vec::new(),
+                warnings: choice.warnings,
+                adds_schemas: false,
+                cluster: cluster.clone(),
+                store: store.clone(),
+                options: options.clone(),
+                sources: choice
+                    .earlier
+                    .into_iter()
+                    .chain([choice.backup])
+                    .map(Source::new)
+                    .collect(),
+                is_whole: options.topics.is_empty(),
+                is_own: choice.is_own,
+                namesakes: BTreeSet::new(),
+                groups: Vec::new(),
+                active_groups: BTreeSet::new(),
+                aborted: BTreeSet::new(),
+                query_producers: commits::Producers::new(),
+                is_last_attempt: false,
+            }
     }
 
     /// How many groups, users, ACLs and quotas are restored.

@@ -8,11 +8,11 @@ use wire::extensions::ExportCredentialsResponse;
 
 use super::part::Piece;
 use super::{Plan, TopicPlan};
-use crate::manifest::{Contents, Manifest, Summary, Topic};
+use crate::manifest::{Chunk, Contents, Manifest, Summary, Topic};
 use crate::repository::{self, damaged};
 use crate::secrets::Key;
 use crate::topic_keys::{self, TopicKeys};
-use crate::{Error, metadata};
+use crate::{Error, metadata, topics};
 
 pub(super) struct Source {
     pub(super) summary: Summary,
@@ -74,13 +74,16 @@ impl Plan {
 
     /// Returns the batches of a chunk.
     pub(super) async fn read(&self, topic: &TopicPlan, piece: &Piece) -> Result<Bytes, Error> {
-        let origin = topic.origins[piece.origin];
+        self.read_chunk(topic.origins[piece.origin], &piece.chunk).await
+    }
+
+    pub(super) async fn read_chunk(&self, origin: Origin, chunk: &Chunk) -> Result<Bytes, Error> {
         let (source, copy) = (&self.sources[origin.source], self.copy_at(origin));
-        let stored = piece.chunk.read(&self.store).await?;
+        let stored = chunk.read(&self.store).await?;
         let of_topic = copy.data_key.as_ref().map(|_| source.topic_keys.get(&copy.id));
         let mut keys = of_topic.into_iter().chain(copy.is_encrypted.then_some(source.key.as_ref()));
         let plain = keys.try_fold(stored, |stored, key| key?.decrypt(&stored));
-        plain.ok_or_else(|| damaged(&self.store, &piece.chunk.key(), "it cannot be decrypted"))
+        plain.ok_or_else(|| damaged(&self.store, &chunk.key(), "it cannot be decrypted"))
     }
 
     /// A missing option fails the plan. A key that is gone only locks its topic.
@@ -96,12 +99,14 @@ impl Plan {
         for source in &mut self.sources {
             for topic in source.contents.logs() {
                 let is_commits = topic.name == system_topics::CONSUMER_OFFSETS;
-                if if is_commits { !is_cut } else { options.names_of(topic).is_empty() } {
+                let is_restored = !is_commits && !options.names_of(topic).is_empty();
+                let is_read = if is_commits { is_cut } else { topics::allocates_ids(&topic.name) };
+                if !is_restored && !is_read {
                     continue;
                 }
                 match Box::pin(topic_keys::unlock(options.key_store.as_ref(), &[topic])).await {
                     Ok(mut keys) => source.topic_keys.append(&mut keys),
-                    Err(error) if options.key_store.is_none() && !is_commits => return Err(error),
+                    Err(error) if options.key_store.is_none() && is_restored => return Err(error),
                     Err(error) => _ = source.locked.insert(topic.id.clone(), error),
                 }
                 if topic.is_encrypted && source.key.is_none() {

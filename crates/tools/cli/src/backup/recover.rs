@@ -35,7 +35,7 @@ const HELD: &str = "All jobs are held. To replace the source, run `ottla recover
 const TARGETS: &str = "SQL sinks repair their tables, and keep the rows that they remove. The targets \
     of other sinks keep what the source wrote after the recovered time. `ottla copy verify NAME \
     --repair` repairs the copy of a database.";
-const OF_BACKUP: [&str; 11] = [
+const OF_BACKUP: [&str; 12] = [
     "at",
     "backup",
     "drill_interval",
@@ -46,6 +46,7 @@ const OF_BACKUP: [&str; 11] = [
     "same_users",
     "settings",
     "source",
+    "without_schemas",
     "without_secrets",
 ];
 

@@ -57,6 +57,10 @@ pub struct Restore {
     /// Leaves out the users, connectors and other secrets.
     #[arg(long)]
     without_secrets: bool,
+    /// Restores topics although this cluster's registry lacks their schemas, or has other schemas with
+    /// their IDs. Consumers may then misread the records.
+    #[arg(long)]
+    without_schemas: bool,
     /// Confirms that this user of the cluster is the backup's user of the same name, and may have its
     /// ACLs and jobs. `*` matches any characters. Can be repeated.
     #[arg(long = "same-user", value_name = "USER")]
@@ -104,6 +108,7 @@ impl Restore {
             passphrase: self.secrets.passphrase(&context.env)?,
             key_store: self.secrets.key_store(&context.env)?,
             without_secrets: self.without_secrets,
+            without_schemas: self.without_schemas,
             allow_everyone: self.allow_everyone,
             same_users: self.same_users.clone(),
         })
@@ -188,6 +193,9 @@ pub(super) fn show(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> 
     }
     if plan.topics.iter().any(backup::TopicPlan::reserves_ids) {
         note(context, "Restored schema IDs are followed by a gap; --reuse-offsets omits it.")?;
+    }
+    if plan.adds_schemas {
+        note(context, "This cluster's registry gets the topics' schemas, with their IDs.")?;
     }
     for warning in &plan.warnings {
         warn(context, warning);

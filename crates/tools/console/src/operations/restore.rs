@@ -13,6 +13,7 @@ use crate::error::Error;
 use crate::words::count;
 
 const GAP: &str = "Leave a gap in the offsets, so that no new record gets that of a lost one.";
+const SCHEMAS: &str = "Add the schemas of the topics to the registry, with their IDs.";
 const HOLD: &str = "Hold all jobs, until you start them with `ottla recover --activate`.";
 const WITHOUT_SECRETS: &str = "Users, connectors and encrypted topics are not restored: they \
     require the 'cluster action' permission on the cluster.";
@@ -101,6 +102,7 @@ fn shown(plan: &backup::Plan) -> Plan {
         }
     }
     steps.extend(plan.topics.iter().any(TopicPlan::has_gap).then(|| GAP.to_owned()));
+    steps.extend(plan.adds_schemas.then(|| SCHEMAS.to_owned()));
     let others = [(groups, "group"), (users, "user"), (acls, "ACL"), (quotas, "quota")];
     let others = others.iter().filter(|(number, _)| *number > 0);
     let others: Vec<_> = others.map(|(number, it)| count(number, it, &format!("{it}s"))).collect();
