@@ -2,7 +2,7 @@
 
 use backup::{
     CreateOptions, FenceRecord, FenceSite, FenceState, FenceWatch, Passphrase, Plan, Progress,
-    Purpose, Recovery, RecoveryStatus, RestoreOptions, SourceState, Summary,
+    Intent, Recovery, RecoveryStatus, RestoreOptions, SourceState, Summary,
 };
 
 use crate::support::*;
@@ -177,7 +177,7 @@ fn a_restored_copy_is_held_and_does_not_succeed_its_source() {
         production(world, None).await.destroy();
         let copy = world.site("copy", 1, &[]).await;
         let mut restore = plan(world, &copy, None).await;
-        restore.execute_held(None, Purpose::Copy, &Progress::default()).await.unwrap();
+        restore.execute_held(None, Intent::Copy, &Progress::default()).await.unwrap();
         let held = RecoveryStatus::read(&copy.cluster).await.unwrap().held.unwrap();
         assert!(held.is_copy && !held.needs_verification, "{held:?}");
         assert!(world.bucket.keys().iter().all(|it| !it.starts_with("fences/")));

@@ -5,8 +5,8 @@ use clap::Args;
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct FenceFlags {
-    /// Makes the source read-only, even if it still runs. That is the default for a source that is
-    /// unreachable, and takes effect when it comes back.
+    /// Makes the source read-only, even if it still runs. An unreachable source is fenced when it
+    /// comes back, and that is the default, except after `ottla backup restore`.
     #[arg(long, conflicts_with = "no_fence")]
     fence: bool,
     /// Leaves the source as it is, so both clusters may accept writes.

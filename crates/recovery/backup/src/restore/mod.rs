@@ -47,7 +47,7 @@ use self::choose::Choice;
 pub use self::gap::{count_offsets, gaps, offset_before_end};
 use self::mark::Mark;
 use self::part::Part;
-pub use self::recovering::Purpose;
+pub use self::recovering::Intent;
 use self::source::{Origin, Source};
 pub use self::target::TargetState;
 use crate::Error;

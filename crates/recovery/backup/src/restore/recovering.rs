@@ -13,7 +13,7 @@ use crate::{Error, Progress, Recovery, topics};
 
 /// What a restored cluster is to its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum Intent {
     /// Its activation fences the source.
     Replacement,
     /// Its activation leaves the source alone, unless the user says otherwise.
@@ -82,7 +82,7 @@ impl Plan {
     pub fn execute_held<'a>(
         &'a mut self,
         url: Option<&'a str>,
-        purpose: Purpose,
+        intent: Intent,
         progress: &'a Progress,
     ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
@@ -92,7 +92,7 @@ impl Plan {
             // A cluster that is not empty keeps its jobs.
             self.check()?;
             let mut recovery = self.recovery(url);
-            recovery.is_copy = purpose == Purpose::Copy;
+            recovery.is_copy = intent == Intent::Copy;
             recovery.replaces = self.fence_record().await?;
             recovery.needs_verification = true;
             recovery.hold(&self.cluster).await?;

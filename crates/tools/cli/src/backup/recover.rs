@@ -1,7 +1,7 @@
 //! `ottla recover`: restore or fail over with all jobs held, verify, and activate.
 
 use backup::{
-    Drill, Fencing, Plan, Progress, Purpose, Recovery, RecoveryStatus, RestoreOptions, format_time,
+    Drill, Fencing, Plan, Progress, Intent, Recovery, RecoveryStatus, RestoreOptions, format_time,
 };
 use clap::{ArgGroup, Args};
 use client_core::Cluster;
@@ -156,7 +156,7 @@ impl Recover {
                     return plan.check_topics().map_err(failed);
                 }
                 lacks_secrets = plan.backup.lacks_secrets && !options.without_secrets;
-                self.restore.apply(context, &mut plan, url, Purpose::Replacement).await
+                self.restore.apply(context, &mut plan, url, Intent::Replacement).await
             }
             Err(error) => Err(error),
         };

@@ -1,6 +1,6 @@
 //! `ottla backup restore`.
 
-use backup::{Plan, Progress, Purpose, RestoreOptions, TargetState, format_time};
+use backup::{Plan, Progress, Intent, RestoreOptions, TargetState, format_time};
 use clap::Args;
 use kafka_tools::error::Error;
 
@@ -131,7 +131,7 @@ impl Restore {
             note(context, DRY_RUN)?;
             return plan.check_topics().map_err(failed);
         }
-        self.apply(context, &mut plan, &location.url, Purpose::Copy).await?;
+        self.apply(context, &mut plan, &location.url, Intent::Copy).await?;
         if plan.is_whole() { note(context, HELD) } else { Ok(()) }
     }
 
@@ -140,12 +140,12 @@ impl Restore {
         context: &mut Context<'_>,
         plan: &mut Plan,
         url: &str,
-        purpose: Purpose,
+        intent: Intent,
     ) -> Result<(), Error> {
         let progress = Progress::default();
         note(context, "If this is interrupted, run the same command again.")?;
         let shown = plan.warnings.len();
-        let result = showing(context, &progress, plan.execute_held(Some(url), purpose, &progress)).await;
+        let result = showing(context, &progress, plan.execute_held(Some(url), intent, &progress)).await;
         for warning in plan.warnings.iter().skip(shown).chain(result.iter().flatten()) {
             warn(context, warning);
         }

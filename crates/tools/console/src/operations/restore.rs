@@ -1,6 +1,6 @@
 //! Restores the cluster or one topic from the node's backup location.
 
-use backup::{Purpose, RestoreOptions, TargetState, TopicPlan, format_time};
+use backup::{Intent, RestoreOptions, TargetState, TopicPlan, format_time};
 use serde::Deserialize;
 use serde_json::json;
 use web::Response;
@@ -71,7 +71,7 @@ pub(super) async fn restore(mut call: Call, mode: Mode) -> Result<Response, Erro
     let title = format!("Restore of {what} from backup {}{at}", plan.backup.id);
     jobs::start(&call, (Kind::Restore, title), |progress| {
         Box::pin(async move {
-            let result = plan.execute_held(None, Purpose::Copy, &progress).await;
+            let result = plan.execute_held(None, Intent::Copy, &progress).await;
             let result = result.map_err(Error::from);
             let mut warnings = std::mem::take(&mut plan.warnings);
             let result = result.map(|mut later| {

@@ -203,7 +203,7 @@ impl Plan {
         if let Some(error) = source.locked.get(&self.copy_at(origin).id) {
             return Err(error.clone());
         }
-        for chunk in self.copy_at(origin).chunks() {
+        for chunk in self.copy_at(origin).partitions.first().map_or(&[][..], |it| &it.chunks) {
             let bytes = self.read_chunk(origin, chunk).await?;
             let damage = |it: records::Error| damaged(&self.store, &chunk.key(), &it.to_string());
             for batch in records::batches(&bytes) {
