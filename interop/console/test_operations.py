@@ -42,11 +42,12 @@ def test_restores_and_browsing_across_their_gap(stack: ExitStack, directory: Pat
     old.node.stop()
 
     new = Site(stack, directory / "new", backups(directory))
-    new.call("storage/restore/plan", {})
+    pinned = new.call("storage/restore/plan", {})["pinned"]
     assert "orders" not in new.tool("kafka-topics", "--list")
     new.fill("notes", range(1))
     with new.open("topics/notes/records?from=live") as live:
-        new.run("storage/restore", {})
+        # With a topic, the new cluster has backups in that location too.
+        new.run("storage/restore", pinned)
         # The backup's root replaces this cluster's, whose responses must not end as if they were complete.
         with pytest.raises(IncompleteRead):
             live.read()

@@ -99,7 +99,7 @@ def test_an_activation_takes_over_a_table_that_is_ahead_of_the_backup(stack: Exi
     old.write("orders", range(30, 60))
     wait_for_numbers(old_reader, ORDERS, range(60))
     assert "the source still runs" in new.error("recover --activate")
-    new("recover --activate --force")
+    new("recover --activate --no-fence")
     new.write("orders", range(60, 90))
     wait_for_numbers(new_reader, ORDERS, [*range(30), *range(60, 90)])
 

@@ -161,10 +161,11 @@ def test_transfers(minio: Minio, new_site: Callable[..., Site]) -> None:
         audit(second, backup)
         second.ottla("topic", "delete", backup)
     print(f"{len(backups)} backups are whole, the last with {sum(map(len, ledger)) // 2} transfers")
-    backups_under_load(second, url, 1)
+    [last] = backups_under_load(second, url, 1)
     second.destroy()
     third = new_site("third", 3)
-    assert third.table("backup", "restore", url, "--execute")[0]["replicas"] == 3
+    assert "--source" in error_of(lambda: third.ottla("backup", "restore", url))
+    assert third.table("backup", "restore", url, "--backup", last, "--execute")[0]["replicas"] == 3
     later = audit(third, "ledger")
     assert all(set(rows) < set(more) for rows, more in zip(ledger, later, strict=True))
     print(f"back on three nodes with {sum(map(len, later)) // 2} transfers")
@@ -275,6 +276,7 @@ def test_services(directory: pathlib.Path, minio: Minio, new_site: Callable[...,
     # If the kill hit a prune, its lock would delay the restore by five minutes.
     shutil.rmtree(minio.directory / "data" / "lake" / "services" / "locks", ignore_errors=True)
     new.ottla("backup", "restore", url, "--passphrase-file", directory / "passphrase", "--reuse-offsets", "--execute")
+    new.ottla("recover", "--activate")
     eventually("the schemas are back", lambda: http("GET", f"{registry}/subjects/s1/versions/1")["id"], 2)
     assert http("POST", f"{registry}/subjects/s2/versions", schemas[2])["id"] == 3
     eventually("the connector runs",

@@ -206,17 +206,17 @@ def test_old_hosts_that_return_change_no_sink(shop: Shop, minio: Minio) -> None:
 def test_a_running_source_is_held_only_on_request_and_before_the_jobs_start(shop: Shop) -> None:
     old, new = shop.open(shop.site("old")), shop.site("new").start()
     new(f"{shop.recover} --execute")
-    assert "--activate --fence" in error_of(lambda: new(shop.activate))
+    question = error_of(lambda: new(shop.activate))
+    assert "add --fence" in question and "or --no-fence" in question
     assert "needs that passphrase too" in error_of(lambda: new("recover --activate --fence"))
     shop.deliver(old, "unharmed")
     assert "The source has stopped its jobs" in new(f"{shop.activate} --fence")
-    old.write("stale")
+    assert "read-only" in error_of(lambda: old("record write stock rejected"))
     shop.deliver(new, "new")
     until("the source sends its alert", shop.alerts_of_replacement)
-    assert shop.postgres.sql("postgres", "SELECT count(*) FROM writes WHERE origin = 'stale'").strip() == "0"
 
-    old("recover --activate --force")
-    eventually("the sink's table", shop.origins, ["stale"])
+    old("recover --activate --no-fence")
+    shop.deliver(old, "stale")
     shop.deliver(new, "both")
 
 
@@ -230,7 +230,7 @@ def test_without_a_passphrase_or_a_store_nothing_is_held(shop: Shop, minio: Mini
     old.start()
     until("the problem is listed", lambda: "its jobs still run" in old.problems(), tolerate=(OSError,))
     shop.deliver(old, "unsigned")
-    old("recover --activate --force")
+    old("recover --activate --no-fence")
     until("the problem is gone", lambda: "ClusterReplaced" not in old.problems())
 
     minio.stop()
@@ -258,6 +258,6 @@ def test_the_source_of_a_failover_is_held_through_its_location(shop: Shop) -> No
     shop.deliver(standby, "new")
     until("the standby has a backup", lambda: len({it["cluster"] for it in json.loads(shop.backups())}) == 2)
     writes = shop.writes()
-    old.start().write("stale")
+    old.start()
     until("an alert is sent, or the sink writes", lambda: shop.alerts_of_replacement() or shop.writes() != writes)
     assert (shop.origins(), shop.writes()) == (["new"], writes)

@@ -322,6 +322,22 @@ def test_a_restore_does_not_assign_the_id_of_a_lost_schema(clusters, directory):
     assert register(b, "common", "int") == kept
 
 
+def test_a_restored_topic_is_read_with_its_own_schema(clusters, directory):
+    a, b = clusters.pair("schema.registry")
+    ids = {topic: register(a, f"{topic}-value", kind) for topic, kind in (("taken", "int"), ("free", "long"))}
+    for topic in ids:
+        a(f"topic create {topic} --partitions 1")
+        a(f"record write {topic} 7")
+    a(f"backup create file://{directory}/backups")
+    assert register(b, "other-value", "string") == ids["taken"]
+    restore = f"backup restore file://{directory}/backups --execute --topic"
+    assert "another schema with ID" in error_of(lambda: b(f"{restore} taken"))
+    b(f"{restore} free")
+    path = f"/schemas/ids/{ids['free']}"
+    assert b.http("schema.registry", "GET", path) == a.http("schema.registry", "GET", path)
+    assert register(b, "later-value", "bytes") > ids["free"]
+
+
 def test_a_link_finds_its_source_without_the_bootstrap_broker(clusters):
     a, b = clusters.start("a"), clusters.start("b", 3)
     create(a, "orders")

@@ -118,8 +118,10 @@ def test_a_passphrase_that_does_not_fit_names_the_other_cluster(stack: ExitStack
         node.stop()
     [new] = form(stack, directory / "new", 1)
     printed = new.error(f"recover {url} --passphrase-file {directory / 'production.txt'}")
-    assert "not the passphrase" in printed
-    assert "is of another cluster" in printed
+    staging, production = re.findall(r"--source (\S+)", printed)
+    command = f"recover {url} --passphrase-file {directory / 'production.txt'} --source"
+    assert "not the passphrase" in new.error(f"{command} {staging}")
+    assert "production" in new.run(f"{command} {production}")
 
 
 def test_a_plan_warns_of_what_was_rotated(

@@ -100,7 +100,7 @@ fn jobs_stay_held_through_a_restart_until_the_source_is_gone_and_the_copy_is_act
 }
 
 #[test]
-fn a_replaced_cluster_returns_with_its_jobs_held_until_that_is_lifted() {
+fn a_replaced_cluster_returns_read_only_and_with_its_jobs_held_until_that_is_lifted() {
     let sim = Sim::new(1);
     let [source, target] = ["old", "new"].map(|it| sim.node(it));
     sim.block_on(async {
@@ -118,35 +118,42 @@ fn a_replaced_cluster_returns_with_its_jobs_held_until_that_is_lifted() {
         let old = site(&source, "old", &schedule).await;
         let written = || old.env.files().read("/out").unwrap_or_default();
         let before = written();
-        assert_eq!(exit_code(&old.env, "old", "record write t stale").await, 0);
+        assert_eq!(exit_code(&old.env, "old", "record write t rejected").await, 1);
         assert!(has_problem(&old.env, "old", Kind::ClusterReplaced).await);
         assert_eq!(exit_code(&old.env, "old", "recover --activate").await, 1);
         assert_eq!(written(), before);
-        assert_eq!(exit_code(&old.env, "old", "recover --activate --force").await, 0);
+        assert_eq!(exit_code(&old.env, "old", "recover --activate --no-fence").await, 0);
+        assert_eq!(exit_code(&old.env, "old", "record write t stale").await, 0);
         assert!(!has_problem(&old.env, "old", Kind::ClusterReplaced).await);
         assert!(String::from_utf8_lossy(&written()).contains("stale"));
     });
 }
 
 #[test]
-fn a_forced_activation_leaves_a_source_alone_that_shows_no_sign_of_life() {
-    let sim = Sim::new(1);
-    let [source, target] = ["old", "new"].map(|it| sim.node(it));
-    sim.block_on(async {
-        let schedule = [("backup.url", "file:///backups"), ("backup.passphrase", "sesame")];
-        let old = site(&source, "old", &schedule).await;
-        back_up(&old, &old.env).await;
-        source.kill();
-        drop(old);
-        let (_new, env) = (site(&target, "new", &[]).await, source.start());
-        let copy = format!("recover {BACKUPS} --execute --activate --force");
-        assert_eq!(exit_code(&env, "new", &copy).await, 0);
-        source.kill();
-        let old = site(&source, "old", &schedule).await;
-        assert_eq!(exit_code(&old.env, "old", "record write t later").await, 0);
-        assert!(!has_problem(&old.env, "old", Kind::ClusterReplaced).await);
-        assert!(String::from_utf8_lossy(&old.env.files().read("/out").unwrap()).contains("later"));
-    });
+fn a_copy_leaves_a_source_alone_that_shows_no_sign_of_life() {
+    let forced = [format!("recover {BACKUPS} --execute --activate --force")];
+    let restored = [format!("backup restore {BACKUPS} --execute"), ACTIVATE.to_owned()];
+    for commands in [&forced[..], &restored[..]] {
+        let sim = Sim::new(1);
+        let [source, target] = ["old", "new"].map(|it| sim.node(it));
+        sim.block_on(async {
+            let schedule = [("backup.url", "file:///backups"), ("backup.passphrase", "sesame")];
+            let old = site(&source, "old", &schedule).await;
+            back_up(&old, &old.env).await;
+            source.kill();
+            drop(old);
+            let (_new, env) = (site(&target, "new", &[]).await, source.start());
+            for words in commands {
+                assert_eq!(exit_code(&env, "new", words).await, 0, "{words}");
+            }
+            source.kill();
+            let old = site(&source, "old", &schedule).await;
+            assert_eq!(exit_code(&old.env, "old", "record write t later").await, 0);
+            assert!(!has_problem(&old.env, "old", Kind::ClusterReplaced).await);
+            let written = old.env.files().read("/out").unwrap();
+            assert!(String::from_utf8_lossy(&written).contains("later"));
+        });
+    }
 }
 
 #[test]
@@ -184,7 +191,7 @@ fn a_connector_is_listed_only_if_its_config_is_restored() {
 }
 
 #[test]
-fn a_restore_starts_jobs_unless_its_source_runs() {
+fn a_whole_restore_holds_its_jobs_and_needs_a_flag_only_beside_its_source() {
     let sim = Sim::new(1);
     let [source, first, second, laptop] = ["old", "a", "b", "laptop"].map(|it| sim.node(it));
     sim.block_on(async {
@@ -193,10 +200,16 @@ fn a_restore_starts_jobs_unless_its_source_runs() {
         back_up(&old, &env).await;
         let restore = format!("backup restore {BACKUPS} --execute");
         assert_eq!(exit_code(&env, "a", &restore).await, 0);
+        assert_eq!(exit_code(&env, "a", "recover --activate").await, 1);
+        assert!(!sink_runs(&a, "a").await);
+        assert_eq!(exit_code(&env, "a", "recover --activate --no-fence").await, 0);
+        assert!(sink_runs(&a, "a").await);
         source.kill();
         drop(old);
         assert_eq!(exit_code(&env, "b", &restore).await, 0);
-        assert_eq!((sink_runs(&a, "a").await, sink_runs(&b, "b").await), (false, true));
+        assert!(!sink_runs(&b, "b").await);
+        assert_eq!(exit_code(&env, "b", "recover --activate").await, 0);
+        assert!(sink_runs(&b, "b").await);
     });
 }
 
