@@ -91,9 +91,8 @@ impl CopyAccess {
             })
             .await?;
         }
-        let described = |(_, rule): &Acl| {
-            format!("denied {} Read on {copy}, as on {source}", rule.principal)
-        };
+        let described =
+            |(_, rule): &Acl| format!("denied {} Read on {copy}, as on {source}", rule.principal);
         Ok(denials.iter().map(described).collect())
     }
 

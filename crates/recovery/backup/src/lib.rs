@@ -66,7 +66,7 @@ pub use prune::{Pruned, Retention, prune};
 pub use recovery::{Drill, Recovery, RecoveryStatus, sign_of_life};
 pub use repository::{Listed, list};
 pub use restore::{
-    Plan, Intent, RestoreOptions, TargetState, TopicPlan, count_offsets, gaps, offset_before_end,
+    Intent, Plan, RestoreOptions, TargetState, TopicPlan, count_offsets, gaps, offset_before_end,
 };
 pub use saved::{
     SavedCipher, SavedCiphertext, SavedHeader, SavedLine, SavedState, protected_topics, saved_lines,

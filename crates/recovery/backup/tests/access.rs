@@ -14,7 +14,8 @@ const AUTHORIZER: [(&str, &str); 2] = [
 
 fn read(user: &str, permission: i8, name: &str, pattern_type: i8) -> (ResourcePattern, AclRule) {
     let principal = Str::from(format!("User:{user}"));
-    let pattern = ResourcePattern { resource_type: TOPIC, name: Str::copy_from(name), pattern_type };
+    let pattern =
+        ResourcePattern { resource_type: TOPIC, name: Str::copy_from(name), pattern_type };
     (pattern, AclRule { principal, host: Str::from_static("*"), operation: READ, permission })
 }
 
@@ -30,7 +31,8 @@ async fn secure(world: &World) -> Site {
 fn a_copy_gets_the_denials_of_its_source_and_no_readers_by_a_prefix() {
     run(1, async |world| {
         let site = secure(world).await;
-        let mut acls = vec![read("cat", DENY, "pay", LITERAL), read("ann", ALLOW, "test-", PREFIXED)];
+        let mut acls =
+            vec![read("cat", DENY, "pay", LITERAL), read("ann", ALLOW, "test-", PREFIXED)];
         site.admin().create_all_acls(&acls).await.unwrap();
         world.env.sleep(SECOND).await;
         let progress = Progress::default();

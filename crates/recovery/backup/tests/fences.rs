@@ -1,8 +1,8 @@
 //! The records of a replacement: whom they hold, and which backup is the default afterwards.
 
 use backup::{
-    CreateOptions, FenceRecord, FenceSite, FenceState, FenceWatch, Passphrase, Plan, Progress,
-    Intent, Recovery, RecoveryStatus, RestoreOptions, SourceState, Summary,
+    CreateOptions, FenceRecord, FenceSite, FenceState, FenceWatch, Intent, Passphrase, Plan,
+    Progress, Recovery, RecoveryStatus, RestoreOptions, SourceState, Summary,
 };
 
 use crate::support::*;

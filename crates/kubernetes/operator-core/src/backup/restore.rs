@@ -62,9 +62,12 @@ fn read_selection(spec: &Field<'_>, command: &mut Command) {
     command.option("replicas", spec.get("replicas").i32(1..=i16::MAX.into()));
     let settings = clients::settings(&spec.get("config"));
     command.option("set", settings.iter().map(|(name, value)| format!("{name}={value}")));
-    for (field, flag) in
-        [("withoutSecrets", "--without-secrets"), ("withoutSchemas", "--without-schemas"), ("allowEveryone", "--allow-everyone"), ("reuseOffsets", "--reuse-offsets")]
-    {
+    for (field, flag) in [
+        ("withoutSecrets", "--without-secrets"),
+        ("withoutSchemas", "--without-schemas"),
+        ("allowEveryone", "--allow-everyone"),
+        ("reuseOffsets", "--reuse-offsets"),
+    ] {
         if spec.get(field).bool() == Some(true) {
             command.arguments.push(flag.to_owned());
         }

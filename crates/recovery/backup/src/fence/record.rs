@@ -76,7 +76,9 @@ impl Party {
         listed: &[Listed],
     ) -> Result<History, Error> {
         match &self.history {
-            Some(label) => Ok(History { cluster_id: self.cluster_id.clone(), label: label.clone() }),
+            Some(label) => {
+                Ok(History { cluster_id: self.cluster_id.clone(), label: label.clone() })
+            }
             None => self.as_witnesses().history(store, listed).await,
         }
     }

@@ -232,31 +232,26 @@ impl Plan {
 
     /// A plan without topics.
     fn of(choice: Choice, cluster: &Cluster, store: &Store, options: &RestoreOptions) -> Self {
-            Plan {
-                backup: choice.backup.summary.clone(),
-                earlier: choice.earlier.as_ref().map(|it| it.summary.clone()),
-                at_ms: choice.at_ms,
-                topics: Vec::new(),
-                warnings: choice.warnings,
-                adds_schemas: false,
-                cluster: cluster.clone(),
-                store: store.clone(),
-                options: options.clone(),
-                sources: choice
-                    .earlier
-                    .into_iter()
-                    .chain([choice.backup])
-                    .map(Source::new)
-                    .collect(),
-                is_whole: options.topics.is_empty(),
-                is_own: choice.is_own,
-                namesakes: BTreeSet::new(),
-                groups: Vec::new(),
-                active_groups: BTreeSet::new(),
-                aborted: BTreeSet::new(),
-                query_producers: commits::Producers::new(),
-                is_last_attempt: false,
-            }
+        Plan {
+            backup: choice.backup.summary.clone(),
+            earlier: choice.earlier.as_ref().map(|it| it.summary.clone()),
+            at_ms: choice.at_ms,
+            topics: Vec::new(),
+            warnings: choice.warnings,
+            adds_schemas: false,
+            cluster: cluster.clone(),
+            store: store.clone(),
+            options: options.clone(),
+            sources: choice.earlier.into_iter().chain([choice.backup]).map(Source::new).collect(),
+            is_whole: options.topics.is_empty(),
+            is_own: choice.is_own,
+            namesakes: BTreeSet::new(),
+            groups: Vec::new(),
+            active_groups: BTreeSet::new(),
+            aborted: BTreeSet::new(),
+            query_producers: commits::Producers::new(),
+            is_last_attempt: false,
+        }
     }
 
     /// How many groups, users, ACLs and quotas are restored.

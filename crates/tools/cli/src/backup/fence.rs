@@ -20,7 +20,8 @@ pub(super) const HOW_TO_LIFT: &str = "If the other cluster is production, stop t
     `ottla recover --activate --no-fence`, which lets both run.";
 const UNSIGNED: &str = "only a backup with a passphrase can fence its cluster, and the \
     activation needs that passphrase too (--passphrase-file)";
-const NOT_FENCED: &str = "The source is not fenced: while it runs, both clusters accept writes and run their jobs.";
+const NOT_FENCED: &str =
+    "The source is not fenced: while it runs, both clusters accept writes and run their jobs.";
 
 /// What the user has said about the other cluster.
 #[derive(Clone, Copy)]

@@ -1,7 +1,7 @@
 //! `ottla recover`: restore or fail over with all jobs held, verify, and activate.
 
 use backup::{
-    Drill, Fencing, Plan, Progress, Intent, Recovery, RecoveryStatus, RestoreOptions, format_time,
+    Drill, Fencing, Intent, Plan, Progress, Recovery, RecoveryStatus, RestoreOptions, format_time,
 };
 use clap::{ArgGroup, Args};
 use client_core::Cluster;
@@ -197,13 +197,14 @@ impl Recover {
         let now_ms = context.env.clock().wall_ms();
         let consent = Consent::new(self.fence.fencing(), self.force);
         let is_replacement = |held: &&Recovery| !held.is_copy || consent.fencing == Fencing::Fence;
-        let takeover = match status.held.as_ref().filter(is_replacement).filter(|_| !self.keep_identity) {
-            Some(held) => {
-                let passphrase = options.passphrase.as_ref();
-                Box::pin(Takeover::of_recovery(context, cluster, held, passphrase)).await?
-            }
-            None => Takeover::default(),
-        };
+        let takeover =
+            match status.held.as_ref().filter(is_replacement).filter(|_| !self.keep_identity) {
+                Some(held) => {
+                    let passphrase = options.passphrase.as_ref();
+                    Box::pin(Takeover::of_recovery(context, cluster, held, passphrase)).await?
+                }
+                None => Takeover::default(),
+            };
         if fence::is_replaced(&status) {
             fence::lift(context, cluster, &status, consent).await?;
             if status.held.is_none() {

@@ -1,6 +1,6 @@
 //! `ottla backup restore`.
 
-use backup::{Plan, Progress, Intent, RestoreOptions, TargetState, format_time};
+use backup::{Intent, Plan, Progress, RestoreOptions, TargetState, format_time};
 use clap::Args;
 use kafka_tools::error::Error;
 
@@ -145,7 +145,8 @@ impl Restore {
         let progress = Progress::default();
         note(context, "If this is interrupted, run the same command again.")?;
         let shown = plan.warnings.len();
-        let result = showing(context, &progress, plan.execute_held(Some(url), intent, &progress)).await;
+        let result =
+            showing(context, &progress, plan.execute_held(Some(url), intent, &progress)).await;
         for warning in plan.warnings.iter().skip(shown).chain(result.iter().flatten()) {
             warn(context, warning);
         }

@@ -79,7 +79,9 @@ pub(super) async fn restore(mut call: Call, mode: Mode) -> Result<Response, Erro
                 warnings.append(&mut later);
                 let topics = count(plan.topics.len(), "topic", "topics");
                 if plan.is_whole() {
-                    format!("Restored {topics}. All jobs are held until `ottla recover --activate`.")
+                    format!(
+                        "Restored {topics}. All jobs are held until `ottla recover --activate`."
+                    )
                 } else {
                     format!("Restored {topics}.")
                 }

@@ -11,7 +11,9 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client_core::{Admin, BoxFuture, Cluster, Producer, ProducerConfig, ProducerRecord, StateTopic};
+use client_core::{
+    Admin, BoxFuture, Cluster, Producer, ProducerConfig, ProducerRecord, StateTopic,
+};
 use records::RecordView;
 use schema::framing::{Frame, Part, SchemaId};
 use system_topics::{SCHEMAS, for_tenant};
@@ -98,7 +100,8 @@ impl Plan {
             return Ok(found);
         }
         let settings = contents.configs.iter().filter(|it| it.resource_type == BROKER_RESOURCE);
-        let named = settings.flat_map(|it| it.values.keys()).filter_map(|it| config::tenant::split(it));
+        let named =
+            settings.flat_map(|it| it.values.keys()).filter_map(|it| config::tenant::split(it));
         let mut old = BTreeSet::from_iter(named.map(|(tenant, _)| tenant.to_owned()));
         let of_topics = contents.topics.iter().filter_map(|it| system_topics::tenant_of(&it.name));
         old.extend(of_topics.map(str::to_owned));

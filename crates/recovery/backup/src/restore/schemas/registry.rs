@@ -260,7 +260,8 @@ impl Registry {
             result = result.and(Err(Conflict::ReadOnly));
         }
         if result.is_err() {
-            for version in self.additions.split_off(before).into_iter().filter_map(|it| it.version) {
+            for version in self.additions.split_off(before).into_iter().filter_map(|it| it.version)
+            {
                 self.remove(&version.place);
             }
         }
