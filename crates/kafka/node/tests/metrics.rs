@@ -73,6 +73,19 @@ fn without_anonymous_names_only_totals_are_shown() {
 }
 
 #[test]
+fn internal_topics_have_series_of_their_replication() {
+    on_a_node(1, async |broker, _| {
+        let env = broker.start();
+        let _node = start_with(&env, &ALONE).await;
+        let cluster = client(&env);
+        let group = Str::from("group");
+        cluster.retrying(|| cluster.coordinator(&group)).await.expect("a coordinator");
+        let prefix = "kafka_topic_partition_in_sync_replica{topic=\"__consumer_offsets\"";
+        assert_eq!(metric_sum(&env, prefix).await, 2);
+    });
+}
+
+#[test]
 fn the_page_is_compressed_for_a_scraper_that_accepts_gzip() {
     on_a_node(1, async |broker, _| {
         let env = broker.start();

@@ -95,7 +95,7 @@ const EXPORTED_OFFSETS: [(&Metric<2>, Of<PartitionFigures>); 2] = [
     (&table::OLDEST_OFFSET, |figures| figures.log_start_offset),
 ];
 
-/// What it also reports of an offline partition.
+/// What it also reports of an offline partition, and of internal topics, whose replication matters too.
 const EXPORTED: [(&Metric<2>, Of<Led>); 5] = [
     (&table::PARTITION_LEADER, |led| led.leader.into()),
     (&table::PARTITION_REPLICAS, |led| saturating(led.replicas)),
@@ -149,7 +149,7 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page, left_out: &mut Lef
     exported.retain(|(topic, ..)| selection.has_partitions_of(topic));
     exported.truncate(selection.entities_max);
     for replica in replicas {
-        if let Some(led) = replica.led.filter(|led| !led.is_internal) {
+        if let Some(led) = replica.led {
             exported.push((replica.topic, replica.index, led));
         }
     }
@@ -168,7 +168,7 @@ fn offline_partitions(image: &Image, node_id: i32) -> Vec<(Str, String, Led)> {
     if !reports_offline(image, node_id) {
         return offline;
     }
-    for topic in image.topics.sorted_by_name().into_iter().filter(|it| !is_internal(&it.name)) {
+    for topic in image.topics.sorted_by_name() {
         for (index, known) in topic.partitions().filter(|(_, it)| !it.has_leader()) {
             let led = Led {
                 leader: known.leader,
