@@ -123,7 +123,7 @@ pub struct NewTopics {
     /// The number of partitions. The default is `num.partitions` of the broker.
     #[arg(long, short, allow_negative_numbers = true)]
     partitions: Option<i32>,
-    /// The replication factor. The default is `default.replication.factor` of the broker.
+    /// The replication factor. By default, one replica per broker, up to three.
     #[arg(long, short, visible_alias = "replication-factor", allow_negative_numbers = true)]
     replicas: Option<i16>,
     /// A topic setting. Can be repeated. `--config KEY=VALUE` is the same.
@@ -301,7 +301,11 @@ async fn create(context: &mut Context<'_>, new: &NewTopics) -> Result<(), Error>
         assignment: Vec::new(),
         configs: configs.clone(),
     });
-    let results = context.admin.create_topics(topics.collect()).await?;
+    let topics = Vec::from_iter(topics);
+    for topic in &topics {
+        reassignment::check_min_in_sync(&context.admin, topic).await?;
+    }
+    let results = context.admin.create_topics(topics).await?;
     let mut outcomes = Outcomes::default();
     for (name, result) in results {
         let line = match result {

@@ -36,7 +36,7 @@ pub async fn advance(
     let room = COPIES_MAX.saturating_sub(begun.values().filter(is_large).count());
     let large = waiting.iter().copied().filter(is_large).take(room);
     let small = waiting.iter().copied().filter(|change| !is_large(change));
-    let small = small.take(CHANGES_MAX.saturating_sub(begun.len()));
+    let small: Vec<&Move> = small.take(CHANGES_MAX.saturating_sub(begun.len())).collect();
     let large: Vec<Move> = large.cloned().collect();
     if !large.is_empty() {
         // The records of partitions that have arrived would go on using up the throttle.

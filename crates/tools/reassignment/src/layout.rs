@@ -111,7 +111,6 @@ impl Layout {
         self.loads.get(&id).copied().unwrap_or(0)
     }
 
-    #[cfg(test)]
     pub(crate) fn is_up(&self, id: i32) -> bool {
         self.brokers.get(&id).is_some_and(|broker| broker.is_up)
     }
@@ -144,8 +143,13 @@ impl Layout {
     /// Returns the broker that should get a further replica beside `replicas`: the one with the
     /// least on its disks among those in the emptiest racks.
     pub(crate) fn best_addition(&self, replicas: &[i32], except: Option<i32>) -> Option<i32> {
+        self.best_addition_among(replicas, |id| Some(id) != except)
+    }
+
+    /// The same among the brokers that are `allowed`.
+    pub(crate) fn best_addition_among(&self, replicas: &[i32], allowed: impl Fn(i32) -> bool) -> Option<i32> {
         let brokers = self.brokers.values().filter(|broker| broker.takes_replicas());
-        let others = brokers.map(|broker| broker.id).filter(|id| Some(*id) != except);
+        let others = brokers.map(|broker| broker.id).filter(|id| allowed(*id));
         others.filter(|id| !replicas.contains(id)).min_by_key(|id| {
             let with: Vec<i32> = replicas.iter().copied().chain([*id]).collect();
             (self.crowding(&with), self.load(*id), *id)

@@ -1,6 +1,7 @@
 //! Gives partitions more or fewer replicas, or takes all replicas from a broker.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use wire::Str;
 
@@ -50,6 +51,72 @@ pub struct Drained {
     pub reduced: BTreeSet<Str>,
     /// The partitions that no other broker can take.
     pub stuck: Vec<(Str, i32)>,
+}
+
+/// Why a drain must not begin.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DrainError {
+    /// No other broker can take the only replica of this partition.
+    OnlyReplica { topic: Str, index: i32 },
+    /// Topics would lose a replica only because this broker is down, or would depend on it afterwards.
+    BrokerDown(i32),
+    /// These topics would lose a replica, and nobody has asked for that.
+    TooFewBrokers(BTreeSet<Str>),
+}
+
+impl fmt::Display for DrainError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OnlyReplica { topic, index } => write!(
+                f,
+                "cannot move {topic}-{index}: the drained broker has its only replica and no other \
+                 broker can take it; add a broker first"
+            ),
+            Self::BrokerDown(id) => write!(
+                f,
+                "too few brokers are up to keep the replication factor; start or replace broker \
+                 {id} first"
+            ),
+            Self::TooFewBrokers(topics) => {
+                // An application's topic says more to its user than an internal one.
+                let first = topics.iter().min_by_key(|it| system_topics::is_reserved(it));
+                f.write_str("too few brokers remain to keep the replication factor of ")?;
+                f.write_str(first.map_or("", Str::as_str))?;
+                match topics.len() {
+                    0 | 1 => Ok(()),
+                    2 => f.write_str(" and 1 other topic"),
+                    count => write!(f, " and {} other topics", count - 1),
+                }
+            }
+        }
+    }
+}
+
+impl std::error::Error for DrainError {}
+
+impl Drained {
+    /// Checks the plan for draining `broker` from `layout`. `may_reduce` says whether the user has asked
+    /// for lower replication factors.
+    ///
+    /// # Errors
+    /// The plan must not be carried out.
+    pub fn check(&self, layout: &Layout, broker: i32, may_reduce: bool) -> Result<(), DrainError> {
+        if let Some((topic, index)) = self.stuck.first() {
+            return Err(DrainError::OnlyReplica { topic: topic.clone(), index: *index });
+        }
+        // A reassignment to fewer replicas ends only when all that remain are in sync.
+        let reduced = self.moves.iter().filter(|it| it.to.len() < it.from.len());
+        if let Some(id) = reduced.flat_map(|it| &it.to).find(|id| !layout.is_up(**id)) {
+            return Err(DrainError::BrokerDown(*id));
+        }
+        if self.reduced.is_empty() || may_reduce {
+            return Ok(());
+        }
+        match layout.brokers().find(|it| !it.is_up && !it.is_cordoned && it.id != broker) {
+            Some(down) => Err(DrainError::BrokerDown(down.id)),
+            None => Err(DrainError::TooFewBrokers(self.reduced.clone())),
+        }
+    }
 }
 
 /// Takes all replicas from a broker. Each goes to another broker; only where all others have one
@@ -131,6 +198,29 @@ mod tests {
                 }
             }
         }
+    }
+
+    /// Drains broker 3 of `count`, with a partition on the first three.
+    fn check_drain(count: i32, down: i32, may_reduce: bool) -> Result<(), DrainError> {
+        let brokers = (1..=count).map(|id| Broker { is_up: id != down, ..broker(id, "") });
+        let layout = Layout::new(brokers.collect(), vec![partition(0, &[1, 2, 3], 1)]);
+        drain(&layout, 3).check(&layout, 3, may_reduce)
+    }
+
+    #[test]
+    fn a_drain_lowers_the_replication_factor_only_if_it_is_asked_to() {
+        let error = check_drain(3, 0, false).unwrap_err();
+        assert_eq!(error.to_string(), "too few brokers remain to keep the replication factor of t");
+        assert_eq!(check_drain(3, 3, false), Err(error), "also if the drained broker is down");
+        assert_eq!(check_drain(3, 0, true), Ok(()));
+        assert_eq!(check_drain(4, 0, false), Ok(()));
+    }
+
+    #[test]
+    fn a_drain_relies_on_no_broker_that_is_down() {
+        assert_eq!(check_drain(4, 4, false), Err(DrainError::BrokerDown(4)));
+        assert_eq!(check_drain(3, 2, true), Err(DrainError::BrokerDown(2)));
+        assert_eq!(check_drain(4, 2, false), Ok(()), "broker 4 takes the replica");
     }
 
     #[test]

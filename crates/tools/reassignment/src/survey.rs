@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{Admin, Error, Partitions, Reassignments, TOPIC_RESOURCE};
+use client_core::{Admin, Error, Partitions, Reassignments, TOPIC_RESOURCE, trash_bytes};
 use sorting::CollectMap as _;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
+use wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::{ErrorCode, Str};
 
+use crate::goals::Disk;
 use crate::layout::{Broker, Layout, Move, Partition};
 
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -25,6 +27,8 @@ pub struct Survey {
     /// Partitions without a leader. Nobody can copy their records, so the layout has none of them,
     /// and no plan moves them.
     pub leaderless: Vec<Partition>,
+    /// The log directories that take replicas, by broker.
+    disks: BTreeMap<i32, Vec<Disk>>,
 }
 
 impl Survey {
@@ -38,6 +42,7 @@ impl Survey {
         let under_way = admin.list_reassignments().await?;
         let topics = admin.list_topics().await?;
         let (mut sizes, mut planned) = (Partitions::<u64>::new(), Vec::new());
+        let mut disks: BTreeMap<i32, Vec<Disk>> = BTreeMap::new();
         for broker in &brokers {
             let mut planned_broker = Broker {
                 id: broker.broker_id,
@@ -49,6 +54,7 @@ impl Survey {
                 let dirs = admin.describe_log_dirs(broker.broker_id, None).await?;
                 planned_broker.is_cordoned =
                     !dirs.is_empty() && dirs.iter().all(|dir| dir.is_cordoned);
+                disks.insert(broker.broker_id, dirs.iter().filter_map(disk).collect());
                 for topic in dirs.into_iter().flat_map(|dir| dir.topics) {
                     for replica in topic.partitions {
                         let key = (topic.name.clone(), replica.partition_index);
@@ -73,7 +79,23 @@ impl Survey {
             }
         }
         let layout = Layout::new(planned, led);
-        Ok(Self { brokers, topics, under_way, layout, leaderless })
+        Ok(Self { brokers, topics, under_way, layout, leaderless, disks })
+    }
+
+    /// Returns the bytes that each broker can take after the moves that are under way, until its replicas
+    /// use the share `limit` of their space. A broker chooses the directory of a new replica itself, so
+    /// its fullest one counts.
+    pub fn room(&self, limit: f64) -> BTreeMap<i32, u64> {
+        let free = |disk: &Disk| ((disk.total as f64 * limit) as u64).saturating_sub(disk.used);
+        let of_broker = |disks: &[Disk]| disks.iter().map(free).min().unwrap_or(0);
+        let mut room: BTreeMap<i32, u64> =
+            self.disks.iter().map(|(id, disks)| (*id, of_broker(disks))).collect_map();
+        for change in self.begun().values() {
+            for id in change.added() {
+                room.entry(id).and_modify(|bytes| *bytes = bytes.saturating_sub(change.bytes));
+            }
+        }
+        room
     }
 
     /// Returns the moves that are under way and can end: their partitions have a leader.
@@ -88,6 +110,15 @@ impl Survey {
         });
         moves.collect()
     }
+}
+
+/// The space of a directory's replicas, which includes the trash. `None` if it takes no replicas, or if
+/// its free space is unknown.
+fn disk(dir: &DescribeLogDirsResult) -> Option<Disk> {
+    let free = u64::try_from(dir.usable_bytes).ok().filter(|_| !dir.is_cordoned)?;
+    let replicas = dir.topics.iter().flat_map(|topic| &topic.partitions);
+    let used: u64 = replicas.map(|it| it.partition_size.max(0).unsigned_abs()).sum();
+    Some(Disk { total: used.saturating_add(free).saturating_add(trash_bytes(dir)), used })
 }
 
 /// Tells whether a topic does not exist any more.

@@ -44,6 +44,11 @@ pub async fn limit(admin: &Admin, rate: u64) -> Result<(), Error> {
         .await
 }
 
+/// The rate of a brokers' setting, if [`limit`] has set it.
+pub fn own_rate(value: &str) -> Option<u64> {
+    is_own(value).then(|| value.parse().ok())?
+}
+
 fn is_own(number: &str) -> bool {
     number.len() > 1 && number.starts_with('0') && !is_of_balancer(number)
 }

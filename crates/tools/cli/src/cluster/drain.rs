@@ -4,7 +4,7 @@ use clap::Args;
 use client_core::{Admin, ConfigEntry, Partitions};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
-use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of};
+use reassignment::{DrainError, Drained, Layout, Move, Partition, Survey, throttle, topics_of};
 use sorting::SharedSort as _;
 use system_topics::settings::WAREHOUSE_BROKER;
 use wire::{ErrorCode, Str, Uuid};
@@ -30,11 +30,14 @@ pub struct Drain {
     /// Removes the node even if its data directory has the Iceberg tables, which are lost with it.
     #[arg(long)]
     pub(super) discard_tables: bool,
+    /// Lowers the replication factor of the topics for which too few brokers remain.
+    #[arg(long)]
+    pub(super) reduce_replicas: bool,
     #[command(flatten)]
     pub(super) speed: Speed,
-    /// Whether to fail if too few brokers remain, instead of lowering the replication factor.
+    /// Whether this is a step of `ottla cluster replace`.
     #[arg(skip)]
-    pub(super) keeps_replication_factor: bool,
+    pub(super) is_replacement: bool,
 }
 
 impl Drain {
@@ -58,7 +61,7 @@ impl Drain {
         if !drained.reduced.is_empty() || !drained.stuck.is_empty() {
             super::stall::check_usable(&context.admin, &survey, node).await?;
         }
-        self.check(&drained)?;
+        self.check(&survey.layout, &drained)?;
         print(context, &cost_of(&drained.moves, throttle))?;
         if !drained.reduced.is_empty() {
             let topics = counted(drained.reduced.len() as i64, "topic");
@@ -66,11 +69,6 @@ impl Drain {
                 context,
                 &format!("Too few brokers remain: {topics} will have a lower replication factor."),
             )?;
-            for broker in survey.layout.brokers().filter(|it| it.is_cordoned && it.id != node) {
-                let id = broker.id;
-                let command = format!("ottla config unset broker {id} cordoned.log.dirs");
-                print(context, &format!("Broker {id} is cordoned. To use it, run `{command}`."))?;
-            }
         }
         if let Some(loss) = self.describe_loss(&survey) {
             print(context, &loss)?;
@@ -133,7 +131,7 @@ impl Drain {
             let broker = survey.brokers.iter().find(|broker| broker.broker_id == node);
             let Some(broker) = broker else { return Ok(()) };
             let drained = reassignment::drain(&survey.layout, node);
-            self.check(&drained)?;
+            self.check(&survey.layout, &drained)?;
             let begun = survey.begun();
             let leaves = |change: &Move| change.from.contains(&node) || change.to.contains(&node);
             if !drained.moves.is_empty() || begun.values().any(leaves) {
@@ -164,20 +162,29 @@ impl Drain {
         }
     }
 
-    fn check(&self, drained: &Drained) -> Result<(), Error> {
-        if self.keeps_replication_factor && !drained.reduced.is_empty() {
-            return Err(Error::Refused(
-                "too few brokers are up to keep the replication factor; start the new node, and \
-                 run the command again"
-                    .to_owned(),
-            ));
-        }
-        let Some((topic, index)) = drained.stuck.first() else { return Ok(()) };
-        Err(Error::Refused(format!(
-            "cannot move {topic}-{index}: node {} has its only replica and no other broker can \
-             take it; add a broker first",
-            self.node
-        )))
+    fn check(&self, layout: &Layout, drained: &Drained) -> Result<(), Error> {
+        let node = self.node;
+        let Err(error) = drained.check(layout, node, self.reduce_replicas) else { return Ok(()) };
+        let cordoned = layout.brokers().find(|it| it.is_cordoned && it.id != node);
+        let remedy = match (&error, cordoned) {
+            (DrainError::OnlyReplica { .. } | DrainError::BrokerDown(_), _) => {
+                return Err(Error::Refused(error.to_string()));
+            }
+            _ if self.is_replacement => {
+                let text = format!("{error}; start the new node, and run the command again");
+                return Err(Error::Refused(text));
+            }
+            (_, Some(broker)) => format!(
+                "broker {0} is cordoned, so use it with `ottla config unset broker {0} \
+                 cordoned.log.dirs`",
+                broker.id
+            ),
+            _ if layout.brokers().any(|it| it.id == node && !it.is_up) => {
+                format!("put a new node in its place with `ottla cluster replace {node}`")
+            }
+            _ => "add a broker first".to_owned(),
+        };
+        Err(Error::Refused(format!("{error}; {remedy}, or accept fewer replicas with --reduce-replicas")))
     }
 
     /// The flag accepts the loss in the plan, not that of a broker which has gone down since.

@@ -192,10 +192,12 @@ async fn raise_minimums(
         let fewest = topic.partitions.iter().map(|partition| partition.isr_nodes.len()).min();
         in_sync.insert(topic.name.unwrap_or_default(), fewest.unwrap_or(0));
     }
+    // With their new replicas, the default of most topics is high enough, and goes on following them.
+    let minimums = min_in_sync(&context.admin, &Vec::from_iter(plan.keys().cloned())).await?;
     let mut lacking = Vec::new();
     for (topic, growth) in plan {
         let (old, new) = growth.min_in_sync;
-        if old == new {
+        if old == new || minimums.get(topic).is_some_and(|now| *now >= new) {
             continue;
         }
         // A topic that was deleted meanwhile needs nothing.

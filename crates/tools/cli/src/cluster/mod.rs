@@ -52,9 +52,9 @@ pub enum NodesCommand {
         /// The ID of the node to check.
         node: Option<i32>,
     },
-    /// Raises the replication factor of topics after brokers were added.
+    /// Raises the replication factor of topics.
     ///
-    /// Internal topics (names that start with _) are always included. Without `--execute` it only
+    /// A topic that Ottla has created without a replication factor grows by itself. Internal topics (names that start with _) are always included. Without `--execute` it only
     /// shows the plan. Once all replicas of a topic are in sync, its min.insync.replicas is raised.
     /// If interrupted, run it again to resume.
     ///
@@ -62,7 +62,8 @@ pub enum NodesCommand {
     Grow(grow::Grow),
     /// Decommissions a node: reassigns all its partitions, then removes it from the cluster.
     ///
-    /// Without `--execute` it only shows the plan. If interrupted, run it again to resume.
+    /// It stops if too few brokers remain to keep a topic's replication factor. Without `--execute`
+    /// it only shows the plan. If interrupted, run it again to resume.
     Drain(drain::Drain),
     /// Replaces a node whose host or disk is lost: moves its replicas and its vote to a new node,
     /// then removes it from the cluster.

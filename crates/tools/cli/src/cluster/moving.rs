@@ -27,6 +27,9 @@ const ADAPT: Duration = Duration::from_secs(2);
 /// Progress is printed so often.
 const REPORT: Duration = Duration::from_secs(5);
 
+/// A topic grows with the cluster up to this replication factor.
+const GROWN_REPLICAS: usize = 3;
+
 pub(super) type Key = (Str, i32);
 
 struct Moving<'a> {
@@ -167,6 +170,7 @@ impl<'a> Moving<'a> {
 
     /// Begins moves, and looks how those under way are. Returns true when all is done.
     async fn step(&mut self, adapted: &mut Instant) -> Result<bool, Error> {
+        self.skip_outgrown().await?;
         self.begin_more().await?;
         let running = self.admin.list_reassignments().await?;
         let ended = self.under_way.iter().filter(|(key, _)| !running.contains_key(*key));
@@ -245,6 +249,38 @@ impl<'a> Moving<'a> {
             ));
         } else if let Some(overload_reason) = overload_reason.filter(|_| limit < before) {
             self.terminal.print_error(format!("throttle lowered to {rate}/s: {overload_reason}"));
+        }
+        Ok(())
+    }
+
+    /// A topic can grow with the cluster while its moves wait. They would take the new replicas away.
+    async fn skip_outgrown(&mut self) -> Result<(), Error> {
+        let next = self.waiting.iter().take(CHANGES_MAX);
+        let may_grow = next.filter(|it| it.to.len() == it.from.len() && it.from.len() < GROWN_REPLICAS);
+        let topics = BTreeSet::from_iter(may_grow.map(|it| it.topic.clone()));
+        if topics.is_empty() {
+            return Ok(());
+        }
+        let running = self.admin.list_reassignments().await?;
+        let metadata = self.admin.cluster().metadata(Some(&Vec::from_iter(topics))).await?;
+        let mut factors: BTreeMap<Key, usize> = BTreeMap::new();
+        for topic in metadata.topics {
+            let name = topic.name.unwrap_or_default();
+            for partition in topic.partitions {
+                let key = (name.clone(), partition.partition_index);
+                let leaving = running.get(&key).map_or(0, |it| it.removing_replicas.len());
+                factors.insert(key, partition.replica_nodes.len().saturating_sub(leaving));
+            }
+        }
+        for change in std::mem::take(&mut self.waiting) {
+            let Move { topic, index, from, to, .. } = &change;
+            let factor = factors.get(&(topic.clone(), *index)).copied().unwrap_or(0);
+            if factor > from.len().max(to.len()) {
+                self.progress.partitions -= 1;
+                self.terminal.print_error(format!("skipped {topic}-{index}: it has got more replicas"));
+            } else {
+                self.waiting.push_back(change);
+            }
         }
         Ok(())
     }

@@ -210,7 +210,8 @@ impl Replace {
             accept_data_loss: self.accept_data_loss,
             discard_tables: self.discard_tables,
             speed: self.speed,
-            keeps_replication_factor: true,
+            reduce_replicas: false,
+            is_replacement: true,
         };
         self.show_plan(context, &state, &drain)?;
         drain.check_warehouse(context, &state.survey).await?;

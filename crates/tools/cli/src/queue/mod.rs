@@ -116,7 +116,7 @@ pub struct Create {
     /// The number of partitions. The default is `num.partitions` of the broker.
     #[arg(long, value_name = "COUNT")]
     partitions: Option<i32>,
-    /// The replication factor. The default is `default.replication.factor` of the broker.
+    /// The replication factor. By default, one replica per broker, up to three.
     #[arg(long, value_name = "COUNT")]
     replicas: Option<i16>,
     /// Keeps records this long, finished or not, so that others can read or replay them. By default

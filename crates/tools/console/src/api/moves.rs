@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{Admin, Reassignments};
-use reassignment::{Move, Survey, throttle};
+use reassignment::{DrainError, Move, Survey, throttle};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;
@@ -40,18 +40,21 @@ struct Order {
     /// Bytes per second that a broker may send and receive for it.
     #[serde(default)]
     rate: Option<u64>,
+    /// Lets a drain lower the replication factor of the topics for which too few brokers remain.
+    #[serde(default)]
+    reduce_replicas: bool,
     /// Only shows what would move.
     #[serde(default)]
     preview: bool,
 }
 
 pub(crate) async fn start(mut call: Call) -> Result<Response, Error> {
-    let Order { aim, rate, preview } = call.json().await?;
+    let Order { aim, rate, reduce_replicas, preview } = call.json().await?;
     if rate == Some(0) {
         return Err(Error::bad_request("the throttle rate must be greater than 0"));
     }
     let survey = Survey::of(&call.admin()).await?;
-    let mut moves = plan(&survey, aim)?;
+    let mut moves = plan(&survey, aim, reduce_replicas)?;
     let has_more = moves.len() > PARTITIONS_MAX;
     moves.truncate(PARTITIONS_MAX);
     if !preview && !moves.is_empty() {
@@ -71,17 +74,17 @@ pub(crate) async fn start(mut call: Call) -> Result<Response, Error> {
     }))
 }
 
-fn plan(survey: &Survey, aim: Goal) -> Result<Vec<Move>, Error> {
+fn plan(survey: &Survey, aim: Goal, reduce_replicas: bool) -> Result<Vec<Move>, Error> {
     match aim {
         Goal::Spread => Ok(reassignment::balance(&survey.layout)),
         Goal::Empty(broker) => {
             let drained = reassignment::drain(&survey.layout, broker);
-            match drained.stuck.first() {
-                None => Ok(drained.moves),
-                Some((topic, index)) => Err(Error::bad_request(format!(
-                    "no other broker can take {topic}-{index}, whose only replica is on broker \
-                     {broker}"
+            match drained.check(&survey.layout, broker, reduce_replicas) {
+                Ok(()) => Ok(drained.moves),
+                Err(error @ DrainError::TooFewBrokers(_)) => Err(Error::bad_request(format!(
+                    "{error}; add a broker first, or allow a lower replication factor"
                 ))),
+                Err(error) => Err(Error::bad_request(error.to_string())),
             }
         }
         Goal::Copies { topic, count } => {

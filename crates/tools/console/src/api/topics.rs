@@ -250,6 +250,7 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
         assignment: Vec::new(),
         configs: new.settings.into_iter().map(|(k, v)| (Str::from(k), Str::from(v))).collect(),
     };
+    reassignment::check_min_in_sync(&call.admin(), &topic).await?;
     for (_, created) in call.admin().create_topics(vec![topic]).await? {
         created?;
     }

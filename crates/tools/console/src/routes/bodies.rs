@@ -157,7 +157,7 @@ fn resource_schemas() -> Value {
                     "copies": object(&["topic", "count"], json!({"topic": text, "count": integer})),
                 }}],
             },
-            "rate": integer, "preview": {"type": "boolean"},
+            "rate": integer, "reduce_replicas": {"type": "boolean"}, "preview": {"type": "boolean"},
         })),
         "Receiver": receiver(),
         "AgentPermissions": object(&["may_change"], json!({"may_change": {"type": "boolean"}})),

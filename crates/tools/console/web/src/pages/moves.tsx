@@ -18,14 +18,18 @@ const MEGA = 1_000_000;
 /** Shows what would move, and starts it. */
 function Plan({ title, aim, children, onClose, onDone }: { title: string; aim: Aim | undefined; children: ComponentChildren; onClose: () => void; onDone: () => void }) {
   const [limit, setLimit] = useState("50");
-  const { preview: plan, problem } = usePreview<Plan>("moves", aim === undefined ? undefined : { aim });
+  const [mayReduce, setMayReduce] = useState(false);
+  const isDrain = typeof aim === "object" && "empty" in aim;
+  const order = isDrain && mayReduce ? { aim, reduce_replicas: true } : { aim };
+  const { preview: plan, problem } = usePreview<Plan>("moves", aim === undefined ? undefined : order);
   const rate = Number(limit) > 0 ? Math.round(Number(limit) * MEGA) : undefined;
   return (
-    <FormDialog title={title} verb="Start reassignment" disabled={!plan || plan.partitions === 0} action={() => send("POST", "moves", { aim, rate })} success="Reassignment started" onClose={onClose} onDone={onDone}>
+    <FormDialog title={title} verb="Start reassignment" disabled={!plan || plan.partitions === 0} action={() => send("POST", "moves", { ...order, rate })} success="Reassignment started" onClose={onClose} onDone={onDone}>
       <div class="pair">
         {children}
         <label>Throttle per broker (MB/s)<input type="number" min="0" step="any" value={limit} placeholder="Unlimited" onInput={(event) => setLimit(event.currentTarget.value)} /></label>
       </div>
+      {isDrain && <label class="check"><input type="checkbox" checked={mayReduce} onChange={(event) => setMayReduce(event.currentTarget.checked)} />Allow a lower replication factor where too few brokers remain</label>}
       {plan && (
         <div class="preview" tabIndex={0} role="group" aria-label="Preview">
           <p role="status">

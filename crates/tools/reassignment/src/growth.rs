@@ -1,0 +1,144 @@
+//! Plans the replicas that topics get when a small cluster gains brokers.
+
+use std::collections::BTreeMap;
+
+use sorting::SharedSort as _;
+use wire::Str;
+
+use crate::layout::{Layout, Move, Partition};
+use crate::leaders;
+
+/// What a topic lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// Each partition should have this many replicas.
+    Replicas(usize),
+    /// It has its replicas, but too few of their brokers lead.
+    Leaders,
+}
+
+/// Adds replicas as far as the bytes of `room` suffice on each broker, and as `may_take` allows a topic
+/// on a broker. The partitions that change get preferred leaders that even out the cluster's.
+pub fn grow(
+    layout: &Layout,
+    needs: &BTreeMap<Str, Need>,
+    mut room: BTreeMap<i32, u64>,
+    may_take: impl Fn(&str, i32) -> bool,
+) -> Vec<Move> {
+    let partitions = layout.partitions();
+    let mut wanted = layout.clone();
+    let mut is_changed = vec![false; partitions.len()];
+    // Where room is short, it protects the most partitions if the small ones come first.
+    let mut order = Vec::from_iter(0..partitions.len());
+    order.shared_sort_by_key(|at| partitions[*at].bytes);
+    for at in order {
+        let partition = &partitions[at];
+        let need = needs.get(&partition.topic);
+        let Some(Need::Replicas(count)) = need else {
+            is_changed[at] = need.is_some();
+            continue;
+        };
+        let mut replicas = partition.replicas.clone();
+        while replicas.len() < *count {
+            let fits = |id: i32| {
+                room.get(&id).is_some_and(|bytes| *bytes > partition.bytes)
+                    && may_take(&partition.topic, id)
+            };
+            let Some(id) = wanted.best_addition_among(&replicas, fits) else { break };
+            room.entry(id).and_modify(|bytes| *bytes -= partition.bytes);
+            replicas.push(id);
+            is_changed[at] = true;
+        }
+        wanted.set(at, replicas);
+    }
+    spread_leaders(&mut wanted, &is_changed);
+    layout.moves_to(&wanted)
+}
+
+/// The other partitions count too, but keep their leaders: the planner sees no other replica of them.
+fn spread_leaders(layout: &mut Layout, is_changed: &[bool]) {
+    let mut partitions = layout.partitions().to_vec();
+    for (partition, is_changed) in partitions.iter_mut().zip(is_changed) {
+        if !is_changed {
+            partition.replicas.truncate(1);
+        }
+    }
+    let mut spread = Layout::new(layout.brokers().cloned().collect(), partitions);
+    leaders::spread(&mut spread);
+    for (at, Partition { replicas, .. }) in spread.partitions().iter().enumerate() {
+        if is_changed[at] {
+            layout.set(at, replicas.clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::layout::Broker;
+    use crate::testing::{broker, partition};
+
+    const THREE: Need = Need::Replicas(3);
+
+    fn cluster(partitions: impl IntoIterator<Item = Partition>) -> Layout {
+        Layout::new((1..=3).map(|id| broker(id, "")).collect(), partitions.into_iter().collect())
+    }
+
+    /// `megabytes` is the room of the brokers from 1 on.
+    fn plan(layout: &Layout, need: Need, megabytes: &[u64]) -> Vec<Move> {
+        let room = (1..).zip(megabytes.iter().map(|it| it << 20)).collect();
+        grow(layout, &BTreeMap::from([("t".into(), need)]), room, |_, _| true)
+    }
+
+    fn leads(layout: &Layout) -> [usize; 3] {
+        [1, 2, 3].map(|id| layout.partitions().iter().filter(|it| it.replicas[0] == id).count())
+    }
+
+    #[test]
+    fn the_partitions_of_the_first_node_get_three_replicas_and_even_leaders() {
+        let layout = cluster((0..48).map(|index| partition(index, &[1], 0)));
+        let after = layout.after(&plan(&layout, THREE, &[9, 9, 9]));
+        assert!(after.partitions().iter().all(|it| it.replicas.len() == 3));
+        assert_eq!(leads(&after), [16; 3]);
+        assert_eq!(plan(&after, THREE, &[9, 9, 9]), []);
+    }
+
+    #[test]
+    fn leaders_are_even_although_only_a_part_of_each_plan_is_carried_out() {
+        let mut layout = cluster((0..48).map(|index| partition(index, &[1], 2)));
+        for _ in 0..10 {
+            let mut moves = plan(&layout, THREE, &[999, 999, 999]);
+            moves.truncate(5);
+            layout = layout.after(&moves);
+        }
+        assert_eq!(leads(&layout), [16; 3]);
+    }
+
+    #[test]
+    fn a_broker_gets_only_the_replicas_that_it_has_room_for() {
+        let layout = cluster([partition(0, &[1], 60), partition(1, &[1], 50), partition(2, &[1], 1)]);
+        let moves = plan(&layout, THREE, &[0, 100, 0]);
+        let added = Vec::from_iter(moves.iter().map(|it| (it.index, Vec::from_iter(it.added()))));
+        assert_eq!(added, [(1, vec![2]), (2, vec![2])]);
+    }
+
+    #[test]
+    fn other_topics_and_unusable_brokers_are_left_alone() {
+        let down = Broker { is_up: false, ..broker(2, "") };
+        let other = Partition { topic: "other".into(), ..partition(0, &[1, 3], 0) };
+        let brokers = vec![broker(1, ""), down, broker(3, ""), broker(4, "")];
+        let layout = Layout::new(brokers, vec![partition(0, &[1], 0), other]);
+        let needs = BTreeMap::from([("t".into(), THREE)]);
+        let moves = grow(&layout, &needs, (1..=4).map(|id| (id, 1)).collect(), |_, id| id != 4);
+        assert_eq!(moves.len(), 1);
+        assert!(moves[0].added().eq([3]), "{moves:?}");
+    }
+
+    #[test]
+    fn leaders_alone_are_spread_without_copies() {
+        let layout = cluster((0..6).map(|index| partition(index, &[1, 2, 3], 5)));
+        let moves = plan(&layout, Need::Leaders, &[]);
+        assert!(!moves.iter().any(Move::copies_records));
+        assert_eq!(leads(&layout.after(&moves)), [2; 3]);
+    }
+}
