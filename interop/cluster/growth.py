@@ -79,6 +79,9 @@ def grow(first: nodes.Node, admin: AdminClient) -> None:
 def drain(node: nodes.Node, number: int, first: nodes.Node) -> None:
     """Takes a node away; it is stopped when the command says so."""
     command = [nodes.Ottla.binary(), "cluster", "drain", str(number), "--execute", "--server", first.bootstrap]
+    refused = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    assert refused.returncode == 1 and "--reduce-replicas" in refused.stderr, refused
+    command.append("--reduce-replicas")
     draining = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
     said = ""
     for line in draining.stderr:
@@ -94,8 +97,9 @@ def drain(node: nodes.Node, number: int, first: nodes.Node) -> None:
 def scenario(three: list[nodes.Node], stack: contextlib.ExitStack) -> bool:
     first = three[0].start().wait_ready()
     admin = AdminClient({"bootstrap.servers": first.bootstrap, "logger": QUIET})
-    for topic, partitions in ((TOPIC, PARTITIONS), (OLD, 6)):
-        admin.create_topics([NewTopic(topic, partitions)])[topic].result(timeout=30)
+    # The first grows by itself.
+    for topic, partitions, factor in ((TOPIC, PARTITIONS, -1), (OLD, 6, 1)):
+        admin.create_topics([NewTopic(topic, partitions, factor)])[topic].result(timeout=30)
     fill = [nodes.Ottla.binary(), "kafka-producer-perf-test", "--bootstrap-server", first.bootstrap, "--topic", OLD,
             "--num-records", str(OLD_MB * 1000), "--record-size", "1000", "--throughput", "-1"]
     subprocess.run(fill, check=True, stdout=subprocess.DEVNULL)
@@ -110,6 +114,7 @@ def scenario(three: list[nodes.Node], stack: contextlib.ExitStack) -> bool:
     for other in three[1:]:
         other.start().wait_ready()
     retry("three voters", lambda: len(re.findall(r"\b(?:leader|voter)\b", ottla(first, "cluster"))) >= 3)
+    retry("the topic without a factor has grown", lambda: replicas(admin)[TOPIC] == {(3, 3)})
     grow(first, admin)
     print(ottla(first, "cluster", "balance", "--execute"), file=sys.stderr)
     retry("three leaders", lambda: len({p.leader for p in admin.list_topics(OLD, timeout=20).topics[OLD].partitions.values()}) == 3)

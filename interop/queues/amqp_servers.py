@@ -75,6 +75,17 @@ class Server:
         return sum(int(status[field].split()[0]) for field in ("RssAnon", "RssShmem")) / 1024
 
 
+#: Replaces the settings of a single node, in a cluster of three.
+REPLICATED = {
+    "offsets.topic.replication.factor": 3,
+    "transaction.state.log.replication.factor": 3,
+    "transaction.state.log.min.isr": 2,
+    "share.coordinator.state.topic.replication.factor": 3,
+    "share.coordinator.state.topic.min.isr": 2,
+    "min.insync.replicas": 2,
+}
+
+
 class Ottla(nodes.Ottla, Server):
     def __init__(self, folder: pathlib.Path, settings: Mapping[str, object]) -> None:
         self.amqp_port, self.management_port = nodes.free_port(), nodes.free_port()
@@ -95,8 +106,7 @@ class Ottla(nodes.Ottla, Server):
 def ottla(
     directory: pathlib.Path, count: int = 1, settings: Mapping[str, object] | None = None
 ) -> Iterator[list[Ottla]]:
-    replicated = {"auto.replication.factor.enable": "true", "min.insync.replicas": 2} if count > 1 else {}
-    cluster = LocalCluster(Ottla, directory, count, {**(settings or {}), **replicated})
+    cluster = LocalCluster(Ottla, directory, count, {**(settings or {}), **(REPLICATED if count > 1 else {})})
     with running(*cluster.nodes):
         yield cluster.nodes
 

@@ -124,7 +124,7 @@ def test_idle_consumers_follow_a_failover(tmp_path: pathlib.Path, failure: signa
 
 @pytest.mark.timeout(3600)
 def test_leaders_of_the_previous_release_deliver(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    replicated = {"auto.replication.factor.enable": "true", "min.insync.replicas": 2}
+    replicated = {"auto.replication.factor.enable": "true", **amqp_servers.REPLICATED}
     new, *old = LocalCluster(amqp_servers.Ottla, tmp_path, 3, replicated).nodes
     previous = str(builds.previous_release())
     for node in old:

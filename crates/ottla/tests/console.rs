@@ -466,6 +466,27 @@ fn replicas_are_moved_at_a_limited_rate() {
         let too_many = r#"{"aim": {"copies": {"topic": "t", "count": 4}}}"#;
         let refused = transcript::ask(&console, "POST /api/moves", too_many).await;
         assert!(refused.starts_with("400"), "{refused}");
+
+        json(&console, "POST /api/topics", r#"{"name": "wide"}"#).await;
+        let refused = transcript::ask(&console, "POST /api/moves", r#"{"aim": {"empty": 3}}"#).await;
+        assert!(refused.starts_with("400") && refused.contains("factor of wide"), "{refused}");
+        let allowed = r#"{"aim": {"empty": 3}, "reduce_replicas": true, "preview": true}"#;
+        let plan = json(&console, "POST /api/moves", allowed).await;
+        assert_eq!(plan["moves"][0]["after"].as_array().map(Vec::len), Some(2), "{plan}");
+    });
+}
+
+#[test]
+fn a_new_topic_has_no_minimum_isr_above_its_replication_factor() {
+    with_console(&[], async |console, _| {
+        for replicas in ["null", "1"] {
+            let settings = r#"{"min.insync.replicas": "2"}"#;
+            let new = format!(r#"{{"name": "t", "replicas": {replicas}, "settings": {settings}}}"#);
+            let refused = transcript::ask(console, "POST /api/topics", &new).await;
+            assert!(refused.starts_with("400") && refused.contains("factor of 1"), "{refused}");
+        }
+        let new = r#"{"name": "t", "settings": {"min.insync.replicas": "1"}}"#;
+        json(console, "POST /api/topics", new).await;
     });
 }
 

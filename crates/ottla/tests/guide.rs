@@ -52,7 +52,7 @@ impl Node {
             String::from_utf8_lossy(&output.expect("an answer").stdout).into_owned()
         };
         // The page creates this topic before the other nodes join.
-        ottla(&["topic", "create", "orders"]);
+        ottla(&["topic", "create", "orders", "--replicas", "1"]);
         let mut others = Vec::new();
         for name in ["guide-three-2", "guide-three-3"] {
             let known = others.last().unwrap_or(&first).port;

@@ -153,15 +153,8 @@ async fn start_node(env: &Env, id: usize) -> Node {
 
 /// Starts a node of a dynamic quorum, as `--join` does.
 async fn start_member(host: &SimNode, id: usize, controller: &str) -> Node {
-    let node_id = id.to_string();
-    let addresses = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
-    let settings = [
-        ("node.id", &*node_id),
-        ("advertised.listeners", &*addresses),
-        ("controller.quorum.bootstrap.servers", controller),
-        ("auto.replication.factor.enable", "true"),
-    ];
-    start_in(&host.start(), "cluster", &settings).await
+    let options = node_options(member_configuration(id, controller, &[]), Some("cluster"));
+    Box::pin(Node::start(&host.start(), options)).await.expect("the node starts")
 }
 
 async fn voters(admin: &Admin) -> Vec<i32> {
@@ -275,6 +268,30 @@ fn a_drained_node_leaves_with_nothing_and_may_come_back() {
         let _again = start_node(&world.hosts[3].start(), 4).await;
         until(&env, "4 is back", async || brokers(admin).await.len() == 4).await;
         assert_eq!(setting(admin, BROKER, "4", "cordoned.log.dirs").await, None);
+    });
+}
+
+#[test]
+fn a_drain_lowers_a_replication_factor_only_with_its_flag() {
+    let world = World::new(6);
+    world.run(async |admin, _nodes| {
+        create(admin, "t", &[1, 2, 3, 4]).await;
+        let (code, said) = world.finished("drain 4 --execute").await;
+        assert!(code == 1 && said.contains("replication factor of t; add a broker"), "{said}");
+        assert!(said.contains("--reduce-replicas"), "{said}");
+        assert_eq!(setting(admin, BROKER, "4", "cordoned.log.dirs").await, None);
+
+        world.hosts[3].kill();
+        until_down(admin, 4).await;
+        let (code, said) = world.finished("drain 3 --execute --reduce-replicas").await;
+        assert!(code == 1 && said.contains("start or replace broker 4"), "{said}");
+        let (code, said) = world.finished("drain 4 --execute --throttle 60MB").await;
+        assert!(code == 1 && said.contains("ottla cluster replace 4"), "{said}");
+        assert_eq!(partition(admin, "t").await.replica_nodes, [1, 2, 3, 4]);
+
+        let (code, said) = world.finished("drain 4 --execute --reduce-replicas").await;
+        assert_eq!(code, 0, "{said}");
+        assert_eq!(partition(admin, "t").await.replica_nodes, [1, 2, 3]);
     });
 }
 

@@ -17,7 +17,7 @@ from kafka_wire import Connection, Message, errors
 from route_table import rows
 
 from harness.certificates import Authority
-from harness.local_cluster import ottla, running, start
+from harness.local_cluster import running, start
 from harness.nodes import NO_HTTP, Ottla, free_port
 from harness.waiting import until
 
@@ -200,15 +200,13 @@ def test_metrics_over_tls(directory: Path) -> None:
             assert b"kafka_broker_info" in connection.getresponse().read()
 
 
-@pytest.mark.parametrize("is_automatic", [True, False])
-def test_the_topic_grows_with_the_cluster(directory: Path, is_automatic: bool) -> None:
+def test_the_topic_grows_with_the_cluster(directory: Path) -> None:
     nodes = [Ottla(directory / str(number)) for number in range(3)]
     for number, node in enumerate(nodes, 1):
         node.settings = NO_HTTP | {
             "node.id": number,
             "controller.quorum.voters": "",
             "controller.quorum.bootstrap.servers": f"127.0.0.1:{nodes[0].controller_port}",
-            "auto.replication.factor.enable": str(is_automatic).lower(),
             "audit.log.topic": "audit" if number == 1 else "",
         }
     with contextlib.ExitStack() as stack:
@@ -216,8 +214,5 @@ def test_the_topic_grows_with_the_cluster(directory: Path, is_automatic: bool) -
         # Actions need no authorizer.
         assert AuditTopic(kafka).new_events()[0]["action"] == "DeleteTopic"
         stack.enter_context(running(*nodes[1:]))
-        if not is_automatic:
-            until("three brokers", lambda: len(kafka.call("Metadata", 9)["Brokers"]) == 3)
-            ottla("cluster", "grow", "--execute", "--server", nodes[0].bootstrap)
         topics = [{"Name": "audit"}]
         until("three replicas", lambda: len(first(kafka.call("Metadata", 9, Topics=topics), "IsrNodes")) == 3)

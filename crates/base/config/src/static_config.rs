@@ -62,21 +62,14 @@ impl fmt::Debug for Entry {
 }
 
 /// Settings that make one node a cluster of its own, reachable from this machine only. The log
-/// directory comes on top. Replication factors are what one node can give, until there are three. A
-/// group that has been empty does not wait for more members, since whoever starts like this is
-/// trying things out.
+/// directory comes on top. A group that has been empty does not wait for more members, since whoever
+/// starts like this is trying things out.
 const WITHOUT_FILE: &[(&str, &str)] = &[
     ("process.roles", "broker,controller"),
     ("node.id", "1"),
     ("listeners", "PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093"),
     ("controller.listener.names", "CONTROLLER"),
     ("controller.quorum.voters", "1@127.0.0.1:9093"),
-    ("auto.replication.factor.enable", "true"),
-    ("offsets.topic.replication.factor", "1"),
-    ("transaction.state.log.replication.factor", "1"),
-    ("transaction.state.log.min.isr", "1"),
-    ("share.coordinator.state.topic.replication.factor", "1"),
-    ("share.coordinator.state.topic.min.isr", "1"),
     ("group.initial.rebalance.delay.ms", "0"),
 ];
 
@@ -405,10 +398,6 @@ impl StaticConfig {
         };
         self.set_default("listeners", of_clients);
         self.set_default("controller.listener.names", "CONTROLLER");
-        self.set_default("auto.replication.factor.enable", "true");
-        if voters.split(',').count() >= 3 {
-            self.set_default("min.insync.replicas", "2");
-        }
         let Some(port) = port else { return self.set_default("process.roles", "broker") };
         self.set_default("process.roles", "broker,controller");
         let name = self.get("controller.listener.names").unwrap_or_default();
@@ -492,7 +481,6 @@ mod tests {
         let config = ServerConfig::new(StaticConfig::without_file("/data")).unwrap();
         assert_eq!(config.log_manager.dirs(), ["/data"]);
         assert!(config.listeners.bound.iter().all(|e| e.host.as_deref() == Some("127.0.0.1")));
-        assert_eq!(config.group_coordinator.offsets_topic_replication_factor, 1);
     }
 
     #[test]

@@ -29,6 +29,7 @@ const REMOVED: &[&str] = &[
 /// Settings of Ottla 0.3.0 that turned on a protection.
 pub(crate) const ALWAYS_ON: &[&str] = &[
     system_topics::PROTECT_SECRETS,
+    "auto.replication.factor.enable",
     "principal.super.users.local",
     "sasl.scram.revoke.on.password.change",
 ];
@@ -179,12 +180,13 @@ mod tests {
     fn a_file_that_turns_a_protection_on_or_off_is_accepted() {
         let settings = [
             ("authorizer.protect.secret.topics", "true"),
+            ("auto.replication.factor.enable", "false"),
             ("principal.super.users.local", "true"),
             ("sasl.scram.revoke.on.password.change", "false"),
         ];
         let expected = "these settings can be removed, since their protection is always on: \
-                        authorizer.protect.secret.topics, principal.super.users.local, \
-                        sasl.scram.revoke.on.password.change";
+                        authorizer.protect.secret.topics, auto.replication.factor.enable, \
+                        principal.super.users.local, sasl.scram.revoke.on.password.change";
         check(&settings, &[expected]);
     }
 

@@ -65,6 +65,13 @@ table! {
     /// Followed by a topic's ID: the topic's name gives it no exemption. Once the topic is gone, the
     /// next such mark removes it.
     ORDINARY_TOPIC_PREFIX = "topic.ordinary.", Controller, LeftOut;
+    /// Followed by a topic's ID: it was created without a replication factor, and gets replicas as the
+    /// cluster gets brokers. A reassignment to fewer replicas removes it, and so does a later such mark
+    /// once the topic is gone.
+    GROWING_TOPIC_PREFIX = "topic.grows.", Controller, LeftOut;
+    /// The whole name: a user has set the brokers' `min.insync.replicas` to 1. The value alone does not
+    /// tell, since a new cluster stores it too.
+    MIN_ISR_OF_ONE = "min.insync.replicas.chosen", Controller, LeftOut;
     /// Followed by a topic's ID: its part in a rename or a repartition, as a `TopicMark`.
     TOPIC_CHANGE_PREFIX = "topic.change.", Controller, LeftOut;
     /// Followed by a topic's ID: the last batches of the topic that it has replaced. It is removed 15

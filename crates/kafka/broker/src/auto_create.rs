@@ -104,11 +104,10 @@ fn lock(creation: &AutoCreation) -> parking_lot::MutexGuard<'_, BTreeSet<Str>> {
 
 async fn create(broker: &Broker, names: &[Str], settings: &Settings) {
     let config = broker.config();
-    let is_automatic = config.node.auto_replication_factor_enable;
-    let automatic = is_automatic.then(|| broker.image().cluster.automatic_replicas());
+    let default_replicas = broker.image().cluster.default_replication_factor();
     let topic = |name: &Str| CreatableTopic {
         unknown_tagged_fields: created_for_client(name),
-        ..creatable(&config, name, automatic, settings)
+        ..creatable(&config, name, default_replicas, settings)
     };
     let request = CreateTopicsRequest {
         topics: names.iter().map(topic).collect(),
@@ -134,29 +133,26 @@ async fn create(broker: &Broker, names: &[Str], settings: &Settings) {
 /// The partition count and replication factor for new topics from this broker's static config; -1
 /// selects the controller's default.
 fn chosen_here(config: &ServerConfig) -> (i32, i16) {
-    let is_set = |name: &str| config.static_config().origin(name).is_some();
-    let node = &config.node;
-    let partitions = if is_set("num.partitions") { node.num_partitions } else { -1 };
-    let replicas = if is_set("default.replication.factor") {
-        i16::try_from(node.default_replication_factor).unwrap_or(-1)
-    } else {
-        -1
-    };
-    (partitions, replicas)
+    let is_set = config.static_config().origin("num.partitions").is_some();
+    let partitions = if is_set { config.node.num_partitions } else { -1 };
+    (partitions, config.given_replicas("default.replication.factor").unwrap_or(-1))
 }
 
-/// `automatic` is the replication factor chosen by `auto.replication.factor.enable`.
+/// The `min.insync.replicas` of an internal topic, which is 2 in Apache Kafka. A topic with fewer than
+/// three replicas gets none, so that the cluster's default follows its growth.
+fn min_isr(given: Option<i16>, replicas: i16) -> Option<(&'static str, String)> {
+    let count = given.or((replicas >= 3).then_some(2))?;
+    Some(("min.insync.replicas", count.to_string()))
+}
+
+/// An internal topic gets `default_replicas` unless its own replication factor is set.
 fn creatable(
     config: &ServerConfig,
     name: &Str,
-    automatic: Option<i16>,
+    default_replicas: i16,
     more: &Settings,
 ) -> CreatableTopic {
-    // With an automatic replication factor above 1, committing a record takes at least 2 replicas.
-    let min_isr = |configured: i32| match automatic {
-        Some(replicas) if replicas > 1 => configured.max(2).to_string(),
-        _ => configured.to_string(),
-    };
+    let factor = |setting: &str| config.given_replicas(setting).unwrap_or(default_replicas);
     let (partitions, replicas, settings) = match &**name {
         GROUP_TOPIC => {
             let group = &config.group_coordinator;
@@ -165,43 +161,45 @@ fn creatable(
                 ("compression.type", "producer".to_owned()),
                 ("segment.bytes", group.offsets_topic_segment_bytes.to_string()),
             ];
-            (group.offsets_topic_num_partitions, group.offsets_topic_replication_factor, settings)
+            (group.offsets_topic_num_partitions, factor("offsets.topic.replication.factor"), settings)
         }
         TRANSACTION_TOPIC => {
             let transaction = &config.transaction;
-            let settings = vec![
+            let replicas = factor("transaction.state.log.replication.factor");
+            let mut settings = vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "uncompressed".to_owned()),
-                ("min.insync.replicas", min_isr(transaction.state_log_min_isr)),
                 ("segment.bytes", transaction.state_log_segment_bytes.to_string()),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ];
-            let partitions = transaction.state_log_num_partitions;
-            (partitions, transaction.state_log_replication_factor, settings)
+            settings.extend(min_isr(config.given_replicas("transaction.state.log.min.isr"), replicas));
+            (transaction.state_log_num_partitions, replicas, settings)
         }
         SHARE_TOPIC => {
             let share = &config.share;
-            let settings = vec![
+            let replicas = factor("share.coordinator.state.topic.replication.factor");
+            let mut settings = vec![
                 ("cleanup.policy", "delete".to_owned()),
                 ("compression.type", "producer".to_owned()),
-                ("min.insync.replicas", min_isr(share.state_topic_min_isr.into())),
                 ("retention.ms", "-1".to_owned()),
                 ("segment.bytes", share.state_topic_segment_bytes.to_string()),
             ];
-            (share.state_topic_num_partitions, share.state_topic_replication_factor, settings)
+            let given = config.given_replicas("share.coordinator.state.topic.min.isr");
+            settings.extend(min_isr(given, replicas));
+            (share.state_topic_num_partitions, replicas, settings)
         }
         METADATA_TOPIC if config.remote_log.is_enabled() => {
             let topic = RemoteMetadataTopic::of(config).unwrap_or_default();
-            let mut settings = vec![("min.insync.replicas", min_isr(topic.min_isr))];
+            let replicas = topic.replication_factor.unwrap_or(default_replicas);
+            let mut settings = Vec::from_iter(min_isr(topic.min_isr, replicas));
             settings.extend(FIXED_SETTINGS.map(|(name, value)| (name, value.to_owned())));
-            (topic.partitions, topic.replication_factor, settings)
+            (topic.partitions, replicas, settings)
         }
         _ => {
             let (partitions, replicas) = chosen_here(config);
-            (partitions, if automatic.is_some() { -1 } else { replicas }, Vec::new())
+            (partitions, replicas, Vec::new())
         }
     };
-    let replicas = if replicas == -1 { -1 } else { automatic.unwrap_or(replicas) };
     let more = more.iter().map(|(name, value)| (*name, value.to_string()));
     let settings = settings.into_iter().chain(more).map(|(name, value)| CreatableTopicConfig {
         name: Str::from(name),

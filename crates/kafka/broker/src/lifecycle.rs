@@ -301,7 +301,8 @@ fn registration(
     dirs: &LogDirs,
     introduction: Introduction,
 ) -> BrokerRegistrationRequest {
-    let supported = features::of_broker().map(|(name, range)| Feature {
+    let of_settings = features::of_settings(&broker.config());
+    let supported = features::of_broker().chain(of_settings).map(|(name, range)| Feature {
         name: Str::copy_from(name),
         min_supported_version: range.min,
         max_supported_version: range.max,

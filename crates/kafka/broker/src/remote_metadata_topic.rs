@@ -17,13 +17,15 @@ pub(crate) const FIXED_SETTINGS: [(&str, &str); 5] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RemoteMetadataTopic {
     pub(crate) partitions: i32,
-    pub(crate) replication_factor: i16,
-    pub(crate) min_isr: i32,
+    /// `None` follows the number of brokers.
+    pub replication_factor: Option<i16>,
+    /// `None` follows the replication factor.
+    pub min_isr: Option<i16>,
 }
 
 impl Default for RemoteMetadataTopic {
     fn default() -> Self {
-        Self { partitions: 50, replication_factor: 3, min_isr: 2 }
+        Self { partitions: 50, replication_factor: None, min_isr: None }
     }
 }
 
@@ -32,15 +34,12 @@ impl RemoteMetadataTopic {
     /// A message that names the invalid setting.
     pub fn of(config: &ServerConfig) -> Result<Self, String> {
         let default = Self::default();
-        // A cluster too small for three replicas has already lowered the offsets topic's factor.
-        let of_groups = config.group_coordinator.offsets_topic_replication_factor;
-        let replicas = default.replication_factor.min(of_groups);
-        let replication_factor = setting(config, "replication.factor", 1)?.unwrap_or(replicas);
-        let min_isr = default.min_isr.min(replication_factor.into());
+        // Whoever has lowered the offsets topic's factor wants no more replicas here.
+        let of_groups = config.given_replicas("offsets.topic.replication.factor").map(|it| it.min(3));
         Ok(Self {
             partitions: setting(config, "num.partitions", 1)?.unwrap_or(default.partitions),
-            replication_factor,
-            min_isr: setting(config, "min.isr", 1)?.unwrap_or(min_isr),
+            replication_factor: setting(config, "replication.factor", 1)?.or(of_groups),
+            min_isr: setting(config, "min.isr", 1)?,
         })
     }
 

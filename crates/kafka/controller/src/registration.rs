@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use env::{Backoff, Env};
-use metadata::{Image, features};
+use metadata::{Image, LevelRange, features};
 use requests::{RequestContext, ToController};
 use tracing::{debug, info};
 use wire::messages::ControllerRegistrationRequest;
@@ -25,11 +25,14 @@ pub struct Introduction {
     pub incarnation_id: Uuid,
     /// The advertised controller listeners.
     pub listeners: Vec<Listener>,
+    /// The result of [`features::of_settings`].
+    pub settings: Vec<(&'static str, LevelRange)>,
 }
 
 impl Introduction {
     fn request(&self) -> ControllerRegistrationRequest {
-        let features = features::of_controller().map(|(name, range)| Feature {
+        let features = features::of_controller().chain(self.settings.iter().copied());
+        let features = features.map(|(name, range)| Feature {
             name: Str::from(name),
             min_supported_version: range.min,
             max_supported_version: range.max,

@@ -47,6 +47,14 @@ pub const LOCKOUTS: &str = "ottla.lockouts";
 /// registers with it too.
 pub const KEY_GUARDS: &str = "ottla.key.guards";
 
+/// Like [`TENANTS`]: the node knows the default replication factor and minimum ISR, which follow the
+/// number of brokers. A controller registers with it too.
+pub const REPLICATION_DEFAULTS: &str = "ottla.replication.defaults";
+
+/// Like [`TENANTS`], for brokers and controllers: the node's file has `min.insync.replicas=1`. All nodes
+/// must agree on the minimum ISR, so the others keep 1 too.
+pub const MIN_ISR_OF_ONE: &str = "ottla.min.isr.one";
+
 /// A range of feature levels. Both ends are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelRange {
@@ -153,14 +161,21 @@ pub fn check_supported(name: &str, level: i16) -> Result<(), UnsupportedFeature>
 /// Returns the features with which a broker registers.
 pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
     supported().chain(
-        [ENCRYPTION, JOB_TRANSACTIONS, KEY_GUARDS, LOCKOUTS, TENANTS, TOPIC_CHANGES, TRASH]
+        [ENCRYPTION, JOB_TRANSACTIONS, KEY_GUARDS, LOCKOUTS, REPLICATION_DEFAULTS, TENANTS, TOPIC_CHANGES, TRASH]
             .map(|name| (name, LevelRange { min: 0, max: 1 })),
     )
 }
 
 /// Returns the features with which a controller registers.
 pub fn of_controller() -> impl Iterator<Item = (&'static str, LevelRange)> {
-    supported().chain([KEY_GUARDS, TOPIC_CHANGES].map(|name| (name, LevelRange { min: 0, max: 1 })))
+    let own = [KEY_GUARDS, REPLICATION_DEFAULTS, TOPIC_CHANGES];
+    supported().chain(own.map(|name| (name, LevelRange { min: 0, max: 1 })))
+}
+
+/// Returns the features with which a node tells the others about its settings.
+pub fn of_settings(config: &config::ServerConfig) -> Vec<(&'static str, LevelRange)> {
+    let has_one = config.given_replicas("min.insync.replicas") == Some(1);
+    Vec::from_iter(has_one.then_some((MIN_ISR_OF_ONE, LevelRange { min: 0, max: 1 })))
 }
 
 /// Returns the feature levels of a new cluster at `version`, sorted by name as Kafka writes them.

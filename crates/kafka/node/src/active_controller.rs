@@ -1,8 +1,10 @@
 //! The way to the active controller: in this process, or on another node.
 
+use config::ServerConfig;
 use config::endpoint::Endpoint;
 use controller::{Displaced, Handle, Introduction, Metadata};
 use env::{Env, watch};
+use metadata::features;
 use peers::{Sender, ToActiveController};
 use quorum_node::Status;
 use requests::{Answer, History, NoController, RequestContext, ToController};
@@ -89,12 +91,13 @@ impl std::fmt::Debug for ActiveController {
 /// process has the same node id and `is_copy` says that this one is the duplicate.
 pub(crate) async fn keep_registered(
     env: &Env,
-    node_id: i32,
+    config: &ServerConfig,
     endpoints: &[Endpoint],
     metadata: &Metadata,
     controller: &dyn ToController,
     is_copy: bool,
 ) -> StartError {
+    let node_id = config.node.node_id;
     let listeners = endpoints.iter().map(|endpoint| Listener {
         name: Str::copy_from(&endpoint.listener),
         host: Str::copy_from(endpoint.host.as_deref().unwrap_or_default()),
@@ -106,6 +109,7 @@ pub(crate) async fn keep_registered(
         node_id,
         incarnation_id: Uuid(env.random().uuid()),
         listeners: listeners.collect(),
+        settings: features::of_settings(config),
     };
     while let Some(Displaced { address }) =
         controller::keep_registered(env, metadata, &introduction, controller).await

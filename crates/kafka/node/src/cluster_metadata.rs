@@ -263,7 +263,6 @@ struct IdentityWatch {
 impl IdentityWatch {
     async fn run(self) -> StartError {
         let Self { env, config, quorum, metadata, controller, endpoints, is_copy } = &self;
-        let node_id = config.node.node_id;
         let remembering = async {
             // The voters move into the log when the second node joins.
             let mut status = quorum.status();
@@ -278,7 +277,7 @@ impl IdentityWatch {
         tokio::select! {
             biased;
             error = bootstrap::dispute::watch(env, config, quorum) => error,
-            error = keep_registered(env, node_id, endpoints, metadata, &**controller, *is_copy) => error,
+            error = keep_registered(env, config, endpoints, metadata, &**controller, *is_copy) => error,
             never = remembering => never,
         }
     }

@@ -55,7 +55,7 @@ pub struct Node {
     /// None on a node that is only a controller.
     broker: Option<RunningBroker>,
     watch: Monitoring,
-    /// Acts once the cluster has three nodes.
+    /// Acts when the cluster gets further nodes.
     growth: Option<Task<()>>,
     failures: Failures,
     audit_topic: Option<AuditTopic>,

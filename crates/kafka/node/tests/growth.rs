@@ -1,4 +1,4 @@
-//! `auto.replication.factor.enable` while one of three brokers is missing, and lost voters.
+//! Topics grow with the cluster, and nodes that have joined become voters.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use config::ServerConfig;
 use env::{Env, Sim, SimNode};
 use metadata::ResourceType;
 use node::Node;
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use crate::support::*;
 
@@ -15,24 +15,29 @@ const SETTLE: Duration = Duration::from_secs(30);
 
 /// Node 1 is the only controller.
 async fn start_node(host: &SimNode, id: usize) -> Node {
+    start_node_with(host, id, &[]).await
+}
+
+async fn start_node_with(host: &SimNode, id: usize, more: &[(&str, &str)]) -> Node {
     let (env, node_id) = (host.start(), id.to_string());
     let (roles, listeners) = match id {
         1 => ("broker,controller", "PLAINTEXT://:9092,CONTROLLER://:9093"),
         _ => ("broker", "PLAINTEXT://:9092"),
     };
-    let config = configuration(&[
-        ("node.id", &node_id),
+    let advertised = listeners.replace("//", &format!("//n{id}"));
+    let mut settings = vec![
+        ("node.id", &*node_id),
         ("process.roles", roles),
         ("listeners", listeners),
-        ("advertised.listeners", &listeners.replace("//", &format!("//n{id}"))),
+        ("advertised.listeners", &*advertised),
         ("controller.quorum.voters", "1@n1:9093"),
         ("controller.quorum.bootstrap.servers", "n1:9093"),
-        ("auto.replication.factor.enable", "true"),
         ("broker.rack", ["a", "a", "a", "b", "c"][id - 1]),
         ("offsets.topic.num.partitions", "2"),
         ("connect.offset.storage.topic", "positions"),
-    ]);
-    launch(env, config).await
+    ];
+    settings.extend(more);
+    launch(env, configuration(&settings)).await
 }
 
 async fn launch(env: Env, config: ServerConfig) -> Node {
@@ -79,27 +84,134 @@ fn topics_created_while_a_broker_is_down_have_three_replicas() {
     });
 }
 
+/// How many partitions of a topic each of the first three brokers leads.
+async fn leaders(cluster: &Cluster, name: &'static str) -> [usize; 3] {
+    let metadata = cluster.metadata(Some(&[name.into()])).await.expect("an answer");
+    [1, 2, 3].map(|id| metadata.topics[0].partitions.iter().filter(|it| it.leader_id == id).count())
+}
+
+async fn min_isr(cluster: &Cluster, name: &'static str) -> usize {
+    let minimums = reassignment::min_in_sync(&Admin::new(cluster), &[name.into()]).await;
+    minimums.expect("an answer").into_values().next().expect("the topic")
+}
+
+fn throttle(node: &Node) -> Option<String> {
+    let image = node.broker_view().expect("a broker").image().expect("metadata");
+    let rate = image.configs.value(ResourceType::Broker, "", "leader.replication.throttled.rate");
+    rate.map(ToString::to_string)
+}
+
 #[test]
-fn internal_topics_grow_when_the_third_broker_starts() {
-    let internal =
-        ["_schemas", "_schemas.tenant.acme", "_ottla_amqp", "_ottla_amqp_inbox_1", "positions"];
-    let others = ["orders"];
-    let sim = Sim::new(2);
-    let [n1, n2, n3, user] = ["n1", "n2", "n3", "user"].map(|name| sim.node(name));
-    sim.block_on(async {
-        let _nodes = [start_node(&n1, 1).await, start_node(&n2, 2).await];
+fn topics_without_a_replication_factor_grow_with_each_broker() {
+    let growing = [
+        "_schemas",
+        "_schemas.tenant.acme",
+        "_ottla_amqp",
+        "_ottla_amqp_inbox_1",
+        "positions",
+        "orders",
+    ];
+    let settings = &[("offsets.topic.num.partitions", "12")];
+    on_three_hosts(2, async |hosts, user| {
+        let mut nodes = vec![start_node_with(&hosts[0], 1, settings).await];
         let env = user.start();
-        let cluster = create_topics(&env, &[&internal[..], &others].concat()).await;
-        env.sleep(SETTLE).await;
-        assert_eq!(in_sync(&cluster, "_schemas").await, 1);
-        let _third = start_node(&n3, 3).await;
-        env.sleep(SETTLE).await;
-        for name in internal.into_iter().chain(["__consumer_offsets"]) {
-            assert_eq!(in_sync(&cluster, name).await, 3, "{name}");
+        let cluster = create_topics(&env, &growing).await;
+        create_with(&cluster, "chosen".into(), 1, 1, &[]).await;
+        for (id, minimum) in [(2, 1), (3, 2)] {
+            nodes.push(start_node_with(&hosts[id - 1], id, settings).await);
+            env.sleep(SETTLE).await;
+            for name in growing.into_iter().chain(["__consumer_offsets"]) {
+                assert_eq!(in_sync(&cluster, name).await, id, "{name}");
+                assert_eq!(min_isr(&cluster, name).await, minimum, "{name}");
+            }
         }
-        for name in others {
-            assert_eq!(in_sync(&cluster, name).await, 1, "{name}");
+        assert_eq!(in_sync(&cluster, "chosen").await, 1);
+        assert_eq!(leaders(&cluster, "__consumer_offsets").await, [4; 3]);
+    });
+}
+
+#[test]
+fn an_internal_topic_keeps_the_replication_factor_of_its_setting() {
+    let settings = &[("offsets.topic.replication.factor", "1")];
+    on_three_hosts(2, async |hosts, user| {
+        let _first = start_node_with(&hosts[0], 1, settings).await;
+        let env = user.start();
+        let cluster = create_topics(&env, &["orders"]).await;
+        let _second = start_node_with(&hosts[1], 2, settings).await;
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "orders").await, 2);
+        assert_eq!(in_sync(&cluster, "__consumer_offsets").await, 1);
+    });
+}
+
+#[test]
+fn the_coordinators_spread_over_brokers_that_could_not_lead_at_first() {
+    let settings = &[("offsets.topic.num.partitions", "6")];
+    on_three_hosts(3, async |hosts, user| {
+        let mut nodes = Vec::new();
+        for (host, id) in hosts.iter().zip(1..) {
+            nodes.push(start_node_with(host, id, settings).await);
         }
+        let env = user.start();
+        hosts[1..].iter().for_each(SimNode::kill);
+        env.sleep(SETTLE).await;
+        let cluster = create_topics(&env, &["orders"]).await;
+        assert_eq!(leaders(&cluster, "__consumer_offsets").await, [6, 0, 0]);
+        for id in [2, 3] {
+            nodes.push(start_node_with(&hosts[id - 1], id, settings).await);
+        }
+        env.sleep(SETTLE).await;
+        assert_eq!(leaders(&cluster, "__consumer_offsets").await, [2; 3]);
+    });
+}
+
+#[test]
+fn a_topic_grows_at_a_limited_rate_and_only_where_there_is_room() {
+    let settings = &[("balancer.throttle.bytes.per.second", "200000"), ("log.dirs.min.free.bytes", "1000000")];
+    on_three_hosts(4, async |hosts, user| {
+        let first = start_node_with(&hosts[0], 1, settings).await;
+        let env = user.start();
+        let cluster = create_topics(&env, &["t", "small"]).await;
+        for _ in 0..24 {
+            produce(&cluster, &"x".repeat(500_000)).await;
+        }
+        hosts[1].disk().set_capacity(10_000_000);
+        let _second = start_node_with(&hosts[1], 2, settings).await;
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "small").await, 2);
+        let metadata = cluster.metadata(Some(&[TOPIC])).await.expect("an answer");
+        assert_eq!(metadata.topics[0].partitions[0].replica_nodes, [1]);
+
+        hosts[1].disk().set_capacity(1 << 30);
+        let deadline = env.now() + SETTLE * 3;
+        while throttle(&first).is_none() {
+            assert!(env.now() < deadline, "no copy has started");
+            env.sleep(Duration::from_secs(1)).await;
+        }
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "t").await, 1, "12 MB take a minute");
+        env.sleep(SETTLE * 3).await;
+        assert_eq!(in_sync(&cluster, "t").await, 2);
+        assert_eq!(throttle(&first), None);
+    });
+}
+
+#[test]
+fn one_of_three_replicas_acknowledges_nothing_unless_a_user_says_so() {
+    on_three_hosts(5, async |hosts, user| {
+        let mut nodes = Vec::new();
+        for (host, id) in hosts.iter().zip(1..) {
+            nodes.push(start_node(host, id).await);
+        }
+        let env = user.start();
+        let cluster = create_topics(&env, &["t"]).await;
+        hosts[1..].iter().for_each(SimNode::kill);
+        env.sleep(SETTLE).await;
+        let cluster = Cluster::new(cluster.env(), ClientConfig::new("n1:9092", "test").expect("an address"));
+        assert_eq!(try_produce(&cluster, "a", -1).await.0, ErrorCode::NotEnoughReplicas.code());
+        set_for_all_brokers(&cluster, "min.insync.replicas", "1").await;
+        env.sleep(Duration::from_secs(1)).await;
+        assert_eq!(produce(&cluster, "b").await, 0);
     });
 }
 
@@ -131,17 +243,9 @@ fn a_later_start_repairs_an_internal_topic_across_racks() {
 
 /// Node 1 forms a dynamic quorum, and the others join it.
 async fn start_member(host: &SimNode, id: usize, more: &[(&str, &str)]) -> Node {
-    let node_id = id.to_string();
-    let listeners = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
-    let mut settings = vec![
-        ("node.id", &*node_id),
-        ("advertised.listeners", &*listeners),
-        ("controller.quorum.bootstrap.servers", "n1:9093"),
-        ("auto.replication.factor.enable", "true"),
-        ("balancer.heal.broker.failure.threshold.ms", "40000"),
-    ];
+    let mut settings = vec![("balancer.heal.broker.failure.threshold.ms", "40000")];
     settings.extend(more);
-    launch(host.start(), configuration(&settings)).await
+    launch(host.start(), member_configuration(id, "n1:9093", &settings)).await
 }
 
 fn client_of_fourth(env: &Env) -> Cluster {

@@ -10,6 +10,7 @@ mod blackouts;
 mod brokers;
 mod cleanup;
 mod client;
+mod compose;
 mod connection_limits;
 mod coordinators;
 mod damage;

@@ -135,6 +135,10 @@ impl ReplicaState {
         }
     }
 
+    pub fn rules(&self) -> ReplicationRules {
+        self.rules
+    }
+
     pub fn on_rules(
         &mut self,
         rules: ReplicationRules,

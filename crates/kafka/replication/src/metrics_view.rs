@@ -34,6 +34,10 @@ impl PartitionFigures {
     /// Samples a partition's metrics. Holds its lock for a few instructions.
     pub fn of(partition: &Partition) -> Self {
         let (size, segments) = partition.view.size_and_segments();
+        let state = partition.lock();
+        let producers = state.log.producers().len();
+        let min_insync_replicas = state.replica.rules().min_insync_replicas;
+        drop(state);
         Self {
             log_start_offset: partition.log_start_offset(),
             log_end_offset: partition.log_end_offset(),
@@ -41,9 +45,9 @@ impl PartitionFigures {
             last_stable_offset: partition.last_stable_offset(),
             size,
             segments,
-            producers: partition.lock().log.producers().len(),
+            producers,
             lag: partition.lag(),
-            min_insync_replicas: partition.settings().min_insync_replicas,
+            min_insync_replicas,
         }
     }
 }

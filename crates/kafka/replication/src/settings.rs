@@ -29,7 +29,7 @@ pub struct TopicSettings {
     pub cleanup: CleanupSettings,
     /// Validation rules for produced batches.
     pub produce: ProduceRules,
-    /// `min.insync.replicas`.
+    /// `min.insync.replicas`, which the default of a partition with three replicas can exceed.
     pub min_insync_replicas: usize,
     /// `leader.replication.throttled.replicas`.
     pub throttled_leaders: ThrottledReplicas,

@@ -20,6 +20,8 @@ use crate::context::RequestContext;
 use crate::error_map;
 use crate::tenant::visible_broker_setting;
 
+const DEFAULT_FACTOR: &str = "default.replication.factor";
+
 fn strings(configs: Option<&ConfigMap>) -> DynamicSettings {
     let pairs = configs.into_iter().flatten();
     pairs.map(|(name, value)| (name.to_string(), value.to_string())).collect()
@@ -209,13 +211,22 @@ fn describe(
             if image.topics.id(name).is_none() {
                 return Ok(None);
             }
-            server.describe_topic(&own(ResourceType::Topic), &query).map_err(invalid_config)
+            let mut entries =
+                server.describe_topic(&own(ResourceType::Topic), &query).map_err(invalid_config)?;
+            if image.topics.partition(name, 0).is_some_and(|it| image.min_isr(name, it, 1) > 1) {
+                replace_one(&mut entries, "min.insync.replicas", 2);
+            }
+            Ok(entries)
         }
         Some(ResourceType::Broker) => {
-            server.describe_broker(name, &query).map_err(|error| match error {
+            let mut entries = server.describe_broker(name, &query).map_err(|error| match error {
                 RequestError::InvalidRequest(text) => invalid(text),
                 RequestError::InvalidConfig(text) => Error::new(Reason::InvalidConfig, text),
-            })
+            })?;
+            if server.given_replicas(DEFAULT_FACTOR).is_none() && image.cluster.grows_topics() {
+                replace_one(&mut entries, DEFAULT_FACTOR, image.cluster.default_replication_factor());
+            }
+            Ok(entries)
         }
         Some(ResourceType::ClientMetrics) if name.is_empty() => {
             Err(invalid("Client metrics subscription name must not be empty".to_owned()))
@@ -236,6 +247,16 @@ fn describe(
         None => Err(invalid(format!("Unexpected resource type UNKNOWN for resource {name}"))),
     };
     entries.map(Some)
+}
+
+/// Shows the default that follows the number of brokers, in place of the 1 that the table has.
+fn replace_one(entries: &mut [Entry], name: &str, count: i16) {
+    let is_one = |entry: &&mut Entry| entry.name == name && entry.value.as_deref() == Some("1");
+    let Some(entry) = entries.iter_mut().find(is_one) else { return };
+    entry.value = Some(count.to_string());
+    if let Some(synonym) = entry.synonyms.first_mut() {
+        synonym.value.clone_from(&entry.value);
+    }
 }
 
 fn invalid_config(error: config::Error) -> Error {

@@ -42,17 +42,6 @@ fn as_http(listener: &str) -> Result<String, StartError> {
     })
 }
 
-/// Returns the replication factor and the minimum ISR of the share state topic: a queue is as
-/// available as the state of its share group.
-fn replication(config: &ServerConfig) -> (Option<i16>, i16) {
-    let (share, min_isr) = (&config.share, config.share.state_topic_min_isr);
-    if !config.node.auto_replication_factor_enable {
-        return (Some(share.state_topic_replication_factor), min_isr);
-    }
-    // The server creates topics at its start, when the other voters may not be brokers yet.
-    ((config.quorum.voters.len() >= 3).then_some(3), min_isr.max(2))
-}
-
 fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError> {
     let (amqp, share) = (AmqpConfig::parse(config.static_config())?, &config.share);
     let path = Some(&amqp.definitions_file).filter(|path| !path.is_empty());
@@ -63,7 +52,6 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         parsed.map_err(|error| start_error(format!("amqp.definitions.file: {path}: {error}")))
     });
     let timeout_ms = u64::try_from(amqp.consumer_timeout_ms).ok().filter(|ms| *ms > 0);
-    let (replication_factor, min_insync_replicas) = replication(config);
     Ok(Config {
         node_id: config.node.node_id,
         virtual_hosts: amqp.virtual_hosts,
@@ -73,8 +61,9 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         temporary_bytes_max: amqp.temporary_max_bytes.unsigned_abs() as usize,
         connections_max: amqp.max_connections.unsigned_abs(),
         certificate_logins: amqp_tls::has_logins(config),
-        replication_factor,
-        min_insync_replicas,
+        // A queue is as available as the state of its share group.
+        replication_factor: config.given_replicas("share.coordinator.state.topic.replication.factor"),
+        min_insync_replicas: config.given_replicas("share.coordinator.state.topic.min.isr"),
         record_locks_max: share.max_partition_max_record_locks,
         owner_check: None,
         password_check: None,

@@ -16,10 +16,9 @@ pub(crate) fn transaction_support(view: &BrokerView) -> TransactionSupport {
         if !brokers.all(|it| it.features.contains_key(JOB_TRANSACTIONS)) {
             return BrokerSupport::NotUpgraded;
         }
-        // Apache Kafka's default of three replicas is more than a single broker can give.
-        let replicas = usize::try_from(config.transaction.state_log_replication_factor);
-        let can_create_log = config.node.auto_replication_factor_enable
-            || image.cluster.unfenced().count() >= replicas.unwrap_or(1);
+        let replicas = config.given_replicas("transaction.state.log.replication.factor");
+        let brokers = image.cluster.unfenced().count();
+        let can_create_log = replicas.is_none_or(|it| brokers >= usize::from(it.unsigned_abs()));
         if can_create_log || image.topics.id(TRANSACTION_STATE).is_some() {
             BrokerSupport::Full
         } else {

@@ -52,7 +52,8 @@ pub struct Config {
     pub certificate_logins: bool,
     /// For all topics that the server creates. With `None`, the controller chooses.
     pub replication_factor: Option<i16>,
-    pub min_insync_replicas: i16,
+    /// With `None`, the cluster's default applies.
+    pub min_insync_replicas: Option<i16>,
     /// The most unacknowledged messages of a queue.
     pub record_locks_max: i32,
     /// Without it, routes have no owners and are never suspended.

@@ -38,12 +38,11 @@ impl Config {
 
     /// A topic of one partition for this server's records.
     pub(crate) fn topic(&self, name: &Str, own: &[(&'static str, &str)]) -> NewTopic {
-        let min_isr = self.min_insync_replicas.to_string();
-        let all = [
-            ("min.insync.replicas", &*min_isr),
-            ("max.message.bytes", &self.record_bytes_max().to_string()),
-            ("message.timestamp.type", "LogAppendTime"),
-        ];
+        let min_isr = self.min_insync_replicas.map(|count| count.to_string());
+        let bytes_max = self.record_bytes_max().to_string();
+        let mut all =
+            vec![("max.message.bytes", &*bytes_max), ("message.timestamp.type", "LogAppendTime")];
+        all.extend(min_isr.as_deref().map(|count| ("min.insync.replicas", count)));
         let configs = all.iter().chain(own).map(|(key, it)| (Str::from(*key), Str::copy_from(it)));
         NewTopic {
             name: name.clone(),

@@ -22,7 +22,6 @@ pub(crate) fn served(service: &Declaration) -> impl Iterator<Item = &'static Lis
 
 /// What differs from `ottla start`, so that a test waits for as little as possible.
 const DEFAULTS: &[(&str, &str)] = &[
-    ("auto.replication.factor.enable", "false"),
     ("metrics.listeners", ""),
     // Test suites clean up by deleting every topic that they list.
     ("deletion.protection.services.enable", "false"),

@@ -1,9 +1,6 @@
 //! The settings `balancer.*`, also under Confluent's names.
 
-use config::{ServerConfig, Value, table};
-
-/// Stands for no limit: 100 Gbit/s.
-const THROTTLE_MAX: u64 = 12_500_000_000;
+use config::{ServerConfig, Value};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
@@ -25,7 +22,6 @@ fn long(value: Option<Value>) -> i64 {
 
 impl Settings {
     pub fn of(config: &ServerConfig) -> Self {
-        const THROTTLE: &str = "balancer.throttle.bytes.per.second";
         let value = |name| config.balancer_setting(name);
         let list =
             |name| if let Some(Value::List(items)) = value(name) { items } else { Vec::new() };
@@ -34,17 +30,8 @@ impl Settings {
             is_enabled: config.is_self_balancing(),
             interval_ms: long(value("balancer.interval.ms")),
             lost_after_ms: (lost_after_ms >= 0).then_some(lost_after_ms),
-            disk_limit: match value("balancer.disk.max.load") {
-                Some(Value::Double(share)) => share,
-                _ => 1.0,
-            },
-            throttle: match long(value(THROTTLE)) {
-                -1 => THROTTLE_MAX,
-                rate @ 1.. => THROTTLE_MAX.min(rate as u64),
-                _ => {
-                    long(table::find(table::broker(), THROTTLE).and_then(Value::default_of)) as u64
-                }
-            },
+            disk_limit: config.balancer_disk_limit(),
+            throttle: config.balancer_throttle(),
             only_fills_empty_brokers: value("balancer.heal.uneven.load.trigger")
                 == Some(Value::String("EMPTY_BROKER".to_owned())),
             excluded_names: list("balancer.exclude.topic.names"),

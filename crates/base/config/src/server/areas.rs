@@ -11,7 +11,6 @@ typed! {
     /// Identity and general behaviour of the node.
     pub struct NodeConfig from BROKER {
         auto_create_topics_enable: bool = "auto.create.topics.enable",
-        auto_replication_factor_enable: bool = "auto.replication.factor.enable",
         background_threads: i32 = "background.threads",
         broker_heartbeat_interval_ms: i32 = "broker.heartbeat.interval.ms",
         broker_rack: Option<String> = "broker.rack",
@@ -20,7 +19,6 @@ typed! {
         cluster_bootstrap_enable: bool = "cluster.bootstrap.enable",
         controlled_shutdown_enable: bool = "controlled.shutdown.enable",
         coordinator_standby_enable: bool = "coordinator.standby.enable",
-        default_replication_factor: i32 = "default.replication.factor",
         delete_topic_enable: bool = "delete.topic.enable",
         initial_broker_registration_timeout_ms: i32 = "initial.broker.registration.timeout.ms",
         max_request_partition_size_limit: i32 = "max.request.partition.size.limit",
@@ -283,7 +281,6 @@ typed! {
         /// As in a batch's attributes: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
         offsets_topic_compression_codec: i32 = "offsets.topic.compression.codec",
         offsets_topic_num_partitions: i32 = "offsets.topic.num.partitions",
-        offsets_topic_replication_factor: i16 = "offsets.topic.replication.factor",
         offsets_topic_segment_bytes: i32 = "offsets.topic.segment.bytes",
         rebalance_protocols: Vec<String> = "group.coordinator.rebalance.protocols",
         streams_acceptable_recovery_lag: i64 = "group.streams.acceptable.recovery.lag",
@@ -320,9 +317,7 @@ typed! {
         remove_expired_transaction_cleanup_interval_ms: i32 =
             "transaction.remove.expired.transaction.cleanup.interval.ms",
         state_log_load_buffer_size: i32 = "transaction.state.log.load.buffer.size",
-        state_log_min_isr: i32 = "transaction.state.log.min.isr",
         state_log_num_partitions: i32 = "transaction.state.log.num.partitions",
-        state_log_replication_factor: i16 = "transaction.state.log.replication.factor",
         state_log_segment_bytes: i32 = "transaction.state.log.segment.bytes",
         transactional_id_expiration_ms: i32 = "transactional.id.expiration.ms",
         two_phase_commit_enable: bool = "transaction.two.phase.commit.enable",
@@ -363,10 +358,8 @@ typed! {
             "share.coordinator.snapshot.update.records.per.snapshot",
         /// As in a batch's attributes: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
         state_topic_compression_codec: i32 = "share.coordinator.state.topic.compression.codec",
-        state_topic_min_isr: i16 = "share.coordinator.state.topic.min.isr",
         state_topic_num_partitions: i32 = "share.coordinator.state.topic.num.partitions",
         state_topic_prune_interval_ms: i32 = "share.coordinator.state.topic.prune.interval.ms",
-        state_topic_replication_factor: i16 = "share.coordinator.state.topic.replication.factor",
         state_topic_segment_bytes: i32 = "share.coordinator.state.topic.segment.bytes",
         write_timeout_ms: i32 = "share.coordinator.write.timeout.ms",
     }

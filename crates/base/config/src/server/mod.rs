@@ -116,6 +116,13 @@ impl ServerConfig {
         cluster::own_values(&self.given)
     }
 
+    /// The replication factor or minimum ISR that this node's static configuration has under a name.
+    /// `None` leaves it to the cluster, which follows the number of its brokers.
+    pub fn given_replicas(&self, name: &str) -> Option<i16> {
+        let count: i64 = self.statics.get(name)?.trim().parse().ok()?;
+        (count != -1).then(|| i16::try_from(count).unwrap_or(i16::MAX))
+    }
+
     /// Whether a listener for `localhost` also listens on `::1`. A node that the user has described
     /// binds what Kafka would, and ACLs that name the host `127.0.0.1` must keep matching.
     pub fn uses_both_loopbacks(&self) -> bool {

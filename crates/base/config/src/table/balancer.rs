@@ -8,7 +8,8 @@ const ENABLE: Setting = boolean("", false);
 const TOPICS: Setting = list("", "").items(Items::ANY);
 const THRESHOLD: Setting = long("", 3_600_000).at_least(-1);
 const TRIGGER: Setting = string("", "ANY_UNEVEN_LOAD").one_of(&["ANY_UNEVEN_LOAD", "EMPTY_BROKER"]);
-const THROTTLE: Setting = long("", 52_428_800).at_least(-2);
+pub(crate) const THROTTLE_DEFAULT: i64 = 52_428_800;
+const THROTTLE: Setting = long("", THROTTLE_DEFAULT).at_least(-2);
 const SYNONYM: &str = "The same as the setting without `confluent.`, which takes precedence.";
 
 const fn row(name: &'static str, values: Setting) -> Setting {
@@ -18,7 +19,8 @@ const fn row(name: &'static str, values: Setting) -> Setting {
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
     row("balancer.disk.max.load", DISK)
-        .doc("The share of a broker's disk space above which the balancer moves replicas away."),
+        .doc("The share of a broker's disk space above which the balancer moves replicas away, and \
+              topics that grow with the cluster get no replica there."),
     row("balancer.enable", ENABLE)
         .doc("Whether the cluster replaces lost replicas and evens out its load by itself."),
     row("balancer.exclude.topic.names", TOPICS)
@@ -37,8 +39,8 @@ pub(super) const ROWS: &[Setting] = &[
         "The balancer's running moves, and since when brokers are down. The balancer sets it.",
     ),
     row("balancer.throttle.bytes.per.second", THROTTLE).doc(
-        "What a broker may send and receive for the balancer's moves. -1 means no limit; 0 and -2 \
-         mean the default.",
+        "What a broker may send and receive for the balancer's moves, and for topics that grow with \
+         the cluster. -1 means no limit; 0 and -2 mean the default.",
     ),
     row("confluent.balancer.disk.max.load", DISK).doc(SYNONYM),
     row("confluent.balancer.enable", ENABLE).doc(SYNONYM),

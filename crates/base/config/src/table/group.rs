@@ -232,7 +232,8 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(1)
         .high()
         .works()
-        .doc("Replication factor of the offsets topic."),
+        .doc("Replication factor of the offsets topic. \
+              Unless it is set, it follows the number of brokers, up to three."),
     int("offsets.topic.segment.bytes", 104_857_600)
         .at_least(1)
         .high()

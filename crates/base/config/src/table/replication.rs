@@ -8,10 +8,6 @@ pub(super) const ROWS: &[Setting] = &[
         .high()
         .works()
         .doc("Automatically move leadership back to the preferred replicas."),
-    boolean("auto.replication.factor.enable", false).own().works().doc(
-        "Internal topics, and topics created without a replication factor, get three replicas \
-         once the cluster has three brokers, and one until then.",
-    ),
     long("cluster.bootstrap.delay.ms", 3_000).at_least(0).own().works().doc(
         "How long an empty node that was started with `--listen` or `--secure` listens for \
          members of an existing cluster before it forms a new one. Loopback listeners do not wait.",
@@ -27,7 +23,10 @@ pub(super) const ROWS: &[Setting] = &[
         "Followers of internal topics keep group and transaction state in memory for fast \
          coordinator failover. Otherwise they load it when elected.",
     ),
-    int("default.replication.factor", 1).works().doc("Default replication factor of a new topic."),
+    int("default.replication.factor", 1).works().doc(
+        "Default replication factor of a new topic. Unless it is set, a topic gets one replica per \
+         broker, up to three, and grows with the cluster.",
+    ),
     int("delete.records.purgatory.purge.interval.requests", 1)
         .never()
         .doc("Purge interval of the DeleteRecords purgatory, in requests."),
@@ -53,7 +52,7 @@ pub(super) const ROWS: &[Setting] = &[
         .doc("Maximum number of cached incremental fetch sessions."),
     int("min.insync.replicas", 1).at_least(1).high().cluster_wide().works().doc(
         "Default of `min.insync.replicas` for topics: minimum number of in-sync replicas for a \
-         write with acks=all.",
+         write with acks=all. Unless it is set, a topic with three or more replicas needs 2.",
     ),
     int("num.replica.alter.log.dirs.threads", 0).null().high().works().doc(
         "Number of concurrent replica moves between log directories; by default one per directory.",

@@ -171,7 +171,8 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .at_least(1)
         .high()
-        .doc("Replication factor of the share state topic."),
+        .doc("Replication factor of the share state topic. \
+              Unless it is set, it follows the number of brokers, up to three."),
     int("share.coordinator.state.topic.segment.bytes", 104_857_600)
         .works()
         .at_least(1)

@@ -182,7 +182,7 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .doc(
             "Minimum number of in-sync replicas for a write with acks=all; with fewer, the write \
-             is rejected.",
+             is rejected. Unless it is set here or for the brokers, it is 2 with three or more replicas.",
         ),
     string("mirror.link", "").own().works().doc(
         "The mirror link that writes to this topic; clients cannot. `ottla mirror` sets and removes \

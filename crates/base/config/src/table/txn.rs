@@ -62,7 +62,8 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(1)
         .high()
         .works()
-        .doc("Replication factor of the transaction log."),
+        .doc("Replication factor of the transaction log. \
+              Unless it is set, it follows the number of brokers, up to three."),
     int("transaction.state.log.segment.bytes", 104_857_600)
         .at_least(1)
         .high()

@@ -49,6 +49,7 @@ fn introduction(env: &Env) -> Introduction {
         node_id: NODE_ID,
         incarnation_id: Uuid(env.random().uuid()),
         listeners: vec![listener],
+        settings: Vec::new(),
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use wire::Str;
+use wire::{Str, Uuid};
 
 use super::error::{Error, Reason, Result};
 use super::partition_change::PartitionChange;
 use super::topic_policy::TopicPolicy;
 use super::{ByTopic, Controller, Decision, check_record_count};
 use crate::ids::BrokerIds;
-use crate::image::{Image, Partition, ResourceType, Topic};
+use crate::image::{Image, MarksImage, Partition, ResourceType, Topic};
 use wire::stored::metadata::MetadataRecord;
 
 /// A request to start or cancel reassignments.
@@ -53,16 +53,28 @@ impl Controller {
         let mut records = Vec::new();
         let mut results = Vec::with_capacity(request.topics.len());
         let policy = TopicPolicy::new(self);
+        let mut lowered = BTreeSet::new();
         for (name, partitions) in &request.topics {
             let of_topic = partitions.iter().map(|wanted| {
                 let may_change = request.allow_replication_factor_change;
                 let result = self.alter_reassignment(name, wanted, may_change, &policy);
+                if result.is_ok() {
+                    lowered.extend(self.growing_topic_lowered_by(name, wanted));
+                }
                 (wanted.index, result.map(|record| records.extend(record)))
             });
             results.push((name.clone(), of_topic.collect()));
         }
         check_record_count(&records)?;
+        records.extend(lowered.into_iter().map(|id| MarksImage::growing_topic_record(id, false)));
         Ok(Decision::atomic(records, results))
+    }
+
+    /// Whoever takes a replica from a topic has chosen its replication factor, so it grows no more.
+    fn growing_topic_lowered_by(&self, name: &str, wanted: &Reassign) -> Option<Uuid> {
+        let topic = self.image.topics.by_name(name).filter(|it| self.image.is_growing(it.id))?;
+        let current = replication_factor(topic.partition(wanted.index)?);
+        (wanted.replicas.as_ref()?.len() < current).then_some(topic.id)
     }
 
     fn alter_reassignment(

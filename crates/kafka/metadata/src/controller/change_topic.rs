@@ -270,6 +270,9 @@ impl Controller {
             let partition = Partition { leader_epoch: next_leader_epoch(topic), ..partition };
             records.push(MetadataRecord::Partition(partition.to_record(id, index, options)));
         }
+        if self.image.is_growing(topic.id) {
+            records.extend(self.mark_growing_topics(&[id]));
+        }
         let copy = Some(CopyOf { source: topic.id, created_ms: change.now_ms });
         records
             .push(MarksImage::topic_change_record(id, &TopicMark { copy, ..TopicMark::default() }));

@@ -13,7 +13,7 @@ use super::names::{has_collision_characters, validate_topic_name};
 use super::tenants::{Counted, TenantUsage};
 use super::topic_policy::TopicPolicy;
 use super::{Controller, Decision, PARTITIONS_PER_REQUEST_MAX, PartitionQuota, Random};
-use crate::image::{ConfigResource, Partition};
+use crate::image::{ConfigResource, DEFAULT_REPLICAS, Partition};
 
 /// The name of the metadata log, which no other topic may have.
 const CLUSTER_METADATA_TOPIC: &str = system_topics::CLUSTER_METADATA;
@@ -89,6 +89,7 @@ impl Controller {
         let mut results: CreateTopicsResult = Vec::with_capacity(request.topics.len());
         let mut usage = TenantUsage::new(&self.image);
         let policy = TopicPolicy::new(self);
+        let mut growing = Vec::new();
         for topic in topics {
             let result = self.check_case(&topic.name, &results).and_then(|()| {
                 // So a client can ask whether it could create a topic again, before it deletes it.
@@ -103,17 +104,47 @@ impl Controller {
                 self.create_topic(topic, request.is_forwarded, random, quota, &mut usage, &policy)
             });
             let result = result.map(|(created, mut of_topic)| {
+                growing.extend(self.will_grow(topic, &of_topic).then_some(created.id));
                 records.append(&mut of_topic);
                 created
             });
             results.push((topic.name.clone(), result));
         }
         super::check_record_count(&records)?;
+        // The marks do not count, so that a request can have as many topics as with Apache Kafka.
+        records.extend(self.mark_growing_topics(&growing));
         results.append(&mut refused.results);
         if request.validate_only {
             records.clear();
         }
         Ok(Decision::atomic(records, results))
+    }
+
+    /// Returns the replication factor of a topic whose creator does not choose one.
+    fn default_replication_factor(&self, configs: &BTreeMap<Str, Str>) -> i16 {
+        let cluster = &self.image.cluster;
+        match self.settings.given_replication_factor() {
+            Some(given) => given,
+            // A broker that is shutting down, or lacks the topic's key or store, gets its replica later.
+            None if cluster.grows_topics() => {
+                let mut brokers = self.usable_brokers();
+                brokers.retain(|it| self.image.replica_obstacle(it.id, configs).is_none());
+                brokers.len().clamp(1, DEFAULT_REPLICAS) as i16
+            }
+            None => cluster.default_replication_factor(),
+        }
+    }
+
+    /// Whether a new topic gets fewer replicas only because the cluster is still small.
+    fn will_grow(&self, topic: &NewTopic, records: &[MetadataRecord]) -> bool {
+        let is_small = |record: &MetadataRecord| {
+            matches!(record, MetadataRecord::Partition(it) if it.replicas.len() < DEFAULT_REPLICAS)
+        };
+        topic.replication_factor == -1
+            && topic.assignments.is_empty()
+            && self.settings.given_replication_factor().is_none()
+            && self.image.cluster.grows_topics()
+            && records.iter().any(is_small)
     }
 
     fn check_partition_total(&self, topics: &[&NewTopic]) -> Result<()> {
@@ -184,7 +215,7 @@ impl Controller {
         let description = topic.may_describe_configs.then(|| TopicDescription {
             partition_count: partitions.len() as i32,
             replication_factor: replication_factor as i16,
-            configs: self.effective_topic_configs(&configs),
+            configs: self.configs_of_new_topic(&topic.name, &configs, partitions.first()),
         });
         Ok((CreatedTopic { id, description }, records))
     }
@@ -280,10 +311,7 @@ impl Controller {
             return Err(Error::new(Reason::InvalidPartitions, text));
         }
         let replication_factor = match topic.replication_factor {
-            -1 if self.settings.server.node.auto_replication_factor_enable => {
-                self.image.cluster.automatic_replicas()
-            }
-            -1 => self.settings.default_replication_factor(),
+            -1 => self.default_replication_factor(configs),
             replication_factor => replication_factor,
         };
         let partition_count = match topic.partition_count {

@@ -48,7 +48,7 @@ impl Controller {
         is_acceptable_leader: &'a dyn Fn(i32) -> bool,
         default_directory: &'a dyn Fn(i32) -> Uuid,
     ) -> PartitionChange<'a> {
-        let min_isr = self.effective_min_isr(&topic.name);
+        let min_isr = self.effective_min_isr(&topic.name, partition);
         let acceptable = (is_acceptable_leader, default_directory);
         self.partition_change_under(min_isr, topic, index, partition, acceptable)
     }
@@ -156,7 +156,8 @@ impl Controller {
         let isr: BrokerIds =
             partition.isr.iter().copied().filter(|id| !gone.contains(&Some(*id))).collect();
         let first = topic.partition(0).unwrap_or(partition);
-        let min_isr = rules.min_isr.min(first.replicas.len());
+        let min_isr = self.image.min_isr(&topic.name, partition, rules.min_isr);
+        let min_isr = min_isr.min(first.replicas.len());
         let acceptable: Acceptable<'_> = (&may_lead, &default_directory);
         let change = PartitionChange {
             election: rules.election,

@@ -1,5 +1,7 @@
 //! Sets and removes the [marks](crate::MarksImage) of topics.
 
+use std::collections::BTreeSet;
+
 use system_topics::origin::{self, TopicOrigin};
 use wire::stored::metadata::MetadataRecord;
 use wire::{Str, Uuid};
@@ -10,8 +12,8 @@ use crate::image::MarksImage;
 
 /// A new mark removes so many of topics that are gone.
 const OBSOLETE_MARKS_MAX: usize = 2;
-/// A new origin has so many others checked for whether their topics are gone.
-const CHECKED_ORIGINS: usize = 8;
+/// A new origin or mark of growth has so many others checked for whether their topics are gone.
+const CHECKED_MARKS: usize = 8;
 
 impl Controller {
     /// Stores the origin of a topic that a restore or a mirror link has closed to clients.
@@ -37,10 +39,23 @@ impl Controller {
         }
         // IDs are random, so those that follow this one are a sample.
         let origins = &self.image.marks.origins;
-        let sample = origins.iter_from(|other| *other < id).take(CHECKED_ORIGINS);
+        let sample = origins.iter_from(|other| *other < id).take(CHECKED_MARKS);
         let obsolete = sample.filter(|(other, _)| !self.image.keeps_topic(**other));
         let removals = obsolete.map(|(other, _)| MarksImage::origin_record(*other, None));
         Ok(removals.chain([MarksImage::origin_record(id, text)]).collect())
+    }
+
+    /// Marks new topics that are to grow with the cluster. The mark outlives a stay in the trash.
+    pub(super) fn mark_growing_topics(&self, ids: &[Uuid]) -> Vec<MetadataRecord> {
+        let marked = &self.image.marks.growing_topics;
+        let mut obsolete = BTreeSet::new();
+        for id in ids {
+            let sample = marked.iter_from(|other| other < id).take(CHECKED_MARKS);
+            let sample = sample.map(|(other, ())| *other);
+            obsolete.extend(sample.filter(|other| !self.image.keeps_topic(*other)));
+        }
+        let removals = obsolete.into_iter().map(|id| MarksImage::growing_topic_record(id, false));
+        removals.chain(ids.iter().map(|id| MarksImage::growing_topic_record(*id, true))).collect()
     }
 
     /// Marks a topic whose name is to give it no exemption. The mark outlives a stay in the trash.

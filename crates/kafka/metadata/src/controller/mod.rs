@@ -37,6 +37,8 @@ mod producer_ids;
 mod reassignment;
 mod registration;
 mod renamed_topic;
+#[cfg(test)]
+mod replication_tests;
 mod restore_topic;
 mod scram;
 mod settings;

@@ -111,8 +111,10 @@ impl PartitionChange<'_> {
         if self.isr.len() >= self.min_isr {
             return BrokerIds::EMPTY;
         }
-        let candidates: BTreeSet<i32> =
-            current.iter().chain(&self.partition.isr).copied().collect();
+        // If the minimum has fallen since they became eligible, records were committed without them.
+        let are_current_valid = self.partition.isr.len() < self.min_isr;
+        let current = current.iter().filter(|_| are_current_valid);
+        let candidates: BTreeSet<i32> = current.chain(&self.partition.isr).copied().collect();
         let is_eligible = |id: &i32| !self.isr.contains(id) && self.unclean_shutdown != Some(*id);
         candidates.into_iter().filter(is_eligible).collect()
     }

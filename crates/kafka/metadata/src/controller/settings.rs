@@ -18,9 +18,9 @@ impl Settings {
         self.server.node.node_id
     }
 
-    /// Returns the replication factor of a topic whose creator does not choose one.
-    pub(super) fn default_replication_factor(&self) -> i16 {
-        i16::try_from(self.server.node.default_replication_factor).unwrap_or(i16::MAX)
+    /// Returns `default.replication.factor`, if it is set.
+    pub(super) fn given_replication_factor(&self) -> Option<i16> {
+        self.server.given_replicas("default.replication.factor")
     }
 
     /// Returns how long a broker may stay silent before it is fenced.

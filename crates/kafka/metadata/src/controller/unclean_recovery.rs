@@ -190,7 +190,7 @@ impl Controller {
         } else {
             // An acknowledged record was on min.insync.replicas logs, so it was on one of these.
             let compared = partition.replicas.iter().filter(|id| is_not_longer(id)).count();
-            compared + self.effective_min_isr(&topic.name) > partition.replicas.len()
+            compared + self.effective_min_isr(&topic.name, partition) > partition.replicas.len()
                 || last_leaders.next().is_some()
         };
         are_enough && since.is_some_and(|since| now.saturating_sub(since) >= timeout)

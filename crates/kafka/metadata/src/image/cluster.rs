@@ -249,6 +249,8 @@ pub struct ClusterImage {
     pub demoted: BTreeMap<i32, Str>,
     /// The brokers that the controller has found degraded, with the reason.
     pub degraded: BTreeMap<i32, Str>,
+    /// Derived from the registrations, since it is needed for every partition.
+    pub(super) agrees_on_default_min_isr: bool,
 }
 
 impl ClusterImage {
@@ -261,13 +263,6 @@ impl ClusterImage {
         self.broker(id).is_some_and(|broker| broker.is_active())
     }
 
-    /// Returns how many replicas a topic gets with `auto.replication.factor.enable`. Fenced
-    /// brokers count, or a topic created during a restart would keep a single replica.
-    pub fn automatic_replicas(&self) -> i16 {
-        let wanted = 3;
-        if self.brokers.len() >= wanted { wanted as i16 } else { 1 }
-    }
-
     /// Returns the brokers that clients may see: the registered ones that are not fenced, ordered
     /// by id.
     pub fn unfenced(&self) -> impl Iterator<Item = &Arc<BrokerRegistration>> {
@@ -277,21 +272,25 @@ impl ClusterImage {
     pub(crate) fn register_broker(&mut self, record: &RegisterBrokerRecord, offset: i64) {
         let registration = BrokerRegistration::from_record(record, offset);
         self.brokers.insert(registration.id, Arc::new(registration));
+        self.refresh_defaults();
     }
 
     pub(crate) fn unregister_broker(&mut self, id: i32, epoch: i64) -> Result<()> {
         self.broker_mut(id, epoch)?;
         self.brokers.remove(&id);
+        self.refresh_defaults();
         Ok(())
     }
 
     pub(crate) fn register_controller(&mut self, record: &RegisterControllerRecord) {
         let registration = ControllerRegistration::from_record(record);
         self.controllers.insert(registration.id, Arc::new(registration));
+        self.refresh_defaults();
     }
 
     pub(crate) fn unregister_controller(&mut self, id: i32) {
         self.controllers.remove(&id);
+        self.refresh_defaults();
     }
 
     pub(crate) fn set_fenced(&mut self, id: i32, epoch: i64, fenced: bool) -> Result<()> {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use system_topics::hidden::{
-    FORMER_NAME_PREFIX, LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, ORDINARY_TOPIC_PREFIX,
+    FORMER_NAME_PREFIX, GROWING_TOPIC_PREFIX, LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, MIN_ISR_OF_ONE, ORDINARY_TOPIC_PREFIX,
     ORIGIN_PREFIX, TOPIC_CHANGE_PREFIX,
 };
 use system_topics::origin::TopicOrigin;
@@ -25,6 +25,10 @@ pub struct MarksImage {
     pub(crate) left_acls: SharedTree<Str, LeftAclsMark>,
     /// The topics that are named like a service's, but that somebody else has created.
     pub(crate) ordinary_topics: SharedTree<Uuid, ()>,
+    /// The topics that get replicas as the cluster gets brokers.
+    pub(crate) growing_topics: SharedTree<Uuid, ()>,
+    /// A user has set the brokers' `min.insync.replicas` to 1.
+    pub(crate) has_min_isr_of_one: bool,
     /// The topics that are being renamed or repartitioned, or have been.
     pub changed_topics: SharedTree<Uuid, TopicMark>,
     /// The encoded [`TopicOrigin`] of the topics that were restored or failed over.
@@ -75,6 +79,14 @@ impl MarksImage {
         record(format!("{ORDINARY_TOPIC_PREFIX}{id}"), is_marked.then(|| "true".to_owned()))
     }
 
+    pub(crate) fn growing_topic_record(id: Uuid, is_marked: bool) -> MetadataRecord {
+        record(format!("{GROWING_TOPIC_PREFIX}{id}"), is_marked.then(|| "true".to_owned()))
+    }
+
+    pub(crate) fn min_isr_of_one_record(is_marked: bool) -> MetadataRecord {
+        record(MIN_ISR_OF_ONE.to_owned(), is_marked.then(|| "true".to_owned()))
+    }
+
     /// The default mark removes the stored one.
     pub(crate) fn topic_change_record(id: Uuid, mark: &TopicMark) -> MetadataRecord {
         let value = Some(mark.encode()).filter(|it| !it.is_empty());
@@ -113,7 +125,9 @@ impl MarksImage {
         let origins = self.origins.iter().map(|(id, text)| Self::origin_record(*id, Some(text)));
         let names = self.former_names.iter();
         let names = names.map(|(name, id)| Self::former_name_record(name, Some(*id)));
-        acls.chain(ordinary).chain(changed).chain(origins).chain(batches).chain(names)
+        let growing = self.growing_topics.keys().map(|id| Self::growing_topic_record(*id, true));
+        let min_isr = self.has_min_isr_of_one.then(|| Self::min_isr_of_one_record(true));
+        acls.chain(growing).chain(min_isr).chain(ordinary).chain(changed).chain(origins).chain(batches).chain(names)
     }
 }
 
@@ -214,6 +228,19 @@ impl Image {
             let marks = &mut Arc::make_mut(&mut self.marks).origins;
             match &record.value {
                 Some(text) => marks.insert(id, Str::copy_from(text)),
+                None => marks.remove(&id),
+            };
+            return Some(Replayed::Nothing);
+        }
+        if record.name == *MIN_ISR_OF_ONE {
+            Arc::make_mut(&mut self.marks).has_min_isr_of_one = record.value.is_some();
+            return Some(Replayed::Nothing);
+        }
+        if let Some(id) = record.name.strip_prefix(GROWING_TOPIC_PREFIX) {
+            let id: Uuid = id.parse().ok()?;
+            let marks = &mut Arc::make_mut(&mut self.marks).growing_topics;
+            match record.value {
+                Some(_) => marks.insert(id, ()),
                 None => marks.remove(&id),
             };
             return Some(Replayed::Nothing);

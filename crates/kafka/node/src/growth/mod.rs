@@ -1,21 +1,19 @@
-//! What changes in a cluster with `auto.replication.factor.enable` once it has three nodes: the
-//! internal topics get three replicas, a record needs two of them, and nodes that joined become voters.
+//! What changes as a cluster gets nodes: topics get replicas, and nodes that joined become voters.
 
-mod internal_topics;
+mod growing_topics;
 mod lost_voter;
+mod replicas;
 mod voter;
 
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use client_core::{Admin, ConfigChange, Error};
+use client_core::{Admin, Error};
 use config::{Origin, ServerConfig};
 use controller::Metadata;
 use env::{Env, Task};
 use metadata::Image;
-use wire::Str;
 
-use self::internal_topics::InternalTopics;
 use self::voter::Newcomer;
 use crate::cluster_metadata::ClusterMetadata;
 use crate::inter_broker::InterBroker;
@@ -27,10 +25,9 @@ struct Growth {
     config: Arc<ArcSwap<ServerConfig>>,
     metadata: Metadata,
     brokers: InterBroker,
-    topics: InternalTopics,
 }
 
-/// Starts the task of a broker, unless the setting is off.
+/// Starts the task of a broker.
 pub(crate) fn start(
     env: &Env,
     live_config: &Arc<ArcSwap<ServerConfig>>,
@@ -38,22 +35,19 @@ pub(crate) fn start(
     cluster: &ClusterMetadata,
 ) -> Option<Task<()>> {
     let config = live_config.load_full();
-    if !config.node.auto_replication_factor_enable {
-        return None;
-    }
     let growth = Growth {
         env: env.clone(),
         config: Arc::clone(live_config),
         metadata: cluster.metadata.clone(),
         // The broker has started, so these settings are valid.
         brokers: InterBroker::of(&config).ok()?,
-        topics: InternalTopics::of(&config),
     };
-    // The node that formed the cluster lists itself as a voter, also after it was replaced.
-    let is_first =
-        config.static_config().origin("controller.quorum.voters") == Some(&Origin::BuiltIn);
-    let may_vote =
-        (is_first || config.quorum.voters.is_empty()) && config.node.process_roles.controller;
+    // The node that formed the cluster lists itself as a voter, also after it was replaced. Whoever has
+    // named the controllers in a file also chooses the voters.
+    let names = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+    let origins = names.map(|name| config.static_config().origin(name));
+    let is_member = origins.into_iter().flatten().next() == Some(&Origin::BuiltIn);
+    let may_vote = is_member && config.node.process_roles.controller;
     let newcomer = may_vote.then(|| Newcomer {
         quorum: cluster.quorum.status(),
         node_id: config.node.node_id,
@@ -66,7 +60,7 @@ pub(crate) fn start(
                 newcomer.run(&growth).await;
             }
         };
-        tokio::join!(vote, internal_topics::replicate(&growth));
+        tokio::join!(vote, Box::pin(replicas::run(&growth)));
     }))
 }
 
@@ -79,9 +73,4 @@ impl Growth {
     async fn wait_for(&self, condition: impl Fn(&Image) -> bool) -> bool {
         self.metadata.reached().wait_for(|_| condition(&self.metadata.load())).await.is_ok()
     }
-}
-
-async fn require_two_replicas(admin: &Admin, resource_type: i8, name: &Str) -> Result<(), Error> {
-    let change = ("min.insync.replicas".into(), ConfigChange::Set("2".into()));
-    admin.alter_configs(resource_type, name, vec![change]).await
 }

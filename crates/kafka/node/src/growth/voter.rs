@@ -8,19 +8,17 @@ use std::time::Duration;
 
 use client_core::Error;
 use env::watch;
-use metadata::{Image, ResourceType};
+use metadata::Image;
 use quorum_node::{Endpoint, Status};
-use wire::{Str, Uuid};
+use wire::Uuid;
 
+use super::Growth;
 use super::lost_voter::LostVoters;
-use super::{Growth, internal_topics, require_two_replicas};
 
 /// Voters of a cluster that grows by itself.
 pub(super) const VOTERS: usize = 3;
 /// Pause before the next look at a cluster that lacks voters.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
-/// The resource type of brokers in requests about configurations.
-const BROKER_RESOURCE: i8 = 4;
 
 /// A node that may become a voter.
 pub(super) struct Newcomer {
@@ -78,21 +76,12 @@ impl Newcomer {
         if !is_next(&growth.metadata.image(), &voters, self.node_id) {
             return Ok(false);
         }
-        // With two voters, the cluster has grown before, and an operator may have changed the value.
-        if voters.len() == 1 || !has_min_isr(&growth.metadata.image()) {
-            require_two_replicas(&admin, BROKER_RESOURCE, &Str::new()).await?;
-        }
-        internal_topics::add_replicas(growth).await?;
         let endpoint = |e: &Endpoint| (e.name.clone(), e.host.clone(), e.port);
         let endpoints: Vec<_> = self.controllers.iter().map(endpoint).collect();
         admin.add_voter(self.node_id, self.directory_id, &endpoints).await?;
         tracing::info!("this node is now a voter of the metadata quorum");
         Ok(true)
     }
-}
-
-fn has_min_isr(image: &Image) -> bool {
-    image.configs.value(ResourceType::Broker, "", "min.insync.replicas").is_some()
 }
 
 /// Tells whether a node is to become a voter: there are enough nodes for three voters, and it is

@@ -49,7 +49,7 @@ impl Judged {
                     index,
                     replicas: partition.replicas.len(),
                     isr: &partition.isr,
-                    min_in_sync,
+                    min_in_sync: image.min_isr(&topic.name, partition, min_in_sync),
                 });
             }
             if count % 256 == 255 {

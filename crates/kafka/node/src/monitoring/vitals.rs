@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use env::Executor;
+use replication::PartitionFigures;
 
 use super::routes::MetricsPort;
 
@@ -67,7 +68,7 @@ impl MetricsPort {
         for replica in broker.replicas().online() {
             let known = image.topics.partition(replica.topic(), replica.index());
             if let Some(led) = known.filter(|it| it.leader == broker.node_id())
-                && led.isr.len() < replica.settings().min_insync_replicas.min(led.replicas.len())
+                && led.isr.len() < PartitionFigures::of(&replica).min_insync_replicas.min(led.replicas.len())
             {
                 topics.insert(replica.topic().to_string());
             }

@@ -49,9 +49,7 @@ fn topics_are_made_and_deleted_as_the_node_says() {
         assert_eq!(create(world, "a", 1, -1).await.0, invalid, "there is one broker");
         assert_eq!(create(world, "a", 1, 1).await, (0, 1));
     });
-    let as_many_as_there_are =
-        [("default.replication.factor", "2"), ("auto.replication.factor.enable", "true")];
-    with(&as_many_as_there_are, async |world| {
+    with(&[], async |world| {
         assert_eq!(create(world, "a", 1, -1).await, (0, 1));
     });
 }

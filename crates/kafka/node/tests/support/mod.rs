@@ -51,6 +51,16 @@ pub(crate) fn configuration(more: &[(&str, &str)]) -> ServerConfig {
     ServerConfig::new(settings).expect("a configuration")
 }
 
+/// The configuration of a node that `--join` has given its ID and its controller, on host `n{id}`.
+pub(crate) fn member_configuration(id: usize, controller: &str, more: &[(&str, &str)]) -> ServerConfig {
+    let addresses = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
+    let mut settings = vec![("advertised.listeners", &*addresses)];
+    settings.extend(more);
+    let mut settings = configuration(&settings).static_config().clone();
+    settings.join(id as i32, &[controller.to_owned()]);
+    ServerConfig::new(settings).expect("a configuration")
+}
+
 pub(crate) async fn start(env: &Env) -> Node {
     start_with(env, &[]).await
 }

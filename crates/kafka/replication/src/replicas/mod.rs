@@ -338,7 +338,9 @@ impl Replicas {
         if !local.leaders.is_empty() {
             self.led_since.send_replace(Some(self.env.now()));
         }
-        if update.changes.configs_changed(ResourceType::Broker) {
+        if update.changes.configs_changed(ResourceType::Broker)
+            || update.before.has_default_min_isr() != update.after.has_default_min_isr()
+        {
             let topics: Vec<Str> = self.read().keys().cloned().collect();
             topics.iter().for_each(|topic| self.reconfigure(&update.after, topic));
             self.release_placeholders(&update.after);
@@ -365,7 +367,7 @@ impl Replicas {
             return self.reject_log(log, high_watermark, &error);
         }
         self.note_cleanup(&topic.name, &settings);
-        let rules = self.rules(&settings);
+        let rules = self.rules(image, &topic.name, index, &settings);
         let offsets = LogOffsets {
             log_start_offset: log.log_start_offset(),
             log_end_offset: log.log_end_offset(),
@@ -411,6 +413,12 @@ impl Replicas {
         }
         if let Slot::Online(replica) = self.slot(&topic.name, index) {
             self.tell_directory(image, partition, &replica);
+            // The default minimum ISR follows the number of replicas. It must apply to the new ISR.
+            let settings = replica.settings();
+            let rules = self.rules(image, &topic.name, index, &settings);
+            if replica.lock().replica.rules() != rules {
+                replica.reconfigure(settings, rules);
+            }
             let assignment = Assignment {
                 leader: partition.leader,
                 leader_epoch: partition.leader_epoch,
@@ -429,7 +437,8 @@ impl Replicas {
                 Some(restored) => {
                     // The same update may have corrected the retention.
                     let settings = self.settings_of(image, &topic.name);
-                    replica.reconfigure(Arc::clone(&settings), self.rules(&settings));
+                    let rules = self.rules(image, &topic.name, index, &settings);
+                    replica.reconfigure(settings, rules);
                     let may_lead = partition.isr.contains(&self.node_id)
                         || partition.eligible_leader_replicas.contains(&self.node_id);
                     replica.restore_and_assign(restored, may_lead, &assignment, &circumstances);
@@ -507,11 +516,11 @@ impl Replicas {
 
     fn reconfigure(&self, image: &Image, topic: &str) {
         let settings = self.settings_of(image, topic);
-        let rules = self.rules(&settings);
         let Some((name, slots)) = self.slots_of(topic) else { return };
         self.note_cleanup(&name, &settings);
         for slot in slots {
             if let Slot::Online(replica) = slot {
+                let rules = self.rules(image, topic, replica.index(), &settings);
                 replica.reconfigure(Arc::clone(&settings), rules);
             }
         }
@@ -521,9 +530,11 @@ impl Replicas {
         self.read().get_key_value(topic).map(|(name, slots)| (name.clone(), slots.clone()))
     }
 
-    fn rules(&self, settings: &TopicSettings) -> ReplicationRules {
+    fn rules(&self, image: &Image, topic: &str, index: i32, settings: &TopicSettings) -> ReplicationRules {
+        let configured = settings.min_insync_replicas;
+        let partition = image.topics.partition(topic, index);
         ReplicationRules {
-            min_insync_replicas: settings.min_insync_replicas,
+            min_insync_replicas: partition.map_or(configured, |it| image.min_isr(topic, it, configured)),
             replica_lag_time_max_ms: self.replica_lag_time_max_ms,
             silence_max_ms: self.follower_silence_max_ms,
         }

@@ -39,15 +39,6 @@ const DEFAULT: &str = "process.roles=";
 /// address that suits its connection.
 const ADVERTISED: &str = "advertised.listeners";
 
-/// What one node can give. With Kafka's defaults, groups would wait for two more brokers for ever.
-const ALONE: [(&str, &str); 5] = [
-    ("offsets.topic.replication.factor", "1"),
-    ("transaction.state.log.replication.factor", "1"),
-    ("transaction.state.log.min.isr", "1"),
-    ("share.coordinator.state.topic.replication.factor", "1"),
-    ("share.coordinator.state.topic.min.isr", "1"),
-];
-
 /// Whether the program was called as the entry point of an image.
 pub fn is_entry(called: &Path) -> bool {
     let folder = called.parent().and_then(Path::file_name);
@@ -220,11 +211,8 @@ fn complete(settings: &mut StaticConfig) -> Result<(), StartError> {
             settings.set(name, value, Origin::BuiltIn);
         }
     };
-    if is_alone(settings) {
-        ALONE.iter().for_each(|(name, value)| built_in(settings, name, value));
-        if let Some(advertised) = advertised_for(settings) {
-            built_in(settings, ADVERTISED, &advertised);
-        }
+    if is_alone(settings) && let Some(advertised) = advertised_for(settings) {
+        built_in(settings, ADVERTISED, &advertised);
     }
     let roles = settings.get("process.roles").unwrap_or_default();
     let advertised = settings.get(ADVERTISED).map(str::to_owned);

@@ -156,22 +156,6 @@ fn who_says_roles_says_everything_and_listeners_follow_what_is_advertised() {
 }
 
 #[test]
-fn one_node_asks_for_no_replicas_on_others_unless_it_is_told_to() {
-    let one = ("KAFKA_CONTROLLER_QUORUM_VOTERS", "1@localhost:9093");
-    let three = ("KAFKA_CONTROLLER_QUORUM_VOTERS", "1@a:9093,2@b:9093,3@c:9093");
-    let roles = ("KAFKA_PROCESS_ROLES", "broker,controller");
-    let said = ("KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR", "2");
-    for (variables, factor) in [
-        (vec![roles, one], Some("1")),
-        (vec![roles, one, said], Some("2")),
-        (vec![roles, three], None),
-    ] {
-        let container = container("/etc/kafka/docker/run", &[], &variables);
-        check(&container, &[("offsets.topic.replication.factor", factor)]);
-    }
-}
-
-#[test]
 fn images_agree_on_what_underscores_stand_for() {
     let variables = [("KAFKA_A__B", "1"), ("KAFKA_C___D", "2"), ("KAFKA_CFG_E_F", "3")];
     check(

@@ -107,6 +107,8 @@ fn node_options(more: &[(&str, &str)]) -> NodeOptions {
         ("controller.quorum.bootstrap.servers", "broker:9093"),
         ("log.dirs", "/data"),
         ("offsets.topic.replication.factor", "1"),
+        // One broker then has no transactions, and no markers between its records, unless a test asks.
+        ("transaction.state.log.replication.factor", "3"),
         ("group.initial.rebalance.delay.ms", "0"),
     ] {
         settings.set(name, value, Origin::CommandLine);

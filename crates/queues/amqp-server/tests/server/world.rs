@@ -232,7 +232,7 @@ async fn live(
         temporary_bytes_max: 1 << 20,
         connections_max: 100,
         replication_factor: (plan.is_cluster || plan.lacks_brokers).then_some(3),
-        min_insync_replicas: 2,
+        min_insync_replicas: Some(2),
         record_locks_max: 4_000,
         certificate_logins: false,
         owner_check: plan.has_users.then(|| owner_check(&node)),

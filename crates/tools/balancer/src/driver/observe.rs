@@ -52,7 +52,7 @@ pub(super) fn observation(
                 adding: it.adding_replicas.to_vec(),
                 removing: it.removing_replicas.to_vec(),
                 isr: it.isr.to_vec(),
-                min_isr,
+                min_isr: image.min_isr(&topic.name, it, min_isr),
             });
         }
     }

@@ -113,6 +113,7 @@ impl Controller {
             };
             results.push((resource.clone(), changed.map(|mut new| records.append(&mut new))));
         }
+        records.extend(self.min_isr_choice_record(&records, true));
         self.altered(records, results, request.validate_only)
     }
 
@@ -132,6 +133,8 @@ impl Controller {
             let changed = self.replace_configs(target, configs);
             results.push((resource.clone(), changed.map(|mut new| records.append(&mut new))));
         }
+        // Such a request has to repeat the value, whichever setting it is meant to change.
+        records.extend(self.min_isr_choice_record(&records, false));
         self.altered(records, results, request.validate_only)
     }
 

@@ -9,7 +9,7 @@ use wire::Str;
 
 use super::{MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION_ENABLE};
 use crate::controller::Controller;
-use crate::image::{ConfigMap, ResourceType};
+use crate::image::{ConfigMap, Partition, ResourceType};
 
 /// The source of a value. The codes are those of `DescribeConfigs` (kafka-configs 1.5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +60,24 @@ impl Controller {
             .map(|row| self.effective_topic_config(row, Some(of_topic)))
             .collect();
         all.shared_sort_by_key(|it| it.name);
+        all
+    }
+
+    /// The same for a topic that is being created with this first partition.
+    pub(in crate::controller) fn configs_of_new_topic(
+        &self,
+        topic: &str,
+        of_topic: &BTreeMap<Str, Str>,
+        first: Option<&Partition>,
+    ) -> Vec<EffectiveConfig> {
+        let mut all = self.effective_topic_configs(of_topic);
+        if let Some(partition) = first
+            && let Some(entry) = all.iter_mut().find(|it| it.name == MIN_INSYNC_REPLICAS)
+            && entry.source != ConfigSource::Topic
+            && entry.value.as_deref() == Some("1")
+        {
+            entry.value = Some(Str::from(self.image.min_isr(topic, partition, 1).to_string()));
+        }
         all
     }
 
@@ -127,12 +145,12 @@ impl Controller {
         row.parse(&value?).ok().or_else(|| Value::default_of(row))
     }
 
-    /// Returns the number of in-sync replicas below which a topic's ISR is too small. It is never
+    /// Returns the number of in-sync replicas below which a partition's ISR is too small. It is never
     /// above the replication factor (kafka-semantics 38).
-    pub(in crate::controller) fn effective_min_isr(&self, topic: &str) -> usize {
-        let configured = self.configured_min_isr(topic);
+    pub(in crate::controller) fn effective_min_isr(&self, topic: &str, partition: &Partition) -> usize {
+        let configured = self.image.min_isr(topic, partition, self.configured_min_isr(topic));
         match self.image.topics.partition(topic, 0) {
-            Some(partition) => configured.min(partition.replicas.len()),
+            Some(first) => configured.min(first.replicas.len()),
             None => configured,
         }
     }

@@ -11,7 +11,7 @@ use wire::stored::metadata::{ClearElrRecord, ConfigRecord, MetadataRecord};
 use super::MIN_INSYNC_REPLICAS;
 use crate::controller::Controller;
 use crate::controller::error::{Error, Reason, Result};
-use crate::image::ResourceType;
+use crate::image::{MarksImage, ResourceType};
 
 impl Controller {
     /// Refuses a change that would give brokers different values.
@@ -55,6 +55,35 @@ impl Controller {
                 MetadataRecord::ClearElr(ClearElrRecord { topic_name, ..ClearElrRecord::default() })
             })
             .collect()
+    }
+
+    /// Returns the record that notes whether the brokers' value of 1 is now a user's choice, which the
+    /// [default](crate::Image::min_isr) does not replace. `counts_repetition` says whether it is a choice
+    /// to set the value that is stored already.
+    pub(super) fn min_isr_choice_record(
+        &self,
+        records: &[MetadataRecord],
+        counts_repetition: bool,
+    ) -> Option<MetadataRecord> {
+        let change = records.iter().rev().find_map(|record| match record {
+            MetadataRecord::Config(it)
+                if it.name == *MIN_INSYNC_REPLICAS
+                    && it.resource_type == ResourceType::Broker.code() =>
+            {
+                Some(it)
+            }
+            _ => None,
+        })?;
+        let configs = &self.image.configs;
+        let stored = configs.value(ResourceType::Broker, &change.resource_name, MIN_INSYNC_REPLICAS);
+        if !counts_repetition && stored == change.value.as_ref() {
+            return None;
+        }
+        let is_one = change.value.as_ref().is_some_and(|it| it.trim().parse() == Ok(1_i32));
+        let is_marked = self.image.marks.has_min_isr_of_one;
+        // Apache Kafka and earlier releases would list the mark among the settings.
+        let is_due = if is_one { !is_marked && self.image.cluster.grows_topics() } else { is_marked };
+        is_due.then(|| MarksImage::min_isr_of_one_record(is_one))
     }
 
     /// Returns the records that make it safe to turn on eligible leader replicas: they set a value

@@ -12,7 +12,6 @@ use crate::Field;
 const RESERVED: &[&str] = &[
     "advertised.",
     "authorizer.",
-    "auto.replication.factor.enable",
     "broker.id",
     "broker.rack",
     "cluster.bootstrap.",
