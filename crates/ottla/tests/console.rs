@@ -468,7 +468,8 @@ fn replicas_are_moved_at_a_limited_rate() {
         assert!(refused.starts_with("400"), "{refused}");
 
         json(&console, "POST /api/topics", r#"{"name": "wide"}"#).await;
-        let refused = transcript::ask(&console, "POST /api/moves", r#"{"aim": {"empty": 3}}"#).await;
+        let refused =
+            transcript::ask(&console, "POST /api/moves", r#"{"aim": {"empty": 3}}"#).await;
         assert!(refused.starts_with("400") && refused.contains("factor of wide"), "{refused}");
         let allowed = r#"{"aim": {"empty": 3}, "reduce_replicas": true, "preview": true}"#;
         let plan = json(&console, "POST /api/moves", allowed).await;

@@ -161,7 +161,11 @@ fn creatable(
                 ("compression.type", "producer".to_owned()),
                 ("segment.bytes", group.offsets_topic_segment_bytes.to_string()),
             ];
-            (group.offsets_topic_num_partitions, factor("offsets.topic.replication.factor"), settings)
+            (
+                group.offsets_topic_num_partitions,
+                factor("offsets.topic.replication.factor"),
+                settings,
+            )
         }
         TRANSACTION_TOPIC => {
             let transaction = &config.transaction;
@@ -172,7 +176,8 @@ fn creatable(
                 ("segment.bytes", transaction.state_log_segment_bytes.to_string()),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ];
-            settings.extend(min_isr(config.given_replicas("transaction.state.log.min.isr"), replicas));
+            settings
+                .extend(min_isr(config.given_replicas("transaction.state.log.min.isr"), replicas));
             (transaction.state_log_num_partitions, replicas, settings)
         }
         SHARE_TOPIC => {

@@ -35,7 +35,8 @@ impl RemoteMetadataTopic {
     pub fn of(config: &ServerConfig) -> Result<Self, String> {
         let default = Self::default();
         // Whoever has lowered the offsets topic's factor wants no more replicas here.
-        let of_groups = config.given_replicas("offsets.topic.replication.factor").map(|it| it.min(3));
+        let of_groups =
+            config.given_replicas("offsets.topic.replication.factor").map(|it| it.min(3));
         Ok(Self {
             partitions: setting(config, "num.partitions", 1)?.unwrap_or(default.partitions),
             replication_factor: setting(config, "replication.factor", 1)?.or(of_groups),

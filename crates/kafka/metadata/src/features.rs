@@ -161,8 +161,17 @@ pub fn check_supported(name: &str, level: i16) -> Result<(), UnsupportedFeature>
 /// Returns the features with which a broker registers.
 pub fn of_broker() -> impl Iterator<Item = (&'static str, LevelRange)> {
     supported().chain(
-        [ENCRYPTION, JOB_TRANSACTIONS, KEY_GUARDS, LOCKOUTS, REPLICATION_DEFAULTS, TENANTS, TOPIC_CHANGES, TRASH]
-            .map(|name| (name, LevelRange { min: 0, max: 1 })),
+        [
+            ENCRYPTION,
+            JOB_TRANSACTIONS,
+            KEY_GUARDS,
+            LOCKOUTS,
+            REPLICATION_DEFAULTS,
+            TENANTS,
+            TOPIC_CHANGES,
+            TRASH,
+        ]
+        .map(|name| (name, LevelRange { min: 0, max: 1 })),
     )
 }
 

@@ -38,7 +38,8 @@ const OF_THREE_BROKERS: Variables = &[
 
 async fn start_container(env: Env, id: usize, more: Variables) -> Node {
     let given = COMMON.iter().chain(more);
-    let mut environment = Vec::from_iter(given.map(|(name, value)| (name.to_string(), value.to_string())));
+    let mut environment =
+        Vec::from_iter(given.map(|(name, value)| (name.to_string(), value.to_string())));
     environment.push(("KAFKA_NODE_ID".to_owned(), id.to_string()));
     let advertised = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
     environment.push(("KAFKA_ADVERTISED_LISTENERS".to_owned(), advertised));

@@ -167,7 +167,8 @@ fn the_coordinators_spread_over_brokers_that_could_not_lead_at_first() {
 
 #[test]
 fn a_topic_grows_at_a_limited_rate_and_only_where_there_is_room() {
-    let settings = &[("balancer.throttle.bytes.per.second", "200000"), ("log.dirs.min.free.bytes", "1000000")];
+    let settings =
+        &[("balancer.throttle.bytes.per.second", "200000"), ("log.dirs.min.free.bytes", "1000000")];
     on_three_hosts(4, async |hosts, user| {
         let first = start_node_with(&hosts[0], 1, settings).await;
         let env = user.start();
@@ -207,7 +208,8 @@ fn one_of_three_replicas_acknowledges_nothing_unless_a_user_says_so() {
         let cluster = create_topics(&env, &["t"]).await;
         hosts[1..].iter().for_each(SimNode::kill);
         env.sleep(SETTLE).await;
-        let cluster = Cluster::new(cluster.env(), ClientConfig::new("n1:9092", "test").expect("an address"));
+        let cluster =
+            Cluster::new(cluster.env(), ClientConfig::new("n1:9092", "test").expect("an address"));
         assert_eq!(try_produce(&cluster, "a", -1).await.0, ErrorCode::NotEnoughReplicas.code());
         set_for_all_brokers(&cluster, "min.insync.replicas", "1").await;
         env.sleep(Duration::from_secs(1)).await;

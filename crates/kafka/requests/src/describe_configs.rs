@@ -219,12 +219,17 @@ fn describe(
             Ok(entries)
         }
         Some(ResourceType::Broker) => {
-            let mut entries = server.describe_broker(name, &query).map_err(|error| match error {
-                RequestError::InvalidRequest(text) => invalid(text),
-                RequestError::InvalidConfig(text) => Error::new(Reason::InvalidConfig, text),
-            })?;
+            let mut entries =
+                server.describe_broker(name, &query).map_err(|error| match error {
+                    RequestError::InvalidRequest(text) => invalid(text),
+                    RequestError::InvalidConfig(text) => Error::new(Reason::InvalidConfig, text),
+                })?;
             if server.given_replicas(DEFAULT_FACTOR).is_none() && image.cluster.grows_topics() {
-                replace_one(&mut entries, DEFAULT_FACTOR, image.cluster.default_replication_factor());
+                replace_one(
+                    &mut entries,
+                    DEFAULT_FACTOR,
+                    image.cluster.default_replication_factor(),
+                );
             }
             Ok(entries)
         }

@@ -62,7 +62,8 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         connections_max: amqp.max_connections.unsigned_abs(),
         certificate_logins: amqp_tls::has_logins(config),
         // A queue is as available as the state of its share group.
-        replication_factor: config.given_replicas("share.coordinator.state.topic.replication.factor"),
+        replication_factor: config
+            .given_replicas("share.coordinator.state.topic.replication.factor"),
         min_insync_replicas: config.given_replicas("share.coordinator.state.topic.min.isr"),
         record_locks_max: share.max_partition_max_record_locks,
         owner_check: None,

@@ -116,7 +116,8 @@ mod tests {
 
     #[test]
     fn a_broker_gets_only_the_replicas_that_it_has_room_for() {
-        let layout = cluster([partition(0, &[1], 60), partition(1, &[1], 50), partition(2, &[1], 1)]);
+        let layout =
+            cluster([partition(0, &[1], 60), partition(1, &[1], 50), partition(2, &[1], 1)]);
         let moves = plan(&layout, THREE, &[0, 100, 0]);
         let added = Vec::from_iter(moves.iter().map(|it| (it.index, Vec::from_iter(it.added()))));
         assert_eq!(added, [(1, vec![2]), (2, vec![2])]);

@@ -147,7 +147,11 @@ impl Layout {
     }
 
     /// The same among the brokers that are `allowed`.
-    pub(crate) fn best_addition_among(&self, replicas: &[i32], allowed: impl Fn(i32) -> bool) -> Option<i32> {
+    pub(crate) fn best_addition_among(
+        &self,
+        replicas: &[i32],
+        allowed: impl Fn(i32) -> bool,
+    ) -> Option<i32> {
         let brokers = self.brokers.values().filter(|broker| broker.takes_replicas());
         let others = brokers.map(|broker| broker.id).filter(|id| allowed(*id));
         others.filter(|id| !replicas.contains(id)).min_by_key(|id| {

@@ -228,12 +228,10 @@ pub(super) const ROWS: &[Setting] = &[
         "Number of partitions of the offsets topic. Do not change it after the topic is \
              created.",
     ),
-    short("offsets.topic.replication.factor", 3)
-        .at_least(1)
-        .high()
-        .works()
-        .doc("Replication factor of the offsets topic. \
-              Unless it is set, it follows the number of brokers, up to three."),
+    short("offsets.topic.replication.factor", 3).at_least(1).high().works().doc(
+        "Replication factor of the offsets topic. \
+              Unless it is set, it follows the number of brokers, up to three.",
+    ),
     int("offsets.topic.segment.bytes", 104_857_600)
         .at_least(1)
         .high()

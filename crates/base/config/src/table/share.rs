@@ -167,12 +167,10 @@ pub(super) const ROWS: &[Setting] = &[
         .low()
         .internal()
         .doc("Interval at which obsolete records are pruned from the share state topic."),
-    short("share.coordinator.state.topic.replication.factor", 3)
-        .works()
-        .at_least(1)
-        .high()
-        .doc("Replication factor of the share state topic. \
-              Unless it is set, it follows the number of brokers, up to three."),
+    short("share.coordinator.state.topic.replication.factor", 3).works().at_least(1).high().doc(
+        "Replication factor of the share state topic. \
+              Unless it is set, it follows the number of brokers, up to three.",
+    ),
     int("share.coordinator.state.topic.segment.bytes", 104_857_600)
         .works()
         .at_least(1)

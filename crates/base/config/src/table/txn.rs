@@ -58,12 +58,10 @@ pub(super) const ROWS: &[Setting] = &[
         "Number of partitions of the transaction log. Do not change it after the topic is \
              created.",
     ),
-    short("transaction.state.log.replication.factor", 3)
-        .at_least(1)
-        .high()
-        .works()
-        .doc("Replication factor of the transaction log. \
-              Unless it is set, it follows the number of brokers, up to three."),
+    short("transaction.state.log.replication.factor", 3).at_least(1).high().works().doc(
+        "Replication factor of the transaction log. \
+              Unless it is set, it follows the number of brokers, up to three.",
+    ),
     int("transaction.state.log.segment.bytes", 104_857_600)
         .at_least(1)
         .high()

@@ -137,9 +137,7 @@ impl Controller {
 
     /// Whether a new topic gets fewer replicas only because the cluster is still small.
     fn will_grow(&self, topic: &NewTopic, records: &[MetadataRecord]) -> bool {
-        let is_small = |record: &MetadataRecord| {
-            matches!(record, MetadataRecord::Partition(it) if it.replicas.len() < DEFAULT_REPLICAS)
-        };
+        let is_small = |record: &MetadataRecord| matches!(record, MetadataRecord::Partition(it) if it.replicas.len() < DEFAULT_REPLICAS);
         topic.replication_factor == -1
             && topic.assignments.is_empty()
             && self.settings.given_replication_factor().is_none()

@@ -108,9 +108,11 @@ impl World {
     }
 
     fn set_min_isr(&mut self, value: &'static str) {
-        let change = ConfigOp { name: MIN_ISR.into(), kind: OpKind::Set, value: Some(value.into()) };
+        let change =
+            ConfigOp { name: MIN_ISR.into(), kind: OpKind::Set, value: Some(value.into()) };
         let resources = vec![(all_brokers(), vec![change])];
-        let request = IncrementalAlterConfigs { resources, validate_only: false, is_forwarded: true };
+        let request =
+            IncrementalAlterConfigs { resources, validate_only: false, is_forwarded: true };
         let decision = self.controller.incremental_alter_configs(&request);
         self.apply(&decision.expect("a decision").records);
     }
@@ -179,7 +181,8 @@ fn marks_neither_limit_a_request_nor_pile_up() {
     let mut world = World::new(1, &[]);
     let names = (0..RECORDS_PER_REQUEST_MAX / 2).map(|number| format!("t{number}"));
     let topics = names.map(|name| NewTopic { may_describe_configs: false, ..new_topic(&name, -1) });
-    let request = CreateTopics { topics: topics.collect(), validate_only: true, is_forwarded: true };
+    let request =
+        CreateTopics { topics: topics.collect(), validate_only: true, is_forwarded: true };
     assert!(world.controller.create_topics(&request, &mut world.random, &|_| Ok(())).is_ok());
 
     world.apply(&[crate::MarksImage::growing_topic_record(testing::id(9), true)]);

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use system_topics::hidden::{
-    FORMER_NAME_PREFIX, GROWING_TOPIC_PREFIX, LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX, MIN_ISR_OF_ONE, ORDINARY_TOPIC_PREFIX,
-    ORIGIN_PREFIX, TOPIC_CHANGE_PREFIX,
+    FORMER_NAME_PREFIX, GROWING_TOPIC_PREFIX, LAST_BATCHES_PREFIX, LEFT_ACLS_PREFIX,
+    MIN_ISR_OF_ONE, ORDINARY_TOPIC_PREFIX, ORIGIN_PREFIX, TOPIC_CHANGE_PREFIX,
 };
 use system_topics::origin::TopicOrigin;
 use wire::acl::{LITERAL, USER};
@@ -127,7 +127,13 @@ impl MarksImage {
         let names = names.map(|(name, id)| Self::former_name_record(name, Some(*id)));
         let growing = self.growing_topics.keys().map(|id| Self::growing_topic_record(*id, true));
         let min_isr = self.has_min_isr_of_one.then(|| Self::min_isr_of_one_record(true));
-        acls.chain(growing).chain(min_isr).chain(ordinary).chain(changed).chain(origins).chain(batches).chain(names)
+        acls.chain(growing)
+            .chain(min_isr)
+            .chain(ordinary)
+            .chain(changed)
+            .chain(origins)
+            .chain(batches)
+            .chain(names)
     }
 }
 

@@ -26,7 +26,15 @@ const FACTORS: [(&str, &[&str]); 9] = [
             topics::AMQP_TRANSIT,
         ],
     ),
-    ("kafkastore.topic.replication.factor", &[topics::SCHEMAS, topics::SCHEMA_REQUESTS, topics::DEK_REGISTRY_KEYS, topics::SCHEMA_EXPORTERS]),
+    (
+        "kafkastore.topic.replication.factor",
+        &[
+            topics::SCHEMAS,
+            topics::SCHEMA_REQUESTS,
+            topics::DEK_REGISTRY_KEYS,
+            topics::SCHEMA_EXPORTERS,
+        ],
+    ),
     ("connect.config.storage.replication.factor", &[topics::CONNECT_CONFIGS]),
     ("connect.offset.storage.replication.factor", &[topics::CONNECT_OFFSETS]),
     ("connect.status.storage.replication.factor", &[topics::CONNECT_STATUS]),
@@ -76,7 +84,8 @@ impl<'a> GrowingTopics<'a> {
             };
             shortage.has_other_moves |= led().any(|(_, it)| is_moving(it));
             let is_lopsided = is_lopsided(topic, usable);
-            let is_small = |it: &Partition| it.replicas.len() < DEFAULT_REPLICAS || it.is_reassigning();
+            let is_small =
+                |it: &Partition| it.replicas.len() < DEFAULT_REPLICAS || it.is_reassigning();
             if !is_lopsided && !led().any(|(_, it)| is_small(it)) {
                 continue;
             }
@@ -84,8 +93,10 @@ impl<'a> GrowingTopics<'a> {
             let Some(wanted) = internal.or_else(|| self.replicas_of_marked(image, topic)) else {
                 continue;
             };
-            let copying = led().filter(|(_, it)| it.is_reassigning() && it.removing_replicas.is_empty());
-            let copying = copying.map(|(index, it)| ((topic.name.clone(), index), it.partition_epoch));
+            let copying =
+                led().filter(|(_, it)| it.is_reassigning() && it.removing_replicas.is_empty());
+            let copying =
+                copying.map(|(index, it)| ((topic.name.clone(), index), it.partition_epoch));
             shortage.copying.extend(copying);
             let can_grow = |it: &Partition| {
                 it.replicas.len() < wanted

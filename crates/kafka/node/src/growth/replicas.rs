@@ -63,7 +63,8 @@ fn usable_brokers(image: &Image, node_id: i32) -> Vec<(i32, i64)> {
 
 /// The setting shows before the broker has confirmed it.
 fn is_drained(image: &Image, broker: &BrokerRegistration) -> bool {
-    let cordon = image.configs.value(ResourceType::Broker, &broker.id.to_string(), "cordoned.log.dirs");
+    let cordon =
+        image.configs.value(ResourceType::Broker, &broker.id.to_string(), "cordoned.log.dirs");
     !broker.has_uncordoned_directory() || cordon.is_some_and(|it| it.trim() == "*")
 }
 
@@ -81,11 +82,13 @@ impl Progress {
                 tracing::warn!("cannot add replicas on the new brokers: {error}");
                 true
             });
-            let Some(seconds) = pauses.peek().copied().or(is_unfinished.then_some(PAUSE_MAX)) else {
+            let Some(seconds) = pauses.peek().copied().or(is_unfinished.then_some(PAUSE_MAX))
+            else {
                 return;
             };
-            let is_any_done =
-                |image: &Image| self.moving.iter().any(|(key, epoch)| has_ended(image, key, *epoch));
+            let is_any_done = |image: &Image| {
+                self.moving.iter().any(|(key, epoch)| has_ended(image, key, *epoch))
+            };
             tokio::select! {
                 biased;
                 true = growth.wait_for(is_any_done) => growth.env.sleep(BATCH_PAUSE).await,
@@ -134,7 +137,12 @@ impl Progress {
     }
 
     /// Follows the setting while replicas are copied, and removes the throttle afterwards.
-    async fn update_throttle(&mut self, growth: &Growth, image: &Image, is_copying: bool) -> Result<(), Error> {
+    async fn update_throttle(
+        &mut self,
+        growth: &Growth,
+        image: &Image,
+        is_copying: bool,
+    ) -> Result<(), Error> {
         let wanted = growth.config.load().balancer_throttle();
         let stored = image.configs.value(ResourceType::Broker, "", throttle::RATES[0]);
         let own = stored.and_then(|it| throttle::own_rate(it));

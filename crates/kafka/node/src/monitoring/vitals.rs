@@ -68,7 +68,8 @@ impl MetricsPort {
         for replica in broker.replicas().online() {
             let known = image.topics.partition(replica.topic(), replica.index());
             if let Some(led) = known.filter(|it| it.leader == broker.node_id())
-                && led.isr.len() < PartitionFigures::of(&replica).min_insync_replicas.min(led.replicas.len())
+                && led.isr.len()
+                    < PartitionFigures::of(&replica).min_insync_replicas.min(led.replicas.len())
             {
                 topics.insert(replica.topic().to_string());
             }

@@ -52,7 +52,11 @@ pub(crate) fn configuration(more: &[(&str, &str)]) -> ServerConfig {
 }
 
 /// The configuration of a node that `--join` has given its ID and its controller, on host `n{id}`.
-pub(crate) fn member_configuration(id: usize, controller: &str, more: &[(&str, &str)]) -> ServerConfig {
+pub(crate) fn member_configuration(
+    id: usize,
+    controller: &str,
+    more: &[(&str, &str)],
+) -> ServerConfig {
     let addresses = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
     let mut settings = vec![("advertised.listeners", &*addresses)];
     settings.extend(more);

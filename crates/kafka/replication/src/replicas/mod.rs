@@ -530,11 +530,18 @@ impl Replicas {
         self.read().get_key_value(topic).map(|(name, slots)| (name.clone(), slots.clone()))
     }
 
-    fn rules(&self, image: &Image, topic: &str, index: i32, settings: &TopicSettings) -> ReplicationRules {
+    fn rules(
+        &self,
+        image: &Image,
+        topic: &str,
+        index: i32,
+        settings: &TopicSettings,
+    ) -> ReplicationRules {
         let configured = settings.min_insync_replicas;
         let partition = image.topics.partition(topic, index);
         ReplicationRules {
-            min_insync_replicas: partition.map_or(configured, |it| image.min_isr(topic, it, configured)),
+            min_insync_replicas: partition
+                .map_or(configured, |it| image.min_isr(topic, it, configured)),
             replica_lag_time_max_ms: self.replica_lag_time_max_ms,
             silence_max_ms: self.follower_silence_max_ms,
         }

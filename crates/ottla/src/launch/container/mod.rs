@@ -211,7 +211,9 @@ fn complete(settings: &mut StaticConfig) -> Result<(), StartError> {
             settings.set(name, value, Origin::BuiltIn);
         }
     };
-    if is_alone(settings) && let Some(advertised) = advertised_for(settings) {
+    if is_alone(settings)
+        && let Some(advertised) = advertised_for(settings)
+    {
         built_in(settings, ADVERTISED, &advertised);
     }
     let roles = settings.get("process.roles").unwrap_or_default();

@@ -184,7 +184,9 @@ impl Drain {
             }
             _ => "add a broker first".to_owned(),
         };
-        Err(Error::Refused(format!("{error}; {remedy}, or accept fewer replicas with --reduce-replicas")))
+        Err(Error::Refused(format!(
+            "{error}; {remedy}, or accept fewer replicas with --reduce-replicas"
+        )))
     }
 
     /// The flag accepts the loss in the plan, not that of a broker which has gone down since.

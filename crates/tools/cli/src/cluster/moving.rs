@@ -256,7 +256,8 @@ impl<'a> Moving<'a> {
     /// A topic can grow with the cluster while its moves wait. They would take the new replicas away.
     async fn skip_outgrown(&mut self) -> Result<(), Error> {
         let next = self.waiting.iter().take(CHANGES_MAX);
-        let may_grow = next.filter(|it| it.to.len() == it.from.len() && it.from.len() < GROWN_REPLICAS);
+        let may_grow =
+            next.filter(|it| it.to.len() == it.from.len() && it.from.len() < GROWN_REPLICAS);
         let topics = BTreeSet::from_iter(may_grow.map(|it| it.topic.clone()));
         if topics.is_empty() {
             return Ok(());
@@ -277,7 +278,8 @@ impl<'a> Moving<'a> {
             let factor = factors.get(&(topic.clone(), *index)).copied().unwrap_or(0);
             if factor > from.len().max(to.len()) {
                 self.progress.partitions -= 1;
-                self.terminal.print_error(format!("skipped {topic}-{index}: it has got more replicas"));
+                self.terminal
+                    .print_error(format!("skipped {topic}-{index}: it has got more replicas"));
             } else {
                 self.waiting.push_back(change);
             }

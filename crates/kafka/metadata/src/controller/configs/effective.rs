@@ -147,7 +147,11 @@ impl Controller {
 
     /// Returns the number of in-sync replicas below which a partition's ISR is too small. It is never
     /// above the replication factor (kafka-semantics 38).
-    pub(in crate::controller) fn effective_min_isr(&self, topic: &str, partition: &Partition) -> usize {
+    pub(in crate::controller) fn effective_min_isr(
+        &self,
+        topic: &str,
+        partition: &Partition,
+    ) -> usize {
         let configured = self.image.min_isr(topic, partition, self.configured_min_isr(topic));
         match self.image.topics.partition(topic, 0) {
             Some(first) => configured.min(first.replicas.len()),

@@ -75,14 +75,16 @@ impl Controller {
             _ => None,
         })?;
         let configs = &self.image.configs;
-        let stored = configs.value(ResourceType::Broker, &change.resource_name, MIN_INSYNC_REPLICAS);
+        let stored =
+            configs.value(ResourceType::Broker, &change.resource_name, MIN_INSYNC_REPLICAS);
         if !counts_repetition && stored == change.value.as_ref() {
             return None;
         }
         let is_one = change.value.as_ref().is_some_and(|it| it.trim().parse() == Ok(1_i32));
         let is_marked = self.image.marks.has_min_isr_of_one;
         // Apache Kafka and earlier releases would list the mark among the settings.
-        let is_due = if is_one { !is_marked && self.image.cluster.grows_topics() } else { is_marked };
+        let is_due =
+            if is_one { !is_marked && self.image.cluster.grows_topics() } else { is_marked };
         is_due.then(|| MarksImage::min_isr_of_one_record(is_one))
     }
 
