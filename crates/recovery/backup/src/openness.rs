@@ -2,7 +2,7 @@
 
 use client_core::{Admin, BoxFuture, Cluster};
 use wire::acl::ANY;
-use wire::messages::DescribeAclsRequest;
+use wire::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use wire::{ErrorCode, Str};
 
 use crate::metadata::BROKER_RESOURCE;
@@ -27,26 +27,40 @@ impl Openness {
     /// Needs no permission: a cluster that denies a request has an authorizer.
     pub fn read(cluster: &Cluster) -> BoxFuture<'_, Result<Self, Error>> {
         Box::pin(async move {
-            if !has_authorizer(cluster).await? {
+            if !has_authorizer(cluster.call(&acl_probe()).await)? {
                 return Ok(Self::Everything);
             }
             let brokers = brokers::snapshot(cluster, Some(&[])).await?.broker_ids();
             let Some(broker) = brokers.first() else { return Ok(Self::Unknown) };
-            let name = Str::from(broker.to_string());
-            let admin = Admin::new(cluster);
-            let entries = match admin.describe_config_synonyms(BROKER_RESOURCE, &name).await {
-                Err(error) if !error.may_pass() => return Ok(Self::Unknown),
-                entries => entries?,
-            };
-            let entry = entries.iter().find(|it| *it.name == *ALLOW_EVERYONE);
-            // A broker describes it only if it is set, and Apache Kafka then hides its value.
-            Ok(match entry.map(|it| it.value.as_deref()) {
-                Some(None) => Self::Unknown,
-                Some(Some(value)) if value.trim().eq_ignore_ascii_case("true") => {
-                    Self::TopicsWithoutAcls
-                }
-                _ => Self::Nothing,
-            })
+            Self::with_authorizer(cluster, *broker).await
+        })
+    }
+
+    /// As one broker enforces it. That changes only when the broker restarts.
+    pub fn of_broker(cluster: &Cluster, broker: i32) -> BoxFuture<'_, Result<Self, Error>> {
+        Box::pin(async move {
+            if !has_authorizer(cluster.broker(broker).await?.call(&acl_probe()).await)? {
+                return Ok(Self::Everything);
+            }
+            Self::with_authorizer(cluster, broker).await
+        })
+    }
+
+    async fn with_authorizer(cluster: &Cluster, broker: i32) -> Result<Self, Error> {
+        let name = Str::from(broker.to_string());
+        let admin = Admin::new(cluster);
+        let entries = match admin.describe_config_synonyms(BROKER_RESOURCE, &name).await {
+            Err(error) if !error.may_pass() => return Ok(Self::Unknown),
+            entries => entries?,
+        };
+        let entry = entries.iter().find(|it| *it.name == *ALLOW_EVERYONE);
+        // A broker describes it only if it is set, and Apache Kafka then hides its value.
+        Ok(match entry.map(|it| it.value.as_deref()) {
+            Some(None) => Self::Unknown,
+            Some(Some(value)) if value.trim().eq_ignore_ascii_case("true") => {
+                Self::TopicsWithoutAcls
+            }
+            _ => Self::Nothing,
         })
     }
 
@@ -68,17 +82,22 @@ impl Openness {
     }
 }
 
-async fn has_authorizer(cluster: &Cluster) -> Result<bool, Error> {
-    // It matches no ACL of a cluster that has some.
-    let request = DescribeAclsRequest {
+/// It matches no ACL of a cluster that has some.
+fn acl_probe() -> DescribeAclsRequest {
+    DescribeAclsRequest {
         resource_type_filter: ANY,
         pattern_type_filter: ANY,
         principal_filter: Some(Str::new()),
         operation: ANY,
         permission_type: ANY,
         ..DescribeAclsRequest::default()
-    };
-    match cluster.call(&request).await {
+    }
+}
+
+fn has_authorizer(
+    response: Result<DescribeAclsResponse, client_core::Error>,
+) -> Result<bool, Error> {
+    match response {
         Ok(response) => Ok(response.error_code != ErrorCode::SecurityDisabled.code()),
         // A hosted service may lack the request, since it authorizes by other means.
         Err(error) if !error.may_pass() => Ok(true),

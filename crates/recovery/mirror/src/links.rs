@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use backup::Openness;
 use client_core::{BoxFuture, ClientConfig, Cluster, ClusterSnapshot};
 use wire::ErrorCode;
 use wire::extensions::ImportRequest;
@@ -14,7 +13,7 @@ use crate::report::{LinkReport, Phase};
 use crate::rewind::CutAll;
 use crate::state::{Change, Key, LinkState, WITH_PARTS};
 use crate::store::Store;
-use crate::{Error, Scope, SwitchPlan, secrets};
+use crate::{Error, Scope, SwitchPlan, exposure, secrets};
 
 const KEY_POLL: Duration = Duration::from_millis(100);
 const KEY_POLLS: usize = 300;
@@ -124,7 +123,7 @@ impl Links {
         if remote.cluster_id == local.cluster_id && remote.brokers.values().any(is_own) {
             return Err(Error::Rejected(format!("{} is this cluster itself", source.servers)));
         }
-        check_is_as_closed(&link.options, &source.client(self.cluster.env())?, &self.cluster)
+        exposure::check_clusters(&link.options, &source.client(self.cluster.env())?, &self.cluster)
             .await?;
         link.cluster_id.clone_from(&remote.cluster_id);
         if self.store.is_none() {
@@ -279,24 +278,6 @@ impl Links {
             store.write(state.tombstones(name)).await
         })
     }
-}
-
-/// Rejects a mirror that would serve more clients than its source, unless the link is told to leave
-/// out the ACLs.
-pub(crate) async fn check_is_as_closed(
-    options: &LinkOptions,
-    source: &Cluster,
-    mirror: &Cluster,
-) -> Result<(), Error> {
-    if !options.acls {
-        return Ok(());
-    }
-    let unknown = |error| Error::Unavailable(format!("cannot compare the authorizers: {error}"));
-    let of_source = Openness::read(source).await.map_err(unknown)?;
-    let of_mirror = Openness::read(mirror).await.map_err(unknown)?;
-    of_mirror.check_copy_of(of_source).map_err(|error| {
-        Error::Rejected(format!("{error}, or give up the source's ACLs with --acls false"))
-    })
 }
 
 /// Also stores the source's other brokers, since those that were given may be down after a restart.

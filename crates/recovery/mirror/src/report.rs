@@ -6,6 +6,7 @@ use serde::Serialize;
 use crate::access::{Item, Kind};
 use crate::copy::REPORT_INTERVAL_MS;
 use crate::link::{Goal, LinkOptions};
+use crate::old_records;
 use crate::rewind::{CutAll, UNSAVED};
 use crate::state::{LinkState, State, Status};
 
@@ -155,6 +156,8 @@ pub struct TopicReport {
     pub is_first_copy: bool,
     /// The source has another topic of this name now.
     pub is_recreated: bool,
+    /// The source has records below the mirror's log start, as after a restore from its trash.
+    pub lacks_old_records: bool,
     /// The topic has left the link, and accepts writes.
     pub is_promoted: bool,
     /// The link has made the source's topic read-only.
@@ -164,6 +167,13 @@ pub struct TopicReport {
     pub ends: Option<Vec<i64>>,
     /// The partitions whose open transactions were aborted then.
     pub aborted_partitions: Vec<i32>,
+}
+
+impl TopicReport {
+    /// Whether it lacks records that it will not get by catching up.
+    pub fn is_broken(&self) -> bool {
+        self.is_recreated || self.lacks_old_records || !self.stopped_partitions.is_empty()
+    }
 }
 
 impl LinkReport {
@@ -235,6 +245,7 @@ impl LinkReport {
             source_topic_ids: source_topic_ids(state),
         };
         report.add_findings(state, is_copying, now_ms);
+        report.add_old_records(state);
         Some(report)
     }
 
@@ -262,6 +273,25 @@ impl LinkReport {
             writes: mirrors.map(|it| Endpoint::Topic(it.name)).collect(),
             ..JobStatus::default()
         })
+    }
+
+    fn add_old_records(&mut self, state: &LinkState) {
+        for (name, topic) in &state.topics {
+            let Some((index, range)) = topic.missing.first_key_value() else { continue };
+            let count = old_records::count(&topic.missing);
+            let text = format!(
+                "topic {name} lacks old records that the source has ({count}), such as offsets {} to {} \
+                 of partition {index}",
+                range.start,
+                range.end - 1
+            );
+            self.lag_records += if topic.has_left() { 0 } else { count };
+            if topic.has_left() || state.switch.is_some() {
+                self.not_copied.push(text);
+            } else {
+                self.problems.push(format!("{text}; delete the mirror topic to copy it anew"));
+            }
+        }
     }
 
     fn add_findings(&mut self, state: &LinkState, is_copying: bool, now_ms: i64) {
@@ -350,7 +380,8 @@ fn topics(state: &LinkState, status: &Status, now_ms: i64) -> Vec<TopicReport> {
     };
     let report = |(name, topic): (&String, &crate::state::Topic)| {
         let (synced_ms, recreated) = (state.synced_ms(name), status.unmirrored.get(name));
-        let lag_records = status.behind.get(name).map_or(0, |lag| lag.records);
+        let lag_records = status.behind.get(name).map_or(0, |lag| lag.records)
+            + old_records::count(&topic.missing);
         let is_continued = state.link.as_ref().is_some_and(|it| it.continued.contains_key(name));
         let is_first_copy =
             status.behind.contains_key(name) && synced_ms <= topic.since_ms && !is_continued;
@@ -364,6 +395,7 @@ fn topics(state: &LinkState, status: &Status, now_ms: i64) -> Vec<TopicReport> {
             lag_ms: if is_promoted || topic.has_left() { 0 } else { behind_ms.max(0) },
             is_first_copy,
             is_recreated: recreated.is_some(),
+            lacks_old_records: !topic.missing.is_empty(),
             is_promoted: topic.has_left() && !topic.is_opening(),
             is_fenced: state.fences.get(name) == Some(&true),
             stopped_partitions: Vec::new(),

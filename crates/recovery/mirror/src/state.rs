@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use wire::Uuid;
 
 use crate::link::{Link, Part};
+use crate::old_records::OldRecords;
 use crate::rewind::{CutParts, ExactCut, Gap, Jobs, Rewind};
 use crate::services::Services;
 
@@ -51,6 +52,9 @@ pub(crate) struct Topic {
     /// The encoded origin of the source's topic, if it has one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) source_origin: String,
+    /// What the source has below the mirror's log start.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) missing: OldRecords,
     /// The topic's own promotion or failover, before that of the link.
     #[serde(default)]
     pub(crate) switch: Option<Switch>,

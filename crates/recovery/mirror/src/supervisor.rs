@@ -2,10 +2,11 @@
 //! topic.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use backup::Openness;
 use client_core::{Admin, BoxFuture, Cluster, ConfigChange, Placement};
 use env::{Env, Task};
 use metrics::Text;
@@ -52,6 +53,8 @@ pub(crate) struct Context {
     pub(crate) host: Arc<Host>,
     pub(crate) local: Cluster,
     pub(crate) store: Arc<Store>,
+    /// This broker's, once it is known.
+    pub(crate) openness: OnceLock<Openness>,
 }
 
 impl Context {
@@ -207,7 +210,8 @@ impl Service {
             tasks.entry((name.clone(), role)).or_insert_with(|| {
                 let (host, store) = (Arc::clone(&self.host), Arc::clone(&self.store));
                 let local = self.local.separate();
-                let context = Arc::new(Context { name, link: link.clone(), host, local, store });
+                let openness = OnceLock::new();
+                let context = Arc::new(Context { name, link: link.clone(), host, local, store, openness });
                 let task = match role {
                     Role::Copier => self.local.env().spawn("mirror copier", copy::run(context)),
                     Role::Coordinator => {

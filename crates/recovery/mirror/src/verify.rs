@@ -10,7 +10,7 @@ use wire::offset_spec::{EARLIEST, LATEST};
 use crate::layout;
 use crate::reader::Reader;
 use crate::state::Topic;
-use crate::{Error, Links, unmirrored};
+use crate::{Error, Links, old_records, unmirrored};
 
 const TAIL_OFFSETS: i64 = 100;
 
@@ -21,6 +21,8 @@ pub enum Verdict {
     DiffersAt(i64),
     /// The number of keys of a compacted topic whose last values differ.
     KeysDiffer(usize),
+    /// The number of offsets that the source has below the mirror's log start.
+    LacksOldRecords(i64),
     /// The source has no such partition, or the topic was re-created.
     NoSource,
     /// The link selects the source's topic but has no mirror of it, or the mirror was deleted.
@@ -34,7 +36,7 @@ pub struct Verified {
     /// The offsets that both clusters still have.
     pub range: (i64, i64),
     pub records: u64,
-    /// The committed offsets that the source has beyond the range.
+    /// The committed offsets that the source has after the range.
     pub uncopied: i64,
     pub verdict: Verdict,
 }
@@ -125,6 +127,13 @@ impl Verifier {
                 None => offsets(local, (LATEST, true)).await?,
             };
             let source_ends = offsets(source, (LATEST, true)).await?;
+            // The log start of a topic that has left the link is its users' business.
+            let missing = if topic.ends.is_some() {
+                topic.missing.clone()
+            } else {
+                let name = Str::copy_from(&name);
+                Box::pin(old_records::find(local, source, &name, &topic, &[])).await?
+            };
             let mut results = Vec::new();
             for (index, (end, source_end)) in ends.into_iter().zip(source_ends).enumerate() {
                 let at = (Str::copy_from(&name), index as i32);
@@ -135,6 +144,8 @@ impl Verifier {
                 };
                 let result = if source_end < end {
                     (0, Verdict::DiffersAt(source_end))
+                } else if let Some(range) = missing.get(&at.1) {
+                    (0, Verdict::LacksOldRecords(range.end - range.start))
                 } else if topic.tombstone_retention_ms.is_some() {
                     let local_end = offsets(local, (LATEST, true)).await?[index];
                     compare_keys([read(local, local_end), read(source, source_end)], end).await?

@@ -21,6 +21,7 @@ mod restore_gaps;
 mod sampling;
 pub(crate) mod schemas;
 mod settings;
+mod source_restores;
 mod standby;
 mod status;
 mod switch;
@@ -46,18 +47,18 @@ use self::polling::{INTERVAL, Part, Polling};
 use self::restore_gaps::RestoreGaps;
 use self::schemas::SchemaCopier;
 use self::settings::TopicSettings;
+use self::source_restores::SourceRestores;
 use self::standby::Survey;
 use self::status::StatusWriter;
 pub(crate) use self::switch::{abort_transactions, frozen_ends};
 use self::topics::Topics;
 use self::view::Views;
-use crate::Error;
 use crate::error::During as _;
 use crate::journal::Journal;
-use crate::layout;
 use crate::link::Goal;
 use crate::state::{Copied, Status};
 use crate::supervisor::{Context, Running};
+use crate::{Error, exposure, layout};
 
 /// Offsets are unknown for a moment in each election. They are a problem only after this time, or in a
 /// promotion, but count in the lag at once.
@@ -92,6 +93,7 @@ impl Notes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     Source,
+    Exposure,
     Switch,
     Fence,
     Services,
@@ -100,6 +102,7 @@ enum Step {
     Repair,
     Settings,
     Offsets,
+    OldRecords,
     Schemas,
     Groups,
     Cut,
@@ -136,6 +139,7 @@ struct Coordinator {
     settings: TopicSettings,
     lags: Lags,
     restore_gaps: RestoreGaps,
+    source_restores: SourceRestores,
     groups: Groups,
     /// Read before the groups, whose offsets are then at or above them.
     log_starts: SourceStarts,
@@ -182,6 +186,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         settings: TopicSettings::default(),
         lags: context.store.with(&context.name, Lags::stored),
         restore_gaps: RestoreGaps::default(),
+        source_restores: SourceRestores::default(),
         groups: Groups::default(),
         log_starts: SourceStarts::default(),
         ends: LogEnds::default(),
@@ -318,7 +323,7 @@ impl Coordinator {
         self.note_source(views, mode).await;
         self.note_local(views, mode).await;
         self.note_records(views, mode);
-        if !mode.copies {
+        if !mode.copies || !self.may_copy(views).await {
             return self.sample(views, mode).await;
         }
         let has_topics = Box::pin(self.copy_metadata(views, mode)).await;
@@ -334,6 +339,14 @@ impl Coordinator {
             self.notes.insert(Step::ExactCut, Notes::of(advanced));
         }
         Ok(())
+    }
+
+    async fn may_copy(&mut self, views: &Views) -> bool {
+        let source = views.source.describer();
+        let checked = exposure::check_broker(&self.context, source.cluster, source.broker).await;
+        let may_copy = checked.is_ok();
+        self.note(Step::Exposure, checked);
+        may_copy
     }
 
     /// Returns whether the mirror has all topics, with their settings.

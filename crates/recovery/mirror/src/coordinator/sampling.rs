@@ -93,6 +93,7 @@ impl Coordinator {
         let is_mirror = |topic: &str| store.with(name, |state| state.topics.contains_key(topic));
         self.ends.changed.extend(views.local.refresh_offsets(&is_mirror).await);
         self.note_records(views, mode);
+        self.source_restores.changed.extend(self.ends.changed.iter().cloned());
         let filter = link.options.topics.compile()?;
         let sample = store.with(name, |state| {
             let input = Input {
@@ -107,6 +108,10 @@ impl Coordinator {
             self.ends.sample(&input, &mut self.lags)
         })?;
         Box::pin(self.restore_gaps.recount(views, &self.ends, &mut self.lags)).await;
+        let is_exposed = self.notes.get(&Step::Exposure).is_some_and(|it| !it.problems.is_empty());
+        let checked = self.source_restores.check(context, views, mode.copies && !is_exposed);
+        let notes = Box::pin(checked).await;
+        self.notes.insert(Step::OldRecords, notes);
         if sample.has_new_source {
             self.watched_since_ms = context.now_ms();
         }

@@ -79,6 +79,7 @@ impl SchemaCopier {
             if !polled.during(format!("read topic {SCHEMAS}"))?.is_empty() {
                 let topics = Some(std::slice::from_ref(&at.0));
                 let remote = layout::source(&source, topics, &context.link.cluster_id).await?;
+                crate::exposure::check_broker(context, &source, None).await?;
                 self.copy(context, &source, &remote).await?;
             }
         }

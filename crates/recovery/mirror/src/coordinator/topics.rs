@@ -17,6 +17,7 @@ use crate::Error;
 use crate::error::During as _;
 use crate::gate::{self, GATE, Settings};
 use crate::layout;
+use crate::old_records::OldRecords;
 use crate::state::{Change, Key, Topic, id_text};
 use crate::supervisor::Context;
 
@@ -304,8 +305,8 @@ async fn adopt(
     Ok((!is_empty).then(|| continued_ms.unwrap_or(0)))
 }
 
-/// Copies a compacted topic anew if it may have missed tombstones. One that has never caught up stays
-/// stopped, since the next copy would end the same way.
+/// Copies a topic anew if it may have missed tombstones, or lacks restored records. One that has never
+/// caught up stays stopped, since the next copy would end the same way.
 pub(super) async fn repair(context: &Context, remote: &ClusterSnapshot) -> Result<Notes, Error> {
     let Context { name: link, store, local, .. } = context;
     let due = store.with(link, |state| {
@@ -328,15 +329,13 @@ pub(super) async fn repair(context: &Context, remote: &ClusterSnapshot) -> Resul
         topics.find(is_due).map(|(name, topic)| (Str::copy_from(name), topic.clone()))
     });
     if let Some((name, topic)) = due {
-        tracing::warn!(
-            "mirror link {link}: topic {name} may have missed tombstones, and is copied anew"
-        );
+        tracing::warn!("mirror link {link}: topic {name} is copied anew");
         standby::empty(context, &name, topic.partitions).await?;
         gate::set(local, &name, Some(link)).await?;
         let (now_ms, partitions) = (context.now_ms(), 0..topic.partitions);
-        let mut changes = vec![
-            Key::Topic(&name).put(link, &Topic { since_ms: now_ms, added_ms: now_ms, ..topic }),
-        ];
+        let missing = OldRecords::new();
+        let emptied = Topic { since_ms: now_ms, added_ms: now_ms, missing, ..topic };
+        let mut changes = vec![Key::Topic(&name).put(link, &emptied)];
         changes
             .extend(partitions.map(|index| Key::Finding(&format!("{name}/{index}")).remove(link)));
         store.write(changes).await?;

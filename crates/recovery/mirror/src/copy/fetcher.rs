@@ -24,11 +24,11 @@ use super::fetchers::{Inbox, UPDATED_PARTITIONS_MIN};
 use super::session::Session;
 use super::target::Target;
 use super::{Assigned, FetcherId, Role, Shared};
-use crate::Error;
 use crate::error::During as _;
 use crate::layout::check_identity;
 use crate::rewind::Gap;
 use crate::state::{Finding, Key, id_text};
+use crate::{Error, exposure};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 const WAIT: Duration = Duration::from_secs(5);
@@ -114,13 +114,14 @@ impl Fetcher {
         }
     }
 
-    /// Connects, and makes sure that the broker is one of the link's source.
+    /// Connects, and makes sure that the broker is one of the link's source, and may be copied.
     async fn connect(&self) -> Result<(Connection, i16), Error> {
         let step = format!("reach broker {} of the source", self.id.broker);
         let connection = self.source.broker(self.id.broker).await.during(&step)?;
         let nothing = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
         let found = connection.call(&nothing).await.during(&step)?.cluster_id.unwrap_or_default();
         check_identity(&found, &self.shared.context.link.cluster_id)?;
+        exposure::check_broker(&self.shared.context, &self.source, Some(self.id.broker)).await?;
         let has_ids = self.assigned.iter().all(|it| it.source_id != Uuid::ZERO);
         let version =
             connection.version(ApiKey::Fetch, if has_ids { i16::MAX } else { WITH_EPOCHS });

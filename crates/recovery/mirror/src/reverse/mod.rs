@@ -21,11 +21,10 @@ use crate::coordinator::reserved_ids;
 use crate::coordinator::schemas::{self, Stray};
 use crate::error::During as _;
 use crate::link::{Goal, Link, LinkOptions};
-use crate::links::check_is_as_closed;
 use crate::rewind::Jobs;
 use crate::state::{LinkState, id_text};
 use crate::switch_plan::listed;
-use crate::{Error, Links, layout, unmirrored};
+use crate::{Error, Links, exposure, layout, unmirrored};
 
 /// Offsets of the old source that the new one lacks, or has aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,7 +79,7 @@ impl Reversal {
             links.check_brokers().await?;
             check_is_not_active(&links, name, &link)?;
             let options = LinkOptions { replication_factor: None, ..link.options };
-            check_is_as_closed(&options, new, old).await?;
+            exposure::check_clusters(&options, new, old).await?;
             let new_layout = layout::local(new, None).await?;
             let access =
                 Box::pin(access::compare(&options, &state, [old, new], &new_layout)).await?;

@@ -127,6 +127,7 @@ fn topics(context: &mut Context<'_>, topics: &[TopicReport]) -> Result<(), Error
         {
             _ if topic.is_promoted => ("promoted".to_owned(), Tint::Good),
             _ if topic.is_recreated => ("re-created in the source".to_owned(), Tint::Bad),
+            _ if topic.lacks_old_records => ("lacks old records".to_owned(), Tint::Bad),
             (0, _, _) if topic.is_first_copy => ("first copy".to_owned(), Tint::Warning),
             (0, 0, 0) => ("in sync".to_owned(), Tint::Good),
             (0, _, _) => ("behind".to_owned(), Tint::Warning),

@@ -43,6 +43,9 @@ pub(super) async fn run(
             Verdict::KeysDiffer(count) => {
                 (format!("differs in {}", counted(count as u64, "key")), Tint::Bad)
             }
+            Verdict::LacksOldRecords(count) => {
+                (format!("lacks {}", counted(count, "old record")), Tint::Bad)
+            }
             Verdict::NoSource => ("deleted or re-created in the source".to_owned(), Tint::Bad),
             Verdict::NoMirror => ("not mirrored".to_owned(), Tint::Bad),
         };

@@ -13,6 +13,7 @@ interface MirrorTopic {
   lag_ms: number;
   is_first_copy: boolean;
   is_recreated: boolean;
+  lacks_old_records: boolean;
   is_promoted: boolean;
   stopped_partitions: number[];
 }
@@ -70,6 +71,7 @@ function TopicState({ topic }: { topic: MirrorTopic }): JSX.Element {
   if (topic.stopped_partitions.length > 0) return <State tone="bad">{count(topic.stopped_partitions.length)} stopped</State>;
   if (topic.is_promoted) return <State tone="quiet">Promoted</State>;
   if (topic.is_recreated) return <State tone="bad">Re-created in the source</State>;
+  if (topic.lacks_old_records) return <State tone="bad">Lacks old records</State>;
   if (topic.is_first_copy) return <State tone="warn">First copy</State>;
   if (topic.lag_records > 0 || topic.lag_ms > 0) return <State tone="warn">{duration(topic.lag_ms)} behind</State>;
   return <State tone="good">In sync</State>;
@@ -109,7 +111,7 @@ function LinkSection({ link, now, mayStart, onChange }: { link: Link; now: numbe
           { name: "Source", value: link.source, note: hasEnded ? undefined : link.contact_ms === null ? "No contact yet" : `Last contact ${duration(now - link.contact_ms)} ago` },
           { name: hasEnded ? "Missing" : "A failover now loses", value: link.contact_ms === null ? "Unknown" : plural(link.lag_records, "record"), tone: link.lag_records > 0 ? "warn" : undefined, note: "Plus any since the last contact" },
           { name: "Time lag", value: isFirstCopy ? "Unknown" : duration(link.lag_ms), note: isFirstCopy ? "First copy unfinished" : undefined },
-          { name: "Exact cut", value: link.cut_ms === null ? "None" : `${duration(Math.max(0, now - link.cut_ms))} ago`, note: "Where queries continue after a failover" },
+          { name: "Exact cut", value: link.cut_ms === null ? "None" : `${duration(Math.max(0, now - link.cut_ms))} ago`, note: "Where a failover ends transactions and queries" },
           { name: "Groups", value: count(link.groups) },
           { name: "Follows deletions", value: link.options.deletions ? "All" : "Only by SQL" },
         ]}
