@@ -13,6 +13,9 @@ pub enum Error {
     /// The request cannot be carried out as it is.
     #[error("{0}")]
     Rejected(String),
+    /// The caller has to say whether the source is fenced.
+    #[error(transparent)]
+    SourceAlive(#[from] backup::SourceAlive),
     /// It may succeed later.
     #[error("{0}")]
     Unavailable(String),

@@ -13,6 +13,7 @@
 //! - An append names the log end that it expects, so none is ever repeated.
 //! - A group's offsets are copied only once the mirror has all that the source held when they were read.
 //! - An exact cut is stored only once the mirror has all of it, and no broker compacts past it.
+//! - A failover ends every transaction at the exact cut, if the link has one.
 //! - A promotion stops the source's services before it starts this cluster's.
 
 mod access;
@@ -21,6 +22,7 @@ mod coordinator;
 mod copy;
 mod error;
 mod exposure;
+mod fencing;
 mod gate;
 mod journal;
 mod layout;
@@ -42,6 +44,7 @@ pub mod truncate;
 mod unmirrored;
 mod verify;
 
+pub use backup::Fencing;
 pub use claims::Claim;
 pub use error::Error;
 pub use link::{Filter, LinkOptions, Source};

@@ -158,9 +158,18 @@ pub(crate) struct Link {
     /// With [`Goal::Reversed`]: the old source has no link yet, and had these `used_offsets`.
     #[serde(default)]
     pub(crate) reversing: Option<BTreeMap<String, Vec<i64>>>,
-    /// With [`Goal::Failover`]: all topics end at the exact cut.
+    /// With [`Goal::Failover`]: the command saves the records after the exact cut.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cut_all: Option<CutAll>,
+    /// With `cut_all`: only queries and the topics with later transactions go back, as without it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) keeps_other_topics: bool,
+}
+
+impl Link {
+    pub(crate) fn cuts_all_topics(&self) -> bool {
+        self.cut_all.is_some() && !self.keeps_other_topics
+    }
 }
 
 /// Topics and groups that leave a link while it goes on.

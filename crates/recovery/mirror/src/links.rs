@@ -10,8 +10,8 @@ use crate::error::During as _;
 use crate::layout::{self, check_identity};
 use crate::link::{Goal, Link, LinkOptions, Source, check_name};
 use crate::report::{LinkReport, Phase};
-use crate::rewind::CutAll;
-use crate::state::{Change, Key, LinkState, WITH_PARTS};
+use crate::rewind::{self, CutAll};
+use crate::state::{Change, Key, LinkState};
 use crate::store::Store;
 use crate::{Error, Scope, SwitchPlan, exposure, secrets};
 
@@ -55,7 +55,7 @@ impl Links {
         })
     }
 
-    fn now_ms(&self) -> i64 {
+    pub(crate) fn now_ms(&self) -> i64 {
         self.cluster.env().clock().wall_ms()
     }
 
@@ -203,17 +203,31 @@ impl Links {
     ///
     /// # Errors
     /// There is no such link, or the scope selects nothing.
-    pub fn plan(&self, name: &str, command: Command, scope: &Scope) -> Result<SwitchPlan, Error> {
-        SwitchPlan::new(&self.find(name)?.2, &self.report(name)?, command, scope)
+    pub fn plan<'a>(
+        &'a self,
+        name: &'a str,
+        command: Command,
+        scope: &'a Scope,
+    ) -> Call<'a, SwitchPlan> {
+        Box::pin(async move {
+            let state = Box::new(self.find(name)?.2);
+            let mut tails = rewind::Tails::default();
+            if command == Command::Failover && scope.is_whole() {
+                tails = Box::pin(rewind::Tails::read(&self.cluster, &state)).await?;
+            }
+            SwitchPlan::new(&state, &self.report(name)?, command, scope, &tails)
+        })
     }
 
     /// Gives a command for the link or a part of it, in place of a promotion that is still waiting.
     ///
     /// # Errors
-    /// The link has stopped, the scope selects nothing, or the state topic cannot be written.
+    /// The link has stopped, the scope selects nothing or does not [decide](Self::decide_fence) about a
+    /// source that runs, or the state topic cannot be written.
     pub fn switch<'a>(&'a self, name: &'a str, command: Command, scope: &'a Scope) -> Call<'a, ()> {
         Box::pin(async move {
             self.find(name)?.0.catch_up().await?;
+            let fences = self.decide_fence(name, command, scope).await?;
             let ((store, link, state), phase) = (self.find(name)?, self.report(name)?.phase);
             let part = scope.part(&state, command)?;
             let is_unsaved = link.cut_all == Some(CutAll::Unsaved);
@@ -242,14 +256,7 @@ impl Links {
                 (Command::Promote, _) => Goal::Promote,
                 (Command::Failover, _) => Goal::Failover,
             };
-            if (part.is_some() || scope.fence)
-                && state.status.is_some_and(|it| it.version < WITH_PARTS)
-            {
-                return Err(Error::Rejected(
-                    "the brokers are too old to fence a source or to promote a part".to_owned(),
-                ));
-            }
-            let link = Link { goal, part, fences: scope.fence, cut_all: None, ..link };
+            let link = Link { goal, part, fences, cut_all: None, keeps_other_topics: false, ..link };
             store.write(vec![Key::Link.put(name, &link)]).await
         })
     }

@@ -13,7 +13,7 @@ use crate::state::{LinkState, State, Status};
 /// A status that is older has no coordinator.
 const STALE_MS: i64 = 120_000;
 /// An unchanged status is written every 10 s. The age of one that is older than this counts as lag.
-const OVERDUE_MS: i64 = 15_000;
+pub(crate) const OVERDUE_MS: i64 = 15_000;
 /// Records that were lost to the source's retention count as a problem this long, to raise an alert.
 const LOSS_ALERT_MS: i64 = 3_600_000;
 const TOPIC_IDS_MAX: usize = 16;
@@ -91,7 +91,7 @@ pub struct LinkReport {
     pub is_switching_part: bool,
     /// The groups that have left the link.
     pub promoted_groups: Vec<String>,
-    /// The time of the exact cut that a failover takes, or took, queries back to.
+    /// The time of the exact cut that a failover takes, or took, queries and transactions back to.
     pub cut_ms: Option<i64>,
     /// What a failover does not, or did not, take back exactly.
     pub inexact: Vec<String>,
@@ -205,6 +205,7 @@ impl LinkReport {
         not_copied.extend(unmirrored.map(|(name, records)| {
             format!("the source's topic {name} has no mirror (records: {records})")
         }));
+        not_copied.extend(crate::rewind::unsaved_records(state));
         let is_switching_part = state.switch.is_none()
             && (state.waiting_part().is_some() || state.topics.values().any(|it| it.is_opening()));
         let is_unfenced = phase == Phase::FailedOver && state.fences.values().any(|is_set| !is_set);

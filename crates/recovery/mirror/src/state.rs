@@ -13,10 +13,9 @@ use crate::rewind::{CutParts, ExactCut, Gap, Jobs, Rewind};
 use crate::services::Services;
 
 /// Of the coordinator.
-pub(crate) const VERSION: u32 = WITH_EXACT_CUTS;
-/// The first version with parts and fences.
-pub(crate) const WITH_PARTS: u32 = 1;
-pub(crate) const WITH_EXACT_CUTS: u32 = 2;
+pub(crate) const VERSION: u32 = WITH_WHOLE_TRANSACTIONS;
+/// The first version whose failover takes transactions back to the cut.
+pub(crate) const WITH_WHOLE_TRANSACTIONS: u32 = 3;
 
 /// A topic ID as text, or "" where a cluster has none.
 pub(crate) fn id_text(id: Uuid) -> String {

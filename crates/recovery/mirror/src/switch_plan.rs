@@ -1,29 +1,34 @@
 //! What a promotion or a failover is for, and what it will do. It does no I/O.
 
-use serde::{Deserialize, Serialize};
+use backup::Fencing;
 use sorting::CollectMap as _;
 
 use crate::coordinator::schemas::has_schemas;
 use crate::link::{Filter, Part};
+use crate::rewind::Tails;
 use crate::state::LinkState;
 use crate::{Command, Error, LinkReport};
 
 const NAMES_MAX: usize = 20;
 
 /// Without topics and groups, it is the whole link.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
+#[derive(Clone, Debug, Default)]
 pub struct Scope {
     /// Regular expressions.
     pub topics: Vec<String>,
     pub groups: Vec<String>,
-    /// Makes the topics read-only in the source.
-    pub fence: bool,
+    /// Whether the topics become read-only in the source.
+    pub fence: Fencing,
 }
 
 impl Scope {
     pub fn is_whole(&self) -> bool {
         self.topics.is_empty() && self.groups.is_empty()
+    }
+
+    /// A switch that does not say so fences, or is rejected.
+    fn fences(&self) -> bool {
+        self.fence != Fencing::NoFence
     }
 
     pub(crate) fn part(&self, state: &LinkState, command: Command) -> Result<Option<Part>, Error> {
@@ -70,7 +75,7 @@ fn matching<'a>(
     Ok(found)
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default)]
 pub struct SwitchPlan {
     pub steps: Vec<String>,
     pub warnings: Vec<String>,
@@ -78,6 +83,12 @@ pub struct SwitchPlan {
     pub topics: Vec<String>,
     /// The groups that leave a link that goes on.
     pub groups: Vec<String>,
+    /// The topics that a failover takes back to the cut for their transactions.
+    pub cut_topics: Vec<String>,
+    /// Whether a failover removes records that no job writes again, or may do so.
+    pub removes_records: bool,
+    /// What a failover loses, as sentences.
+    pub loss: Option<String>,
 }
 
 impl SwitchPlan {
@@ -86,6 +97,7 @@ impl SwitchPlan {
         report: &LinkReport,
         command: Command,
         scope: &Scope,
+        tails: &Tails,
     ) -> Result<Self, Error> {
         let part = scope.part(state, command)?;
         let moves = |name: &&String| {
@@ -104,15 +116,17 @@ impl SwitchPlan {
         let started = listed(&started);
         if command == Command::Promote {
             plan.steps.extend(started.as_ref().map(|it| format!("Stop in the source: {it}.")));
-            let fenced = if scope.fence { listed(&plan.topics) } else { pushed };
+            let fenced = if scope.fences() { listed(&plan.topics) } else { pushed };
             plan.steps.extend(fenced.map(|it| format!("Make read-only in the source: {it}.")));
             plan.add_promotion(state, report, scope)?;
         } else {
             plan.add_failover(report, scope, started.as_deref());
             plan.add_cut(state, report, part.is_none());
+            plan.add_transactions(report, tails, part.is_none());
+            plan.loss = Some(plan.describe_loss(report, tails, part.is_none()));
         }
-        let SwitchPlan { steps, warnings, topics, groups } = &mut plan;
-        if scope.fence && part.is_none() && state.schemas.is_some() {
+        let SwitchPlan { steps, warnings, topics, groups, .. } = &mut plan;
+        if scope.fences() && part.is_none() && state.schemas.is_some() {
             let text = "Leave the source's registry writable. Its later schemas are not copied, so \
                         restart clients with this cluster's registry.";
             steps.push(text.to_owned());
@@ -140,11 +154,11 @@ impl SwitchPlan {
         report: &LinkReport,
         scope: &Scope,
     ) -> Result<(), Error> {
-        let SwitchPlan { steps, warnings, topics, groups } = self;
+        let SwitchPlan { steps, warnings, topics, groups, .. } = self;
         let wait =
             "Wait until the source is idle for 2 s, no transaction is open and all is copied.";
         steps.push(wait.to_owned());
-        if !scope.fence && !topics.is_empty() {
+        if !scope.fences() && !topics.is_empty() {
             let text = "stop the source's producers, or use --fence: later records are not copied";
             warnings.push(text.to_owned());
         }
@@ -168,7 +182,7 @@ impl SwitchPlan {
     }
 
     fn add_failover(&mut self, report: &LinkReport, scope: &Scope, started: Option<&str>) {
-        if scope.fence {
+        if scope.fences() {
             self.steps.push("Make the source's topics read-only, now or when it returns.".into());
         } else if let Some(started) = started {
             self.warnings.push(format!(
@@ -191,19 +205,17 @@ impl SwitchPlan {
 
     fn add_cut(&mut self, state: &LinkState, report: &LinkReport, is_whole: bool) {
         let SwitchPlan { steps, warnings, .. } = self;
-        let cuts_all = state.link.as_ref().is_some_and(|it| it.cut_all.is_some());
+        let cuts_all = state.link.as_ref().is_some_and(|it| it.cuts_all_topics());
         if report.groups > 0 && !cuts_all {
-            let text = "groups read their last records again, so applications can process those \
-                        twice, also with exactly-once";
-            warnings.push(text.to_owned());
+            let text = "groups read their last records again, so applications can process those twice";
+            let has_cut = is_whole && report.cut_ms.is_some();
+            warnings.push(format!("{text}{}", if has_cut { "" } else { ", also with exactly-once" }));
         }
         if !is_whole {
             return;
         }
         warnings.extend(report.inexact.iter().cloned());
-        if let Some(cut_ms) = report.cut_ms {
-            let age = (report.contact_ms.unwrap_or(cut_ms) - cut_ms).max(0) / 1_000;
-            let cut = format!("the exact cut {age} s before the last contact");
+        if let Some(cut) = describe_cut(report) {
             let queries = Vec::from_iter(state.jobs.iter().flat_map(|it| &it.queries.units));
             let names = listed(queries.iter().map(|it| &it.name));
             steps.extend(cuts_all.then(|| {
@@ -227,6 +239,57 @@ impl SwitchPlan {
             warnings.push(text.to_owned());
         }
     }
+
+    fn add_transactions(&mut self, report: &LinkReport, tails: &Tails, is_whole: bool) {
+        let Some(cut) = describe_cut(report).filter(|_| is_whole) else {
+            let why = if is_whole { "the link has no exact cut" } else { "a part has no exact cut" };
+            self.warnings.push(format!(
+                "the last transactions can be missing from some partitions, because {why}"
+            ));
+            return;
+        };
+        self.cut_topics = tails.records.keys().cloned().collect();
+        self.removes_records = !tails.records.is_empty() || !tails.unknown.is_empty();
+        self.steps.extend(listed(&self.cut_topics).map(|it| {
+            let removed = records(tails.records.values().sum());
+            format!("Take all groups and these topics back to {cut}, which removes {removed}: {it}.")
+        }));
+        self.warnings.extend(tails.unknown.iter().take(NAMES_MAX).map(|(name, error)| {
+            format!("topic {name} goes back to the cut if it has later transactions: {error}")
+        }));
+    }
+
+    fn describe_loss(&self, report: &LinkReport, tails: &Tails, is_whole: bool) -> String {
+        if report.contact_ms.is_none() {
+            return "The loss is unknown, because the link has not reached its source.".to_owned();
+        }
+        // The names are in order.
+        let moved = || report.topics.iter().filter(|it| self.topics.binary_search(&it.name).is_ok());
+        // The link's lag also has the source's topics without a mirror.
+        let uncopied =
+            if is_whole { report.lag_records } else { moved().map(|it| it.lag_records).sum() };
+        let lag = moved().map(|it| it.lag_ms).max().unwrap_or(0) as f64 / 1_000.0;
+        let mut text = format!(
+            "This loses {} that the mirror lacks (time lag {lag:.1} s), plus any written since the \
+             last contact.",
+            records(uncopied)
+        );
+        if !tails.records.is_empty() {
+            let removed = records(tails.records.values().sum());
+            text += &format!(" It also removes {removed} after the cut, to keep transactions whole.");
+        }
+        text
+    }
+}
+
+fn records(count: i64) -> String {
+    format!("{count} record{}", if count == 1 { "" } else { "s" })
+}
+
+fn describe_cut(report: &LinkReport) -> Option<String> {
+    let cut_ms = report.cut_ms?;
+    let age = (report.contact_ms.unwrap_or(cut_ms) - cut_ms).max(0) / 1_000;
+    Some(format!("the exact cut {age} s before the last contact"))
 }
 
 /// `None` without names.

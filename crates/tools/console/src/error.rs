@@ -94,10 +94,20 @@ impl From<backup::Error> for Error {
     }
 }
 
+/// Names the console's choices, and the command line's flags for them.
+pub(crate) fn source_alive(alive: &backup::SourceAlive) -> String {
+    format!(
+        "The source still runs ({}), so both clusters would accept writes. Choose whether to fence \
+         it (--fence), or to leave it writable (--no-fence).",
+        alive.sign
+    )
+}
+
 impl From<mirror::Error> for Error {
     fn from(error: mirror::Error) -> Self {
         let status = match &error {
             mirror::Error::Cluster { source, .. } => Self::from(source).status,
+            mirror::Error::SourceAlive(alive) => return Self::new(409, source_alive(alive)),
             mirror::Error::Rejected(_) => 409,
             mirror::Error::Unavailable(_) => 503,
         };

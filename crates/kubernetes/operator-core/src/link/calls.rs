@@ -115,7 +115,8 @@ pub struct Switch {
     pub cluster: ClusterRef,
     pub name: String,
     pub state: State,
-    pub fence: bool,
+    /// Without it, a promotion or failover fails if the source runs.
+    pub fence: Option<bool>,
 }
 
 impl Call for Switch {

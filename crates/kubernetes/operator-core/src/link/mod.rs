@@ -106,7 +106,7 @@ fn switch(pass: &Pass<'_>, cluster: Cluster<'_>, spec: &Spec, link: &Link) -> St
     if link.is_switching() && !state.is_final() && applied != json!(State::Promoted) {
         return Err(waiting(pass, "Switching", "a promotion that this resource has not begun"));
     }
-    let fence = spec.fence && state.is_final();
+    let fence = spec.fence.filter(|_| state.is_final());
     pass.call(&Switch { cluster: cluster.reference(), name: name(pass), state, fence })?;
     pass.event("StateChanged", format!("the link's state is now {}", json!(state)));
     pass.status(APPLIED_STATE, json!(state));
@@ -162,7 +162,7 @@ fn delete(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
     }
     if !link.is_final() {
         let state = State::Paused;
-        pass.call(&Switch { cluster: cluster.reference(), name: name(pass), state, fence: false })?;
+        pass.call(&Switch { cluster: cluster.reference(), name: name(pass), state, fence: None })?;
     }
     pass.call(&Delete { cluster: cluster.reference(), name: name(pass) })
 }

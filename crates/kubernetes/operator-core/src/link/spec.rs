@@ -10,7 +10,7 @@ pub(super) struct Spec {
     pub(super) source: Connection,
     pub(super) options: Value,
     pub(super) state: State,
-    pub(super) fence: bool,
+    pub(super) fence: Option<bool>,
 }
 
 impl Spec {
@@ -51,7 +51,7 @@ impl Spec {
             source: Connection::read(&source),
             options,
             state: serde_json::from_value(state.into()).unwrap_or(State::Mirroring),
-            fence: spec.get("fence").bool() == Some(true),
+            fence: spec.get("fence").bool(),
         };
         pass.accept(&reader).map(|()| found)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mirror::{Command, Links, Scope, Source};
+use mirror::{Command, Fencing, Links, Scope, Source};
 use operator_core::Failure;
 use operator_core::cluster::ClusterRef;
 use operator_core::link::calls::{
@@ -64,8 +64,18 @@ pub(super) async fn switch(io: &Io, call: Switch) -> Result<(), Failure> {
         State::Promoted => Command::Promote,
         State::FailedOver => Command::Failover,
     };
-    let scope = Scope { fence: call.fence, ..Scope::default() };
-    open(io, &call.cluster).await?.switch(&call.name, command, &scope).await.map_err(kafka_error)
+    let scope = Scope { fence: Fencing::from_choice(call.fence), ..Scope::default() };
+    match open(io, &call.cluster).await?.switch(&call.name, command, &scope).await {
+        Err(mirror::Error::SourceAlive(alive)) => Err(Failure::new(
+            "SourceAlive",
+            format!(
+                "the source still runs ({}), so both clusters would accept writes; set spec.fence \
+                 to true to make the source read-only, or to false to leave it writable",
+                alive.sign
+            ),
+        )),
+        switched => switched.map_err(kafka_error),
+    }
 }
 
 pub(super) async fn delete(io: &Io, call: Delete) -> Result<(), Failure> {

@@ -34,6 +34,7 @@ struct Replay {
     /// By producer ID.
     pending: BTreeMap<i64, Commits>,
     producers: Producers,
+    committers: BTreeSet<i64>,
 }
 
 impl Plan {
@@ -65,6 +66,7 @@ impl Plan {
             }
             commits.append(&mut replay.committed);
             self.query_producers.append(&mut replay.producers);
+            self.committers.append(&mut replay.committers);
         }
         Ok(commits)
     }
@@ -87,6 +89,7 @@ impl Replay {
             return Some(());
         }
         let commits = if batch.is_transactional() {
+            self.committers.insert(id);
             self.pending.entry(id).or_default()
         } else {
             &mut self.committed

@@ -124,6 +124,8 @@ pub struct Plan {
     /// The commit markers that become abort markers, by producer ID and epoch.
     aborted: BTreeSet<(i64, i16)>,
     query_producers: commits::Producers,
+    /// The producers that have committed group offsets in a transaction.
+    committers: BTreeSet<i64>,
     /// Whether a topic's transient error fails that topic, instead of causing another attempt.
     is_last_attempt: bool,
 }
@@ -250,6 +252,7 @@ impl Plan {
             active_groups: BTreeSet::new(),
             aborted: BTreeSet::new(),
             query_producers: commits::Producers::new(),
+            committers: BTreeSet::new(),
             is_last_attempt: false,
         }
     }

@@ -150,6 +150,7 @@ impl Plan {
             {
                 for record in batch.records(BATCH_BYTES_MAX).map_err(damage)?.iter() {
                     let mut line = line(&topic.name, index, &record.map_err(damage)?, state);
+                    line.is_result = self.committers.contains(&batch.producer_id());
                     if is_protected {
                         cipher.protect(&mut line)?;
                     }

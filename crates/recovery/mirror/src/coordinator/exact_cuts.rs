@@ -6,8 +6,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use backup::CutReader;
-use client_core::{Admin, Cluster};
+use client_core::Admin;
 use job_status::NoReport;
+use sorting::SharedSort as _;
+use system_topics::CONSUMER_OFFSETS;
+use wire::extension::mirrored_producer_id;
 use wire::offset_spec::LATEST;
 
 use super::latest_cut::{LatestCut, Taken};
@@ -31,6 +34,8 @@ const PROBLEM_AFTER_MS: i64 = 300_000;
 /// A cut that cannot be replaced is given up, since it holds back compaction and uploads. They then get
 /// [`PROBLEM_AFTER_MS`] to catch up.
 const EXPIRY_MS: i64 = 3_600_000;
+/// The most recent ones are kept, so that they fit into a record.
+const COMMITTERS_MAX: usize = 10_000;
 
 #[derive(Default)]
 pub(super) struct ExactCuts {
@@ -132,7 +137,7 @@ impl Coordinator {
         let Context { name, store, .. } = context;
         if context.now_ms() >= self.exact_cuts.next_ms {
             self.exact_cuts.next_ms = context.now_ms() + INTERVAL_MIN_MS;
-            let jobs = Box::pin(self.read_jobs(&source.cluster)).await?;
+            let jobs = Box::pin(self.read_jobs(source)).await?;
             let stored = store.with(name, |state| state.jobs.clone());
             let mut taken = Ok(());
             if !self.exact_cuts.is_pending {
@@ -194,8 +199,8 @@ impl Coordinator {
         Ok(())
     }
 
-    async fn read_jobs(&mut self, source: &Cluster) -> Result<Jobs, Error> {
-        let list = job_status::list(&Admin::new(source)).await.during("list the source's jobs")?;
+    async fn read_jobs(&mut self, source: &View) -> Result<Jobs, Error> {
+        let list = job_status::list(&Admin::new(&source.cluster)).await.during("list the source's jobs")?;
         let earlier = self.context.store.with(&self.context.name, |state| state.jobs.clone());
         let silent = list.unknown.iter().find(|it| matches!(it.1, NoReport::Unsupported));
         if let Some((broker, why)) = silent {
@@ -203,9 +208,16 @@ impl Coordinator {
         }
         let mut jobs = Jobs::of(&list);
         let is_complete = list.unknown.is_empty();
-        jobs.keep(&earlier.unwrap_or_default(), is_complete, &|id| {
-            self.groups.latest.contains_key(id)
-        });
+        let earlier = earlier.unwrap_or_default();
+        jobs.keep(&earlier, is_complete, &|id| self.groups.latest.contains_key(id));
+        jobs.committers = match committers(source).await {
+            Ok(ids) => ids,
+            // Only a replay needs them, so the cut goes on.
+            Err(error) => {
+                tracing::debug!("mirror link {}: {error}", self.context.name);
+                earlier.committers
+            }
+        };
         Ok(jobs)
     }
 
@@ -267,6 +279,23 @@ impl Coordinator {
         cut.omitted.extend(short);
         true
     }
+}
+
+/// The producers that have recently committed group offsets in a transaction.
+async fn committers(source: &View) -> Result<BTreeSet<i64>, Error> {
+    let Some((name, topic)) = source.snapshot().topics.get_key_value(CONSUMER_OFFSETS) else {
+        return Ok(BTreeSet::new());
+    };
+    let partitions = Vec::from_iter((0..topic.count()).map(|index| (name.clone(), index)));
+    let step = format!("describe the producers of {CONSUMER_OFFSETS}");
+    let described = Admin::new(&source.cluster).describe_producers(&partitions, None).await;
+    let mut all = Vec::new();
+    for producers in described.during(&step)?.into_values() {
+        all.extend(producers.during(&step)?);
+    }
+    all.shared_sort_by_key(|it| std::cmp::Reverse(it.last_timestamp));
+    let recent = all.iter().take(COMMITTERS_MAX);
+    Ok(recent.map(|it| mirrored_producer_id(it.producer_id)).collect())
 }
 
 /// The last stable offsets of these topics. Those of the round's sample will do, since they only rise.

@@ -65,6 +65,8 @@ use crate::{Error, exposure, layout};
 const GRACE_MS: i64 = 10_000;
 /// After its end, a link watches this long for records that were left behind on the source.
 const WATCH_MS: i64 = 3_600_000;
+/// A promotion that takes longer takes exact cuts again, since a failover may have to replace it.
+const SLOW_PROMOTION_MS: i64 = 30_000;
 /// Texts of one kind in a status.
 const TEXTS_MAX: usize = 50;
 
@@ -149,6 +151,8 @@ struct Coordinator {
     exact_cuts: ExactCuts,
     /// Since when no cut could be committed whole.
     withheld_since_ms: Option<i64>,
+    /// Each command starts a new coordinator.
+    began_ms: i64,
     /// Since when the source is watched with its present fences.
     watched_since_ms: i64,
     /// Whether the source is Ottla, and the link's user has a broker's permissions there.
@@ -193,6 +197,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         cut: None,
         exact_cuts: ExactCuts::default(),
         withheld_since_ms: None,
+        began_ms: context.now_ms(),
         watched_since_ms: context.now_ms(),
         is_trusted: false,
         is_source_behind: false,
@@ -337,6 +342,10 @@ impl Coordinator {
         if !mode.is_switching {
             let advanced = Box::pin(self.advance_exact_cut(views)).await;
             self.notes.insert(Step::ExactCut, Notes::of(advanced));
+        } else if context.now_ms() - self.began_ms > SLOW_PROMOTION_MS
+            && let Err(error) = Box::pin(self.advance_exact_cut(views)).await
+        {
+            self.status.cut_error = Some(error.to_string());
         }
         Ok(())
     }

@@ -62,7 +62,7 @@ pub(super) async fn run(context: &Context, is_planned: bool) -> Result<(), Error
     store.write(vec![Key::Switch.put(name, &Switch { finished_ms, ..switch })]).await
 }
 
-/// Takes queries back to the exact cut. The topics that keep their records open first.
+/// Takes queries and transactions back to the exact cut. The topics that keep their records open first.
 async fn go_back(context: &Context) -> Result<(), Error> {
     let Context { name, store, .. } = context;
     // An earlier attempt may have stored a plan without hearing of its success.
@@ -70,6 +70,7 @@ async fn go_back(context: &Context) -> Result<(), Error> {
     let Some(others) = store.with(name, |state| rewind::unaffected_topics(context, state)) else {
         return Ok(());
     };
+    let others = Box::pin(rewind::without_transactions(context, others)).await?;
     let opened = Box::pin(open_all(context, Some(&others), false)).await;
     Box::pin(rewind::run(context)).await.and(opened)
 }

@@ -1,17 +1,16 @@
 //! Finds the records that an exactly-once application has derived from others.
 //!
-//! Such an application commits its input offsets in the transaction that has its results. If a failover
-//! has lost both, the application writes the results again. A link copies offsets and records apart, so
-//! it may have lost only the results. Compaction of the commits hides which is the case, so a replay writes
-//! the results and warns: a duplicate can be found and removed, and a missing result cannot.
+//! Such an application commits its input offsets in the transaction that has its results. A link copies
+//! offsets only after all earlier records, so a failover that has lost the results has lost those offsets
+//! too. The application then writes the results again, and a replay must not.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use client_core::Cluster;
 use system_topics::CONSUMER_OFFSETS;
+use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
-use wire::{ErrorCode, Str};
 
 use crate::rewind::tail;
 use crate::{Error, layout};
@@ -33,13 +32,7 @@ impl Applications {
         let mut runs = tail::read(cluster, topic, partition, offsets, start).await?;
         runs.retain(|run| run.is_transactional);
         if !runs.is_empty() && self.0.is_none() {
-            self.0 = Some(match Box::pin(committers(cluster)).await {
-                // A replay then names the risk, and leaves the choice to the user.
-                Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
-                    BTreeSet::new()
-                }
-                ids => ids?,
-            });
+            self.0 = Some(Box::pin(committers(cluster)).await?);
         }
         runs.retain(|run| self.0.as_ref().is_some_and(|ids| ids.contains(&run.producer_id)));
         Ok(runs.into_iter().map(|run| run.offsets).collect())

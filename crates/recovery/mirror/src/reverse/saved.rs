@@ -55,13 +55,13 @@ impl SavedRecord {
     }
 
     #[must_use]
-    pub(super) fn with_result(self, is_result: bool) -> Self {
+    pub(crate) fn with_result(self, is_result: bool) -> Self {
         Self(SavedLine { is_result, ..self.0 })
     }
 
-    /// Whether it is replayed, although the exactly-once application that has written it may do so again.
+    /// Whether it is left out only because an exactly-once application writes it again.
     pub fn is_result(&self) -> bool {
-        self.0.is_result && self.0.state == State::Committed
+        self.0.is_result && matches!(self.0.state, State::Committed | State::OtherProducer)
     }
 
     pub(super) fn of_schema(key: &Bytes, value: &Bytes) -> Self {
@@ -90,12 +90,7 @@ impl SavedRecord {
                 "if a client wrote some of the skipped records, no job writes those again; keep \
                  the file",
             ),
-            State::Committed if self.0.is_result => Some(
-                "an exactly-once application wrote some of the records, and repeats those whose input \
-                 it reads again. --skip-results leaves them all out, but loses those whose input \
-                 offsets the link had copied",
-            ),
-            State::OtherProducer => Some(
+            State::OtherProducer if !self.0.is_result => Some(
                 "records of unknown producers are written; if its query had just restarted, they \
                  repeat results",
             ),
@@ -106,6 +101,9 @@ impl SavedRecord {
     /// Why a replay must leave the record out, if so.
     pub fn skip_reason(&self) -> Option<&'static str> {
         match self.0.state {
+            _ if self.is_result() => {
+                Some("an exactly-once application writes it again; to replay it, name it with --topic")
+            }
             State::Committed | State::OtherProducer => None,
             State::Aborted => Some("aborted"),
             State::Copied => Some("copied before the failover"),

@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use job_status::Units;
 use wire::Str;
 
-use super::{CutAll, Restart, Rewind, Truncation, UNSAVED, groups, jobs, plan, share_groups};
+use super::{CutAll, Restart, Rewind, Tails, Truncation, UNSAVED, groups, jobs, plan, share_groups};
 use crate::state::{Key, LinkState};
 use crate::supervisor::Context;
 use crate::{Error, gate, layout, truncate};
@@ -12,15 +12,16 @@ use crate::{Error, gate, layout, truncate};
 /// A broker that has just started rejects a truncation until it has read the cut.
 const REJECTIONS_MAX_MS: i64 = 120_000;
 
-/// Returns the topics that need not wait, or `None` if nothing has to go back.
+/// Returns the topics that no query or service holds up, or `None` if nothing has to go back.
 pub(crate) fn unaffected_topics(context: &Context, state: &LinkState) -> Option<Vec<Str>> {
-    let (services, has_all_topics) = (&state.services, context.link.cut_all.is_some());
-    let affected = jobs::topics(state, has_all_topics);
+    let services = &state.services;
+    let affected = jobs::topics(state, context.link.cuts_all_topics());
     // A coordinator of an older release may have begun to open them.
     let is_late = affected.iter().any(|name| state.topics[name].ends.is_some());
     let is_done = state.rewind.as_ref().is_some_and(|it| it.is_done);
     let is_wanted = state.jobs.is_some() && context.link.options.services;
-    if !is_wanted || is_late || is_done || (affected.is_empty() && state.rewind.is_none()) {
+    let has_nothing = affected.is_empty() && state.rewind.is_none() && state.exact_cut.is_none();
+    if !is_wanted || is_late || is_done || has_nothing {
         return None;
     }
     let others = state.topics.keys().filter(|name| {
@@ -31,11 +32,30 @@ pub(crate) fn unaffected_topics(context: &Context, state: &LinkState) -> Option<
     Some(others.map(|name| Str::copy_from(name)).collect())
 }
 
+/// Returns those of the topics that can open now. If one cannot be read, the plan reports that.
+pub(crate) async fn without_transactions(
+    context: &Context,
+    mut topics: Vec<Str>,
+) -> Result<Vec<Str>, Error> {
+    let state = Box::new(context.store.with(&context.name, Clone::clone));
+    if let Some(plan) = stored_plan(context, &state) {
+        topics.retain(|it| !plan.topics.contains_key(it.as_str()));
+    } else if !context.link.cuts_all_topics() {
+        let tails = Box::pin(Tails::of_frozen(context, &state)).await?;
+        topics.retain(|it| !tails.has(it));
+    }
+    Ok(topics)
+}
+
+/// A plan for all topics removes nothing before the command has saved them, so another can replace it.
+fn stored_plan<'a>(context: &Context, state: &'a LinkState) -> Option<&'a Rewind> {
+    state.rewind.as_ref().filter(|it| !it.has_all_topics || context.link.cuts_all_topics())
+}
+
 pub(crate) async fn run(context: &Context) -> Result<(), Error> {
     let Context { name, store, link, .. } = context;
     let state = Box::new(store.with(name, Clone::clone));
-    let stored = state.rewind.clone().filter(|it| !it.has_all_topics || link.cut_all.is_some());
-    let mut plan = match stored {
+    let mut plan = match stored_plan(context, &state).cloned() {
         Some(plan) => plan,
         None => {
             let plan = Box::pin(plan::make(context, &state)).await?;
@@ -49,7 +69,7 @@ pub(crate) async fn run(context: &Context) -> Result<(), Error> {
     let queries = jobs::queries(&state);
     truncate_all(context, &queries, &mut plan).await?;
     Box::pin(groups::move_all(context, &state, &queries, &mut plan)).await?;
-    if plan.has_all_topics {
+    if plan.has_all_topics || !plan.transactional.is_empty() {
         Box::pin(share_groups::move_all(context, &state, &mut plan)).await?;
     }
     for note in &plan.notes {

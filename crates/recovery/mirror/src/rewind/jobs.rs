@@ -17,6 +17,10 @@ pub(crate) struct Jobs {
     pub(crate) queries: Units,
     /// The topics that queries and connectors write.
     pub(crate) outputs: BTreeSet<String>,
+    /// The producers that commit group offsets in their transactions, by their IDs in the mirror. When
+    /// their groups go back, they write their results again.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) committers: BTreeSet<i64>,
 }
 
 impl Jobs {
@@ -26,7 +30,7 @@ impl Jobs {
         for job in list.jobs.iter().filter(|it| it.kind == "source") {
             outputs.extend(job.writes.iter().filter_map(Endpoint::topic).map(str::to_owned));
         }
-        Jobs { queries, outputs }
+        Jobs { queries, outputs, committers: BTreeSet::new() }
     }
 
     /// Keeps what a restarting service does not list. A query that was dropped has no group. A connector

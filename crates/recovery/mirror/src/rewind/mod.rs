@@ -1,4 +1,4 @@
-//! A failover takes queries back to the last exact cut that the mirror has reached.
+//! A failover takes queries and [transactions] back to the last exact cut that the mirror has reached.
 //!
 //! The topics are frozen and the plan is stored before anything is removed, and none of them opens
 //! until the plan is done. So every step can be repeated.
@@ -12,6 +12,7 @@ mod save;
 mod share_groups;
 mod stored;
 pub(crate) mod tail;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -19,10 +20,11 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::cut::{ExactCut, Gap, Offsets, TopicCut, at, of_partition};
-pub(crate) use self::execute::{run, unaffected_topics};
+pub(crate) use self::execute::{run, unaffected_topics, without_transactions};
 pub(crate) use self::jobs::Jobs;
 pub(crate) use self::share_groups::{ShareOffsets, share_offsets};
 pub(crate) use self::stored::{Chain, CutEncoder, CutParts};
+pub(crate) use self::transactions::Tails;
 use crate::state::LinkState;
 
 pub(crate) const UNSAVED: &str = "the records after the cut are not saved yet; if the failover command has stopped, run it again with a new file";
@@ -34,6 +36,9 @@ pub(crate) struct Rewind {
     planned_ms: i64,
     has_all_topics: bool,
     pub(crate) topics: BTreeMap<String, Truncation>,
+    /// The topics that go back for their transactions, with the committed records that they lose.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    transactional: BTreeMap<String, i64>,
     groups: BTreeMap<String, Restart>,
     /// What does not go back exactly.
     notes: Vec<String>,
@@ -57,7 +62,7 @@ enum Restart {
     Fail,
 }
 
-/// How far the command is with a failover that cuts all topics.
+/// How far the command is with saving what a failover removes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum CutAll {
@@ -66,6 +71,13 @@ pub(crate) enum CutAll {
     Saved {
         open: BTreeMap<String, Vec<Range<i64>>>,
     },
+}
+
+impl Rewind {
+    /// Whether a command that saves records has those of this topic.
+    fn saves(&self, topic: &str) -> bool {
+        self.has_all_topics || self.transactional.contains_key(topic)
+    }
 }
 
 impl Truncation {
@@ -79,13 +91,24 @@ impl Truncation {
 /// Whether the failover's own file has this record with its outcome.
 pub(crate) fn was_saved(state: &LinkState, topic: &str, partition: i32, offset: i64) -> bool {
     let cut_all = state.link.as_ref().and_then(|it| it.cut_all.as_ref());
-    let truncation = state.rewind.as_ref().and_then(|it| it.topics.get(topic));
+    let rewind = state.rewind.as_ref().filter(|it| it.saves(topic));
+    let truncation = rewind.and_then(|it| it.topics.get(topic));
     let (Some(CutAll::Saved { open }), Some(truncation)) = (cut_all, truncation) else {
         return false;
     };
     let open = open.get(&format!("{topic}/{partition}"));
     offset.max(at(&truncation.ends, partition)) < at(&truncation.copied, partition)
         && open.is_none_or(|ranges| ranges.iter().all(|it| !it.contains(&offset)))
+}
+
+/// Names the records that a failover has removed, and no command has saved.
+pub(crate) fn unsaved_records(state: &LinkState) -> Vec<String> {
+    let is_unsaved = state.link.as_ref().is_some_and(|it| it.cut_all.is_none());
+    let rewind = state.rewind.iter().filter(|it| is_unsaved && it.is_done);
+    let removed = rewind.flat_map(|it| &it.transactional);
+    Vec::from_iter(removed.map(|(name, records)| {
+        format!("the records of topic {name} after the cut ({records}): only the source has them")
+    }))
 }
 
 /// Says what a failover does not, or did not, take back exactly.

@@ -8,9 +8,10 @@ use system_topics::jobs::is_repartition;
 use wire::Str;
 use wire::offset_spec::EARLIEST;
 
-use super::{ExactCut, Restart, Rewind, Truncation, at, jobs, tail};
+use super::{ExactCut, Restart, Rewind, Tails, Truncation, at, jobs, tail};
 use crate::coordinator::frozen_ends;
 use crate::gate::{self, GATE, Settings};
+use crate::services::Role;
 use crate::state::{LinkState, id_text};
 use crate::supervisor::Context;
 use crate::{Error, layout, truncate};
@@ -32,12 +33,26 @@ struct Planner<'a> {
 }
 
 pub(super) async fn make(context: &Context, state: &LinkState) -> Result<Rewind, Error> {
-    let has_all_topics = context.link.cut_all.is_some();
-    let plan = Rewind { planned_ms: context.now_ms(), has_all_topics, ..Rewind::default() };
+    let has_all_topics = context.link.cuts_all_topics();
+    let mut plan = Rewind { planned_ms: context.now_ms(), has_all_topics, ..Rewind::default() };
+    let mut names = jobs::topics(state, has_all_topics);
+    if !has_all_topics {
+        let mut tails = Box::pin(Tails::of_frozen(context, state)).await?;
+        if let Some((_, error)) = tails.unknown.pop_first() {
+            return Err(error);
+        }
+        plan.transactional = tails.records;
+    }
+    let has_transactions = !plan.transactional.is_empty();
+    if has_transactions {
+        names.extend(plan.transactional.keys().cloned());
+        let all = jobs::topics(state, true).into_iter();
+        names.extend(all.filter(|it| state.services.has(it, Role::Positions)));
+    }
     let queries = jobs::queries(state);
     let mut planner = Planner { context, state, queries, frozen: BTreeMap::new(), plan };
     let existing = layout::local(&context.local, None).await?.topics;
-    let mut names = Vec::from_iter(jobs::topics(state, has_all_topics));
+    let mut names = Vec::from_iter(names);
     names.retain(|name| {
         existing.get(name.as_str()).is_some_and(|it| id_text(it.id) == state.topics[name].local_id)
     });
@@ -48,11 +63,10 @@ pub(super) async fn make(context: &Context, state: &LinkState) -> Result<Rewind,
             planner.add_topic(name, frozen?);
         }
     }
-    if has_all_topics {
-        let of_cut = state.exact_cut.iter().flat_map(|it| it.groups.keys());
-        let ids = state.groups.keys().chain(of_cut).filter(|id| !state.group_has_left(id));
-        planner.plan.groups.extend(ids.map(|id| (id.clone(), Restart::AtCut)));
-    }
+    let of_cut = state.exact_cut.iter().flat_map(|it| it.groups.keys());
+    let ids = state.groups.keys().chain(of_cut).filter(|id| !state.group_has_left(id));
+    let ids = ids.filter(|id| has_all_topics || has_transactions || is_behind_cut(state, id));
+    planner.plan.groups.extend(ids.map(|id| (id.clone(), Restart::AtCut)));
     let repeated = planner.queries.rewind(&|unit| planner.why_inexact(unit).is_some()).outputs;
     for unit in planner.queries.units.clone() {
         planner.add_query(&unit, unit.inputs.iter().any(|it| repeated.contains(it)));
@@ -60,17 +74,37 @@ pub(super) async fn make(context: &Context, state: &LinkState) -> Result<Rewind,
     Ok(planner.plan)
 }
 
+/// Whether a group's copied offsets are older than the cut, which may have the results of later ones.
+fn is_behind_cut(state: &LinkState, id: &str) -> bool {
+    let Some(cut) = &state.exact_cut else { return false };
+    let topics = cut.groups.get(id).into_iter().flatten();
+    topics.filter(|(name, _)| cut.topics.contains_key(*name)).any(|(name, partitions)| {
+        let copied = state.groups.get(id).and_then(|it| it.offsets.get(name));
+        partitions.iter().any(|(index, (offset, _))| copied.and_then(|it| it.get(index)) < Some(offset))
+    })
+}
+
+/// Shuts the copiers out of a topic, and returns its log ends. `None` if it is no mirror any more.
+pub(super) async fn freeze(context: &Context, topic: &Str) -> Result<Option<Vec<i64>>, Error> {
+    let Context { name: link, local, .. } = context;
+    let settings = Settings::of_one(local, topic).await?;
+    let stopping = gate::stopping(link);
+    if settings.get(GATE) == link.as_str() {
+        gate::set(local, topic, Some(&stopping)).await?;
+    } else if settings.get(GATE) != stopping {
+        return Ok(None);
+    }
+    frozen_ends(local, topic, link).await.map(Some)
+}
+
 impl Planner<'_> {
     async fn freeze(&self, name: &str) -> Result<Frozen, Error> {
-        let (Context { name: link, local, .. }, topic) = (self.context, Str::copy_from(name));
-        let (settings, stopping) = (Settings::of_one(local, &topic).await?, gate::stopping(link));
+        let topic = Str::copy_from(name);
         let mut frozen = Frozen { truncation: Truncation::default(), obstacle: None };
-        if settings.get(GATE) == link.as_str() {
-            gate::set(local, &topic, Some(&stopping)).await?;
-        } else if settings.get(GATE) != stopping {
+        let Some(copied) = freeze(self.context, &topic).await? else {
             return Ok(Frozen { obstacle: Some(format!("its {GATE} was changed")), ..frozen });
-        }
-        frozen.truncation.copied = frozen_ends(local, &topic, link).await?;
+        };
+        frozen.truncation.copied = copied;
         let cut = self.state.exact_cut.as_ref();
         let Some((cut, found)) = cut.zip(cut.and_then(|it| it.of(name, &self.state.topics[name])))
         else {
@@ -103,7 +137,10 @@ impl Planner<'_> {
         if is_lost {
             return Ok(Some("it has lost records of the cut".to_owned()));
         }
-        if !self.plan.has_all_topics && !jobs::is_query_state(self.state, topic) {
+        let has_only_queries = !self.plan.saves(topic)
+            && !jobs::is_query_state(self.state, topic)
+            && !self.state.services.has(topic, Role::Positions);
+        if has_only_queries {
             for (index, end) in truncation.cuts() {
                 // Removing a commit marker would also abort records below the cut.
                 let offsets =
@@ -117,8 +154,7 @@ impl Planner<'_> {
         truncate::check(local, topic, &truncation.cuts()).await
     }
 
-    /// No query writes such records again, so they must stay. A task that has started since the cut
-    /// cannot be told from an application, and counts as one.
+    /// No query writes such records again, so they must stay.
     fn has_other_writer(&self, cut: &ExactCut, topic: &str, runs: &[tail::Run]) -> bool {
         let producers = cut.producers(&self.queries, topic);
         runs.iter()
@@ -129,10 +165,13 @@ impl Planner<'_> {
         match &frozen.obstacle {
             None => _ = self.plan.topics.insert(name.to_owned(), frozen.truncation.clone()),
             Some(_) if jobs::is_query_state(self.state, name) => {}
-            Some(why) => self.plan.notes.push(format!(
-                "topic {name} does not go back, and can have results twice or without their \
-                 input: {why}"
-            )),
+            Some(why) => {
+                self.plan.transactional.remove(name);
+                self.plan.notes.push(format!(
+                    "topic {name} does not go back, and can have results twice or without their \
+                     input: {why}"
+                ));
+            }
         }
         self.frozen.insert(name.to_owned(), frozen);
     }

@@ -1,4 +1,4 @@
-//! Takes share groups back to the cut, when all topics go back.
+//! Takes share groups back to the cut, when other topics than those of queries go back.
 //!
 //! A record that was acknowledged after the cut has its result after the cut too. That result is
 //! removed, so the record must be delivered again. This also covers queues, and the groups that move

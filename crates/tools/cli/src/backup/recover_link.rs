@@ -9,7 +9,7 @@ use super::recover::{lost_after, refused, show_jobs};
 use super::restore::Restore;
 use super::{failed, note, warn};
 use crate::Context;
-use crate::mirror::Saved;
+use crate::mirror::{Prepared, Saving};
 use crate::show::counted;
 
 pub(super) async fn fail_over(
@@ -21,21 +21,20 @@ pub(super) async fn fail_over(
     options: &RestoreOptions,
     fencing: Fencing,
 ) -> Result<(), Error> {
-    let fence = fencing == Fencing::Fence;
     let links = Links::open(cluster).await.map_err(refused)?;
     let mut link = links.report(name).map_err(refused)?;
-    let mut saved = None;
+    let scope = Scope { fence: fencing, ..Scope::default() };
+    let mut prepared = None;
     if !link.phase.has_ended() {
-        if let Some(path) = &restore.cut_all_topics {
-            let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
-            let passphrase = options.passphrase.clone();
-            saved = Some(Saved::new(cluster, path, passphrase, &topics).await?);
-        }
-        let scope = Scope { fence, ..Scope::default() };
-        let plan = match restore.cut_all_topics {
-            Some(_) => links.plan_cut_of_all_topics(name, fence).map_err(refused)?,
-            None => links.plan(name, Command::Failover, &scope).map_err(refused)?,
+        let saving = Saving {
+            cut_all_topics: restore.cut_all_topics.clone(),
+            file: None,
+            passphrase: options.passphrase.clone(),
         };
+        let command = Command::Failover;
+        let preparing =
+            Prepared::new(context, &links, name, command, scope.clone(), saving, restore.execute);
+        let plan = &prepared.insert(Box::pin(preparing).await?).plan;
         plan.steps.iter().try_for_each(|step| note(context, step))?;
         plan.warnings.iter().for_each(|text| warn(context, text));
     } else if status.held.is_none() {
@@ -46,7 +45,12 @@ pub(super) async fn fail_over(
     if !restore.execute {
         return Ok(());
     }
+    let fences = match &prepared {
+        Some(prepared) => prepared.fences,
+        None => links.decide_fence(name, Command::Failover, &scope).await.map_err(refused)?,
+    };
     let mut recovery = Recovery {
+        fence: Some(fences),
         link: Some(name.to_owned()),
         cluster_id: link.source_cluster_id.clone(),
         addresses: link.source.split(',').map(|it| it.trim().to_owned()).collect(),
@@ -54,8 +58,8 @@ pub(super) async fn fail_over(
         ..Recovery::default()
     };
     recovery.hold(cluster).await.map_err(failed)?;
-    if !link.phase.has_ended() {
-        link = crate::mirror::fail_over(context, &links, name, fence, saved).await?;
+    if let Some(prepared) = prepared {
+        link = Box::pin(prepared.carry_out(context, &links)).await?;
     }
     link.problems.iter().chain(&link.inexact).for_each(|text| warn(context, text));
     link.not_copied.iter().for_each(|text| warn(context, &format!("not copied: {text}")));
@@ -74,7 +78,7 @@ fn verify_link(link: &LinkReport) -> Result<(), Error> {
         return Err(Error::Refused(format!("mirror link {} is {}", link.name, link.phase.name())));
     }
     let incomplete = (link.topics.iter())
-        .filter(|it| it.is_first_copy || it.is_recreated || !it.stopped_partitions.is_empty());
+        .filter(|it| it.is_first_copy || it.is_broken());
     let names = Vec::from_iter(incomplete.map(|it| it.name.as_str())).join(", ");
     if names.is_empty() {
         return Ok(());
@@ -90,8 +94,8 @@ fn loss_of(link: &LinkReport, now_ms: i64) -> String {
     let Some(complete_ms) = link.complete_ms else {
         return "Lost: unknown, because the link has not measured its lag yet.".to_owned();
     };
-    let first_copies = link.topics.iter().filter(|it| it.is_first_copy).count() as u64;
-    let older = match first_copies {
+    let incomplete = link.topics.iter().filter(|it| it.is_first_copy || it.is_broken());
+    let older = match incomplete.count() as u64 {
         0 => String::new(),
         count => format!(" Older records are missing too, in {}.", counted(count, "topic")),
     };

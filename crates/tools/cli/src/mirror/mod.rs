@@ -1,6 +1,7 @@
 //! `ottla mirror`: its commands, and those that define a link.
 
 mod replay;
+mod replayed;
 mod reverse;
 mod saved;
 mod status;
@@ -15,8 +16,8 @@ use kafka_tools::properties::Properties;
 use mirror::{Command, Filter, LinkOptions, Links, Phase, Source};
 use sorting::CollectMap as _;
 
-pub(crate) use self::saved::Saved;
-pub(crate) use self::switch::fail_over;
+use self::saved::Saved;
+pub(crate) use self::switch::{Prepared, Saving};
 use super::Context;
 use super::backup::{note, patient};
 use super::units::size;
@@ -80,10 +81,12 @@ pub enum MirrorCommand {
     /// topics to producers.
     ///
     /// Without `--execute` it only shows the plan. The brokers go on if this command is interrupted.
+    /// Beside a source that runs, it needs `--fence` or `--no-fence`.
     Promote(switch::Switch),
     /// Opens the topics to producers at once, without the source, and reports what may be missing.
     ///
-    /// SQL queries go back to the last exact cut. Without `--execute` it only shows the plan.
+    /// SQL queries and transactions go back to the last exact cut. Without `--execute` it only shows the
+    /// plan. Beside a source that runs, it needs `--fence` or `--no-fence`.
     Failover(switch::Failover),
     /// After a promotion or failover, makes the old source a mirror of this cluster. It must be Ottla.
     ///
@@ -91,7 +94,8 @@ pub enum MirrorCommand {
     Reverse(reverse::Reverse),
     /// Writes the committed records that `reverse` or `failover` has saved to their topics.
     ///
-    /// Without `--execute` it only shows the plan. Each run writes the records again.
+    /// Without `--execute` it only shows the plan. FILE.replayed notes what is written, so another run
+    /// writes only the rest.
     Replay(replay::Replay),
     /// Deletes a link that is paused or has ended. No topic is deleted.
     Delete {
@@ -278,7 +282,9 @@ pub(super) async fn run(command: MirrorCommand, context: &mut Context<'_>) -> Re
         MirrorCommand::Verify { name, topics, from } => {
             verify::run(context, &links, &name, &topics, &from).await
         }
-        MirrorCommand::Promote(switch) => switch.run(context, &links, Command::Promote, None).await,
+        MirrorCommand::Promote(switch) => {
+            Box::pin(switch.run(context, &links, Command::Promote, Saving::default())).await
+        }
         MirrorCommand::Failover(failover) => Box::pin(failover.run(context, &links)).await,
         MirrorCommand::Replay(replay) => replay.run(context, &cluster).await,
         MirrorCommand::Reverse(reverse) => reverse.run(context, &links).await,

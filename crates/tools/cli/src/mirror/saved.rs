@@ -16,7 +16,7 @@ use crate::show::counted;
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// A file of records, which is created with the first.
-pub(crate) struct Saved {
+pub(super) struct Saved {
     files: Files,
     path: String,
     /// The topics whose records are not saved in clear.
@@ -30,7 +30,7 @@ pub(crate) struct Saved {
 
 impl Saved {
     /// Fails if one of the cluster's `topics` needs a passphrase, so that nothing has changed then.
-    pub(crate) async fn new(
+    pub(super) async fn new(
         cluster: &Cluster,
         path: &str,
         passphrase: Option<Passphrase>,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use backup::{Fencing, Passphrase};
 use clap::Args;
 use kafka_tools::error::Error;
 use mirror::{Command, LinkReport, Links, Phase, Scope, SwitchPlan};
@@ -9,6 +10,7 @@ use mirror::{Command, LinkReport, Links, Phase, Scope, SwitchPlan};
 use super::status::{seconds, show, unfinished};
 use super::{POLL_INTERVAL, Saved, failed};
 use crate::backup::{DRY_RUN, PassphraseFile, note, warn};
+use crate::fence_flags::FenceFlags;
 use crate::show::{Cell, counted, printable, table};
 use crate::take_over;
 use crate::{Context, Format};
@@ -25,10 +27,8 @@ pub struct Switch {
     /// Moves the groups that match, so that their offsets are no longer copied. Can be repeated.
     #[arg(long, visible_alias = "group", value_name = "REGEX")]
     groups: Vec<String>,
-    /// Makes the topics read-only in the source. In Apache Kafka that is a DENY ACL, which does not stop
-    /// super users.
-    #[arg(long)]
-    fence: bool,
+    #[command(flatten)]
+    fence: FenceFlags,
     /// Applies the plan.
     #[arg(long)]
     execute: bool,
@@ -38,24 +38,43 @@ pub struct Switch {
 pub struct Failover {
     #[command(flatten)]
     switch: Switch,
-    /// Ends all topics at the last exact cut, and not only those of queries. The later records are saved
-    /// to this new file, for `mirror replay`.
+    /// Ends all topics at the last exact cut, and not only those of queries and transactions. The later
+    /// records are saved to this new file, for `mirror replay`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["topics", "groups"])]
     cut_all_topics: Option<String>,
+    /// A new file for the records that are removed to keep transactions whole. The default is
+    /// NAME-after-cut-TIME.jsonl.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["topics", "groups", "cut_all_topics"])]
+    save: Option<String>,
     #[command(flatten)]
     passphrase: PassphraseFile,
 }
 
+/// Where a failover saves the records that it removes.
+#[derive(Default)]
+pub(crate) struct Saving {
+    /// With this file, all topics end at the cut.
+    pub(crate) cut_all_topics: Option<String>,
+    pub(crate) file: Option<String>,
+    pub(crate) passphrase: Option<Passphrase>,
+}
+
+/// A promotion or failover that has passed its checks.
+pub(crate) struct Prepared {
+    pub(crate) plan: SwitchPlan,
+    pub(crate) fences: bool,
+    name: String,
+    command: Command,
+    scope: Scope,
+    saved: Option<Saved>,
+    cuts_all_topics: bool,
+}
+
 impl Failover {
     pub(super) async fn run(self, context: &mut Context<'_>, links: &Links) -> Result<(), Error> {
-        let mut saved = None;
-        if let Some(path) = &self.cut_all_topics {
-            let link = links.report(&self.switch.name).map_err(failed)?;
-            let topics = Vec::from_iter(link.topics.iter().map(|it| it.name.as_str()));
-            let passphrase = self.passphrase.read(&context.env)?;
-            saved = Some(Saved::new(context.admin.cluster(), path, passphrase, &topics).await?);
-        }
-        self.switch.run(context, links, Command::Failover, saved).await
+        let passphrase = self.passphrase.read(&context.env)?;
+        let saving = Saving { cut_all_topics: self.cut_all_topics, file: self.save, passphrase };
+        self.switch.run(context, links, Command::Failover, saving).await
     }
 }
 
@@ -65,54 +84,46 @@ impl Switch {
         context: &mut Context<'_>,
         links: &Links,
         command: Command,
-        cut_file: Option<Saved>,
+        saving: Saving,
     ) -> Result<(), Error> {
         let Switch { name, topics, groups, fence, execute } = self;
-        let (link, scope) = (links.report(&name).map_err(failed)?, Scope { topics, groups, fence });
+        let link = links.report(&name).map_err(failed)?;
+        let scope = Scope { topics, groups, fence: fence.fencing() };
         if link.phase.has_ended() {
-            if fence && link.topics.iter().any(|it| !it.is_fenced) {
+            if scope.fence == Fencing::Fence && link.topics.iter().any(|it| !it.is_fenced) {
                 warn(context, "the link has ended already, so --fence has no effect");
             }
-            if cut_file.is_some() {
+            if saving.cut_all_topics.is_some() {
                 warn(context, "the link has ended already, so --cut-all-topics has no effect");
             }
             return outcome(context, &link);
         }
-        let plan = match cut_file {
-            Some(_) => links.plan_cut_of_all_topics(&name, fence).map_err(failed)?,
-            None => links.plan(&name, command, &scope).map_err(failed)?,
-        };
+        let is_whole = scope.is_whole();
+        let preparing = Prepared::new(context, links, &name, command, scope, saving, execute);
+        let prepared = Box::pin(preparing).await?;
+        let plan = prepared.plan.clone();
         if !execute {
             show(context, &link)?;
             note(context, "")?;
             note(context, "Plan:")?;
             plan.steps.iter().try_for_each(|step| note(context, &format!("  {step}")))?;
+            plan.loss.iter().try_for_each(|text| note(context, text))?;
         }
         plan.warnings.iter().for_each(|text| warn(context, text));
         if !execute {
             return note(context, DRY_RUN);
         }
-        let after = carry_out(context, links, &name, command, &scope, cut_file).await?;
+        let after = Box::pin(prepared.carry_out(context, links)).await?;
         let has_moved =
             |topic: &String| after.topics.iter().any(|it| it.name == *topic && it.is_promoted);
         if after.phase.has_ended() {
             Box::pin(take_over::after_promotion(context, &after)).await;
             outcome(context, &after)
-        } else if !scope.is_whole()
+        } else if !is_whole
             && plan.topics.iter().all(has_moved)
             && plan.groups.iter().all(|it| after.promoted_groups.contains(it))
         {
-            let moved = link.topics.iter().filter(|it| plan.topics.contains(&it.name));
-            let missing: i64 = moved.map(|it| it.lag_records).sum();
-            if command == Command::Failover {
-                warn(
-                    context,
-                    &format!(
-                        "the last records may be missing; the last known lag was {}",
-                        counted(missing, "record")
-                    ),
-                );
-            }
+            plan.loss.iter().for_each(|text| warn(context, text));
             part_outcome(context, &after, &plan)
         } else {
             Err(Error::Refused(format!(
@@ -123,37 +134,67 @@ impl Switch {
     }
 }
 
-/// Fails the whole link over, and returns its final report.
-pub(crate) async fn fail_over(
-    context: &mut Context<'_>,
-    links: &Links,
-    name: &str,
-    fence: bool,
-    cut_file: Option<Saved>,
-) -> Result<LinkReport, Error> {
-    let scope = Scope { fence, ..Scope::default() };
-    carry_out(context, links, name, Command::Failover, &scope, cut_file).await
-}
-
-async fn carry_out(
-    context: &mut Context<'_>,
-    links: &Links,
-    name: &str,
-    command: Command,
-    scope: &Scope,
-    cut_file: Option<Saved>,
-) -> Result<LinkReport, Error> {
-    if let Some(mut saved) = cut_file {
-        links.plan_cut_of_all_topics(name, scope.fence).map_err(failed)?;
-        // A wrong path must not leave the topics frozen.
-        saved.create().map_err(|error| Error::Refused(error.to_string()))?;
-        let result = links.cut_all_topics(name, scope.fence, &mut |record| saved.add(record)).await;
-        result.map_err(failed)?;
-        saved.announce(context)?;
-    } else {
-        links.switch(name, command, scope).await.map_err(failed)?;
+impl Prepared {
+    /// Unless the plan is to be executed, a source that runs is only a warning.
+    pub(crate) async fn new(
+        context: &mut Context<'_>,
+        links: &Links,
+        name: &str,
+        command: Command,
+        mut scope: Scope,
+        saving: Saving,
+        execute: bool,
+    ) -> Result<Self, Error> {
+        let fences = match links.decide_fence(name, command, &scope).await {
+            Err(mirror::Error::SourceAlive(alive)) if !execute => {
+                warn(context, &alive.to_string());
+                false
+            }
+            decided => decided.map_err(failed)?,
+        };
+        scope.fence = Fencing::from_choice(Some(fences));
+        let Saving { cut_all_topics, file, passphrase } = saving;
+        let cuts_all_topics = cut_all_topics.is_some();
+        let mut plan = if cuts_all_topics {
+            links.plan_cut_of_all_topics(name, fences).map_err(failed)?
+        } else {
+            links.plan(name, command, &scope).await.map_err(failed)?
+        };
+        let mut saved = None;
+        if cuts_all_topics || plan.removes_records {
+            let seconds = context.env.clock().wall_ms() / 1_000;
+            let path = cut_all_topics.or(file);
+            let path = path.unwrap_or_else(|| format!("{name}-after-cut-{seconds}.jsonl"));
+            let topics = if cuts_all_topics { &plan.topics } else { &plan.cut_topics };
+            let topics = Vec::from_iter(topics.iter().map(String::as_str));
+            saved = Some(Saved::new(context.admin.cluster(), &path, passphrase, &topics).await?);
+            plan.steps.push(format!("Keep the removed records in {path}."));
+        }
+        Ok(Prepared { plan, fences, name: name.to_owned(), command, scope, saved, cuts_all_topics })
     }
-    wait(context, links, name).await
+
+    /// Returns the link's final report.
+    pub(crate) async fn carry_out(
+        self,
+        context: &mut Context<'_>,
+        links: &Links,
+    ) -> Result<LinkReport, Error> {
+        let Prepared { name, fences, command, scope, saved, cuts_all_topics, .. } = self;
+        if let Some(mut saved) = saved {
+            // A wrong path must not leave the topics frozen.
+            saved.create().map_err(|error| Error::Refused(error.to_string()))?;
+            let result = if cuts_all_topics {
+                links.cut_all_topics(&name, fences, &mut |record| saved.add(record)).await
+            } else {
+                links.cut_transactions(&name, fences, &mut |record| saved.add(record)).await
+            };
+            result.map_err(failed)?;
+            saved.announce(context)?;
+        } else {
+            links.switch(&name, command, &scope).await.map_err(failed)?;
+        }
+        wait(context, links, &name).await
+    }
 }
 
 async fn wait(context: &mut Context<'_>, links: &Links, name: &str) -> Result<LinkReport, Error> {
@@ -224,7 +265,7 @@ fn outcome(context: &mut Context<'_>, link: &LinkReport) -> Result<(), Error> {
             warn(context, &format!("topics, group offsets or ACLs may be up to {age} old"));
         }
         let has_aborted = link.topics.iter().any(|topic| !topic.aborted_partitions.is_empty());
-        if link.ages.records_ms > 0 && has_aborted {
+        if link.cut_ms.is_none() && link.ages.records_ms > 0 && has_aborted {
             warn(
                 context,
                 "a transaction that was aborted here may be committed in other partitions",

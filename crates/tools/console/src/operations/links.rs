@@ -1,7 +1,7 @@
 //! Creates, pauses, resumes, promotes and fails over mirror links. The brokers do the work, and the
 //! link's report shows the progress.
 
-use mirror::{Command, LinkOptions, LinkReport, Links, Phase, Scope};
+use mirror::{Command, Fencing, LinkOptions, LinkReport, Links, Phase, Scope};
 use serde::Deserialize;
 use web::Response;
 
@@ -9,8 +9,7 @@ use super::reverse::Login;
 use super::{Mode, Plan};
 use crate::api::authorization::{Right, need};
 use crate::call::{Call, json as answer};
-use crate::error::Error;
-use crate::words::{count, duration};
+use crate::error::{Error, source_alive};
 
 /// A misspelled field must not turn the switch of one topic into that of the whole link.
 #[derive(Default, PartialEq, Deserialize)]
@@ -18,7 +17,7 @@ use crate::words::{count, duration};
 struct Request {
     topics: Vec<String>,
     groups: Vec<String>,
-    fence: bool,
+    fence: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -77,15 +76,10 @@ pub(super) async fn command(mut call: Call, mode: Mode) -> Result<Response, Erro
     if !is_switch && request != Request::default() {
         return Err(Error::bad_request("only promote and failover take topics, groups and fence"));
     }
-    let scope = Scope { topics: request.topics, groups: request.groups, fence: request.fence };
+    let fence = Fencing::from_choice(request.fence);
+    let scope = Scope { topics: request.topics, groups: request.groups, fence };
     match mode {
-        Mode::Plan if is_switch => {
-            let mut plan = links.plan(&link.name, command, &scope)?;
-            plan.warnings.extend((command == Command::Failover).then(|| loss(&link, &plan.topics)));
-            plan.warnings.extend(link.problems);
-            plan.warnings.extend(link.not_copied.iter().map(|it| format!("Not copied: {it}")));
-            return answer(&Plan { steps: plan.steps, warnings: plan.warnings, ..Plan::default() });
-        }
+        Mode::Plan if is_switch => return answer(&plan_switch(&links, link, command, scope).await?),
         Mode::Plan => return answer(&pause_or_resume(&link, command)),
         Mode::Execute if is_switch => links.switch(&link.name, command, &scope).await?,
         Mode::Execute => links.command(&link.name, command).await?,
@@ -95,12 +89,31 @@ pub(super) async fn command(mut call: Call, mode: Mode) -> Result<Response, Erro
     answer(&links.report(&link.name)?)
 }
 
-/// What a failover of these topics loses.
-fn loss(link: &LinkReport, names: &[String]) -> String {
-    let topics = || link.topics.iter().filter(|topic| names.contains(&topic.name));
-    let records = count(topics().map(|it| it.lag_records).sum::<i64>(), "record", "records");
-    let lag = duration(topics().map(|it| it.lag_ms.unsigned_abs()).max().unwrap_or(0));
-    format!("This loses {records} (time lag {lag}), plus any written since the last contact.")
+async fn plan_switch(
+    links: &Links,
+    link: LinkReport,
+    command: Command,
+    mut scope: Scope,
+) -> Result<Plan, Error> {
+    let mut plan = Plan::default();
+    let fences = match links.decide_fence(&link.name, command, &scope).await {
+        Err(mirror::Error::SourceAlive(alive)) => {
+            plan.blocked = Some(source_alive(&alive));
+            false
+        }
+        decided => decided?,
+    };
+    scope.fence = Fencing::from_choice(Some(fences));
+    let switch = links.plan(&link.name, command, &scope).await?;
+    plan.steps = switch.steps;
+    plan.warnings = switch.warnings;
+    plan.warnings.extend(switch.loss);
+    plan.warnings.extend(switch.removes_records.then(|| {
+        format!("To keep the removed records in a file, run ottla mirror failover {}.", link.name)
+    }));
+    plan.warnings.extend(link.problems);
+    plan.warnings.extend(link.not_copied.iter().map(|it| format!("Not copied: {it}")));
+    Ok(plan)
 }
 
 fn pause_or_resume(link: &LinkReport, command: Command) -> Plan {

@@ -13,7 +13,7 @@ type Common = DialogEvents & { title: string; verb: string; path: string; confir
 function Switch(common: Common): JSX.Element {
   const [topics, setTopics] = useState("");
   const [groups, setGroups] = useState("");
-  const [fence, setFence] = useState(false);
+  const [fence, setFence] = useState<boolean>();
   return (
     <PlanDialog {...common} request={{ topics: words(topics), groups: words(groups), fence }} eager>
       <p>To move only a part of the link, enter regular expressions, separated by spaces.</p>
@@ -21,7 +21,8 @@ function Switch(common: Common): JSX.Element {
         <label>Topics<input value={topics} onInput={(event) => setTopics(event.currentTarget.value)} /></label>
         <label>Groups<input value={groups} onInput={(event) => setGroups(event.currentTarget.value)} /></label>
       </div>
-      <label class="check"><input type="checkbox" checked={fence} onChange={() => setFence(!fence)} />Fence the source: make these topics read-only there</label>
+      <label class="choice"><input type="radio" name="fence" checked={fence === true} onChange={() => setFence(true)} /><span><b>Fence the source</b><small class="quiet">Its topics become read-only. This is the default for a source that is unreachable.</small></span></label>
+      <label class="choice"><input type="radio" name="fence" checked={fence === false} onChange={() => setFence(false)} /><span><b>Leave the source writable</b><small class="quiet">Both clusters accept writes.</small></span></label>
     </PlanDialog>
   );
 }

@@ -109,7 +109,7 @@ function LinkSection({ link, now, mayStart, onChange }: { link: Link; now: numbe
         facts={[
           { name: "State", value: PHASES[phase], note: link.options.throttle ? `At most ${bytes(link.options.throttle)}/s` : undefined },
           { name: "Source", value: link.source, note: hasEnded ? undefined : link.contact_ms === null ? "No contact yet" : `Last contact ${duration(now - link.contact_ms)} ago` },
-          { name: hasEnded ? "Missing" : "A failover now loses", value: link.contact_ms === null ? "Unknown" : plural(link.lag_records, "record"), tone: link.lag_records > 0 ? "warn" : undefined, note: "Plus any since the last contact" },
+          { name: hasEnded ? "Missing" : "A failover now loses", value: link.contact_ms === null ? "Unknown" : plural(link.lag_records, "record"), tone: link.lag_records > 0 ? "warn" : undefined, note: link.cut_ms === null ? "Plus any since the last contact" : "Plus any since the last contact, and transactions after the cut" },
           { name: "Time lag", value: isFirstCopy ? "Unknown" : duration(link.lag_ms), note: isFirstCopy ? "First copy unfinished" : undefined },
           { name: "Exact cut", value: link.cut_ms === null ? "None" : `${duration(Math.max(0, now - link.cut_ms))} ago`, note: "Where a failover ends transactions and queries" },
           { name: "Groups", value: count(link.groups) },
