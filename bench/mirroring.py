@@ -134,7 +134,7 @@ def link(source: Any, target: Any, distance: Distance, count: int, delays: Seque
             lambda: source.cpu_seconds() + target.cpu_seconds(),
             lambda: mirror("create", name, "--from", address, "--topics", "t"),
         )
-        mirror("failover", name, "--execute")
+        mirror("failover", name, "--no-fence", "--execute")
         ottla("topic", "delete", "--erase", "t", "--server", target.bootstrap)
         return figures
 

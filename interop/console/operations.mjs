@@ -38,7 +38,7 @@ try {
   }
   await look(page, "mirrors");
   await hand.click("button", "Fail over");
-  await seen(dialog, "to confirm");
+  await seen(dialog, "The source still runs");
   // An edit discards the plan.
   await dialog.getByLabel("Fence the source").check();
   await hand.click("button", "Show plan", dialog);

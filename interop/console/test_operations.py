@@ -102,11 +102,13 @@ def test_partial_promotion_and_a_reversal_with_records_to_save(stack: ExitStack,
     assert b.send("mirrors/dr/failover", {"topic": ["clicks"]})[0] == 400
     assert b.send("mirrors/dr/pause", {"topics": ["clicks"]})[0] == 400
     assert "This loses 0 records" in str(b.call("mirrors/dr/failover/plan", {})["warnings"])
+    assert "--no-fence" in b.call("mirrors/dr/promote/plan", {})["blocked"]
+    assert b.send("mirrors/dr/failover", {})[0] == 409
     assert b.link()["phase"] == "mirroring"
     b.call("mirrors/dr/promote", {"topics": ["cl.*"], "fence": True})
     eventually("the promoted topics", lambda: [it["is_promoted"] for it in b.link()["topics"]], [True, False])
     until("the promotion ends", lambda: not b.link()["is_switching_part"])
-    b.call("mirrors/dr/failover", {})
+    b.call("mirrors/dr/failover", {"fence": False})
     eventually("the phase", lambda: b.call("mirrors")["links"][0]["phase"], "failed_over")
     wrong = LOGINS | {"this_cluster": {"user": "root", "password": "wrong"}}
     assert "cannot connect" in b.call("mirrors/dr/reverse/plan", wrong)["blocked"]

@@ -31,7 +31,7 @@ def test_encrypted_mirror(bed: Bed) -> None:
         expect(topic_setting(space, "retention.ms") == "-1", "the source's retention was removed")
         expect(write(client(space, bootstrap_servers=source), TOPIC, "2") == "ok", "cannot write")
         expect(read(client(space), TOPIC, 2) == ["1", "2"], "the topic does not follow its source")
-        space.ottla(pod, "mirror", "promote", "dr", "--execute")
+        space.ottla(pod, "mirror", "promote", "dr", "--no-fence", "--execute")
         space.patch("kafkatopics", TOPIC, {"spec": {"config": {"retention.ms": 10**9}}})
         until("the promoted topic follows its resource", lambda: topic_setting(space, "retention.ms") == str(10**9))
         expect(topic_setting(space, "encryption.key") == "all", "the topic has no key")

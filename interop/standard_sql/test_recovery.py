@@ -110,7 +110,7 @@ def test_views_after_an_unplanned_failover(node, sql, directory, stack):
     produce(node, "counts", [(b"9", b'{"n":9,"count":1}')])
     consume(standby, "counts", 2)
     node.stop(kill=True)
-    ottla("mirror", "failover", "dr", "--execute", "--server", standby.bootstrap)
+    ottla("mirror", "failover", "dr", "--fence", "--execute", "--server", standby.bootstrap)
     moved = stack.enter_context(standby.connect())
     moved.execute("INSERT INTO t VALUES (1)")
     assert moved.execute("SELECT * FROM counts, copied").fetchall() == [(1, 2, 1)] * 2

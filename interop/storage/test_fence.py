@@ -254,6 +254,8 @@ def test_the_source_of_a_failover_is_held_through_its_location(shop: Shop) -> No
     old.kill()
     assert "Lost: what the source got after" in standby("recover --link dr --execute")
     standby("recover --activate")
+    # The link would fence the source too.
+    standby("mirror delete dr")
     standby.cluster.ottla("config", "set", "cluster", f"backup.url={BACKUPS}", f"backup.passphrase={PASSPHRASE}")
     shop.deliver(standby, "new")
     until("the standby has a backup", lambda: len({it["cluster"] for it in json.loads(shop.backups())}) == 2)

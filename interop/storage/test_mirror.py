@@ -197,7 +197,8 @@ def test_promotion(world: World, version: str) -> None:
     mirror.stop(kill=True)
     mirror.start().wait_ready(TIMEOUT_SECONDS)
     promote = world.begin(
-        "promote", [nodes.Ottla.binary(), "mirror", "promote", "dr", "--execute", "--server", mirror.bootstrap]
+        "promote",
+        [nodes.Ottla.binary(), "mirror", "promote", "dr", "--no-fence", "--execute", "--server", mirror.bootstrap],
     )
     assert first.wait(TIMEOUT_SECONDS * 2) == 0 and promote.wait(TIMEOUT_SECONDS) == 0
     link = status(mirror)
@@ -313,7 +314,7 @@ def test_secure(world: World, fences: bool) -> None:
     on(mirror, "mirror", "update", "dr", "--from-config", login("link", "second-secret"))
     if fences:
         allow("--cluster", "--operation", "Alter")
-    on(mirror, "mirror", "promote", "dr", "--execute", *["--fence"] * fences)
+    on(mirror, "mirror", "promote", "dr", "--execute", "--fence" if fences else "--no-fence")
     for node, is_fenced in (source, fences), (mirror, False):
         listed = ottla("kafka-acls", "--bootstrap-server", node.bootstrap, "--list", "--topic", "t")
         assert ("User:*, host=*, operation=WRITE, permissionType=DENY" in listed) == is_fenced

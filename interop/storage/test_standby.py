@@ -25,7 +25,9 @@ from harness.load import Loop
 from harness.local_cluster import error_of, retry
 from harness.waiting import TIMEOUT_SECONDS, Failure, succeed, until
 
-PROMOTE, FAILOVER, REVERSE = (f"mirror {command} dr --execute" for command in ("promote", "failover", "reverse"))
+PROMOTE = "mirror promote dr --execute --no-fence"
+FAILOVER = "mirror failover dr --execute --no-fence"
+REVERSE = "mirror reverse dr --execute"
 
 
 @pytest.fixture
@@ -67,7 +69,7 @@ def test_migration_drill_with_a_fence(clusters, directory):
     old.commit("shop.billing", "shop.orders", 1)
     b.follow(a, "--throttle 100MB")
     b(f"mirror verify dr {a.as_source}")
-    b(f"{PROMOTE} --fence")
+    b("mirror promote dr --execute --fence")
     new("record write shop.orders pears")
     b("mirror delete dr")
     assert is_read_only(old, "shop.orders")
@@ -103,8 +105,10 @@ def test_a_failover_fences_the_source_when_it_returns(clusters):
     a, b = clusters.pair()
     create(a, "orders")
     b.follow(a)
+    for command in ("mirror promote dr", "mirror failover dr", "recover --link dr"):
+        assert "--no-fence" in error_of(lambda command=command: b(f"{command} --execute"))
     a.nodes[0].stop(kill=True)
-    b(f"{FAILOVER} --fence")
+    b("mirror failover dr --execute")
     a.restart()
     retry("the source is fenced", lambda: "dr" in a.setting("topic orders", "mirror.link"))
     assert is_read_only(a, "orders")
@@ -179,13 +183,10 @@ def test_a_failback_truncates_a_diverged_topic_on_every_replica(clusters):
         assert b"second" in stored and b"stray" not in stored, node.folder
 
 
-def test_a_replay_has_the_results_that_no_application_writes_again(clusters, directory):
+def test_a_replay_writes_results_only_on_request_and_nothing_twice(clusters, directory):
     a, b = clusters.pair()
     create(a, "orders", "ledger")
-    # The link has copied the input and its offset, but not the result.
-    a.commit("accountant", "orders", 1)
     b.follow(a)
-    eventually("the copied offset", lambda: b.committed("accountant", "orders"), 1)
     b(FAILOVER)
     application = a.transactional_producer()
     application.begin_transaction()
@@ -194,12 +195,16 @@ def test_a_replay_has_the_results_that_no_application_writes_again(clusters, dir
         offsets = [TopicPartition("orders", 0, 1)]
         application.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), TIMEOUT_SECONDS)
     application.commit_transaction(TIMEOUT_SECONDS)
+    a("record write orders stray")
     b(f"{REVERSE} --save {directory / 'saved'}")
     replay = f"mirror replay {directory / 'saved'} --execute"
-    printed = b(replay)
+    assert "wrote 1 record" in b(replay)
+    assert "wrote 0 records" in b(replay)
+    assert "wrote 0 records" in b(f"{replay} --topic ledger --skip-results")
+    assert (b.values("orders"), b.values("ledger")) == (["first", "stray"], ["first"])
+    for _ in range(2):
+        b(f"{replay} --topic ledger")
     assert b.values("ledger") == ["first", "booked"]
-    assert "--skip-results" in printed
-    assert "wrote 0 records" in b(f"{replay} --skip-results")
 
 
 def test_the_saved_file_has_no_encrypted_record_and_no_password(clusters, directory):
@@ -460,7 +465,7 @@ def test_a_standby_needs_only_the_permissions_in_the_guide(clusters, directory):
     create(a, "orders")
     a.commit("billing", "orders", 1)
     b.follow(a.as_user(directory / "link.properties"))
-    b(f"{PROMOTE} --fence")
+    b("mirror promote dr --execute --fence")
     assert b.json("tenant") == a.json("tenant")
     assert "jobs" in b("queue")
     assert b.values("orders") == ["first"]
@@ -636,7 +641,7 @@ def test_one_team_moves_while_another_keeps_writing(clusters, stack):
     stop = threading.Event()
     heart = Loop(lambda: [a("record write heartbeats beat")], 0.3, stop)
     stack.callback(stop.set)
-    b(f"{PROMOTE} --topics orders --groups billing --fence")
+    b("mirror promote dr --execute --topics orders --groups billing --fence")
     b("record write orders second")
     assert b.committed("billing", "orders") == 1
     b.commit("billing", "orders", 2)

@@ -45,13 +45,15 @@ def failover(shop: Shop, _dice: random.Random) -> None:
         shop[Cdc].advance_slot()
         succeed(lambda: check_offsets(site.primary, standby))
         wait_until_copied(standby, link)
+        plan = f"mirror failover {link} --fence"
+        succeed(lambda: expect("It also removes" not in standby.ottla(plan), "the cut lacks the last transactions"))
         standby.ottla(f"mirror pause {link}")
         with site.ledger.writing(Encrypted.topic, 3) as values:
             site.kafka().write(Encrypted.topic, values)
         site.ledger.give_up(Encrypted.topic, values)
         for host in site.cluster.hosts:
             host.kill()
-        standby.ottla(f"mirror failover {link} --fence --execute")
+        standby.ottla(f"mirror failover {link} --fence --save {site.root}/rest-{link} --execute")
         serve(shop, standby, "on the standby", Switch.WITHOUT_LOSS)
         formation.start(*site.cluster.hosts)
         wait_until_whole(shop)
@@ -68,7 +70,7 @@ def failover_under_load(shop: Shop, dice: random.Random) -> None:
         fail_under_load(shop, dice, standby, link)
         doubtful = site.ledger.values() - certain
         site.ledger.repeatable |= doubtful
-        standby.ottla(f"mirror failover {link} --fence --execute")
+        standby.ottla(f"mirror failover {link} --fence --save {site.root}/rest-{link} --execute")
         site.active = standby
         shop.resolve(doubtful)
         expect(doubtful & site.ledger.acknowledged[CLICKS], "the link has copied no click under load")

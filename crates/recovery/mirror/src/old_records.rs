@@ -55,7 +55,8 @@ pub(crate) async fn find(
         } else {
             own_start.min(known_end.max(at(earlier_starts, index)))
         };
-        if start < end && (start < known_end || has_record(source, name, index, start..end).await?) {
+        if start < end && (start < known_end || has_record(source, name, index, start..end).await?)
+        {
             missing.insert(index, start..end);
         }
     }

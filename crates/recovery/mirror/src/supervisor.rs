@@ -211,7 +211,8 @@ impl Service {
                 let (host, store) = (Arc::clone(&self.host), Arc::clone(&self.store));
                 let local = self.local.separate();
                 let openness = OnceLock::new();
-                let context = Arc::new(Context { name, link: link.clone(), host, local, store, openness });
+                let context =
+                    Arc::new(Context { name, link: link.clone(), host, local, store, openness });
                 let task = match role {
                     Role::Copier => self.local.env().spawn("mirror copier", copy::run(context)),
                     Role::Coordinator => {

@@ -207,9 +207,11 @@ impl SwitchPlan {
         let SwitchPlan { steps, warnings, .. } = self;
         let cuts_all = state.link.as_ref().is_some_and(|it| it.cuts_all_topics());
         if report.groups > 0 && !cuts_all {
-            let text = "groups read their last records again, so applications can process those twice";
+            let text =
+                "groups read their last records again, so applications can process those twice";
             let has_cut = is_whole && report.cut_ms.is_some();
-            warnings.push(format!("{text}{}", if has_cut { "" } else { ", also with exactly-once" }));
+            warnings
+                .push(format!("{text}{}", if has_cut { "" } else { ", also with exactly-once" }));
         }
         if !is_whole {
             return;
@@ -242,7 +244,8 @@ impl SwitchPlan {
 
     fn add_transactions(&mut self, report: &LinkReport, tails: &Tails, is_whole: bool) {
         let Some(cut) = describe_cut(report).filter(|_| is_whole) else {
-            let why = if is_whole { "the link has no exact cut" } else { "a part has no exact cut" };
+            let why =
+                if is_whole { "the link has no exact cut" } else { "a part has no exact cut" };
             self.warnings.push(format!(
                 "the last transactions can be missing from some partitions, because {why}"
             ));
@@ -252,7 +255,9 @@ impl SwitchPlan {
         self.removes_records = !tails.records.is_empty() || !tails.unknown.is_empty();
         self.steps.extend(listed(&self.cut_topics).map(|it| {
             let removed = records(tails.records.values().sum());
-            format!("Take all groups and these topics back to {cut}, which removes {removed}: {it}.")
+            format!(
+                "Take all groups and these topics back to {cut}, which removes {removed}: {it}."
+            )
         }));
         self.warnings.extend(tails.unknown.iter().take(NAMES_MAX).map(|(name, error)| {
             format!("topic {name} goes back to the cut if it has later transactions: {error}")
@@ -264,7 +269,8 @@ impl SwitchPlan {
             return "The loss is unknown, because the link has not reached its source.".to_owned();
         }
         // The names are in order.
-        let moved = || report.topics.iter().filter(|it| self.topics.binary_search(&it.name).is_ok());
+        let moved =
+            || report.topics.iter().filter(|it| self.topics.binary_search(&it.name).is_ok());
         // The link's lag also has the source's topics without a mirror.
         let uncopied =
             if is_whole { report.lag_records } else { moved().map(|it| it.lag_records).sum() };
@@ -276,7 +282,8 @@ impl SwitchPlan {
         );
         if !tails.records.is_empty() {
             let removed = records(tails.records.values().sum());
-            text += &format!(" It also removes {removed} after the cut, to keep transactions whole.");
+            text +=
+                &format!(" It also removes {removed} after the cut, to keep transactions whole.");
         }
         text
     }

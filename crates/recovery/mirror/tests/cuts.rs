@@ -1,8 +1,8 @@
 //! Failovers to an exact cut. The tests play a query that counts the records of `in`.
 
-use client_core::{GroupOffset, Isolation, Producer};
+use client_core::{CommittedOffset, GroupMetadata, GroupOffset, Isolation, Producer};
 use job_status::{Endpoint, JobStatus, Repeats};
-use mirror::{Command, LinkOptions, SavedRecord};
+use mirror::{Command, LinkOptions, SavedRecord, Scope};
 use system_topics::commit_metadata::{INCONSISTENT, INEXACT, PRODUCER, starting_at, with_entry};
 
 use crate::support::*;
@@ -79,7 +79,7 @@ fn a_query_goes_back_to_a_cut_that_was_stored_in_increments() {
         assert_eq!(b.values("out").await, ["1", "2", "3", "4", "5"]);
         b.hosts[0].kill();
         b.start(0);
-        link.links.command(LINK, Command::Failover).await.unwrap();
+        link.begin(Command::Failover).await.unwrap();
         let report = link.until(|it| it.phase.has_ended()).await;
         assert!(report.inexact.is_empty(), "{report:?}");
         assert_eq!(b.values("out").await, ["1", "2", "3", "4"]);
@@ -104,7 +104,7 @@ fn a_query_goes_back_despite_compaction_and_a_crash_and_the_failback_is_exact() 
             world.env.sleep(SECOND * 10).await;
             assert_eq!(b.values("out").await, ["1", "2", "3"]);
             let read_up_to = b.offset(("out", 0), -1).await;
-            link.links.command(LINK, Command::Failover).await.unwrap();
+            link.begin(Command::Failover).await.unwrap();
             world.env.sleep(SECOND / 8 * seed as u32).await;
             b.hosts[0].kill();
             b.start(0);
@@ -211,7 +211,7 @@ fn a_query_whose_state_cannot_go_back_fails() {
 }
 
 #[test]
-fn an_output_keeps_the_transaction_of_an_application() {
+fn an_output_goes_back_with_the_transaction_of_an_application() {
     for is_open_at_cut in [false, true] {
         run(3, async |world| {
             let (a, b, link) = standby(world, Repeats::Nothing).await;
@@ -226,9 +226,65 @@ fn an_output_keeps_the_transaction_of_an_application() {
             }
             application.commit_transaction().await.unwrap();
             world.env.sleep(SECOND * 10).await;
-            let notes = link.command(Command::Failover).await.inexact.concat();
-            assert!(notes.contains("topic out does not go back"), "{notes}");
-            assert_eq!(b.values("out").await, ["1", "inserted"]);
+            let report = link.command(Command::Failover).await;
+            let removed = "topic out after the cut (1)";
+            assert!(report.not_copied.concat().contains(removed), "{report:?}");
+            assert!(report.inexact.is_empty(), "{report:?}");
+            assert_eq!(b.values("out").await, ["1"]);
+        });
+    }
+}
+
+/// Writes a result, and commits the offset of its input in the same transaction.
+async fn book(site: &Site, value: &str, offset: i64) {
+    let application = writer(site, "accountant").await;
+    write(&application, ("ledger", 0), "k", Some(value)).await.expect("a delivery");
+    let offsets = [(("in".into(), 0), CommittedOffset::new(offset))].into();
+    let group = GroupMetadata::without_member("accountant".into());
+    application.send_offsets_to_transaction(&offsets, &group).await.expect("offsets");
+    application.commit_transaction().await.expect("a commit");
+}
+
+#[test]
+fn a_failover_tears_no_transaction_and_its_replay_has_no_result() {
+    for saves in [false, true] {
+        run(6, async |world| {
+            let (a, b, link) = standby(world, Repeats::Nothing).await;
+            book(&a, "result of a", 1).await;
+            world.env.sleep(SECOND * 15).await;
+            fall_behind(&a).await;
+            let shop = writer(&a, "shop").await;
+            for topic in ["ledger", "bulk"] {
+                write(&shop, (topic, 0), "k", Some("order")).await.unwrap();
+            }
+            shop.commit_transaction().await.unwrap();
+            book(&a, "result of b", 2).await;
+            a.write("in", &["c"]).await;
+            world.env.sleep(SECOND * 10).await;
+            a.hosts[0].kill();
+            assert_eq!(b.values("ledger").await, ["result of a", "order", "result of b"]);
+
+            let plan = link.links.plan(LINK, Command::Failover, &Scope::default()).await.unwrap();
+            assert_eq!(plan.cut_topics, ["ledger"]);
+            assert!(plan.loss.unwrap().contains("removes 2 records"));
+            let mut saved = Vec::new();
+            let mut save = |record: Option<&SavedRecord>| {
+                saved.extend(record.cloned());
+                Ok(())
+            };
+            if saves {
+                link.links.cut_transactions(LINK, false, &mut save).await.unwrap();
+            } else {
+                link.begin(Command::Failover).await.unwrap();
+            }
+            let report = link.until(|it| it.phase.has_ended()).await;
+            assert!(report.inexact.is_empty(), "{report:?}");
+            assert_eq!(b.values("ledger").await, ["result of a"]);
+            assert!(!b.values("bulk").await.contains(&"order".to_owned()));
+            assert_eq!(b.values("in").await, ["a", "b", "c"]);
+            assert_eq!(b.committed("accountant").await, Some(1));
+            let is_replayed = Vec::from_iter(saved.iter().map(|it| it.skip_reason().is_none()));
+            assert_eq!(is_replayed, if saves { vec![true, false] } else { Vec::new() });
         });
     }
 }

@@ -226,7 +226,7 @@ fn a_local_topic_with_records_is_left_alone_and_holds_up_a_promotion() {
         a.write("empty", &["a"]).await;
         b.write("used", &["b"]).await;
         let link = b.mirror(&a).await;
-        link.links.command(LINK, Command::Promote).await.unwrap();
+        link.begin(Command::Promote).await.unwrap();
         link.until(|it| {
             it.waiting_for
                 .as_ref()

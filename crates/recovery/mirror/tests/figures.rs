@@ -1,7 +1,7 @@
 //! The figures by which an operator decides on a failover.
 
 use backup::{CreateOptions, Plan, Progress, RestoreOptions};
-use mirror::LinkOptions;
+use mirror::{Command, LinkOptions, Scope};
 use object_storage::SimStore;
 
 use crate::support::*;
@@ -42,5 +42,20 @@ fn the_gap_of_a_restored_source_is_no_lag() {
         let link = b.mirror_with(&a, slow).await;
         let lag = link.until(|it| it.lag_records > 0).await.lag_records;
         assert!((5..=47).contains(&lag), "{lag}");
+    });
+}
+
+#[test]
+fn the_loss_of_a_failover_has_the_topics_without_a_mirror() {
+    run(3, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        for (site, values) in [(&a, &["x"; 5][..]), (&b, &["own"][..])] {
+            site.create("both", 1, &[]).await;
+            site.write("both", values).await;
+        }
+        let link = b.mirror(&a).await;
+        link.until(|it| it.lag_records == 5).await;
+        let plan = link.links.plan(LINK, Command::Failover, &Scope::default()).await.unwrap();
+        assert!(plan.loss.unwrap().starts_with("This loses 5 records"));
     });
 }

@@ -192,9 +192,9 @@ fn a_filtered_link_copies_keys_with_their_schemas_and_never_truncates_them() {
 fn the_plan_says_that_a_fence_leaves_the_registry_writable() {
     run(1, async |world| {
         let (_a, _b, link) = linked(world, REGISTRIES[0], None).await;
-        let scope = mirror::Scope { fence: true, ..mirror::Scope::default() };
+        let scope = mirror::Scope { fence: mirror::Fencing::Fence, ..mirror::Scope::default() };
         for command in [Command::Promote, Command::Failover] {
-            let plan = link.links.plan(LINK, command, &scope).expect("a plan");
+            let plan = link.links.plan(LINK, command, &scope).await.expect("a plan");
             assert!(plan.steps.concat().contains("registry writable"), "{plan:?}");
         }
     });

@@ -1,5 +1,6 @@
 //! Two clusters of three nodes under transactions, crashes and cut links. `SEEDS=200` runs more.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{Cluster, Isolation, Producer, ProducerConfig};
@@ -76,6 +77,18 @@ async fn check_prefix(a: &Site, b: &Site) -> usize {
     count
 }
 
+/// Each transaction has one value in two partitions.
+async fn check_transactions_are_whole(site: &Site) {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for index in 0..PARTITIONS {
+        for (_, _, value) in site.read(("t", index), Isolation::ReadCommitted).await {
+            *counts.entry(value).or_default() += 1;
+        }
+    }
+    counts.retain(|_, count| *count != 2);
+    assert!(counts.is_empty(), "these transactions are torn: {counts:?}");
+}
+
 /// The old source's writers have gone on since the failover.
 async fn fail_back(world: &World, [a, b]: [&Site; 2], link: &Link) {
     let reversed = until(&world.env, "the link is reversed", async || {
@@ -119,7 +132,7 @@ fn the_mirror_is_always_a_prefix_of_its_source() {
             }
             let command = if is_planned { Command::Promote } else { Command::Failover };
             until(&world.env, "the command is stored", async || {
-                link.links.command(LINK, command).await.is_ok() || link.report().phase.has_ended()
+                link.begin(command).await.is_ok() || link.report().phase.has_ended()
             })
             .await;
             fault(world, [&a, &b]).await;
@@ -129,6 +142,9 @@ fn the_mirror_is_always_a_prefix_of_its_source() {
                 (is_planned, &Vec::new())
             );
             assert!(check_prefix(&a, &b).await > 20);
+            if report.cut_ms.is_some() {
+                check_transactions_are_whole(&b).await;
+            }
             let local = b.producer(None);
             for at in (0..PARTITIONS).map(|index| ("t", index)) {
                 let copied = b.read(at, Isolation::ReadCommitted).await;

@@ -1,6 +1,6 @@
 //! What a link copies besides records, and promotions of a part.
 
-use mirror::{Command, Filter, LinkOptions, Phase, Scope};
+use mirror::{Command, Fencing, Filter, LinkOptions, Phase, Scope};
 
 use crate::support::*;
 
@@ -87,7 +87,7 @@ fn a_cancelled_promotion_lifts_its_fences() {
         a.create("t", 1, &[]).await;
         let link = b.mirror(&a).await;
         link.links
-            .switch(LINK, Command::Promote, &Scope { fence: true, ..Scope::default() })
+            .switch(LINK, Command::Promote, &Scope { fence: Fencing::Fence, ..Scope::default() })
             .await
             .unwrap();
         link.until(|it| it.topics.iter().any(|it| it.is_fenced)).await;
@@ -176,5 +176,33 @@ fn a_mirror_without_the_authorizer_of_its_source_is_rejected_unless_it_gives_up_
         assert!(links.reports().is_empty());
         let options = LinkOptions { acls: false, ..LinkOptions::default() };
         links.create(LINK, &a.source(), options).await.expect("a link");
+    });
+}
+
+#[test]
+fn an_open_mirror_stops_when_its_source_gets_an_authorizer_unless_it_gives_up_the_acls() {
+    run(10, async |world| {
+        let (mut a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["open"]).await;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        a.restart_with(&AUTHORIZER).await;
+        a.write("t", &["secret"]).await;
+        a.create("new", 1, &[]).await;
+        link.problem("`ottla mirror update dr --acls false`").await;
+        // A broker that starts beside the closed source copies nothing either.
+        b.hosts[0].kill();
+        b.start(0);
+        world.env.sleep(SECOND * 30).await;
+        let report = link.report();
+        assert!(report.problems.concat().contains("--secure"), "{report:?}");
+        assert_eq!((report.topics.len(), report.lag_records), (1, 1));
+        assert_eq!(b.values("t").await, ["open"]);
+
+        let options = LinkOptions { acls: false, ..LinkOptions::default() };
+        link.links.update(LINK, None, options).await.unwrap();
+        link.in_sync().await;
+        assert_eq!(b.values("t").await, ["open", "secret"]);
     });
 }

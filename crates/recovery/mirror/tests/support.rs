@@ -1,5 +1,6 @@
 //! Simulated clusters whose brokers run the mirror service.
 
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim, SimNode};
 use job_status::JobStatus;
 use mirror::{
-    Command, Host, LinkOptions, LinkReport, Links, Phase, Reversal, STATE_TOPIC, SavedRecord,
-    Scope, Service, Source, Verdict, Verifier,
+    Command, Fencing, Host, LinkOptions, LinkReport, Links, Phase, Reversal, STATE_TOPIC,
+    SavedRecord, Scope, Service, Source, Verdict, Verifier,
 };
 use node::{Loggers, Node, NodeOptions};
 use object_storage::{SimStore, Store};
@@ -33,6 +34,7 @@ pub(crate) struct World {
     pub(crate) sim: Sim,
     /// The user's.
     pub(crate) env: Env,
+    pub(crate) user: IpAddr,
 }
 
 /// A cluster, and the user's client of it.
@@ -58,7 +60,8 @@ pub(crate) fn run(seed: u64, test: impl AsyncFnOnce(&World)) {
     let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
     let sim = Sim::new(seed);
     sim.network().set_latency(Duration::from_millis(1)..=Duration::from_millis(5));
-    let world = World { env: sim.node("user").start(), sim };
+    let user = sim.node("user");
+    let world = World { env: user.start(), user: user.address(), sim };
     world.sim.block_on(test(&world));
 }
 
@@ -178,6 +181,14 @@ impl Site {
     /// Moves the node's data directory aside, as if it had a new disk.
     pub(crate) fn use_directory(&mut self, path: &str) {
         self.settings.push(("log.dirs", path.to_owned()));
+    }
+
+    /// Restarts a cluster of one node with further settings.
+    pub(crate) async fn restart_with(&mut self, more: &[(&'static str, &str)]) {
+        self.hosts[0].kill();
+        self.settings.extend(more.iter().map(|(name, value)| (*name, (*value).to_owned())));
+        self.start(0);
+        self.wait_for_brokers().await;
     }
 
     pub(crate) async fn wait_for_brokers(&self) {
@@ -425,9 +436,16 @@ impl Link {
         self.until(|it| it.problems.iter().any(|text| text.contains(part))).await;
     }
 
+    /// Gives a command that leaves the source writable.
+    pub(crate) async fn begin(&self, command: Command) -> Result<(), mirror::Error> {
+        self.links
+            .switch(LINK, command, &Scope { fence: Fencing::NoFence, ..Scope::default() })
+            .await
+    }
+
     /// Returns once the brokers have carried it out.
     pub(crate) async fn command(&self, command: Command) -> LinkReport {
-        self.links.command(LINK, command).await.expect("a command");
+        self.begin(command).await.expect("a command");
         self.env.sleep(SECOND).await;
         self.until(|it| !matches!(it.phase, Phase::Promoting | Phase::Stopping)).await
     }
@@ -437,7 +455,7 @@ impl Link {
         let [topics, groups] =
             [topics, groups].map(|names| names.iter().map(|it| (*it).to_owned()).collect());
         self.links
-            .switch(LINK, Command::Promote, &Scope { topics, groups, fence: true })
+            .switch(LINK, Command::Promote, &Scope { topics, groups, fence: Fencing::Fence })
             .await
             .expect("a command");
         self.until(|it| !it.is_switching_part).await;

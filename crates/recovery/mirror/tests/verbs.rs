@@ -49,7 +49,7 @@ fn a_mirror_is_read_only_until_a_promotion_that_loses_and_repeats_nothing() {
 
         writer.begin_transaction().unwrap();
         write(&writer, ("t", 0), "k", Some("late")).await.unwrap();
-        link.links.command(LINK, Command::Promote).await.unwrap();
+        link.begin(Command::Promote).await.unwrap();
         link.until(|it| it.waiting_for.as_ref().is_some_and(|it| it.contains("open transaction")))
             .await;
         writer.commit_transaction().await.unwrap();
@@ -324,7 +324,7 @@ fn a_group_with_members_on_the_mirror_holds_up_a_promotion() {
         link.in_sync().await;
         let standby = b.join("g", "t").await;
         a.commit("g", "t", 2).await;
-        link.links.command(LINK, Command::Promote).await.unwrap();
+        link.begin(Command::Promote).await.unwrap();
         link.until(|it| it.waiting_for.as_ref().is_some_and(|it| it.contains("members in this")))
             .await;
         standby.abort();

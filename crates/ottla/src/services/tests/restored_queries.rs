@@ -209,7 +209,7 @@ fn busy_queries_are_exact_after_a_failover() {
         // Cuts are taken meanwhile, and the last records follow the last one.
         old.feed(45).await;
         new.world.env.sleep(SECOND / 2).await;
-        ottla(&new.world.env, "mirror failover dr --execute --server new:9092").await;
+        ottla(&new.world.env, "mirror failover dr --no-fence --execute --server new:9092").await;
         let report = mirror::Links::open(&new.cluster).await.unwrap().report("dr").unwrap();
         assert!(report.cut_ms.is_some() && report.inexact.is_empty(), "{report:?}");
         new.world.env.sleep(30 * SECOND).await;
@@ -299,7 +299,10 @@ fn the_records_after_the_cut_can_be_replayed() {
         old.back_up().await;
         new.restore(RestoreOptions { at_ms, cut_all_topics, ..RestoreOptions::default() }).await;
         new.assert_count("v", 2).await;
-        ottla(&new.world.env, "mirror replay /rest --execute --server new:9092").await;
+        // The second run writes nothing.
+        for _ in 0..2 {
+            ottla(&new.world.env, "mirror replay /rest --execute --server new:9092").await;
+        }
         new.moment().await;
         new.assert_count("v", 5).await;
     });

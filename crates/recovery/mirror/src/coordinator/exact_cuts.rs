@@ -200,7 +200,9 @@ impl Coordinator {
     }
 
     async fn read_jobs(&mut self, source: &View) -> Result<Jobs, Error> {
-        let list = job_status::list(&Admin::new(&source.cluster)).await.during("list the source's jobs")?;
+        let list = job_status::list(&Admin::new(&source.cluster))
+            .await
+            .during("list the source's jobs")?;
         let earlier = self.context.store.with(&self.context.name, |state| state.jobs.clone());
         let silent = list.unknown.iter().find(|it| matches!(it.1, NoReport::Unsupported));
         if let Some((broker, why)) = silent {

@@ -97,10 +97,17 @@ impl Coordinator {
         if part.is_none() {
             return report.problems.first().cloned();
         }
-        let steps = [Step::Source, Step::Exposure, Step::OldRecords, Step::Schemas, Step::Services, Step::Access, Step::Groups];
+        let steps = [
+            Step::Source,
+            Step::Exposure,
+            Step::OldRecords,
+            Step::Schemas,
+            Step::Services,
+            Step::Access,
+            Step::Groups,
+        ];
         let general = steps.iter().find_map(|step| self.notes.get(step)?.problems.first().cloned());
-        let broken =
-            report.topics.iter().find(|it| it.is_broken());
+        let broken = report.topics.iter().find(|it| it.is_broken());
         general.or_else(|| broken.map(|it| format!("topic {} does not follow the source", it.name)))
     }
 

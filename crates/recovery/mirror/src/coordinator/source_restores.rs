@@ -59,7 +59,12 @@ impl Starts {
 
 impl SourceRestores {
     /// Compares the log starts of the changed topics. With `may_repair`, it also asks for new copies.
-    pub(super) async fn check(&mut self, context: &Context, views: &Views, may_repair: bool) -> Notes {
+    pub(super) async fn check(
+        &mut self,
+        context: &Context,
+        views: &Views,
+        may_repair: bool,
+    ) -> Notes {
         let mut due = Vec::new();
         for name in std::mem::take(&mut self.changed) {
             let Some(topic) = followed(context, views, &name) else {
@@ -147,7 +152,8 @@ async fn request_new_copy(
 ) -> Result<(), Error> {
     let offsets = views.local.offsets(name, topic.partitions)?;
     let held: i64 = offsets.iter().map(|it| it.high_watermark - it.log_start_offset).sum();
-    let has_caught_up = context.store.with(&context.name, |it| it.synced_ms(name) != topic.added_ms);
+    let has_caught_up =
+        context.store.with(&context.name, |it| it.synced_ms(name) != topic.added_ms);
     let Some((index, range)) = missing.first_key_value() else { return Ok(()) };
     if !has_caught_up || old_records::count(missing) < held {
         return Ok(());

@@ -101,9 +101,9 @@ impl SavedRecord {
     /// Why a replay must leave the record out, if so.
     pub fn skip_reason(&self) -> Option<&'static str> {
         match self.0.state {
-            _ if self.is_result() => {
-                Some("an exactly-once application writes it again; to replay it, name it with --topic")
-            }
+            _ if self.is_result() => Some(
+                "an exactly-once application writes it again; to replay it, name it with --topic",
+            ),
             State::Committed | State::OtherProducer => None,
             State::Aborted => Some("aborted"),
             State::Copied => Some("copied before the failover"),

@@ -4,7 +4,9 @@ use futures_util::future::join_all;
 use job_status::Units;
 use wire::Str;
 
-use super::{CutAll, Restart, Rewind, Tails, Truncation, UNSAVED, groups, jobs, plan, share_groups};
+use super::{
+    CutAll, Restart, Rewind, Tails, Truncation, UNSAVED, groups, jobs, plan, share_groups,
+};
 use crate::state::{Key, LinkState};
 use crate::supervisor::Context;
 use crate::{Error, gate, layout, truncate};

@@ -80,7 +80,9 @@ fn is_behind_cut(state: &LinkState, id: &str) -> bool {
     let topics = cut.groups.get(id).into_iter().flatten();
     topics.filter(|(name, _)| cut.topics.contains_key(*name)).any(|(name, partitions)| {
         let copied = state.groups.get(id).and_then(|it| it.offsets.get(name));
-        partitions.iter().any(|(index, (offset, _))| copied.and_then(|it| it.get(index)) < Some(offset))
+        partitions
+            .iter()
+            .any(|(index, (offset, _))| copied.and_then(|it| it.get(index)) < Some(offset))
     })
 }
 

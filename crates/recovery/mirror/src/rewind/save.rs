@@ -35,7 +35,13 @@ impl Links {
                 state.link = Some(Link { cut_all: Some(CutAll::Unsaved), ..link });
                 let scope = Scope { fence: Fencing::from_choice(Some(fence)), ..Scope::default() };
                 let report = self.report(name)?;
-                return SwitchPlan::new(&state, &report, Command::Failover, &scope, &Tails::default());
+                return SwitchPlan::new(
+                    &state,
+                    &report,
+                    Command::Failover,
+                    &scope,
+                    &Tails::default(),
+                );
             }
         };
         Err(Error::Rejected(format!("cannot end all topics at an exact cut: {reason}")))

@@ -37,8 +37,9 @@ impl Tails {
     pub(crate) async fn read(cluster: &Cluster, state: &LinkState) -> Result<Self, Error> {
         let mut tails = Tails::default();
         let is_saved = |link: &Link| matches!(link.cut_all, Some(CutAll::Saved { .. }));
-        let is_possible = state.link.as_ref().is_some_and(|it| it.options.services && !is_saved(it))
-            && state.status.as_ref().is_some_and(|it| it.version >= WITH_WHOLE_TRANSACTIONS);
+        let is_possible =
+            state.link.as_ref().is_some_and(|it| it.options.services && !is_saved(it))
+                && state.status.as_ref().is_some_and(|it| it.version >= WITH_WHOLE_TRANSACTIONS);
         if !is_possible {
             return Ok(tails);
         }

@@ -77,8 +77,7 @@ fn verify_link(link: &LinkReport) -> Result<(), Error> {
     if !link.phase.has_ended() {
         return Err(Error::Refused(format!("mirror link {} is {}", link.name, link.phase.name())));
     }
-    let incomplete = (link.topics.iter())
-        .filter(|it| it.is_first_copy || it.is_broken());
+    let incomplete = (link.topics.iter()).filter(|it| it.is_first_copy || it.is_broken());
     let names = Vec::from_iter(incomplete.map(|it| it.name.as_str())).join(", ");
     if names.is_empty() {
         return Ok(());

@@ -73,7 +73,8 @@ impl Replay {
         let mut warnings = BTreeSet::new();
         // The whole file is checked before anything is written.
         for line in self.lines(env, &mut target)? {
-            let Line { record: ProducerRecord { topic, partition, .. }, skipped, warning, .. } = line?;
+            let Line { record: ProducerRecord { topic, partition, .. }, skipped, warning, .. } =
+                line?;
             warnings.extend(warning.map(|text| format!("topic {topic}: {text}")));
             let index = partition.unwrap_or(0);
             let count = partitions.get(&topic).copied().unwrap_or(0);

@@ -79,7 +79,9 @@ pub(super) async fn command(mut call: Call, mode: Mode) -> Result<Response, Erro
     let fence = Fencing::from_choice(request.fence);
     let scope = Scope { topics: request.topics, groups: request.groups, fence };
     match mode {
-        Mode::Plan if is_switch => return answer(&plan_switch(&links, link, command, scope).await?),
+        Mode::Plan if is_switch => {
+            return answer(&plan_switch(&links, link, command, scope).await?);
+        }
         Mode::Plan => return answer(&pause_or_resume(&link, command)),
         Mode::Execute if is_switch => links.switch(&link.name, command, &scope).await?,
         Mode::Execute => links.command(&link.name, command).await?,
