@@ -60,7 +60,8 @@ pub use options::{ClusterOptions, Format};
 /// The commands.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Shows whether the cluster is healthy, and lists its problems. The exit code is 1 for a serious one.
+    /// Shows whether the cluster is healthy, and lists its problems. The exit code is 1 if any of them
+    /// is an error, such as a failed job.
     ///
     /// Example: ottla status
     Status {

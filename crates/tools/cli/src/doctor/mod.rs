@@ -36,6 +36,8 @@ use super::show::{Tint, is_coloured, painted, printable};
 use super::{ClusterOptions, Context, Format, client_file, profile};
 
 const CLIENT_ID: &str = "ottla-doctor";
+/// The area of the findings about what may fail later.
+const RISK: &str = "risk";
 
 /// The options of `ottla doctor`.
 #[derive(Clone, Debug, clap::Args)]
@@ -84,11 +86,11 @@ impl DoctorOptions {
 }
 
 /// The severity of a finding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Level {
     Good,
     Warning,
-    /// An error in the list of problems that does not change the exit code.
+    /// An error in the list of problems that does not change the exit code of `ottla doctor`.
     Error,
     Bad,
 }
@@ -120,6 +122,14 @@ struct Finding {
     text: String,
     /// What the user can do about it.
     remedy: Option<String>,
+}
+
+impl Finding {
+    /// Whether it makes `ottla status` fail. Unlike the doctor, which tells whether a node may be
+    /// restarted, that command also answers for the jobs.
+    fn is_unhealthy(&self) -> bool {
+        self.level == Level::Bad || self.level == Level::Error && self.area != RISK
+    }
 }
 
 /// The findings of one area.
@@ -168,7 +178,8 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Runs all checks. `configuration` is the one that a start would use, or the reason why a start
-/// would fail. `cluster_id` is the cluster in the node's configuration, if it has one.
+/// would fail. `stops` are the reasons why a start would reject it although it is valid.
+/// `cluster_id` is the cluster in the node's configuration, if it has one.
 /// `login` is how that node connects to its inter-broker listener. `dropped` names the security
 /// settings of its last start that the configuration lacks.
 ///
@@ -176,6 +187,7 @@ fn capitalized(text: &str) -> String {
 pub fn run(
     options: &DoctorOptions,
     configuration: Result<ServerConfig, String>,
+    stops: &[String],
     cluster_id: Option<&str>,
     login: Option<Security>,
     stores: OpenStores,
@@ -196,6 +208,7 @@ pub fn run(
             &env,
             options,
             configuration,
+            stops,
             cluster_id,
             login,
             stores,
@@ -225,7 +238,7 @@ pub(super) async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let Context { env, properties, .. } = &*context;
     let findings = node::look(env, &servers.join(","), config, properties, None, listing).await;
     show(context.format, &findings, context.terminal)?;
-    if findings.iter().any(|it| it.level == Level::Bad) { Err(Error::Ended(1)) } else { Ok(()) }
+    if findings.iter().any(Finding::is_unhealthy) { Err(Error::Ended(1)) } else { Ok(()) }
 }
 
 /// Checks only the cluster at `--server`, in `env`. Returns whether it has no serious problem.
@@ -235,7 +248,7 @@ pub async fn run_in(
     out: Box<dyn std::io::Write + Send>,
 ) -> bool {
     let options = DoctorOptions { is_default_configuration: true, ..options };
-    let findings = look(env, &options, Err(String::new()), None, None, |_, _| Vec::new()).await;
+    let findings = look(env, &options, Err(String::new()), &[], None, None, |_, _| Vec::new()).await;
     let mut terminal = Terminal::new(out, Box::new(std::io::sink()));
     show(options.to.format, &findings, &mut terminal).is_ok()
         && terminal.flush().is_ok()
@@ -246,6 +259,7 @@ async fn look(
     env: &Env,
     options: &DoctorOptions,
     configuration: Result<ServerConfig, String>,
+    stops: &[String],
     cluster_id: Option<&str>,
     login: Option<Security>,
     stores: OpenStores,
@@ -266,7 +280,7 @@ async fn look(
     let is_remote = options.to.server.is_some() && options.is_default_configuration && !runs_here;
     let mut findings = Vec::new();
     if !is_remote {
-        findings.extend(settings::look(&configuration));
+        findings.extend(settings::look(&configuration, stops));
         findings.extend(limits::look(env));
     }
     let mut configured = None;

@@ -76,7 +76,7 @@ async fn look_at(
 async fn problems(admin: &Admin, listing: Listing, findings: &mut Findings) {
     let list = Monitor::new(admin.cluster()).list(Query::default()).await;
     listing.add(&list.problems, findings);
-    let mut risks = Findings::of("risk");
+    let mut risks = Findings::of(super::RISK);
     listing.add(list.risks.iter().filter(|it| it.dismissal.is_none()), &mut risks);
     if let Some(reason) = list.risks_gap() {
         risks.add(super::Level::Warning, format!("Risks are unknown: {reason}"), None);

@@ -51,7 +51,7 @@ impl Listing {
         let all = fold.problems();
         let first = fold.first();
         // The exit code must not depend on which problems are printed.
-        let worst = if all.iter().any(|it| is_serious(it)) { Level::Bad } else { level(first) };
+        let worst = all.iter().map(|it| level(it)).max().unwrap_or(Level::Warning);
         let title = with_state(fold.title(), first.state);
         if !self.selection.is_some_and(|it| it == Selection::All || it == Selection::Of(first.kind))
         {
@@ -136,6 +136,16 @@ mod tests {
             (Kind::BackupsBehind, Resource::Report { topic: None }, Level::Error),
         ] {
             assert_eq!(level(&Problem::new(kind, "s", resource, 0)), expected, "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn a_failed_job_fails_the_status_but_a_late_one_does_not() {
+        let job = Resource::of_job(&job_status::JobStatus::default());
+        for (kind, expected) in [(Kind::ConnectorFailed, true), (Kind::JobBehind, false)] {
+            let mut findings = Findings::of("node");
+            add_one(&Problem::new(kind, "s", job.clone(), 0), &mut findings);
+            assert_eq!(findings.all[0].is_unhealthy(), expected, "{kind:?}");
         }
     }
 

@@ -7,8 +7,11 @@ use config::endpoint::SecurityProtocol;
 
 use super::{Finding, Findings};
 
-pub(super) fn look(configuration: &Result<ServerConfig, String>) -> Vec<Finding> {
+pub(super) fn look(configuration: &Result<ServerConfig, String>, stops: &[String]) -> Vec<Finding> {
     let mut findings = Findings::of("settings");
+    for stop in stops {
+        findings.bad(stop, "The node does not start until that is done.");
+    }
     match configuration {
         Ok(configuration) => {
             for class in configuration.static_config().unenforced_classes() {
