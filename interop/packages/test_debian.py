@@ -24,15 +24,28 @@ printf '#!/bin/sh\\necho "$*" >> /run/calls\\n' > "$(command -v systemctl)"
 dpkg --install /run/*.deb
 test "$(cat /run/calls)" = daemon-reload
 unit() { sed -n "s/^$1=//p" /usr/lib/systemd/system/ottla.service; }
-install -d -o "$(unit User)" -m "$(unit StateDirectoryMode)" "/var/lib/$(unit StateDirectory)"
+for name in $(unit StateDirectory); do
+    install -d -o "$(unit User)" -m "$(unit StateDirectoryMode)" "/var/lib/$name"
+done
+service() {
+    exec setpriv --reuid "$(unit User)" --regid "$(unit Group)" --clear-groups --no-new-privs \\
+        env "$(unit Environment)" sh -c "exec $(unit ExecStart)"
+}
 test "$(stat -c %a /etc/ottla/ottla.env)" = 600
 test "$(stat -c %a:%G /etc/ottla/server.properties)" = 640:ottla
-setpriv --reuid "$(unit User)" --regid "$(unit Group)" --clear-groups --no-new-privs sh -c "exec $(unit ExecStart)" &
+service &
 until kcat -b localhost:9092 -L -m 1; do kill -0 $!; done
 echo tea | kcat -b localhost:9092 -P -t orders
 test "$(kcat -b localhost:9092 -C -t orders -e -q)" = tea
 kill $!
 wait $!
+
+# The disk is not mounted.
+mount -t tmpfs -o "uid=$(id -u "$(unit User)")" none /var/lib/ottla
+if (service) 2> /run/errors; then exit 1; fi
+tail -n 1 /run/errors | grep 'forms no new cluster'
+test -z "$(ls -A /var/lib/ottla)"
+umount /var/lib/ottla
 
 echo '# edited' >> /etc/ottla/server.properties
 chgrp root /etc/ottla/server.properties && chmod 644 /etc/ottla/server.properties
@@ -42,7 +55,7 @@ grep edited /etc/ottla/server.properties
 grep 'try-restart ottla.service' /run/calls
 dpkg --purge ottla
 grep 'stop ottla.service' /run/calls
-test ! -e /usr/bin/ottla -a ! -e /etc/ottla -a -d /var/lib/ottla/orders-0
+test ! -e /usr/bin/ottla -a ! -e /etc/ottla -a ! -e /var/lib/ottla-host -a -d /var/lib/ottla/orders-0
 """
 
 

@@ -58,11 +58,13 @@ class PackagedHost(Host):
         return f"mount --bind etc/ottla /etc/ottla; mount --bind var/lib /var/lib\n{text}"
 
     def service_command(self, name: str) -> str:
-        """Creates the unit's state directory, and returns a command that does what its `ExecStart` does."""
+        """Creates the unit's state directories, and returns a command that does what its `ExecStart` does."""
         unit = unit_settings(name)
-        state = f"/var/lib/{unit['StateDirectory']}"
-        self.shell(f"install -d -o {unit['User']} -g {unit['Group']} -m {unit['StateDirectoryMode']} {state}")
-        variables = {"PATH": PATH, "HOME": "/var/lib/ottla", "STATE_DIRECTORY": state}
+        state = [f"/var/lib/{it}" for it in unit["StateDirectory"].split()]
+        owner = f"-o {unit['User']} -g {unit['Group']}"
+        self.shell(f"install -d {owner} -m {unit['StateDirectoryMode']} {shlex.join(state)}")
+        variables = {"PATH": PATH, "HOME": "/var/lib/ottla", "STATE_DIRECTORY": ":".join(state)}
+        variables |= dict(it.split("=", 1) for it in unit.get("Environment", "").split())
         text = (self.home / unit["EnvironmentFile"].lstrip("-/")).read_text()
         variables |= dict(re.findall(r'^(\w+)="?(.*?)"?$', text, re.MULTILINE))
         words = ["env", "--ignore-environment", "--chdir=/", *(f"{key}={value}" for key, value in variables.items())]

@@ -99,6 +99,26 @@ fn a_directory_of_another_node_and_a_typo_are_named() {
 }
 
 #[test]
+fn what_stops_a_start_is_a_problem_in_the_same_words() {
+    let place = env::TempDir::new().expect("a directory");
+    let place = place.path();
+    let data = place.join("data");
+    let voters = format!("node.id=1\ncontroller.quorum.voters=1@localhost:1\nlog.dirs={}", data.display());
+    for (file, reason) in [
+        (settings(&data, 0) + "log.retention.hour=-1", "there is no setting log.retention.hour"),
+        (voters, "listeners is not set"),
+    ] {
+        let (found, code) = look(place, &file, None);
+        let stop = found.iter().find_map(|line| line.strip_prefix("bad settings "));
+        let stop = stop.unwrap_or_else(|| panic!("{found:?}"));
+        assert!(code == Some(1) && stop.starts_with(reason), "{found:?}");
+        let start = Command::new(BINARY).arg("start").arg(place.join("server.properties")).output();
+        let errors = start.expect("an answer").stderr;
+        assert!(String::from_utf8_lossy(&errors).contains(stop), "{stop}");
+    }
+}
+
+#[test]
 fn an_enforcing_java_class_is_a_problem_whoever_has_run_on_the_directory() {
     let place = env::TempDir::new().expect("a directory");
     let dir = place.path().join("data");

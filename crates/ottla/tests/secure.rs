@@ -70,6 +70,30 @@ fn kept_ports() -> (u16, [Socket; 2]) {
 }
 
 #[test]
+fn a_start_that_fails_makes_no_directory_secure() {
+    let home = env::TempDir::new().expect("a directory");
+    let home = home.path();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = taken.local_addr().expect("an address").port().to_string();
+    let start = "start --data-dir data --override services.enabled=";
+    let at_taken_port = format!("{start} --secure --listen 127.0.0.1:{port}");
+    let misspelt = format!("{start} --listen 0.0.0.0:0 --override log.retention.hour=-1");
+    for (line, reason) in [(&at_taken_port, port.as_str()), (&misspelt, "there is no setting")] {
+        rejected(home, line, reason);
+        assert!(!home.join("data").exists(), "{line}");
+    }
+
+    // A node that has run without the flag stays as it was.
+    let (port_of_node, _kept) = kept_ports();
+    let server = format!("127.0.0.1:{port_of_node}");
+    let folder = Process::start_at_home("secure-failed", &["start", "--listen", &server]).stop();
+    rejected(&folder, &at_taken_port.replace(" --data-dir data", ""), &port);
+    let data = folder.join(".local/share/ottla");
+    assert!(data.join("meta.properties").exists());
+    assert!(FILES.iter().all(|name| !data.join(name).exists()));
+}
+
+#[test]
 fn a_node_becomes_secure_and_stays_so_and_others_join() {
     let (port, _kept) = kept_ports();
     let server = format!("127.0.0.1:{port}");

@@ -11,6 +11,7 @@ use env::{DirEntry, Files, LockError};
 use node::StartError;
 use system_topics::SQL_PREFIX;
 
+use crate::launch::last_data::LastData;
 use crate::launch::secure;
 use crate::launch::start::{self, StartArguments};
 
@@ -69,6 +70,10 @@ pub fn run(arguments: &DeleteDataArguments) -> Result<(), Error> {
         return Err(Error::Inside(data));
     }
     let text = delete(&Files::os(), &directory, &settings, arguments.execute)?;
+    if arguments.execute {
+        let last_data = LastData::of_host();
+        at(last_data.path(), last_data.forget(&Files::os(), &directory))?;
+    }
     // A closed stdout does not undo it.
     _ = io::stdout().write_all(text.as_bytes());
     Ok(())

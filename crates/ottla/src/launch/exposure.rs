@@ -65,8 +65,7 @@ impl Opening<'_> {
 /// It cannot be read, or [`check`] rejects it.
 pub(super) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError> {
     let beginning = start::begin(arguments)?;
-    let is_listen = matches!(opening(arguments, &beginning)?, Some(Opening::Listen(_)));
-    if is_listen && beginning.join.is_none() && can_start_secure(&beginning.settings) {
+    if becomes_secure(arguments, &beginning)? {
         let mut secure = start::begin(&StartArguments { secure: true, ..arguments.clone() })?;
         secure.warnings.push(
             "--listen opens this new node to the network, so it starts with --secure; clients need \
@@ -75,15 +74,23 @@ pub(super) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError>
         );
         return Ok(secure);
     }
-    check(arguments, beginning)
+    check(arguments, &beginning).map(|()| beginning)
+}
+
+/// Returns the error that [`begin`] would have for a configuration that could be read.
+pub(crate) fn predict(arguments: &StartArguments, beginning: &Beginning) -> Option<StartError> {
+    let is_secure = matches!(becomes_secure(arguments, beginning), Ok(true));
+    check(arguments, beginning).err().filter(|_| !is_secure)
+}
+
+fn becomes_secure(arguments: &StartArguments, beginning: &Beginning) -> Result<bool, StartError> {
+    let is_listen = matches!(opening(arguments, beginning)?, Some(Opening::Listen(_)));
+    Ok(is_listen && beginning.join.is_none() && can_start_secure(&beginning.settings))
 }
 
 /// # Errors
 /// The node would be open although nobody has asked for that, or `--insecure` cannot apply.
-pub(super) fn check(
-    arguments: &StartArguments,
-    beginning: Beginning,
-) -> Result<Beginning, StartError> {
+pub(super) fn check(arguments: &StartArguments, beginning: &Beginning) -> Result<(), StartError> {
     if arguments.insecure && beginning.security.is_some() {
         return Err(StartError::Unsupported(
             "--insecure does not open a secure data directory or cluster: leave it out, or start \
@@ -91,7 +98,7 @@ pub(super) fn check(
                 .to_owned(),
         ));
     }
-    opening(arguments, &beginning)?.map_or(Ok(beginning), |it| Err(it.error()))
+    opening(arguments, beginning)?.map_or(Ok(()), |it| Err(it.error()))
 }
 
 fn opening<'a>(

@@ -1,12 +1,14 @@
 //! Starting a node as a process: command line, containers, systemd, logging, `--secure`.
 
 pub mod container;
-mod exposure;
+pub(crate) mod exposure;
 pub(crate) mod free_memory;
 pub(crate) mod greeting;
+pub(crate) mod last_data;
 pub(crate) mod logging;
 pub(crate) mod memory_defaults;
-mod mistakes;
+pub(crate) mod mistakes;
+mod mounts;
 mod private_dirs;
 pub(crate) mod secure;
 pub mod server_start;

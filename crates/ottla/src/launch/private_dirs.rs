@@ -17,7 +17,8 @@ const SETGID: u32 = 0o2000;
 /// Marks a directory that users share on purpose, such as `/tmp`.
 const STICKY: u32 = 0o1000;
 
-fn data_dirs(settings: &StaticConfig) -> impl Iterator<Item = PathBuf> {
+/// The log directories, and that of the metadata log.
+pub(super) fn data_dirs(settings: &StaticConfig) -> impl Iterator<Item = PathBuf> {
     let metadata = settings.get("metadata.log.dir").map(str::trim).filter(|it| !it.is_empty());
     secure::log_dirs(settings).chain(metadata.map(PathBuf::from))
 }

@@ -18,11 +18,12 @@ use crate::launch::container::{self, health};
 use crate::launch::exposure;
 use crate::launch::free_memory;
 use crate::launch::greeting::Greeting;
+use crate::launch::last_data::LastData;
 use crate::launch::logging;
 use crate::launch::memory_defaults;
 use crate::launch::mistakes;
 use crate::launch::private_dirs;
-use crate::launch::secure::{self, Chosen, Secure, guard};
+use crate::launch::secure::{self, Chosen, Leftovers, Secure, guard};
 use crate::launch::service_ports::{self, ConsolePort};
 use crate::launch::systemd::Systemd;
 use crate::launch::variables;
@@ -179,7 +180,9 @@ pub fn run(arguments: &StartArguments) -> Result<(), StartError> {
 
 /// Does the same for `kafka-server-start`, whose start line scripts wait for even on a terminal.
 pub(crate) fn run_as_kafka(arguments: &StartArguments) -> Result<(), StartError> {
-    serve(exposure::check(arguments, begin_with(arguments, false)?)?, Greeting::Line)
+    let beginning = begin_with(arguments, false)?;
+    exposure::check(arguments, &beginning)?;
+    serve(beginning, Greeting::Line)
 }
 
 /// Runs the node of a container, whose entry point was called as `called` with `words`.
@@ -208,6 +211,12 @@ fn prepare(
     env.block_on(async move {
         // Until the join, the settings are those of a single node, which has a fixed ID.
         let wanted_id = join.as_ref().and_then(|_| take_node_id(&mut settings));
+        // A node that will not start must leave no registration in the cluster.
+        if join.is_some()
+            && let Ok(config) = ServerConfig::new(settings.clone())
+        {
+            mistakes::check(preparing.files(), &config)?;
+        }
         let secure = match security {
             Some(chosen) => Secure::prepare(&preparing, &mut settings, chosen).await?,
             None => None,
@@ -257,6 +266,28 @@ fn take_node_id(settings: &mut StaticConfig) -> Option<(String, Origin)> {
 
 /// Runs a node, and `clients` once it is ready. If they fail, the node is stopped.
 pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
+    mut beginning: Beginning,
+    greeting: Greeting,
+    clients: impl FnOnce(Env) -> Clients,
+) -> Result<(), StartError> {
+    let last_data = LastData::of_service().filter(|_| beginning.join.is_none());
+    let loss = last_data.and_then(|it| it.guard(&Files::os(), &mut beginning.settings));
+    // A node with a list of voters does not fail, but waits for one that has data.
+    beginning.warnings.extend(loss.clone());
+    let generates_keys = matches!(beginning.security, Some(Chosen::Generated(_)));
+    let leftovers = Leftovers::before_start(&beginning.settings).filter(|_| generates_keys);
+    run_node(beginning, greeting, clients).map_err(|error| {
+        if let Some(leftovers) = leftovers {
+            leftovers.remove();
+        }
+        match (error, loss) {
+            (StartError::BootstrapDisabled, Some(loss)) => StartError::Unsupported(loss),
+            (error, _) => error,
+        }
+    })
+}
+
+fn run_node<Clients: Future<Output = StartError>>(
     beginning: Beginning,
     greeting: Greeting,
     clients: impl FnOnce(Env) -> Clients,
@@ -361,6 +392,9 @@ async fn start_node(
     let inheritance = inheritance(&options.config, is_secure);
     let mut node = Node::start_inheriting(env, options, progress.clone(), inheritance).await?;
     super::container::zookeeper::report_if_replaced(&node, &settings);
+    if let Some(last_data) = LastData::of_service() {
+        last_data.remember(env.files(), &settings);
+    }
     // A full disk must not keep a node from serving reads.
     if is_secure && let Err(error) = guard::remember(env.files(), &settings) {
         tracing::error!("the next start cannot notice missing security settings: {error}");

@@ -9,6 +9,9 @@ use std::path::Path;
 
 use config::ServerConfig;
 
+/// The image sets it.
+pub(super) const DIR_VARIABLE: &str = "OTTLA_HEALTH_DIR";
+
 /// Reports that the node is not ready, although it may listen already.
 pub(crate) fn starting() {
     write("starting");
@@ -28,7 +31,7 @@ pub(crate) fn started(config: &ServerConfig, metrics: &[SocketAddr]) {
 }
 
 fn write(line: &str) {
-    let Some(dir) = std::env::var_os("OTTLA_HEALTH_DIR").filter(|it| !it.is_empty()) else {
+    let Some(dir) = std::env::var_os(DIR_VARIABLE).filter(|it| !it.is_empty()) else {
         return;
     };
     let path = Path::new(&dir).join(format!("ottla-{}", std::process::id()));

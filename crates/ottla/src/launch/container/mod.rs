@@ -24,8 +24,12 @@ use system_topics::{DECLARATIONS, Declaration};
 use self::data_dir::Conventions;
 use self::setup::Setup;
 use crate::launch::greeting::Greeting;
+use crate::launch::mounts::Mounts;
 use crate::launch::secure;
-use crate::launch::start::{Beginning, log_format_of, read, serve_with, variable};
+use crate::launch::start::{self, Beginning, log_format_of, read, serve_with, variable};
+
+/// The image's command.
+const ENTRY: &str = "/etc/kafka/docker/run";
 
 /// Where a file may be mounted in the image. The first one that exists is used.
 const FILES: [&str; 2] =
@@ -61,6 +65,7 @@ pub(super) fn run(
     let is_configured = called.ends_with(confluent::LAUNCH)
         || called.ends_with("run") && confluent::run_edited_scripts(called, &environment)?;
     let mut beginning = begin(called, &environment)?;
+    data_dir::link_to_volume(&root_of(called), &mut beginning)?;
     let replaces_zookeeper = zookeeper::is_replaced(&beginning.settings);
     if only_configures(called) {
         return confluent::write_properties(&root_of(called), &beginning.settings);
@@ -81,6 +86,21 @@ pub(super) fn run(
         }
         std::future::pending()
     })
+}
+
+/// Reads the configuration that the image's command would use. `None` outside the image, and in a
+/// container that runs a plain `ottla start`.
+pub(crate) fn begin_in_image() -> Option<Result<Beginning, StartError>> {
+    let environment = start::environment().ok()?;
+    let entry = Path::new(ENTRY);
+    let is_image = variable(&environment, health::DIR_VARIABLE).is_some() && entry.exists();
+    if !is_image || data_dir::has_data(&start::data_dir(&environment)) {
+        return None;
+    }
+    Some(begin(entry, &environment).map(|mut beginning| {
+        open_services(&mut beginning.settings, DECLARATIONS);
+        beginning
+    }))
 }
 
 /// Applies arguments of the form `KEY=VALUE`, each of which replaces a variable.
@@ -133,7 +153,8 @@ fn begin(called: &Path, environment: &[(String, String)]) -> Result<Beginning, S
     )?;
     let is_of_bitnami = environment.iter().any(|(name, _)| is_for_bitnami(name))
         || mounted.as_deref().is_some_and(|file| file.ends_with(FILES[1]));
-    let mut setup = Setup { root, environment, settings, declared: Vec::new(), warnings };
+    let mounts = Mounts::read(&root);
+    let mut setup = Setup { root, mounts, environment, settings, declared: Vec::new(), warnings };
     apply_conventions(&mut setup, is_of_bitnami, says_all || mounted.is_some())?;
     let Setup { settings, declared, warnings, .. } = setup;
     let ids = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
@@ -178,6 +199,7 @@ fn apply_conventions(
         let dir = data_dir::choose(setup, &conventions)?;
         setup.settings.set("log.dirs", dir.to_string_lossy(), Origin::BuiltIn);
     }
+    data_dir::check_not_hidden(setup)?;
     complete(&mut setup.settings)?;
     if is_of_bitnami {
         bitnami::rename_listener_settings(setup);

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use config::{Origin, StaticConfig};
 use node::Declared;
 
+use crate::launch::mounts::Mounts;
 use crate::launch::start::read;
 
 pub(super) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
@@ -16,6 +17,7 @@ pub(super) const CONTROLLER_NAMES: &str = "controller.listener.names";
 
 pub(super) struct Setup<'a> {
     pub(super) root: PathBuf,
+    pub(super) mounts: Mounts,
     pub(super) environment: &'a [(String, String)],
     pub(super) settings: StaticConfig,
     pub(super) declared: Vec<Declared>,

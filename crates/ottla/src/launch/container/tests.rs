@@ -133,6 +133,75 @@ fn data_that_exists_wins_over_the_default_directory() {
     assert!(error.to_string().contains("kafka-logs-b; set KAFKA_LOG_DIRS"), "{error}");
 }
 
+/// Returns an image root with named volumes at `points`, and with the image's anonymous volume unless
+/// one of them takes its place.
+fn with_volumes(points: &[&str]) -> env::TempDir {
+    let line = |name: &str, point: &str| {
+        format!("2 1 8:1 /var/lib/docker/volumes/{name}/_data {point} rw - ext4 /dev/sda1 rw\n")
+    };
+    let mut table = "1 0 0:40 / / rw - overlay overlay rw\n".to_owned();
+    table += &line(&"5f".repeat(32), "/var/lib/kafka/data");
+    table.extend(points.iter().map(|point| line("shop_data", point)));
+    let root = env::TempDir::new().unwrap();
+    std::fs::create_dir_all(root.path().join("proc/self")).unwrap();
+    std::fs::write(root.path().join("proc/self/mountinfo"), table).unwrap();
+    root
+}
+
+/// Returns where a container writes, relative to its root. `~` is that root.
+fn written_dir(root: &Path, variables: &str) -> Result<String, StartError> {
+    let variables = variables.replace('~', &root.to_string_lossy());
+    let words = Vec::from_iter(variables.split_whitespace().map(str::to_owned));
+    let environment = with_arguments(Vec::new(), &words)?;
+    let mut beginning = begin(&root.join("etc/kafka/docker/run"), &environment)?;
+    data_dir::link_to_volume(root, &mut beginning)?;
+    let dir = PathBuf::from_iter(Path::new(beginning.settings.get("log.dirs").unwrap()));
+    let dir = dir.read_link().unwrap_or(dir);
+    Ok(dir.strip_prefix(root).unwrap().display().to_string())
+}
+
+#[test]
+fn data_goes_into_the_volume_that_the_user_has_mounted() {
+    const EXAMPLE: &str = "KAFKA_LOG_DIRS=~/tmp/logs/";
+    const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT=z:2181 HOSTNAME=h";
+    for (points, variables, expected) in [
+        (&[][..], "", "var/lib/kafka/data"),
+        (&["/var/lib/kafka"], "", "var/lib/kafka/kafka-logs"),
+        (&["/var/lib/kafka", "/var/lib/kafka/data"], "", "var/lib/kafka/data"),
+        (&["/bitnami"], "", "bitnami/kafka/data"),
+        (&["/var/lib/kafka/data"], "KAFKA_CFG_NODE_ID=1", "var/lib/kafka/data"),
+        (&["/bitnami/kafka/config"], "", "var/lib/kafka/data"),
+        (&["/kafka"], ZOOKEEPER, "kafka/kafka-logs-h"),
+        (&[], ZOOKEEPER, "var/lib/kafka/data"),
+        (&[], EXAMPLE, "tmp/logs"),
+        (&["/var/lib/kafka/data"], EXAMPLE, "var/lib/kafka/data"),
+        (&["/var/lib/kafka/data", "/tmp"], EXAMPLE, "tmp/logs"),
+        (&["/var/lib/kafka/data"], "KAFKA_LOG_DIRS=~/data", "data"),
+    ] {
+        let root = with_volumes(points);
+        // A container that is restarted finds the same.
+        for _ in 0..2 {
+            let dir = written_dir(root.path(), variables).unwrap();
+            assert_eq!(dir, expected, "{points:?} {variables}");
+        }
+    }
+}
+
+#[test]
+fn only_data_that_exists_stays_outside_the_users_volume() {
+    let root = with_volumes(&["/var/lib/kafka"]);
+    let root = root.path();
+    let hidden = "KAFKA_LOG_DIRS=~/var/lib/kafka/data";
+    let error = written_dir(root, hidden).unwrap_err().to_string();
+    assert!(error.contains("is an anonymous volume inside"), "{error}");
+    for dir in ["var/lib/kafka/data", "tmp/logs"] {
+        std::fs::create_dir_all(root.join(dir)).unwrap();
+        std::fs::write(root.join(dir).join("meta.properties"), "").unwrap();
+        assert_eq!(written_dir(root, &format!("KAFKA_LOG_DIRS=~/{dir}")).unwrap(), dir);
+    }
+    assert_eq!(written_dir(root, "").unwrap(), "var/lib/kafka/data");
+}
+
 #[test]
 fn who_says_roles_says_everything_and_listeners_follow_what_is_advertised() {
     let variables = [
@@ -220,11 +289,15 @@ fn a_single_broker_with_zookeeper_gets_a_controller() {
         "BROKER_ID=2 OFFSETS_TOPIC_REPLICATION_FACTOR=1",
         "ADVERTISED_LISTENERS=PLAINTEXT://kafka-2:9092",
         "ADVERTISED_HOST_NAME=broker02.local",
+        "LISTENERS=PLAINTEXT://kafka2:9092",
         "OFFSETS_TOPIC_REPLICATION_FACTOR=3",
     ] {
         let error = in_root(&format!("ZOOKEEPER_CONNECT=z:2181 {sign}"), &[]).err().unwrap();
         assert!(error.to_string().contains("ZooKeeper is not supported"), "{error}");
     }
+    let pod = [("KAFKA_ZOOKEEPER_CONNECT", "z:2181"), ("HOSTNAME", "kafka-2")];
+    let error = begun("/etc/kafka/docker/run", &[], &pod).err().unwrap();
+    assert!(error.to_string().contains("HOSTNAME suggests several"), "{error}");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use node::{Node, StartError};
 use super::setup::Setup;
 use super::single_node::{self, VOTERS};
 use super::{ADVERTISED, listeners_for};
+use crate::launch::start::variable;
 
 const VARIABLE: &str = "KAFKA_ZOOKEEPER_CONNECT";
 const AUTHORIZER: &str = "authorizer.class.name";
@@ -59,11 +60,13 @@ fn sign_of_others(setup: &Setup<'_>, zookeeper: &str) -> Option<&'static str> {
     let is_not_first = number("broker.id").is_some_and(|id| id > 1 && id != 1001);
     let by_id = is_not_first.then_some("broker.id");
     // kafka2 with only zookeeper2 is a second cluster.
-    let by_name = [ADVERTISED, "advertised.host.name"].into_iter().find(|name| {
-        setup.list(name).iter().any(|it| is_second(it, &["kafka", "broker"]))
-            && (zookeeper.contains(',') || !is_second(zookeeper, &["zookeeper", "zoo", "zk"]))
-    });
-    factors.into_iter().find(|name| number(name) > Some(1)).or(by_id).or(by_name)
+    let shares_zookeeper =
+        zookeeper.contains(',') || !is_second(zookeeper, &["zookeeper", "zoo", "zk"]);
+    let is_sign = |address: &str| shares_zookeeper && is_second(address, &["kafka", "broker"]);
+    let mut names = [ADVERTISED, "advertised.host.name", "listeners"].into_iter();
+    let by_name = names.find(|name| setup.list(name).iter().any(|it| is_sign(it)));
+    let by_host = variable(setup.environment, "HOSTNAME").is_some_and(is_sign).then_some("HOSTNAME");
+    factors.into_iter().find(|name| number(name) > Some(1)).or(by_id).or(by_name).or(by_host)
 }
 
 /// Whether an address has a host such as `kafka2` or `my-broker-02.local`.

@@ -7,6 +7,7 @@ mod choice;
 mod client_file;
 mod cluster_file;
 pub(crate) mod guard;
+mod leftovers;
 mod preflight;
 pub(crate) mod rotation;
 
@@ -25,6 +26,7 @@ use parking_lot::Mutex;
 use preflight::Directory;
 
 pub(crate) use self::choice::{Chosen, choose, choose_in_container};
+pub(crate) use self::leftovers::Leftovers;
 
 /// What other nodes need.
 pub(crate) const CLUSTER_FILE: &str = "node.properties";
