@@ -1,12 +1,19 @@
 """Runs the Kafka services of a Compose file on Ottla's image, and leaves out the others, such as ZooKeeper.
 
-Mounted files are copies, and only from the project's directory. Containers reach nothing but the harness's switch.
+Mounted files are copies, and only from the project's directory. Volumes are directories beside the containers, and
+last as long as the test. Containers reach nothing but the harness's switch.
 """
 
+import contextlib
 import graphlib
+import os
 import re
+import secrets
 import shlex
 import shutil
+import signal
+import subprocess
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,6 +27,8 @@ from runtime import Container, Json
 REPLACED = re.compile(r"(^|/)(ottla|kafka(-native)?|cp-(kafka|server|enterprise-kafka|schema-registry))([:@]|$)")
 VARIABLE = re.compile(r"\$(?:(\$)|(\w+)|\{(\w+)(?::?([-?])([^}]*))?\})")
 SECONDS = 60
+#: How long Compose waits before it kills a container.
+STOP_SECONDS = 10
 
 
 class Loader(yaml.SafeLoader):
@@ -86,9 +95,16 @@ class Project:
         more = [alias for network in networks for alias in (network or {}).get("aliases", [])]
         return [self.containers[name].config["Hostname"], name, service.get("container_name", name), *more]
 
-    def mount(self, container: Container, volume: str | Json) -> None:
-        parts = volume.split(":") if isinstance(volume, str) else [volume.get("source", ""), volume["target"]]
-        source, inside = parts[:2] if len(parts) > 1 else ["", *parts]
+    def volumes(self, name: str) -> list[tuple[str, str]]:
+        """Returns the mount points, outer ones first, with their sources. An anonymous volume has none."""
+        sources = dict.fromkeys(self.containers[name].config["Volumes"], "")
+        for volume in self.services[name].get("volumes", []):
+            parts = volume.split(":") if isinstance(volume, str) else [volume.get("source", ""), volume["target"]]
+            source, inside = parts[:2] if len(parts) > 1 else ["", *parts]
+            sources[inside.rstrip("/")] = source
+        return sorted(sources.items())
+
+    def mount(self, container: Container, inside: str, source: str) -> None:
         target = (container.root / inside.lstrip("/")).resolve()
         expect(target.is_relative_to(container.root.resolve()), f"{inside} is outside the container")
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -97,12 +113,14 @@ class Project:
             shutil.copy(path, target)
         elif path:
             shutil.copytree(path, target, dirs_exist_ok=True, ignore=links)
-        elif not target.exists():
-            target.mkdir()
-        elif target.is_dir() and not any(target.iterdir()):
-            # As a new volume, it has the owner and the mode of the image's directory.
-            found = target.stat()
-            run(f"mount -t tmpfs -o uid={found.st_uid},mode={found.st_mode & 0o7777:o} volume {target}")
+        elif not target.is_file():
+            target.mkdir(exist_ok=True)
+            volume = container.home.with_name("volumes") / (re.sub(r"\W", "_", source) or secrets.token_hex(32))
+            if not volume.exists():
+                # A new volume has the content, the owner and the mode of the image's directory.
+                volume.parent.mkdir(exist_ok=True)
+                run(f"cp -a {target} {volume}")
+            run(f"mount --bind {volume} {target}")
 
     def needs(self, name: str) -> dict[str, str]:
         given = self.services[name].get("depends_on", [])
@@ -116,8 +134,8 @@ class Project:
                 if condition in ("service_healthy", "service_completed_successfully"):
                     self.settle(needed)
             service, container = self.services[name], self.containers[name]
-            for volume in service.get("volumes", []):
-                self.mount(container, volume)
+            for inside, source in self.volumes(name):
+                self.mount(container, inside, source)
             for port in service.get("ports", []):
                 text = port if isinstance(port, str) else f"{port.get('published', 0)}:{port['target']}"
                 outside, inside = f"0:{text}".split("/")[0].split(":")[-2:]
@@ -126,6 +144,17 @@ class Project:
             container.start()
         for name in self.services:
             self.settle(name)
+
+    def down(self) -> None:
+        """Stops the containers. Another project from the same file gets their named volumes."""
+        running = [(it, it.process) for it in self.containers.values() if it.process and it.is_running()]
+        for container, _ in running:
+            os.kill(container.pid, signal.SIGTERM)
+        deadline = time.monotonic() + STOP_SECONDS
+        for container, process in running:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(deadline - time.monotonic())
+            container.kill()
 
     def settle(self, name: str) -> None:
         container = self.containers[name]
