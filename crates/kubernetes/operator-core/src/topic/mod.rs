@@ -125,11 +125,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         pass.status("replicasChange", Value::Null);
         return Ok(());
     };
-    if !has_adopted(pass.object) && mirror_link(&topic).is_none() {
-        adoption::check(&spec.config, &topic)?;
-    }
-    pass.status("topicName", name);
-    pass.status("topicId", topic.id.as_str());
+    adopt(pass, &spec, &topic)?;
     if let Some(link) = mirror_link(&topic) {
         let message = format!(
             "the topic follows mirror link {link}; spec.config and spec.partitions apply after its \
@@ -145,6 +141,23 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         change_replicas(pass, &cluster, &spec, &topic)?;
     }
     partitions
+}
+
+/// Takes the topic over, unless that would cost it records. A topic that somebody has created again
+/// or restored under the name is another one. A mirror topic would lose them at its promotion.
+fn adopt(pass: &Pass<'_>, spec: &Spec, topic: &Topic) -> Step {
+    let is_replaced = pass.object.status()["topicId"].as_str().is_some_and(|id| id != topic.id);
+    if (is_replaced || !has_adopted(pass.object))
+        && let Err(stop) = adoption::check(&spec.config, topic)
+    {
+        // So that the topic is not deleted with the resource.
+        pass.status("topicName", Value::Null);
+        pass.status("topicId", Value::Null);
+        return Err(stop);
+    }
+    pass.status("topicName", spec.name.as_str());
+    pass.status("topicId", topic.id.as_str());
+    Ok(())
 }
 
 /// Whether the resource has created its topic or taken it over.
