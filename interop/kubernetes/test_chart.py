@@ -1,12 +1,15 @@
-"""The chart: a first install, an upgrade from `standard` to `ha`, uninstalling, its values and its RBAC."""
+"""The chart: a first install with its logins, upgrades, uninstalling, its values and its RBAC."""
 
+import base64
 import json
 import subprocess
 
 import workload
 import yaml
+from applications import expect_write, write
+from confluent_kafka import Consumer, TopicPartition
 from kube_api import Api, ApiError, Object
-from namespace import CHART, CLUSTER, PLAIN, TLS, Bed, delete_crds, resource
+from namespace import CHART, CLUSTER, PLAIN, TLS, Bed, Namespace, delete_crds, resource
 from workload import client, expect_highly_available, incarnations, under_load, wait_for_nodes
 
 from harness.servers import output
@@ -56,6 +59,12 @@ def test_a_new_cluster_has_logins(bed: Bed) -> None:
         user = f"{CLUSTER}-admin"
         space.wait("kafkausers", user)
         secret = space.secret(user)
+        login = client(space, security_protocol="SASL_PLAINTEXT", sasl_mechanism="SCRAM-SHA-512", sasl_username=user,
+                       sasl_password=secret["password"].decode())
+        expect_write(login, "orders", "ok")
+        expect(write(login | {"sasl.password": "wrong"}, "orders") == "_AUTHENTICATION", "a wrong password works")
+        expect(write(client(space), "orders") != "ok", "a client without a login can write")
+        expect_lag_after_a_login(space, login)
         space.install({})
         kafka = space.wait("kafkas", CLUSTER)["spec"]["kafka"]
         expect(kafka["authorization"]["superUsers"] == [user], f"after an upgrade, the spec is {kafka}")
@@ -63,13 +72,57 @@ def test_a_new_cluster_has_logins(bed: Bed) -> None:
         expect(space.secret(user) == secret, "an upgrade changed the password")
 
 
+def expect_lag_after_a_login(space: Namespace, admin: Object) -> None:
+    """Scrapes a node as the chart's PodMonitor says. The test bed has no Prometheus Operator."""
+    rendered = render({"cluster": {"plan": "standard"}, "monitoring": {"podMonitors": True}}, space.name)
+    (monitor,) = (it["spec"] for it in rendered if it["kind"] == "PodMonitor" and "basicAuth" in json.dumps(it))
+    names = monitor["podMetricsEndpoints"][0]["basicAuth"]
+    objects = {(it["kind"], it["metadata"]["name"]): it for it in rendered}
+    user = base64.b64decode(objects["Secret", names["username"]["name"]]["data"][names["username"]["key"]]).decode()
+    space.apply(objects["KafkaUser", user])
+    space.wait("kafkausers", user)
+    password = space.secret(names["password"]["name"])[names["password"]["key"]].decode()
+    (pod,) = space.all("pods", ",".join(map("=".join, monitor["selector"]["matchLabels"].items())))
+    consumer = Consumer(admin | {"group.id": "billing"})
+    succeed(lambda: consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False))
+    consumer.close()
+
+    def has_lag(*options: str) -> bool:
+        page = output("curl", "--fail", "--silent", *options, f"{pod['status']['podIP']}:9404/metrics")
+        return any(it.startswith("kafka_consumergroup_lag{") and "billing" in it for it in page.splitlines())
+
+    succeed(lambda: expect(has_lag("--user", f"{user}:{password}"), "the PodMonitor gets no consumer lag"), 60)
+    expect(not has_lag(), "a scrape without a login has the name of a group")
+    denial = write(admin | {"sasl.username": user, "sasl.password": password}, "orders")
+    expect(denial == "TOPIC_AUTHORIZATION_FAILED", f"writing as {user} gives {denial}")
+
+
+def test_an_upgrade_that_cannot_see_the_cluster_keeps_its_listeners(bed: Bed) -> None:
+    """As Argo CD does it: `helm template`, here without the chart's CRDs, and then an apply."""
+
+    def synchronize(**cluster: object) -> None:
+        rendered = render({"crds": {"install": False}, "cluster": {"plan": "standard", **cluster}}, space.name)
+        space.apply(*(it for it in rendered if it["kind"].startswith("Kafka")))
+
+    with bed.namespace("template") as space:
+        synchronize(listeners=[PLAIN, TLS])
+        space.wait("kafkas", CLUSTER)
+        before = incarnations(space)
+        with under_load(client(space)):
+            synchronize()
+            space.wait("kafkas", CLUSTER, "NotReady", "set the value cluster.listeners")
+            synchronize(listeners=[PLAIN, TLS])
+            space.wait("kafkas", CLUSTER)
+        expect(incarnations(space) == before, "the node was restarted")
+
+
 def helm_error(*words: object) -> str:
     done = subprocess.run(["helm", *map(str, words)], capture_output=True, text=True, check=False)
     return done.stderr if done.returncode else ""
 
 
-def render(values: Object) -> list[Object]:
-    text = output("helm", "template", "ottla", CHART, "-n", "123", "--values", "-", stdin=json.dumps(values))
+def render(values: Object, namespace: str = "123") -> list[Object]:
+    text = output("helm", "template", "ottla", CHART, "-n", namespace, "--values", "-", stdin=json.dumps(values))
     return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
 
 
@@ -84,6 +137,9 @@ def test_values(bed: Bed) -> None:
         "cluster.name=A",
     ):
         expect("schema" in helm_error("template", CHART, "--set", wrong), f"{wrong} was accepted")
+    mutual_tls = {"plan": "standard", "listeners": [TLS | {"authentication": {"type": "tls"}}]}
+    options = ["--set", "monitoring.podMonitors=true", "--set-json", f"cluster={json.dumps(mutual_tls)}"]
+    expect("no consumer lag" in helm_error("template", CHART, *options), "PodMonitors that cannot log in were accepted")
     text = 'a": {{ fail "x" }}\n---\nkind: Injected\n# $(HOME) é'
     plain = {"cluster": {"plan": "ha"}, "monitoring": {"podMonitors": True, "rules": True}}
     rendered = render({
@@ -92,7 +148,7 @@ def test_values(bed: Bed) -> None:
         "monitoring": {"podMonitors": True, "rules": True, "labels": {"x": text}},
     })
     expect([it["kind"] for it in rendered] == [it["kind"] for it in render(plain)], "a value changed the objects")
-    expect(json.dumps(rendered).count(json.dumps(text)) == 10, "a value did not arrive unchanged")
+    expect(json.dumps(rendered).count(json.dumps(text)) == 11, "a value did not arrive unchanged")
     by_kind = {it["kind"]: it for it in rendered}
     expect(repr(by_kind["Kafka"]["spec"]["kafka"]["config"]["bytes"]) == "107374182400", "a number was changed")
     expect(by_kind["Kafka"]["spec"]["kafka"]["config"]["balancer.enable"] is True, "the ha plan does not balance")

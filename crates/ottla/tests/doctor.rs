@@ -103,7 +103,8 @@ fn what_stops_a_start_is_a_problem_in_the_same_words() {
     let place = env::TempDir::new().expect("a directory");
     let place = place.path();
     let data = place.join("data");
-    let voters = format!("node.id=1\ncontroller.quorum.voters=1@localhost:1\nlog.dirs={}", data.display());
+    let voters =
+        format!("node.id=1\ncontroller.quorum.voters=1@localhost:1\nlog.dirs={}", data.display());
     for (file, reason) in [
         (settings(&data, 0) + "log.retention.hour=-1", "there is no setting log.retention.hour"),
         (voters, "listeners is not set"),

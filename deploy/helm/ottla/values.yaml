@@ -59,7 +59,7 @@ cluster:
 
 # Resources of the Prometheus Operator, whose CRDs have to be installed.
 monitoring:
-  podMonitors: false
+  podMonitors: false # If the cluster has logins, they log in as the user NAME-metrics, which may only describe.
   rules: false
   labels: {} # What your Prometheus selects monitors and rules by.
   interval: 30s

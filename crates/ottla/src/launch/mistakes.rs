@@ -103,7 +103,8 @@ mod tests {
             2 1 8:1 /tmp/systemd-private-1f-ottla.service-x/tmp /tmp rw shared:5 - ext4 /dev/sda1 rw\n\
             3 2 8:2 / /tmp/disk rw - xfs /dev/sdb rw";
         let mounts = Mounts::parse(Path::new("/"), table);
-        let is_accepted = |dirs| check_private_tmp(&mounts, &StaticConfig::without_file(dirs)).is_ok();
+        let is_accepted =
+            |dirs| check_private_tmp(&mounts, &StaticConfig::without_file(dirs)).is_ok();
         assert!(is_accepted("/var/lib/ottla") && is_accepted("/tmp/disk/data"));
         assert!(!is_accepted("/data,/tmp/kraft-combined-logs"));
     }

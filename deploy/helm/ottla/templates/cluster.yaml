@@ -34,9 +34,9 @@ meta.helm.sh/release-namespace: {{ quote .root.Release.Namespace }}
 {{- with $access.user }}
   {{- $authorization := merge ($spec.kafka.authorization | default dict) (dict "type" "simple") }}
   {{- $_ := set $authorization "superUsers" (append ($authorization.superUsers | default list) . | uniq) }}
-  {{- /* With this, the operator keeps the listeners of a cluster that `lookup` could not see. Strimzi's CRD lacks the field. */}}
-  {{- if has "kafkas.kafka.strimzi.io" (include "ottla.managedCrds" $ | fromJsonArray) }}
-    {{- $_ := set $authorization "chartDefault" $access.isDefault }}
+  {{- /* With this, the operator keeps the listeners of a cluster that `lookup` could not see. */}}
+  {{- if and $access.isDefault (eq $authorization.type "simple") }}
+    {{- $_ := set $authorization "authorizerClass" "ottla.io/chart-default" }}
   {{- end }}
   {{- $_ := set $spec.kafka "authorization" $authorization }}
 {{- end }}
@@ -80,6 +80,25 @@ metadata:
   annotations: {{- $annotations | nindent 4 }}
 spec:
   authentication: {type: scram-sha-512}
+{{- end }}
+{{- with include "ottla.metricsUser" $ }}
+---
+apiVersion: kafka.strimzi.io/{{ $version }}
+kind: KafkaUser
+metadata:
+  name: {{ quote . }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{ merge (dict "strimzi.io/cluster" $.Values.cluster.name) $labels | toJson }}
+  annotations: {{- $annotations | nindent 4 }}
+spec:
+  authentication: {type: scram-sha-512}
+  {{- if $spec.kafka.authorization }}
+  authorization:
+    type: simple
+    acls:
+      - {resource: {type: cluster}, operations: [Describe]}
+      - {resource: {type: topic, name: "*"}, operations: [Describe]}
+  {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

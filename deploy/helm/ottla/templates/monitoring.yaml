@@ -1,5 +1,13 @@
+{{- define "ottla.nodeRelabelings" -}}
+- {targetLabel: job, replacement: ottla}
+- {targetLabel: kafka_cluster, sourceLabels: [__meta_kubernetes_pod_label_strimzi_io_cluster]}
+# A pod gets a new address with each restart.
+- {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+
 {{- $labels := merge (include "ottla.labels" . | fromYaml) .Values.monitoring.labels }}
 {{- if .Values.monitoring.podMonitors }}
+{{- $user := include "ottla.metricsUser" . }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -35,10 +43,44 @@ spec:
     - port: tcp-prometheus
       interval: {{ quote .Values.monitoring.interval }}
       relabelings:
-        - {targetLabel: job, replacement: ottla}
-        - {targetLabel: kafka_cluster, sourceLabels: [__meta_kubernetes_pod_label_strimzi_io_cluster]}
-        # A pod gets a new address with each restart.
-        - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+        {{- if $user }}
+        # The next PodMonitor has these.
+        - action: drop
+          sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_strimzi_io_name]
+          regex: {{ printf "%s;%s-kafka" .Release.Namespace .Values.cluster.name | quote }}
+        {{- end }}
+        {{- include "ottla.nodeRelabelings" . | nindent 8 }}
+{{- if $user }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ print (include "ottla.operator" .) "-cluster" | quote }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ toJson $labels }}
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/managed-by: ottla-operator
+      strimzi.io/name: {{ print .Values.cluster.name "-kafka" | quote }}
+  podMetricsEndpoints:
+    - port: tcp-prometheus
+      interval: {{ quote .Values.monitoring.interval }}
+      basicAuth:
+        username: {name: {{ print $user "-name" | quote }}, key: username}
+        password: {name: {{ quote $user }}, key: password}
+      relabelings: {{- include "ottla.nodeRelabelings" . | nindent 8 }}
+---
+# A PodMonitor takes the name from a Secret too, and that of a KafkaUser has only the password.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ print $user "-name" | quote }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "ottla.labels" . | nindent 4 }}
+data:
+  username: {{ b64enc $user }}
+{{- end }}
 {{- end }}
 {{- if .Values.monitoring.rules }}
 {{- $groups := (.Files.Get "files/rules.yml" | fromYaml).groups }}

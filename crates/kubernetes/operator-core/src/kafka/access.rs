@@ -14,7 +14,8 @@ pub(super) fn check(pass: &Pass<'_>, spec: &KafkaSpec, saved: &State) -> Step {
 fn check_chart_default(pass: &Pass<'_>, saved: &State) -> Step {
     let new = &pass.object.spec()["kafka"];
     let old = &saved.kafka["kafka"]["listeners"];
-    if new["authorization"][CHART_DEFAULT] != true || old.is_null() || *old == new["listeners"] {
+    let is_default = new["authorization"]["authorizerClass"] == CHART_DEFAULT;
+    if !is_default || old.is_null() || *old == new["listeners"] {
         return Ok(());
     }
     Err(Stop::invalid(format!(

@@ -79,7 +79,7 @@ fn logins_without_authorization_are_rejected_unless_the_cluster_runs_that_way() 
 #[test]
 fn the_charts_default_listeners_replace_no_others() {
     let mut by_chart = kafka();
-    by_chart["kafka"]["authorization"]["chartDefault"] = true.into();
+    by_chart["kafka"]["authorization"]["authorizerClass"] = "ottla.io/chart-default".into();
     let mut world = world_of(&by_chart, &pool());
     converge(&mut world, 1_000);
     by_chart["kafka"]["listeners"][0]["authentication"] = json!({"type": "scram-sha-512"});
@@ -88,6 +88,35 @@ fn the_charts_default_listeners_replace_no_others() {
     assert!(conditions.contains("set the value cluster.listeners to [{"), "{conditions}");
     let properties = world.command("show ConfigMap c-p-0 /data/server.properties");
     assert!(properties.contains("A-9092:PLAINTEXT"), "{properties}");
+}
+
+#[test]
+fn an_exporter_shows_names_without_a_login_unless_it_hides_some() {
+    let shows_names = |field: &str, exporter: Value| {
+        let mut kafka = kafka();
+        kafka[field] = exporter;
+        let mut world = world_of(&kafka, &pool());
+        converge(&mut world, 1_000);
+        let properties = world.command("show ConfigMap c-p-0 /data/server.properties");
+        properties.contains("metrics.anonymous.names=true")
+    };
+    for field in ["extraMetrics", "kafkaExporter"] {
+        assert!(shows_names(field, json!({"topicRegex": ".*", "prometheusEndpoint": {}})));
+        assert!(!shows_names(field, json!({"groupExcludeRegex": "payroll.*"})));
+        assert!(!shows_names(field, Value::Null));
+    }
+}
+
+#[test]
+fn the_other_new_fields_of_strimzi_1_4_are_known() {
+    let mut kafka = kafka();
+    kafka["cruiseControl"] = json!({"autoRebalance": [{"mode": "imbalance"}]});
+    kafka["clientsCa"] = json!({"type": "strimzi", "keySize": 4096});
+    let log = converge(&mut world_of(&kafka, &pool()), 1_000);
+    assert!(log.contains("set balancer.enable") && log.contains("keys are ECDSA"), "{log}");
+    kafka["clientsCa"] = json!({"type": "cert-manager", "certManager": {}});
+    let conditions = world_of(&kafka, &pool()).command("quietly Kafka c");
+    assert!(conditions.contains("let cert-manager issue the CA"), "{conditions}");
 }
 
 fn pool() -> Value {

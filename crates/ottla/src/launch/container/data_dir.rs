@@ -57,7 +57,8 @@ pub(super) fn has_data(dir: &Path) -> bool {
 }
 
 fn candidates(root: &Path) -> impl Iterator<Item = PathBuf> {
-    let fixed = [VOLUME, BESIDE_VOLUME, OF_BITNAMI].into_iter().chain(OF_APACHE).map(|dir| root.join(dir));
+    let fixed =
+        [VOLUME, BESIDE_VOLUME, OF_BITNAMI].into_iter().chain(OF_APACHE).map(|dir| root.join(dir));
     let entries = root.join(OF_WURSTMEISTER).read_dir().into_iter().flatten().flatten();
     let of_hosts = entries.filter(|it| it.file_name().to_string_lossy().starts_with(HOST_PREFIX));
     fixed.chain(of_hosts.map(|entry| entry.path()))

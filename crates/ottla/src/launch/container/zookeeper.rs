@@ -65,7 +65,8 @@ fn sign_of_others(setup: &Setup<'_>, zookeeper: &str) -> Option<&'static str> {
     let is_sign = |address: &str| shares_zookeeper && is_second(address, &["kafka", "broker"]);
     let mut names = [ADVERTISED, "advertised.host.name", "listeners"].into_iter();
     let by_name = names.find(|name| setup.list(name).iter().any(|it| is_sign(it)));
-    let by_host = variable(setup.environment, "HOSTNAME").is_some_and(is_sign).then_some("HOSTNAME");
+    let by_host =
+        variable(setup.environment, "HOSTNAME").is_some_and(is_sign).then_some("HOSTNAME");
     factors.into_iter().find(|name| number(name) > Some(1)).or(by_id).or(by_name).or(by_host)
 }
 

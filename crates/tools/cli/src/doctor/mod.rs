@@ -248,7 +248,8 @@ pub async fn run_in(
     out: Box<dyn std::io::Write + Send>,
 ) -> bool {
     let options = DoctorOptions { is_default_configuration: true, ..options };
-    let findings = look(env, &options, Err(String::new()), &[], None, None, |_, _| Vec::new()).await;
+    let findings =
+        look(env, &options, Err(String::new()), &[], None, None, |_, _| Vec::new()).await;
     let mut terminal = Terminal::new(out, Box::new(std::io::sink()));
     show(options.to.format, &findings, &mut terminal).is_ok()
         && terminal.flush().is_ok()

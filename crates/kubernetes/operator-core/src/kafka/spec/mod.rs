@@ -1,5 +1,6 @@
 //! Reads the spec of a Kafka, in the shape of v1 or v1beta2.
 
+mod exporter;
 mod hosted;
 mod listener;
 mod oauth;
@@ -26,13 +27,14 @@ const INITIAL_RELEASE: &str = "4.3";
 pub(super) const METADATA_VERSIONS: [(&str, i16); 4] =
     [("4.3-IV0", 30), ("4.4-IV0", 31), ("4.4-IV1", 32), ("4.4-IV2", 33)];
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-/// The field of `authorization` that says that the chart has chosen the listeners. It is not an
-/// annotation, so that an operator that does not know it rejects the spec instead of applying it.
-pub(super) const CHART_DEFAULT: &str = "chartDefault";
+/// The `authorizerClass` with which the chart says that it has chosen the listeners. Strimzi's CRD
+/// would drop a field of our own. An operator that does not know an annotation would apply the spec,
+/// but rejects this one.
+pub(super) const CHART_DEFAULT: &str = "ottla.io/chart-default";
 
 /// The fields of `spec` and of `spec.kafka`, in v1 or v1beta2.
-const FIELDS: &str = "clientsCa clusterCa cruiseControl entityOperator jmxTrans kafka \
-    kafkaExporter maintenanceTimeWindows ottla zookeeper";
+const FIELDS: &str = "clientsCa clusterCa cruiseControl entityOperator extraMetrics jmxTrans \
+    kafka kafkaExporter maintenanceTimeWindows ottla zookeeper";
 const KAFKA_FIELDS: &str = "authorization brokerRackInitImage config image jmxOptions jvmOptions \
     listeners livenessProbe logging metadataVersion metricsConfig quotas rack readinessProbe \
     replicas resources storage template tieredStorage version";
@@ -97,6 +99,7 @@ impl KafkaSpec {
         let listeners = listener::read_all(&kafka.get("listeners").required());
         let mut config = settings::read(&kafka.get("config"));
         read_tiered_storage(&kafka.get("tieredStorage"), &mut config);
+        exporter::read(spec, &mut config);
         let throttle = ottla.get("replicationThrottle").int(1_024..=i64::MAX);
         let image = read_image(&kafka.get("image"));
         let services = hosted::read_all(&ottla, &listeners, &config);
@@ -158,9 +161,7 @@ fn read_without_effect(spec: &Field<'_>, kafka: &Field<'_>) {
     for field in [kafka.get("replicas"), kafka.get("storage")] {
         field.ignore("each KafkaNodePool has its own");
     }
-    for field in [kafka.get("metricsConfig"), spec.get("kafkaExporter")] {
-        field.ignore("every node serves Kafka's and the exporter's metrics on port 9404");
-    }
+    kafka.get("metricsConfig").ignore("every node serves Kafka's metrics on port 9404");
     kafka.get("jmxOptions").ignore("there is no JVM");
     spec.get("maintenanceTimeWindows").ignore("certificates are renewed without a restart");
     // This operator does their work, so only their settings are worth a warning.
@@ -168,7 +169,10 @@ fn read_without_effect(spec: &Field<'_>, kafka: &Field<'_>) {
         spec.get("entityOperator").get(name).entries();
     }
     for mode in spec.get("cruiseControl").get("autoRebalance").items() {
-        mode.get("mode").one_of(&["add-brokers", "remove-brokers"]);
+        let modes = ["add-brokers", "remove-brokers", "imbalance"];
+        if mode.get("mode").one_of(&modes) == Some("imbalance") {
+            mode.ignore("set balancer.enable in spec.kafka.config");
+        }
     }
 }
 
@@ -186,12 +190,14 @@ fn read_authorization(field: &Field<'_>) -> Option<(&'static str, Vec<String>)> 
         return None;
     }
     let kind = field.get("type").required().str();
-    let is_standard = kind == Some("custom") && field.get("authorizerClass").raw() == AUTHORIZER;
-    if kind != Some("simple") && !is_standard {
+    let is_standard = matches!(
+        (kind, field.get("authorizerClass").str()),
+        (Some("simple"), None | Some(CHART_DEFAULT)) | (Some("custom"), Some(AUTHORIZER))
+    );
+    if !is_standard {
         field.reject("Ottla cannot load Java classes; use the type simple");
     }
     field.get("supportsAdminApi").bool();
-    field.get(CHART_DEFAULT).bool();
     let user = |item: Field<'_>| {
         let name = item.clone().required().string()?;
         if name.contains(';') {
@@ -281,6 +287,11 @@ fn read_ca(field: &Field<'_>) -> CaSpec {
     if renewal_days >= validity_days {
         field.get("renewalDays").error(format!("({renewal_days}) must be less than validityDays"));
     }
+    if field.get("type").one_of(&["strimzi", "cert-manager"]) == Some("cert-manager") {
+        field
+            .reject("let cert-manager issue the CA, and set generateCertificateAuthority to false");
+    }
+    field.get("keySize").ignore("keys are ECDSA");
     let policy = field.get("certificateExpirationPolicy");
     CaSpec {
         is_generated: field.get("generateCertificateAuthority").bool().unwrap_or(true),
