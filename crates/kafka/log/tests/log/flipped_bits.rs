@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use log::{Error, Log, LogDirs, LogSettings, ReadRequest, TopicPartition};
+use log::{Error, Log, LogDirs, ReadRequest, TopicPartition};
 use records::BatchBuilder;
 
 use crate::support::*;
