@@ -95,6 +95,7 @@ impl Broker {
         Box::new(move |table: &TableSettings| {
             // `auto` must not take a registry that has failed for one without the subject.
             client_for_services(&env, &config, own.as_ref(), table.tenant.as_deref())
+                .map_err(|error| error.to_string())
         })
     }
 

@@ -199,19 +199,19 @@ pub(crate) fn client_for_services(
     config: &ServerConfig,
     own: Option<&Arc<dyn Handler>>,
     tenant: Option<&str>,
-) -> Result<Option<Client>, String> {
+) -> Result<Option<Client>, StartError> {
     let url = &config.products.schema_registry_url;
     if !url.is_empty() && tenant.is_none() {
         let ssl = |name: &str| config.static_config().get(name.strip_prefix("schema.registry.")?);
-        return Client::from_settings(env, url, ssl).map(Some);
+        return Client::from_settings(env, url, ssl).map(Some).map_err(start_error);
     }
     let Some(own) = own else {
         let is_disabled = config.products.registry_listeners.is_empty();
-        return if is_disabled { Ok(None) } else { Err(NO_REGISTRY.to_owned()) };
+        return if is_disabled { Ok(None) } else { Err(start_error(NO_REGISTRY)) };
     };
     let client = Client::in_process(env, Arc::clone(own));
     let Some(tenant) = tenant else { return Ok(Some(client)) };
-    let tenant = HeaderValue::from_str(tenant).map_err(|error| error.to_string())?;
+    let tenant = HeaderValue::from_str(tenant).map_err(start_error)?;
     Ok(Some(client.with_header(HeaderName::from_static(TENANT_HEADER), tenant)))
 }
 
@@ -223,8 +223,9 @@ pub(crate) fn client_for_rules(
     own: Option<&Arc<dyn Handler>>,
     tenant: Option<&str>,
 ) -> Option<Client> {
-    client_for_services(env, config, own, tenant)
-        .unwrap_or_else(|reason| Some(Client::in_process(env, Arc::new(Unavailable(reason)))))
+    client_for_services(env, config, own, tenant).unwrap_or_else(|error| {
+        Some(Client::in_process(env, Arc::new(Unavailable(error.to_string()))))
+    })
 }
 
 /// Responds to every request with the reason.

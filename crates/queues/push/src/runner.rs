@@ -163,7 +163,7 @@ impl Runner {
     ) -> Result<(), ReadError> {
         let Some(registry) = &self.registry else { return Ok(()) };
         let ConsumedRecord { topic, key, value, headers, .. } = record;
-        rules.apply_to_record(registry, topic, (key, value), headers).await
+        rules.apply_to_record(registry, topic, key, value, headers).await
     }
 
     fn client(&self) -> Client {

@@ -122,7 +122,8 @@ impl ReadRules {
         &self,
         client: &Client,
         topic: &str,
-        (key, value): (&mut Option<Bytes>, &mut Option<Bytes>),
+        key: &mut Option<Bytes>,
+        value: &mut Option<Bytes>,
         headers: &[Header],
     ) -> Result<(), ReadError> {
         for (part, bytes) in [(Part::Key, key), (Part::Value, value)] {

@@ -49,7 +49,7 @@ impl Masks {
     pub(super) async fn apply(&self, record: &mut ConsumedRecord) -> Result<()> {
         let Some(registry) = &self.registry else { return Ok(()) };
         let ConsumedRecord { topic, partition, offset, key, value, headers, .. } = record;
-        self.rules.apply_to_record(registry, topic, (key, value), headers).await.map_err(|error| {
+        self.rules.apply_to_record(registry, topic, key, value, headers).await.map_err(|error| {
             let reason = format!("offset {offset} of partition {partition}: {error}");
             Code::PreconditionFailed.because(reason)
         })
