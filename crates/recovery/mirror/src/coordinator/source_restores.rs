@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
+use system_topics::origin::SMALLEST_GAP;
 use wire::Str;
 
 use super::Notes;
@@ -155,7 +156,10 @@ async fn request_new_copy(
     let has_caught_up =
         context.store.with(&context.name, |it| it.synced_ms(name) != topic.added_ms);
     let Some((index, range)) = missing.first_key_value() else { return Ok(()) };
-    if !has_caught_up || old_records::count(missing) < held {
+    // A range with the gap of a restored backup may have few records.
+    let lengths = missing.values().map(|it| it.end - it.start);
+    let lacking: i64 = lengths.filter(|it| *it < SMALLEST_GAP).sum();
+    if !has_caught_up || lacking < held {
         return Ok(());
     }
     // A tiered topic cannot be emptied.

@@ -10,7 +10,7 @@ use env::Env;
 use kafka_tools::error::Error;
 use mirror::SavedRecord;
 
-use super::replayed::{self, Replayed};
+use super::replayed::Replayed;
 use crate::Context;
 use crate::backup::{DRY_RUN, PassphraseFile, note, warn};
 use crate::show::{Cell, counted, table};
@@ -66,7 +66,7 @@ impl Replay {
             BTreeMap::from_iter(layout.topics.iter().map(|(name, it)| (name.clone(), it.count())));
         let mut target = Target {
             layout,
-            replayed: Replayed::read(env.files(), &self.file)?,
+            replayed: Replayed::read(env, &self.file)?,
             cipher: SavedCipher::new(env, self.passphrase.read(env)?),
         };
         let mut counts = BTreeMap::<_, i64>::new();
@@ -111,7 +111,7 @@ impl Replay {
     }
 
     async fn write(&self, cluster: &Cluster, target: &mut Target) -> Result<u64, Error> {
-        let mut progress = Replayed::read(cluster.env().files(), &self.file)?;
+        let mut progress = Replayed::read(cluster.env(), &self.file)?;
         // Nothing is written unless it can be noted.
         progress.store()?;
         let config =
@@ -192,7 +192,8 @@ fn parse(
     let line = saved.line_mut();
     let offset = line.offset;
     let topic_id = target.layout.topics.get(line.topic.as_str()).map(|it| it.id.to_string());
-    let stream = replayed::stream(&topic_id.unwrap_or_default(), line.partition, is_on_request);
+    let stream =
+        target.replayed.stream(&topic_id.unwrap_or_default(), line.partition, is_on_request);
     if skipped.is_none() && target.replayed.has(&stream, offset) {
         skipped = Some("replayed already");
     }

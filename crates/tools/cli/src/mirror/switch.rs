@@ -135,7 +135,7 @@ impl Switch {
 }
 
 impl Prepared {
-    /// Unless the plan is to be executed, a source that runs is only a warning.
+    /// Unless the plan is to be executed, a source that runs or a missing passphrase is only a warning.
     pub(crate) async fn new(
         context: &mut Context<'_>,
         links: &Links,
@@ -167,7 +167,10 @@ impl Prepared {
             let path = path.unwrap_or_else(|| format!("{name}-after-cut-{seconds}.jsonl"));
             let topics = if cuts_all_topics { &plan.topics } else { &plan.cut_topics };
             let topics = Vec::from_iter(topics.iter().map(String::as_str));
-            saved = Some(Saved::new(context.admin.cluster(), &path, passphrase, &topics).await?);
+            match Saved::new(context.admin.cluster(), &path, passphrase, &topics).await {
+                Err(error) if !execute => warn(context, &error.to_string()),
+                checked => saved = Some(checked?),
+            }
             plan.steps.push(format!("Keep the removed records in {path}."));
         }
         Ok(Prepared { plan, fences, name: name.to_owned(), command, scope, saved, cuts_all_topics })
@@ -182,7 +185,11 @@ impl Prepared {
         let Prepared { name, fences, command, scope, saved, cuts_all_topics, .. } = self;
         if let Some(mut saved) = saved {
             // A wrong path must not leave the topics frozen.
-            saved.create().map_err(|error| Error::Refused(error.to_string()))?;
+            saved.create().map_err(|error| {
+                Error::Refused(format!(
+                    "{error}; name another file, or run this in another directory"
+                ))
+            })?;
             let result = if cuts_all_topics {
                 links.cut_all_topics(&name, fences, &mut |record| saved.add(record)).await
             } else {
