@@ -145,6 +145,11 @@ fn min_isr(given: Option<i16>, replicas: i16) -> Option<(&'static str, String)> 
     Some(("min.insync.replicas", count.to_string()))
 }
 
+fn setting(name: &'static str, value: String) -> CreatableTopicConfig {
+    let value = Some(Str::from(value));
+    CreatableTopicConfig { name: Str::from(name), value, ..CreatableTopicConfig::default() }
+}
+
 /// An internal topic gets `default_replicas` unless its own replication factor is set.
 fn creatable(
     config: &ServerConfig,
@@ -161,23 +166,20 @@ fn creatable(
                 ("compression.type", "producer".to_owned()),
                 ("segment.bytes", group.offsets_topic_segment_bytes.to_string()),
             ];
-            (
-                group.offsets_topic_num_partitions,
-                factor("offsets.topic.replication.factor"),
-                settings,
-            )
+            let replicas = factor("offsets.topic.replication.factor");
+            (group.offsets_topic_num_partitions, replicas, settings)
         }
         TRANSACTION_TOPIC => {
             let transaction = &config.transaction;
             let replicas = factor("transaction.state.log.replication.factor");
+            let given_min_isr = config.given_replicas("transaction.state.log.min.isr");
             let mut settings = vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "uncompressed".to_owned()),
                 ("segment.bytes", transaction.state_log_segment_bytes.to_string()),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ];
-            settings
-                .extend(min_isr(config.given_replicas("transaction.state.log.min.isr"), replicas));
+            settings.extend(min_isr(given_min_isr, replicas));
             (transaction.state_log_num_partitions, replicas, settings)
         }
         SHARE_TOPIC => {
@@ -206,11 +208,7 @@ fn creatable(
         }
     };
     let more = more.iter().map(|(name, value)| (*name, value.to_string()));
-    let settings = settings.into_iter().chain(more).map(|(name, value)| CreatableTopicConfig {
-        name: Str::from(name),
-        value: Some(Str::from(value)),
-        ..CreatableTopicConfig::default()
-    });
+    let settings = settings.into_iter().chain(more).map(|(name, value)| setting(name, value));
     CreatableTopic {
         name: name.clone(),
         num_partitions: partitions,
