@@ -21,6 +21,8 @@ fn a_hidden_setting_is_written_only_by_its_writers_and_never_listed() {
         ("broker.demoted.1".to_owned(), "a reason", with_alter_configs),
         ("broker.degraded.1".to_owned(), "a reason", with_alter_configs),
         (format!("topic.ordinary.{id}"), "true", &[]),
+        (format!("topic.grows.{id}"), "true", &[]),
+        ("min.insync.replicas.chosen".to_owned(), "true", &[]),
         (format!("topic.change.{id}"), "seal=1,1", &[]),
         (format!("topic.last.batches.{id}"), "batches=", &[]),
         ("topic.former.name.t".to_owned(), &id, &[]),
