@@ -13,6 +13,8 @@ use crate::leaders;
 pub enum Need {
     /// Each partition should have this many replicas.
     Replicas(usize),
+    /// The same, but its partitions keep their leader and get the same replicas in the same order.
+    SameReplicas(usize),
     /// It has its replicas, but too few of their brokers lead.
     Leaders,
 }
@@ -27,46 +29,55 @@ pub fn grow(
 ) -> Vec<Move> {
     let partitions = layout.partitions();
     let mut wanted = layout.clone();
-    let mut is_changed = vec![false; partitions.len()];
+    let mut may_change_leader = vec![false; partitions.len()];
     // Where room is short, it protects the most partitions if the small ones come first.
     let mut order = Vec::from_iter(0..partitions.len());
     order.shared_sort_by_key(|at| partitions[*at].bytes);
+    let mut patterns: BTreeMap<&Str, Vec<i32>> = BTreeMap::new();
     for at in order {
         let partition = &partitions[at];
-        let need = needs.get(&partition.topic);
-        let Some(Need::Replicas(count)) = need else {
-            is_changed[at] = need.is_some();
+        let need = needs.get(&partition.topic).copied();
+        let Some(Need::Replicas(count) | Need::SameReplicas(count)) = need else {
+            may_change_leader[at] = need.is_some();
             continue;
         };
+        let is_together = need == Some(Need::SameReplicas(count));
         let mut replicas = partition.replicas.clone();
-        while replicas.len() < *count {
+        while replicas.len() < count {
             let fits = |id: i32| {
                 room.get(&id).is_some_and(|bytes| *bytes > partition.bytes)
                     && may_take(&partition.topic, id)
             };
-            let Some(id) = wanted.best_addition_among(&replicas, fits) else { break };
+            let mut pattern = patterns.get(&partition.topic).into_iter().flatten().copied();
+            let same = pattern.find(|id| !replicas.contains(id) && fits(*id));
+            let Some(id) = same.or_else(|| wanted.best_addition_among(&replicas, fits)) else {
+                break;
+            };
             room.entry(id).and_modify(|bytes| *bytes -= partition.bytes);
             replicas.push(id);
-            is_changed[at] = true;
+            may_change_leader[at] = !is_together;
+        }
+        if is_together {
+            patterns.entry(&partition.topic).or_insert_with(|| replicas.clone());
         }
         wanted.set(at, replicas);
     }
-    spread_leaders(&mut wanted, &is_changed);
+    spread_leaders(&mut wanted, &may_change_leader);
     layout.moves_to(&wanted)
 }
 
 /// The other partitions count too, but keep their leaders: the planner sees no other replica of them.
-fn spread_leaders(layout: &mut Layout, is_changed: &[bool]) {
+fn spread_leaders(layout: &mut Layout, may_change_leader: &[bool]) {
     let mut partitions = layout.partitions().to_vec();
-    for (partition, is_changed) in partitions.iter_mut().zip(is_changed) {
-        if !is_changed {
+    for (partition, may_change_leader) in partitions.iter_mut().zip(may_change_leader) {
+        if !may_change_leader {
             partition.replicas.truncate(1);
         }
     }
     let mut spread = Layout::new(layout.brokers().cloned().collect(), partitions);
     leaders::spread(&mut spread);
     for (at, Partition { replicas, .. }) in spread.partitions().iter().enumerate() {
-        if is_changed[at] {
+        if may_change_leader[at] {
             layout.set(at, replicas.clone());
         }
     }
@@ -133,6 +144,14 @@ mod tests {
         let moves = grow(&layout, &needs, (1..=4).map(|id| (id, 1)).collect(), |_, id| id != 4);
         assert_eq!(moves.len(), 1);
         assert!(moves[0].added().eq([3]), "{moves:?}");
+    }
+
+    #[test]
+    fn partitions_that_belong_together_keep_one_leader_and_one_order() {
+        let brokers = (1..=5).map(|id| broker(id, "")).collect();
+        let layout = Layout::new(brokers, (0..4).map(|index| partition(index, &[1], 1)).collect());
+        let moves = plan(&layout, Need::SameReplicas(3), &[99; 5]);
+        assert_eq!(Vec::from_iter(moves.iter().map(|it| &it.to[..])), [[1, 2, 3]; 4]);
     }
 
     #[test]

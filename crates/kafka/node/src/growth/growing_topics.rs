@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker::RemoteMetadataTopic;
 use config::ServerConfig;
-use metadata::{DEFAULT_REPLICAS, Image, Partition, Topic};
+use metadata::{DEFAULT_REPLICAS, Image, Partition, ResourceType, Topic};
 use reassignment::Need;
 use system_topics::{self as topics, Names};
-use wire::Str;
+use wire::{Str, queue};
 
 /// The settings for the replication factor of internal topics, with the rows that they are for.
 const FACTORS: [(&str, &[&str]); 9] = [
@@ -74,6 +74,7 @@ impl<'a> GrowingTopics<'a> {
     /// `usable` are the brokers that take replicas.
     pub(super) fn shortage(&self, image: &Image, usable: &[i32]) -> Shortage {
         let mut shortage = Shortage::default();
+        let prioritized = topics_with_priorities(image);
         for topic in image.topics.iter() {
             let led = || topic.partitions().filter(|(_, it)| it.has_leader());
             // A move that waits for a broker which is down may never end.
@@ -104,7 +105,9 @@ impl<'a> GrowingTopics<'a> {
                     && usable.iter().any(|id| !it.replicas.contains(id))
             };
             if led().any(|(_, it)| can_grow(it)) {
-                shortage.needs.insert(topic.name.clone(), Need::Replicas(wanted));
+                let is_together = prioritized.contains(topic.name.as_str());
+                let need = if is_together { Need::SameReplicas } else { Need::Replicas };
+                shortage.needs.insert(topic.name.clone(), need(wanted));
             } else if is_lopsided && internal.is_some() {
                 shortage.needs.insert(topic.name.clone(), Need::Leaders);
             }
@@ -145,6 +148,19 @@ impl<'a> GrowingTopics<'a> {
         let setting = MINIMUMS.iter().find(|(_, topic)| *topic == name);
         setting.is_some_and(|(setting, _)| self.config.given_replicas(setting).is_none())
     }
+}
+
+/// The topics of queues whose partitions are their priorities, which are strict only under one leader.
+fn topics_with_priorities(image: &Image) -> BTreeSet<&str> {
+    let mut names = BTreeSet::new();
+    for (_, settings) in image.configs.of_type(ResourceType::Group) {
+        if settings.get(queue::PRIORITY).is_some_and(|it| it.trim() == "partition")
+            && let Some(list) = settings.get(queue::TOPICS)
+        {
+            names.extend(list.split(',').map(str::trim));
+        }
+    }
+    names
 }
 
 fn at_most(given: Option<i16>) -> usize {
