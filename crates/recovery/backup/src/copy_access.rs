@@ -121,8 +121,10 @@ impl CopyAccess {
 
     /// An ACL that names the copy is somebody's decision about it, and so settles its principal.
     fn gaining(&self, source: &str, copy: &str) -> BTreeSet<&str> {
-        let (by_prefix, mut settled): (Vec<&Acl>, Vec<&Acl>) =
-            self.reads(copy, ALLOW).into_iter().partition(|(on, _)| on.pattern_type == PREFIXED);
+        let (by_prefix, mut settled) = self
+            .reads(copy, ALLOW)
+            .into_iter()
+            .partition::<Vec<_>, _>(|(on, _)| on.pattern_type == PREFIXED);
         for (topic, permission) in [(source, ALLOW), (source, DENY), (copy, DENY)] {
             settled.extend(self.reads(topic, permission));
         }

@@ -179,7 +179,7 @@ fn a_restored_copy_is_held_and_does_not_succeed_its_source() {
         let mut restore = plan(world, &copy, None).await;
         restore.execute_held(None, Intent::Copy, &Progress::default()).await.unwrap();
         let held = RecoveryStatus::read(&copy.cluster).await.unwrap().held.unwrap();
-        assert!(held.is_copy && !held.needs_verification, "{held:?}");
+        assert!(held.is_copy && held.replaces.is_none() && !held.needs_verification, "{held:?}");
         assert!(world.bucket.keys().iter().all(|it| !it.starts_with("fences/")));
 
         world.backup(&copy).await;

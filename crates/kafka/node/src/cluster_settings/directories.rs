@@ -41,8 +41,12 @@ async fn read_id(env: &Env, url: &str, is_private: bool) -> Result<String, Error
     let store = if is_private { store.private() } else { store };
     let id = match store.get(KEY).await {
         Err(error) if error.is_not_found() => {
-            // A listing that does not end in time is that of a large directory.
-            let is_empty = store.list_page("", None).await.is_ok_and(|it| it.objects.is_empty());
+            let is_empty = match store.list_page("", None).await {
+                Ok(page) => page.objects.is_empty(),
+                // It is large, or has directories of other users.
+                Err(error) if matches!(error.kind, ErrorKind::Timeout | ErrorKind::Denied) => false,
+                Err(error) => return Err(error),
+            };
             let id = new_directory_id(is_empty, env.clock().wall_ms(), env.random());
             match store.create(KEY, id.into()).await {
                 Err(error) if error.kind != ErrorKind::AlreadyExists => return Err(error),

@@ -44,6 +44,9 @@ pub struct Recovery {
     /// settings of a drill could fence production with it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaces: Option<Record>,
+    /// The same for a copy, whose activation records it only on request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_of: Option<Record>,
     /// Set in place of all others by the brokers of a cluster that another one has replaced.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaced: Option<Notice>,

@@ -93,7 +93,10 @@ impl Plan {
             self.check()?;
             let mut recovery = self.recovery(url);
             recovery.is_copy = intent == Intent::Copy;
-            recovery.replaces = self.fence_record().await?;
+            match intent {
+                Intent::Replacement => recovery.replaces = self.fence_record().await?,
+                Intent::Copy => recovery.copy_of = self.fence_record().await?,
+            }
             recovery.needs_verification = true;
             recovery.hold(&self.cluster).await?;
             let mut warnings = self.execute(progress).await?;

@@ -7,13 +7,17 @@ use backup::{
 };
 use client_core::Cluster;
 use kafka_tools::error::Error;
+use mirror::Links;
 use object_storage::Store;
 
+use super::recover::refused;
 use super::{Location, failed, note, showing, warn};
 use crate::Context;
 
 /// A source reads its location every ten seconds, and its sinks need time to stop.
 const SOURCE_WAIT_MAX: Duration = Duration::from_secs(90);
+/// A link fences its source right after the failover, or when that returns.
+const LINK_WAIT_MAX: Duration = Duration::from_secs(30);
 const SOURCE_POLL: Duration = Duration::from_secs(1);
 pub(super) const HOW_TO_LIFT: &str = "If the other cluster is production, stop this one. Otherwise \
     run `ottla recover --activate --fence` here, which fences the other cluster instead, or \
@@ -87,14 +91,9 @@ pub(super) async fn replace_source(
     }
     let mut state = status.fence.clone();
     state.lift(&status.replaced);
-    let fencing = match consent.fencing {
-        Fencing::Unspecified => Fencing::from_choice(recovery.fence),
-        given => given,
-    };
-    if fencing == Fencing::NoFence {
+    if consent.fencing == Fencing::NoFence {
         note(context, NOT_FENCED)?;
     } else {
-        let consent = Consent { fencing, ..consent };
         let recorded =
             Box::pin(record(context, cluster, recovery, consent, passphrase, &mut state)).await;
         consent.check(context, recorded)?;
@@ -141,22 +140,18 @@ async fn record(
     if recovery.is_copy && consent.fencing == Fencing::Unspecified {
         return note(context, NOT_FENCED);
     }
-    let signed = match (&recovery.replaces, &store, &recovery.backup, passphrase) {
+    let replaces = recovery.replaces.as_ref().or(recovery.copy_of.as_ref());
+    let signed = match (replaces, &store, &recovery.backup, passphrase) {
         (Some(record), Some(store), Some(backup), Some(passphrase)) => {
             Some(record.signed_for(&context.env, store, backup, passphrase).await.map_err(failed)?)
         }
         _ => None,
     };
     let can_hold = signed.as_ref().is_some_and(FenceRecord::is_signed);
-    // The link of a failover fences the source itself.
-    let can_fence = can_hold || recovery.fence == Some(true);
-    if let Some(sign) = sign.as_ref().filter(|_| !can_fence && !consent.force) {
-        let reason = if store.is_some() { UNSIGNED } else { "this activation cannot reach it" };
-        return Err(Error::Refused(format!(
-            "the source still runs ({sign}), and cannot be fenced: {reason}; stop it, or add --no-fence"
-        )));
+    if let Some(sign) = sign.as_ref().filter(|_| !can_hold && !consent.force) {
+        Box::pin(wait_for_link(context, cluster, recovery, sign)).await?;
     }
-    let Some(record) = &recovery.replaces else { return Ok(()) };
+    let Some(record) = replaces else { return Ok(()) };
     state.replaces = Some(record.clone());
     let Some(store) = &store else {
         return note(
@@ -184,6 +179,38 @@ async fn record(
         }
         (Ok(()), None) => note(context, "If the source comes back, it is fenced.")?,
         (Ok(()), Some(_)) => wait_until_held(context, record, store).await?,
+    }
+    Ok(())
+}
+
+/// Fails unless a source that runs is fenced by the link of the failover.
+async fn wait_for_link(
+    context: &mut Context<'_>,
+    cluster: &Cluster,
+    recovery: &Recovery,
+    sign: &str,
+) -> Result<(), Error> {
+    let not_fenced = |reason: &str| {
+        Error::Refused(format!(
+            "the source still runs ({sign}), and cannot be fenced: {reason}; stop it, or add --no-fence"
+        ))
+    };
+    let name = match (&recovery.link, &recovery.url) {
+        (Some(name), _) if recovery.fence == Some(true) => name,
+        (_, Some(_)) => return Err(not_fenced(UNSIGNED)),
+        _ => {
+            return Err(not_fenced(
+                "only a backup location or the link of a fenced failover can do that",
+            ));
+        }
+    };
+    let links = Links::open(cluster).await.map_err(refused)?;
+    let give_up = context.env.now() + LINK_WAIT_MAX;
+    while !links.report(name).map_err(refused)?.topics.iter().all(|it| it.is_fenced) {
+        if context.env.now() >= give_up {
+            return Err(not_fenced(&format!("see `ottla mirror status {name}`")));
+        }
+        context.env.sleep(SOURCE_POLL).await;
     }
     Ok(())
 }

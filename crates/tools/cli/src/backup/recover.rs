@@ -111,7 +111,7 @@ impl Recover {
             }
             (Some(url), _) => Box::pin(self.with_backup(context, &cluster, url, &options)).await?,
             (_, Some(name)) => {
-                let fencing = self.fence.fencing();
+                let fencing = Consent::new(self.fence.fencing(), self.force).fencing;
                 let restore = &self.restore;
                 let failover = recover_link::fail_over(
                     context, &cluster, name, &status, restore, &options, fencing,
@@ -195,7 +195,13 @@ impl Recover {
     ) -> Result<(), Error> {
         let status = RecoveryStatus::read(cluster).await.map_err(failed)?;
         let now_ms = context.env.clock().wall_ms();
-        let consent = Consent::new(self.fence.fencing(), self.force);
+        let fencing = match self.fence.fencing() {
+            Fencing::Unspecified => {
+                Fencing::from_choice(status.held.as_ref().and_then(|it| it.fence))
+            }
+            given => given,
+        };
+        let consent = Consent::new(fencing, self.force);
         let is_replacement = |held: &&Recovery| !held.is_copy || consent.fencing == Fencing::Fence;
         let takeover =
             match status.held.as_ref().filter(is_replacement).filter(|_| !self.keep_identity) {

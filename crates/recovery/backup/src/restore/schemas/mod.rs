@@ -147,7 +147,12 @@ impl Plan {
             Ok(Some(both)) => both,
             Ok(None) => return Ok(()),
             // The registry that has assigned the IDs has given none of them another meaning.
-            Err(error) if is_source && self.is_of_one_topic(&error) => return Ok(()),
+            Err(error) if is_source && self.is_of_one_topic(&error) => {
+                if pass == Pass::Plan {
+                    self.warnings.push(format!("deleted schemas are not restored: {error}"));
+                }
+                return Ok(());
+            }
             Err(error) => return Err(error),
         };
         target.is_source = is_source;
