@@ -48,7 +48,7 @@ def test_offsets_are_sent_to_the_next_coordinator(tmp_path: Path) -> None:
         # A thread, since the call that hangs cannot be interrupted.
         second = threading.Thread(target=commit, args=[2], daemon=True)
         second.start()
-        second.join(TIMEOUT_SECONDS)
+        second.join(30)
         assert not second.is_alive(), "the producer waits for the dead coordinator"
         assert consumer.committed([TopicPartition("in", 0)], TIMEOUT_SECONDS)[0].offset == 2
         consumer.close()
