@@ -17,7 +17,8 @@ pub(crate) async fn check(admin: &Admin, topic: &Topic, options: &Options) -> Re
         "" => Ok(()),
         names => Err(Error::Rejected(format!(
             "these producers are running, and some of their deliveries would fail at the switch: \
-             {names}; stop them, or add --accept-failed-deliveries"
+             {names}; stop them, wait until they have been idle for five minutes, or add \
+             --accept-failed-deliveries"
         ))),
     }
 }

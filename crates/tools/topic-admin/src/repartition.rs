@@ -2,7 +2,8 @@
 //!
 //! 1. Its records are copied while clients run, until the copy has caught up.
 //! 2. Once no consumer group runs, each group gets offsets in the copy.
-//! 3. Unless a producer runs whose deliveries would fail, the topic is sealed, and its last records are copied.
+//! 3. Unless a producer runs whose deliveries would fail, the topic is sealed, and its last records
+//!    are copied.
 //! 4. The copy takes the topic's name, and the topic goes to the trash.
 //!
 //! Until the last step, which is atomic, the topic is unchanged.

@@ -306,7 +306,7 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
     let before = partitions.iter().map(|p| ((topic.clone(), p.partition_index), -1)).collect();
     let admin = call.admin();
     let erases = call.flag("erase");
-    let erased = erasure::topics(&admin, &[topic], erases).await?;
+    let erased = erasure::topics(&admin, std::slice::from_ref(&topic), erases).await?;
     let deletion = if erases { admin.erase_records(before) } else { admin.trim_records(before) };
     for (_, deleted) in deletion.await? {
         if let Err(client_core::Error::Refused { code: wire::ErrorCode::PolicyViolation, .. }) =
