@@ -37,6 +37,7 @@ const RESERVED: &[&str] = &[
 
 /// Settings with one of those beginnings that are free.
 const FREE: &[&str] = &[
+    // Nodes of 0.3.0 need it until they are upgraded, and so does the upgrade.
     system_topics::PROTECT_SECRETS,
     "log.dir.failure.timeout.ms",
     "log.dirs.min.free.bytes",
@@ -72,7 +73,7 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
         } else if row.is_some_and(|row| row.effect == Effect::Never) {
             field.ignore("it has no effect in Ottla");
             continue;
-        } else if row.is_none() && report_unknown(&field, name, &value) {
+        } else if row.is_none() && !FREE.contains(&name) && report_unknown(&field, name, &value) {
             // Left out, so that a typing error restarts nothing.
             continue;
         }
