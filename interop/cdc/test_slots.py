@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
 from typing import Any
@@ -11,6 +12,7 @@ from postgres_rig import Case, Connector, Server
 
 from harness.eventually import eventually
 from harness.local_cluster import error_of, ottla
+from harness.nodes import Ottla
 from harness.plugin import kept_after_failure
 from harness.servers import started
 from harness.waiting import until
@@ -80,7 +82,10 @@ def test_the_rest_route_keeps_the_slot_as_a_problem(it: Case, api: ConnectApi) -
     connector.start().has("r1 c2")
     assert not reported(api, it.name)
     assert "is kept" in command(api, "delete", it.name, "--keep-slot")
-    until("the problem", lambda: f"slot of deleted source {it.name}" in ottla("status", "--server", api.bootstrap), 120)
+    # A connector of another test may have failed, and with it the command.
+    status, problem = [Ottla.binary(), "status", "--server", api.bootstrap], f"slot of deleted source {it.name}"
+    until("the problem", lambda: problem in subprocess.run(
+        status, capture_output=True, text=True, check=False).stdout, 120)
     assert "add --yes" in error_of(lambda: command(api, "drop-slot", it.name))
     assert slots(it) == 1
     command(api, "drop-slot", it.name, "--yes")

@@ -26,10 +26,10 @@ impl Mount {
     }
 
     /// Whether the engine has created it for a `VOLUME` of the image. The next container gets another.
+    /// Only the end of the path counts: in kind or Docker in Docker, every volume is inside such a one.
     fn is_anonymous(&self) -> bool {
-        let is_id =
-            |name: &str| name.len() == ID_LENGTH && name.bytes().all(|it| it.is_ascii_hexdigit());
-        self.source.split('/').any(is_id)
+        let name = self.source.trim_end_matches("/_data").rsplit('/').next().unwrap_or_default();
+        name.len() == ID_LENGTH && name.bytes().all(|it| it.is_ascii_hexdigit())
     }
 
     fn is_volume(&self) -> bool {

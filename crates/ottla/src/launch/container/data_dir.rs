@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use config::StaticConfig;
 use node::StartError;
 
 use super::setup::Setup;
@@ -118,19 +119,23 @@ pub(super) fn check_not_hidden(setup: &Setup<'_>) -> Result<(), StartError> {
     )))
 }
 
-/// Makes a new log directory in `/tmp`, as the examples of Apache and Confluent have it, a link into
-/// the volume that the user has added to them. The path keeps working for scripts.
-pub(super) fn link_to_volume(root: &Path, beginning: &mut Beginning) -> Result<(), StartError> {
-    let mut dirs = BTreeSet::from_iter(data_dirs(&beginning.settings));
-    let Some(dir) = dirs.pop_first().filter(|_| dirs.is_empty()) else { return Ok(()) };
+/// Returns a new log directory in `/tmp`, as the examples of Apache and Confluent have it, and the
+/// directory for it in the volume that the user has added to them.
+pub(super) fn missing_link(root: &Path, settings: &StaticConfig) -> Option<(PathBuf, PathBuf)> {
+    let mut dirs = BTreeSet::from_iter(data_dirs(settings));
+    let dir = dirs.pop_first().filter(|_| dirs.is_empty())?;
     // Without a final slash, which a link's name cannot have.
     let dir = PathBuf::from_iter(dir.components());
     let mounts = Mounts::read(root);
     let is_temporary = dir.starts_with(root.join("tmp")) && !mounts.is_in_volume(&dir);
     let is_new = dir.symlink_metadata().is_err();
-    let Some(target) = in_volume(root, &mounts).filter(|_| is_temporary && is_new) else {
-        return Ok(());
-    };
+    let target = in_volume(root, &mounts).filter(|_| is_temporary && is_new)?;
+    Some((dir, target))
+}
+
+/// Creates the [`missing_link`]. With a link, the configured path keeps working for scripts.
+pub(super) fn link_to_volume(root: &Path, beginning: &mut Beginning) -> Result<(), StartError> {
+    let Some((dir, target)) = missing_link(root, &beginning.settings) else { return Ok(()) };
     let failed = |path: &Path, source| StartError::Write { path: path.to_owned(), source };
     for needed in dir.parent().into_iter().chain([target.as_path()]) {
         std::fs::create_dir_all(needed).map_err(|source| failed(needed, source))?;

@@ -99,6 +99,9 @@ pub(crate) fn begin_in_image() -> Option<Result<Beginning, StartError>> {
     }
     Some(begin(entry, &environment).map(|mut beginning| {
         open_services(&mut beginning.settings, DECLARATIONS);
+        if let Some((_, target)) = data_dir::missing_link(&root_of(entry), &beginning.settings) {
+            beginning.settings.set("log.dirs", target.to_string_lossy(), Origin::BuiltIn);
+        }
         beginning
     }))
 }

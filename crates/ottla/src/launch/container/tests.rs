@@ -141,7 +141,9 @@ fn with_volumes(points: &[&str]) -> env::TempDir {
     };
     let mut table = "1 0 0:40 / / rw - overlay overlay rw\n".to_owned();
     table += &line(&"5f".repeat(32), "/var/lib/kafka/data");
-    table.extend(points.iter().map(|point| line("shop_data", point)));
+    // Of an engine that itself runs in a container.
+    let named = format!("{}/_data/volumes/shop_data", "0a".repeat(32));
+    table.extend(points.iter().map(|point| line(&named, point)));
     let root = env::TempDir::new().unwrap();
     std::fs::create_dir_all(root.path().join("proc/self")).unwrap();
     std::fs::write(root.path().join("proc/self/mountinfo"), table).unwrap();
