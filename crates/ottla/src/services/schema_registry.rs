@@ -1,6 +1,7 @@
 //! The registry of schemas: beside a broker, or by itself as `ottla registry`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use service::{
 };
 use service_config::RegistryConfig;
 use web::header::{HeaderName, HeaderValue};
-use web::{Answering, Handler, Request, Response};
+use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
 
 use crate::services::standalone::{ProductArguments, run_alone, tls_of};
@@ -29,8 +30,8 @@ const CLIENT_ID: &str = "schema-registry";
 const BESIDE_BROKER: &str = system_topics::REGISTRY.listeners[0].setting;
 /// In a request to [`Running::api`], the tenant whose registry is meant.
 const TENANT_HEADER: &str = "ottla-tenant";
-const NO_REGISTRY: &str = "this broker's Schema Registry has not started; give it a free port with \
-                           schema.registry.listeners, or set confluent.schema.registry.url";
+const NO_REGISTRY: &str = "this broker's Schema Registry has not started, and its log says why; \
+                           correct that, or set confluent.schema.registry.url";
 
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::REGISTRY,
@@ -170,9 +171,18 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let recovery = RecoveryHold::new(host);
     registry.hold_exporters(recovery.is_set());
     let mut running = Running::in_node(host);
-    running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
+    let listening = running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await;
+    let api: Arc<dyn Handler> = Arc::new(ForServices { registry: registry.clone(), has_tenants });
+    let following = follow_topics(host.view.clone(), registry.clone(), recovery);
+    let following = own.spawn("schemas", following);
+    if let Err(error) = listening {
+        // Another node of this host may have the port. This node's readers need the schemas all the same.
+        started.api = Some(api);
+        started.also(following);
+        return Err(error);
+    }
     announce(&registry, &running);
-    running.api = Some(Arc::new(ForServices { registry: registry.clone(), has_tenants }));
+    running.api = Some(api);
     let forwarded: Arc<dyn Handler> = Arc::new(ForwardedWrites(registry.clone()));
     // A leader is found by its node's ID, and gets no user's login.
     let forwarding = Forwarding { address: "", paths: &["/"], logins: None };
@@ -184,7 +194,7 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         _ = tokio::time::timeout(RESIGN_WAIT_MAX, stopping.resign()).await;
         drop(forwarded);
     });
-    running.also(own.spawn("schemas", follow_topics(host.view.clone(), registry, recovery)));
+    running.also(following);
     *started = running;
     Ok(())
 }
@@ -215,14 +225,18 @@ pub(crate) fn client_for_services(
     Ok(Some(client.with_header(HeaderName::from_static(TENANT_HEADER), tenant)))
 }
 
-/// For a service that needs the registry only for its rules for readers. If that cannot be opened, the
-/// records that name a schema wait as in an outage, and the others pass.
+/// For a service that needs the registry only for its rules for readers. If the settings of that are
+/// invalid, the records that name a schema wait as in an outage, and the others pass.
 pub(crate) fn client_for_rules(
     env: &Env,
     config: &ServerConfig,
     own: Option<&Arc<dyn Handler>>,
     tenant: Option<&str>,
 ) -> Option<Client> {
+    // With client certificates as the only login, for example, no node has a registry.
+    if own.is_none() && (tenant.is_some() || config.products.schema_registry_url.is_empty()) {
+        return None;
+    }
     client_for_services(env, config, own, tenant).unwrap_or_else(|error| {
         Some(Client::in_process(env, Arc::new(Unavailable(error.to_string()))))
     })
@@ -233,11 +247,12 @@ struct Unavailable(String);
 
 impl Handler for Unavailable {
     fn answer(&self, _: Request) -> Answering {
-        Box::pin(std::future::ready(Response::error(503, &self.0)))
+        Box::pin(ready(Response::error(503, &self.0)))
     }
 }
 
-/// The registry with the node's own permissions. No listener serves it.
+/// The registry with the node's own permissions. No listener serves it. It only reads, since a registry
+/// whose port is taken has no part in the election of the one that writes.
 struct ForServices {
     registry: Registry,
     /// Without logins, the clients of tenants use the cluster's registry too.
@@ -246,6 +261,9 @@ struct ForServices {
 
 impl Handler for ForServices {
     fn answer(&self, request: Request) -> Answering {
+        if request.method != Method::GET {
+            return Box::pin(ready(Response::error(405, "a node's services only read schemas")));
+        }
         match request.header(TENANT_HEADER).filter(|_| self.has_tenants).map(Str::copy_from) {
             Some(tenant) => self.registry.of_tenant(&tenant).answer(request),
             None => self.registry.answer(request),
