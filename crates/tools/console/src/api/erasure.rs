@@ -27,11 +27,12 @@ pub(super) async fn remaining_copies(admin: &Admin, erased: &[Erased]) -> Vec<St
     found.unwrap_or_else(|error| vec![format!("any other copies, which are unknown: {error}")])
 }
 
-/// The response to a deletion, which has a body only if it has erased something.
-pub(super) async fn response(admin: &Admin, erased: &[Erased]) -> Result<Response, Error> {
+/// The response to a deletion, which has a body only if it has erased something. `copies` are
+/// those that the caller knows of.
+pub(super) async fn response(admin: &Admin, erased: &[Erased], mut copies: Vec<String>) -> Result<Response, Error> {
     if erased.is_empty() {
         return Ok(Response::empty());
     }
-    let copies = remaining_copies(admin, erased).await;
+    copies.extend(remaining_copies(admin, erased).await);
     answer(&json!({"not_erased": copies}))
 }

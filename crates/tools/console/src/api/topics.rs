@@ -276,10 +276,12 @@ pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
         .survey()
         .after_topic_change(call.argument(0), |partitions| partitions == 0)
         .await?;
+    let mut unfinished = Vec::new();
     for topic in &erased {
-        admin.await_erased_topic(topic.id).await?;
+        let result = admin.await_erased_topic(topic.id).await;
+        unfinished.extend(result.err().map(|error| error.to_string()));
     }
-    erasure::response(&admin, &erased).await
+    erasure::response(&admin, &erased, unfinished).await
 }
 
 #[derive(Deserialize)]
@@ -317,7 +319,7 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
         deleted?;
     }
     call.console.survey().after_change().await?;
-    erasure::response(&admin, &erased).await
+    erasure::response(&admin, &erased, Vec::new()).await
 }
 
 pub(crate) async fn schema_impact(mut call: Call) -> Result<Response, Error> {
