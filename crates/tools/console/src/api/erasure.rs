@@ -29,7 +29,11 @@ pub(super) async fn remaining_copies(admin: &Admin, erased: &[Erased]) -> Vec<St
 
 /// The response to a deletion, which has a body only if it has erased something. `copies` are
 /// those that the caller knows of.
-pub(super) async fn response(admin: &Admin, erased: &[Erased], mut copies: Vec<String>) -> Result<Response, Error> {
+pub(super) async fn response(
+    admin: &Admin,
+    erased: &[Erased],
+    mut copies: Vec<String>,
+) -> Result<Response, Error> {
     if erased.is_empty() {
         return Ok(Response::empty());
     }
