@@ -5,6 +5,7 @@ use std::sync::Arc;
 use config::{Origin, ServerConfig, StaticConfig};
 use wire::Str;
 use wire::stored::metadata::register_broker_record::BrokerFeature;
+use wire::stored::metadata::register_controller_record::ControllerFeature;
 use wire::stored::metadata::{MetadataRecord, RegisterControllerRecord};
 
 use super::{
@@ -193,7 +194,7 @@ fn marks_neither_limit_a_request_nor_pile_up() {
 }
 
 #[test]
-fn the_default_minimum_needs_all_nodes_to_apply_it() {
+fn the_default_minimum_needs_all_brokers_to_apply_it() {
     let mut world = World::new(3, &[]);
     world.create(new_topic("t", -1));
     for features in [KAFKA, &[REPLICATION_DEFAULTS, MIN_ISR_OF_ONE]] {
@@ -205,6 +206,11 @@ fn the_default_minimum_needs_all_nodes_to_apply_it() {
     let of_kafka = RegisterControllerRecord { controller_id: 11, ..Default::default() };
     world.apply(&[MetadataRecord::RegisterController(of_kafka)]);
     assert_eq!(world.min_isr("t"), 1);
+    let feature = ControllerFeature { name: REPLICATION_DEFAULTS.into(), ..Default::default() };
+    let features = vec![feature];
+    let successor = RegisterControllerRecord { controller_id: 10, features, ..Default::default() };
+    world.apply(&[MetadataRecord::RegisterController(successor)]);
+    assert_eq!(world.min_isr("t"), 2, "the former controller cannot unregister");
 }
 
 #[test]

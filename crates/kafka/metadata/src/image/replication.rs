@@ -1,11 +1,9 @@
 //! The replication factor and the minimum ISR of topics for which nobody has chosen them.
 
-use std::collections::BTreeMap;
-
-use wire::{Str, Uuid};
+use wire::Uuid;
 
 use super::{ClusterImage, Image, Partition, ResourceType};
-use crate::features::{LevelRange, MIN_ISR_OF_ONE, REPLICATION_DEFAULTS};
+use crate::features::{MIN_ISR_OF_ONE, REPLICATION_DEFAULTS};
 
 /// The default replication factor of a cluster with enough brokers.
 pub const DEFAULT_REPLICAS: usize = 3;
@@ -26,15 +24,16 @@ impl ClusterImage {
             && self.brokers.values().all(|it| it.features.contains_key(REPLICATION_DEFAULTS))
     }
 
-    /// The controller chooses eligible leader replicas by the minimum ISR that it expects of the leader.
-    /// So the default applies only while all nodes apply it.
+    /// The controller chooses eligible leader replicas by the minimum ISR that it expects of the leader,
+    /// so all brokers must apply the default. A controller that expects less does no harm. It also stays
+    /// registered when it leaves the quorum, so one that knows the default has to do.
     pub(super) fn refresh_defaults(&mut self) {
-        let agrees = |features: &BTreeMap<Str, LevelRange>| {
-            features.contains_key(REPLICATION_DEFAULTS) && !features.contains_key(MIN_ISR_OF_ONE)
-        };
-        self.agrees_on_default_min_isr = !self.brokers.is_empty()
-            && self.brokers.values().all(|it| agrees(&it.features))
-            && self.controllers.values().all(|it| agrees(&it.features));
+        let controllers = || self.controllers.values().map(|it| &it.features);
+        let mut nodes = self.brokers.values().map(|it| &it.features).chain(controllers());
+        let has_controller = self.controllers.is_empty()
+            || controllers().any(|it| it.contains_key(REPLICATION_DEFAULTS));
+        let is_declined = nodes.any(|it| it.contains_key(MIN_ISR_OF_ONE));
+        self.agrees_on_default_min_isr = self.grows_topics() && has_controller && !is_declined;
     }
 }
 

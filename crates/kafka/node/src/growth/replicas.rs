@@ -40,7 +40,9 @@ pub(super) async fn run(growth: &Growth) {
     let mut brokers = Vec::new();
     while growth.wait_for(|image| usable_brokers(image, node_id) != brokers).await {
         brokers = usable_brokers(&growth.metadata.image(), node_id);
-        if brokers.len() < 2 {
+        // Another broker, or an earlier run of this one, may have left its throttle.
+        progress.may_throttle |= stored_rate(&growth.metadata.image()).is_some();
+        if brokers.is_empty() || (brokers.len() < 2 && !progress.may_throttle) {
             continue;
         }
         let ids = Vec::from_iter(brokers.iter().map(|(id, _)| *id));
@@ -66,6 +68,11 @@ fn is_drained(image: &Image, broker: &BrokerRegistration) -> bool {
     let cordon =
         image.configs.value(ResourceType::Broker, &broker.id.to_string(), "cordoned.log.dirs");
     !broker.has_uncordoned_directory() || cordon.is_some_and(|it| it.trim() == "*")
+}
+
+/// The brokers' rate, if growth or a command has set it.
+fn stored_rate(image: &Image) -> Option<u64> {
+    throttle::own_rate(image.configs.value(ResourceType::Broker, "", throttle::RATES[0])?)
 }
 
 fn has_ended(image: &Image, key: &Key, epoch: i32) -> bool {
@@ -145,7 +152,7 @@ impl Progress {
     ) -> Result<(), Error> {
         let wanted = growth.config.load().balancer_throttle();
         let stored = image.configs.value(ResourceType::Broker, "", throttle::RATES[0]);
-        let own = stored.and_then(|it| throttle::own_rate(it));
+        let own = stored_rate(image);
         // Any other such rate is that of a command, which removes the throttles when it ends.
         if own.is_none_or(|rate| rate == self.rate.unwrap_or(wanted)) {
             if is_copying && own.is_some_and(|rate| rate != wanted) {
