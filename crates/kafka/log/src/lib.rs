@@ -18,7 +18,8 @@
 //!
 //! **Invariants.** Readers see whole batches only, and none above the bound they give. Nothing
 //! below the synced offset is lost by a power loss. After an I/O error a log directory is not
-//! written to any more. Every offset without a record has a reason ([`Log::audit`]).
+//! written to any more. Every offset without a record has a reason ([`Log::audit`]). Recovery cuts
+//! off only a torn end; a replica keeps damage, and reads stop before it.
 //!
 //! Absent here: replication (what may be read, and by whom), network, settings by name, threads.
 

@@ -20,7 +20,7 @@ use crate::log::offset_for_time::DECOMPRESSED_MAX;
 use crate::segment::Segment;
 use crate::segment::index::IndexEntry;
 use crate::segment::offset_index::OffsetEntry;
-use crate::segment::rot::{self, RottenBatch};
+use crate::log::scrub;
 use crate::segment::time_index::TimeEntry;
 use crate::segment::txn_index;
 use crate::{Error, LogSettings, SegmentFile, TopicPartition};
@@ -392,10 +392,8 @@ impl Cleaning {
 
 /// Marks a batch as corrupt, so that it is no longer served to readers either.
 pub(super) fn rotten(segment: &Arc<Segment>, position: u64, reason: records::Error) -> Error {
-    let offset = segment.base_offset;
-    match rot::note(segment, position as u32, offset, reason.to_string()) {
-        Ok(found) => found.iter().for_each(RottenBatch::report),
-        Err(error) => return error,
+    if let Err(error) = scrub::find(segment) {
+        return error;
     }
     Error::corrupt(segment.path(SegmentFile::Log), position, reason)
 }

@@ -52,6 +52,7 @@ struct State {
     has_lost_records: AtomicBool,
     /// Whether an index in this directory was found inconsistent with its log.
     has_distrusted: AtomicBool,
+    corrupt_batches: AtomicU64,
     files: Files,
     open_files: Arc<OpenFiles>,
     /// Why the directory is offline, if it is.
@@ -118,6 +119,7 @@ impl LogDir {
             stop,
             has_lost_records: AtomicBool::new(false),
             has_distrusted: AtomicBool::new(false),
+            corrupt_batches: AtomicU64::new(0),
             files,
             open_files,
             offline,
@@ -150,6 +152,20 @@ impl LogDir {
 
     pub(crate) fn note_distrusted(&self) {
         self.0.has_distrusted.store(true, Ordering::Release);
+    }
+
+    /// How many corrupt batches this process has found in the directory.
+    pub fn corrupt_batches(&self) -> u64 {
+        self.0.corrupt_batches.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn count_corrupt_batch(&self) {
+        self.0.corrupt_batches.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Whether the last process died while the host kept running.
+    pub(crate) fn was_killed(&self) -> bool {
+        self.0.stop == Stop::Killed
     }
 
     pub fn path(&self) -> &Path {

@@ -18,7 +18,7 @@ use crate::format::checkpoint::{LEADER_EPOCH_CHECKPOINT, encode_leader_epochs};
 use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
 use crate::format::partition_metadata::{self, PARTITION_METADATA_FILE};
 use crate::journal::ALL_SEGMENTS;
-use crate::log::recovery::Known;
+use crate::log::known::Known;
 use crate::log::{Log, cleaned_up_to, load};
 use crate::segment::Segment;
 use crate::segment::unshare::copy;
@@ -116,14 +116,10 @@ impl LogDirs {
         let made = made.map_err(|source| Error::Io { path: path.clone(), source });
         let loaded = made.and_then(|linked_bytes| {
             let known = Known {
-                topic_partition: name.clone(),
-                settings: point.settings.clone(),
                 recovery_point: point.recovery_point(),
                 log_start_offset: point.log_start_offset,
                 cleaned_up_to: point.cleaned_up_to.map(|it| it.min(point.last.base_offset)),
-                clean: false,
-                is_replicated: false,
-                now_ms: self.now_ms(),
+                ..Known::new(name.clone(), point.settings.clone(), self.now_ms())
             };
             let log = load::load(home, known)?;
             if log.size() != point.closed_bytes() + u64::from(tail) {

@@ -11,7 +11,7 @@ use wire::Uuid;
 
 use super::{Found, Loaded, LoadedLog, LogDirs};
 use crate::dir::encryption::Checkpointed;
-use crate::log::recovery::Known;
+use crate::log::known::Known;
 use crate::{Error, Log, LogDir, LogSettings, ReplicaDirName, ReplicaKind, Stray, TopicPartition};
 
 /// A log that cannot be opened because its key is unavailable.
@@ -28,11 +28,11 @@ pub struct LockedLog {
 
 impl LockedLog {
     pub(super) fn new(found: Found, wanted: Option<Wanted>, reason: String) -> Self {
-        let Found { known, high_watermark, .. } = &found;
+        let Found { known, .. } = &found;
         let checkpointed = Checkpointed {
             recovery_point: known.recovery_point,
             log_start_offset: known.log_start_offset,
-            high_watermark: *high_watermark,
+            high_watermark: known.high_watermark,
             is_clean: known.clean,
         };
         let mut locked = found.dir.encryption().locked();
@@ -50,18 +50,21 @@ impl LockedLog {
         log.home().close();
         log.close_files();
         let name = log.path().file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let kind = ReplicaDirName::parse(&name).map_or(ReplicaKind::Current, |name| name.kind);
         let known = Known {
             topic_partition: log.topic_partition().clone(),
             settings: Arc::clone(log.settings()),
             recovery_point: log.recovery_point(),
             log_start_offset: log.log_start_offset(),
             cleaned_up_to: log.cleaned_up_to(),
+            high_watermark,
             clean,
+            was_killed: false,
+            is_replica: kind == ReplicaKind::Current,
             is_replicated: log.is_incomplete(),
             now_ms,
         };
-        let kind = ReplicaDirName::parse(&name).map_or(ReplicaKind::Current, |name| name.kind);
-        let found = Found { dir: log.dir().clone(), name, kind, known, high_watermark };
+        let found = Found { dir: log.dir().clone(), name, kind, known };
         let wanted = log.data_key().map(|key| Wanted::Wrapped(key.wrapped().clone()));
         Self { is_final: false, ..Self::new(found, wanted, reason) }
     }

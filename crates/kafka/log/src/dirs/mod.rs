@@ -28,7 +28,7 @@ use crate::dirs::trashed_log::TrashedLog;
 use crate::format::checkpoint::OffsetCheckpoint;
 use crate::format::meta_properties::META_PROPERTIES_FILE;
 use crate::journal::{self, ALL_SEGMENTS};
-use crate::log::recovery::Known;
+use crate::log::known::Known;
 use crate::log::{Log, key, load};
 use crate::{CLUSTER_METADATA, Error, LogSettings, ReplicaDirName, ReplicaKind, TopicPartition};
 
@@ -215,7 +215,7 @@ impl LogDirs {
         self.load_replicas(settings_of, Arc::new(|_| false)).await
     }
 
-    /// As [`load`](Self::load), and finds what is [missing](Log::missing) in replicated logs.
+    /// As [`load`](Self::load), for logs of which some have other replicas.
     pub async fn load_replicas(
         &self,
         settings_of: Arc<SettingsOf>,
@@ -315,14 +315,9 @@ impl LogDirs {
             Ok(dir.read_offsets(checkpoint)?.get(topic_partition).copied().unwrap_or(0))
         };
         let known = Known {
-            topic_partition: topic_partition.clone(),
-            settings,
             recovery_point: of(OffsetCheckpoint::RecoveryPoint)?,
             log_start_offset: of(OffsetCheckpoint::LogStartOffset)?,
-            cleaned_up_to: None,
-            clean: false,
-            is_replicated: false,
-            now_ms: self.now_ms(),
+            ..Known::new(topic_partition.clone(), settings, self.now_ms())
         };
         load::load(Arc::new(Home::new(dir.clone(), name)), known)
     }
@@ -410,14 +405,7 @@ impl LogDirs {
         let path = dir.path().join(&name);
         dir.written(&path, dir.files().create_dir_all(&path))?;
         let known = Known {
-            topic_partition: topic_partition.clone(),
-            settings,
-            recovery_point: 0,
-            log_start_offset: 0,
-            cleaned_up_to: None,
-            clean: true,
-            is_replicated: false,
-            now_ms: self.now_ms(),
+clean: true, ..Known::new(topic_partition.clone(), settings, self.now_ms())
         };
         let mut log = load::load(Arc::new(Home::new(dir.clone(), name)), known)?;
         let segment = log.active_segment();
@@ -516,10 +504,13 @@ impl Work {
             topic_partition,
             recovery_point,
             log_start_offset,
+            high_watermark,
             clean: self.dir.was_clean(),
+            was_killed: self.dir.was_killed(),
+            is_replica: is_current,
             now_ms: self.now_ms,
         };
-        Some(Found { dir: self.dir.clone(), name, kind, known, high_watermark })
+        Some(Found { dir: self.dir.clone(), name, kind, known })
     }
 }
 
@@ -538,7 +529,6 @@ struct Found {
     name: String,
     kind: ReplicaKind,
     known: Known,
-    high_watermark: i64,
 }
 
 impl Found {
@@ -560,7 +550,7 @@ impl Found {
         let home = Arc::new(Home::new(dir.clone(), name.as_str()));
         match dir.check_online().and_then(|()| load::load(home, known.clone())) {
             Ok(log) => {
-                let high_watermark = self.high_watermark.max(log.log_start_offset());
+                let high_watermark = known.high_watermark.max(log.log_start_offset());
                 if known.is_replicated && high_watermark > log.log_end_offset() {
                     dir.records_are_lost();
                 }

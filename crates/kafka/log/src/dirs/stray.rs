@@ -11,7 +11,7 @@ use crate::dirs::LogDirs;
 use crate::format::partition_metadata::{self, PARTITION_METADATA_FILE};
 use crate::log::Log;
 use crate::log::load;
-use crate::log::recovery::Known;
+use crate::log::known::Known;
 use crate::{
     Error, LogSettings, ReplicaDirName, SegmentFile, SegmentFileName, SegmentFileStage,
     TopicPartition,
@@ -77,16 +77,7 @@ impl LogDirs {
         topic_partition: TopicPartition,
         settings: Arc<LogSettings>,
     ) -> Result<Log, Error> {
-        let known = Known {
-            topic_partition,
-            settings,
-            recovery_point: 0,
-            log_start_offset: 0,
-            cleaned_up_to: None,
-            clean: false,
-            is_replicated: false,
-            now_ms: self.now_ms(),
-        };
+        let known = Known::new(topic_partition, settings, self.now_ms());
         load::load(Arc::new(Home::new(stray.dir.clone(), stray.name.clone())), known)
     }
 }

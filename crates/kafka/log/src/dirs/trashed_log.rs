@@ -14,7 +14,7 @@ use wire::Uuid;
 use super::LogDirs;
 use crate::dir::home::Home;
 use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
-use crate::log::recovery::Known;
+use crate::log::known::Known;
 use crate::log::{cleaned_up_to, load};
 use crate::names::{ReplicaDirName, ReplicaKind};
 use crate::{
@@ -227,16 +227,16 @@ impl TrashedLog {
         // An operator may have removed it, which is not a disk failure.
         let path = self.path();
         self.dir.files().metadata(&path).map_err(|source| Error::Io { path, source })?;
+        // Recovery may change checkpoints, where the old name may be another topic's by now.
+        let name = TopicPartition::new(self.topic_id.to_string(), self.partition);
         let known = Known {
-            // Recovery may change checkpoints, where the old name may be another topic's by now.
-            topic_partition: TopicPartition::new(self.topic_id.to_string(), self.partition),
-            settings,
             recovery_point: self.offsets.recovery_point,
             log_start_offset: self.offsets.log_start,
             cleaned_up_to: self.offsets.cleaned_up_to,
             clean: self.offsets.is_clean,
+            is_replica: true,
             is_replicated,
-            now_ms,
+            ..Known::new(name, settings, now_ms)
         };
         let log = load::load(Arc::new(Home::new(self.dir.clone(), self.name.as_str())), known)?;
         log.close_files();

@@ -32,7 +32,7 @@ struct Run {
 enum Fit {
     /// The segment has all of it.
     Whole,
-    /// A power loss has left a part of it, or nothing.
+    /// A power loss has left a part of it, or nothing. Or one bit of it has flipped.
     Torn,
     /// The segment was changed since: by Apache Kafka, a restore from a snapshot, or corruption.
     Foreign,
@@ -113,7 +113,10 @@ impl Run {
         }
         // Blocks that were never written read as zeros.
         let is_torn = present.iter().zip(&self.bytes).all(|(is, was)| is == was || *is == 0);
-        if is_torn { Fit::Torn } else { Fit::Foreign }
+        // Another batch would differ in more than one bit, if only in its checksum.
+        let bits = present.iter().zip(&self.bytes).map(|(is, was)| (is ^ was).count_ones());
+        let is_flipped = present.len() == self.bytes.len() && bits.map(u64::from).sum::<u64>() == 1;
+        if is_torn || is_flipped { Fit::Torn } else { Fit::Foreign }
     }
 }
 
@@ -244,7 +247,7 @@ mod tests {
     fn a_run_fits_only_what_a_power_loss_can_have_left_of_it() {
         let run = Run { position: 5, bytes: b"abcd".to_vec(), end_offset: 10 };
         assert_eq!(run.fit(Some(b"abcd"), Some(10)), Fit::Whole);
-        for torn in [&b""[..], b"ab", b"\0\0cd", b"a\0\0"] {
+        for torn in [&b""[..], b"ab", b"\0\0cd", b"a\0\0", b"abce"] {
             assert_eq!(run.fit(Some(torn), None), Fit::Torn, "{torn:?}");
         }
         assert_eq!(run.fit(None, None), Fit::Foreign, "the bytes before it are gone");

@@ -15,14 +15,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
+pub(crate) use replica::refill::JUMP_MIN;
 use replica::refill::{Cause, MissingRange};
 
 use crate::log::read::LogReader;
 use crate::segment::Segment;
 use crate::segment::list::Segments;
-
-/// The smallest gap that is a jump.
-pub(crate) const JUMP_MIN: i64 = 1 << 29;
 
 /// Why a segment does not have the records that it spans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,9 +15,10 @@ use crate::format::partition_metadata;
 use crate::format::partition_metadata::PARTITION_METADATA_FILE;
 use crate::journal::ALL_SEGMENTS;
 use crate::log::cleaned_up_to::CleanedUpTo;
+use crate::log::known::Known;
 use crate::log::listing::{self, Listing};
 use crate::log::producer_snapshot::Snapshots;
-use crate::log::recovery::{End, Known, Recovery};
+use crate::log::recovery::{End, Recovery};
 use crate::log::repair::rebuild_indexes;
 use crate::log::{Log, Parts, aborted, key, missing};
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
@@ -53,8 +54,10 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
         known.log_start_offset.max(lost_start.unwrap_or(first))
     };
     let missing = find_missing(&home, &known, &listing, &mut segments, log_start_offset)?;
-    let whole = known.clean && !recovery.damaged;
-    if recovery.damaged || (known.is_replicated && end_offset < known.recovery_point) {
+    let whole = known.clean && !recovery.has_scanned();
+    let keeps_damage = recovery.keeps_damage;
+    let ends_early = known.is_replicated && end_offset < known.recovery_point;
+    if recovery.has_cut || keeps_damage || ends_early {
         home.dir.records_are_lost();
     }
     let recovery_point = if whole { end_offset } else { known.recovery_point.min(end_offset) };
@@ -83,7 +86,7 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     log.rolled = state.rolled;
     log.aborted_segments_changed = aborted_segments_changed;
     log.mark_as_missing(missing, Cause::Loss);
-    if known.is_replicated && epochs_start.is_some_and(|it| it < first) && lost_start.is_none() {
+    if known.is_replica && epochs_start.is_some_and(|it| it < first) && lost_start.is_none() {
         write_leader_epochs(&log);
     }
     // Writes from before a crash may not be durable yet.
@@ -92,19 +95,46 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     if recovery_point == end_offset {
         log.active.synced_position = log.active_segment().size();
     }
+    if keeps_damage {
+        settle(&mut log, known.now_ms)?;
+    }
     Ok(log)
+}
+
+/// Moves the checkpointed recovery point past the damage that recovery has kept. After another crash,
+/// it could be taken for a torn end.
+fn settle(log: &mut Log, now_ms: i64) -> Result<(), Error> {
+    let Some(job) = log.flush(now_ms) else { return Ok(()) };
+    let flushed = job.run();
+    match flushed {
+        Ok(()) => log.flushed(&job),
+        Err(_) => log.flush_postponed(job),
+    }
+    match flushed.and_then(|()| log.checkpoint_recovery_point()) {
+        // A log must also load on a full disk.
+        Err(error) if error.is_for_want_of_space() => Ok(()),
+        settled => settled,
+    }
 }
 
 /// Whether the `offsets` between the first leader epoch and the first segment are lost.
 fn has_lost_start(offsets: Range<i64>, listing: &Listing, known: &Known) -> bool {
-    // Retention deletes segments before the leader epochs are written. Those that compaction has
-    // marked for deletion were replaced, and explain no loss.
-    let has_expired =
-        !known.settings.compact && listing.deleted.iter().any(|base| offsets.contains(base));
-    known.is_replicated && !offsets.is_empty() && !has_expired
+    /// The files of expired segments have to outlast the flush that follows their deletion.
+    const DELETE_DELAY_MIN_MS: i64 = 30_000;
+    if !known.is_replica || offsets.is_empty() {
+        return false;
+    }
+    // Retention deletes segments before the leader epochs are written.
+    let has_deleted = listing.deleted.iter().any(|base| offsets.contains(base));
+    if known.is_replicated {
+        // Those that compaction has marked for deletion were replaced, and explain no loss.
+        return known.settings.compact || !has_deleted;
+    }
+    // No other replica can clear up a false alarm.
+    !has_deleted && (known.clean || known.settings.file_delete_delay_ms >= DELETE_DELAY_MIN_MS)
 }
 
-/// Returns the offsets that other replicas have to provide, and adds their placeholders to `segments`.
+/// Returns the offsets that a replica has lost, and adds their placeholders to `segments`.
 fn find_missing(
     home: &Arc<Home>,
     known: &Known,
@@ -112,10 +142,11 @@ fn find_missing(
     segments: &mut Vec<Arc<Segment>>,
     log_start_offset: i64,
 ) -> Result<Vec<Range<i64>>, Error> {
-    if !known.is_replicated {
+    if !known.is_replica {
         return Ok(Vec::new());
     }
-    let mut ranges = missing::find(segments, known.is_or_was_compacted(), &listing.orphans)?;
+    let find = if known.is_replicated { missing::find } else { missing::find_alone };
+    let mut ranges = find(segments, known.is_or_was_compacted(), &listing.orphans)?;
     for placeholder in missing::placeholders(home, segments, &ranges)? {
         let place = segments.partition_point(|it| it.base_offset < placeholder.base_offset);
         segments.insert(place, placeholder);
@@ -276,7 +307,8 @@ fn read_leader_epochs(home: &Home, segments: &[Arc<Segment>]) -> Result<LeaderEp
             match scanner.next_header() {
                 Ok(Some((_, batch))) => {
                     let epoch = batch.partition_leader_epoch();
-                    if epochs.latest().is_none_or(|latest| epoch > latest.epoch) {
+                    let is_new = epochs.latest().is_none_or(|latest| epoch > latest.epoch);
+                    if is_new && segment.can_hold(batch.base_offset()) {
                         epochs.assign(epoch, batch.base_offset());
                     }
                 }

@@ -12,11 +12,13 @@ use replica::refill::{Cause, MissingRange};
 
 use crate::dir::home::Home;
 use crate::log::Log;
+use crate::log::layout::JUMP_MIN;
 use crate::log::resume::end_offset;
 use crate::segment::Segment;
 use crate::segment::index::IndexEntry;
-use crate::segment::scan::{SCAN_CHUNK, Scanner};
+use crate::segment::rot;
 use crate::segment::time_index::TimeEntry;
+use crate::segment::walk::{Walk, Walked};
 use crate::{Error, SegmentFile};
 
 /// Returns what the closed ones of `segments` lack. Reads the last batches of each. After a compacted
@@ -26,13 +28,35 @@ pub(super) fn find(
     is_compacted: bool,
     orphans: &[i64],
 ) -> Result<Vec<Range<i64>>, Error> {
+    find_with(segments, orphans, |segment, next, has_orphan| {
+        first_missing(segment, next, is_compacted && !has_orphan)
+    })
+}
+
+/// As [`find`], for the only replica of a partition. Consumers wait for an operator at a missing range,
+/// so it needs better evidence, and of a damaged segment only the corrupt batches are withheld.
+pub(super) fn find_alone(
+    segments: &[Arc<Segment>],
+    is_compacted: bool,
+    orphans: &[i64],
+) -> Result<Vec<Range<i64>>, Error> {
+    find_with(segments, orphans, |segment, next, has_orphan| {
+        first_missing_alone(segment, next, is_compacted, has_orphan)
+    })
+}
+
+fn find_with(
+    segments: &[Arc<Segment>],
+    orphans: &[i64],
+    first_missing: impl Fn(&Arc<Segment>, i64, bool) -> Result<i64, Error>,
+) -> Result<Vec<Range<i64>>, Error> {
     let mut ranges = Vec::new();
     for pair in segments.windows(2) {
         let segment = &pair[0];
         let next = pair[1].base_offset;
         let orphan =
             orphans.iter().copied().find(|base| (segment.base_offset..next).contains(base));
-        let mut start = first_missing(segment, next, is_compacted && orphan.is_none())?;
+        let mut start = first_missing(segment, next, orphan.is_some())?;
         if segment.size() == 0 {
             start = start.min(orphan.unwrap_or(next));
         }
@@ -55,13 +79,13 @@ pub(super) fn first_missing(
         let had_records = index.is_ok_and(|index| index.len > 0);
         return Ok(if had_records { segment.base_offset } else { next });
     }
-    let indexed_end = match end_offset(segment) {
+    let indexed_end = match end_offset(segment, Some(next)) {
         Ok(end) if end >= next || may_end_early => return Ok(next),
         Ok(end) => Some(end),
         Err(Error::Corrupt { .. }) => None,
         Err(error) => return Err(error),
     };
-    Ok(match verified_end(segment)? {
+    Ok(match verified_end(segment, next)? {
         // With an end at `next`, only the index is damaged.
         Some(end) if end >= next || Some(end) == indexed_end => end.min(next),
         _ => segment.base_offset,
@@ -69,19 +93,69 @@ pub(super) fn first_missing(
 }
 
 /// The offset after the last batch; `None` if any batch is corrupt.
-fn verified_end(segment: &Arc<Segment>) -> Result<Option<i64>, Error> {
-    let mut scanner = Scanner::new(segment.log(), 0, segment.size(), SCAN_CHUNK);
-    let mut end = segment.base_offset;
+fn verified_end(segment: &Arc<Segment>, next: i64) -> Result<Option<i64>, Error> {
+    let mut walk = Walk::new(segment, Some(next));
     loop {
-        match scanner.next_batch() {
-            Ok(None) => return Ok(Some(end)),
-            Ok(Some((_, batch))) if batch.base_offset() >= end && batch.verify_crc().is_ok() => {
-                end = batch.next_offset();
-            }
-            Ok(Some(_)) | Err(Error::Corrupt { .. }) => return Ok(None),
-            Err(error) => return Err(error),
+        match walk.step()? {
+            None => return Ok(Some(walk.next_offset())),
+            Some(Walked::Intact(..)) => {}
+            Some(Walked::Known(_) | Walked::Corrupt(_)) => return Ok(None),
         }
     }
+}
+
+/// As [`first_missing`], but records the corrupt batches that it comes upon.
+fn first_missing_alone(
+    segment: &Arc<Segment>,
+    next: i64,
+    is_compacted: bool,
+    has_orphan: bool,
+) -> Result<i64, Error> {
+    if segment.size() == 0 {
+        return first_missing(segment, next, is_compacted);
+    }
+    let may_end_at = |end: i64| !has_orphan && (is_compacted || next - end >= JUMP_MIN);
+    let indexed_end = match end_offset(segment, Some(next)) {
+        Ok(end) if end >= next || may_end_at(end) => return Ok(next),
+        Ok(end) => Some(end),
+        Err(Error::Corrupt { .. }) => None,
+        Err(error) => return Err(error),
+    };
+    let mut walk = Walk::new(segment, Some(next));
+    let mut end = segment.base_offset;
+    loop {
+        let stretch = match walk.step()? {
+            None => break,
+            Some(Walked::Intact(_, batch)) => {
+                // A mirror has such holes, and a log whose compaction no checkpoint remembers.
+                let count = batch.record_count().map(i64::from);
+                let has_hole = count.is_some_and(|count| end + count < batch.next_offset());
+                if has_hole && !has_orphan && indexed_end.is_some() && segment.rot.is_empty() {
+                    return Ok(next);
+                }
+                end = batch.next_offset();
+                continue;
+            }
+            Some(Walked::Known(stretch)) => stretch,
+            Some(Walked::Corrupt(reason)) => {
+                let flaw = walk.skip_flaw(reason)?;
+                let stretch = flaw.stretch;
+                rot::note(segment, flaw);
+                stretch
+            }
+        };
+        if rot::may_be_marker(segment, stretch)? {
+            return Ok(segment.base_offset);
+        }
+        if stretch.end == segment.size() {
+            end = next;
+        }
+    }
+    Ok(match indexed_end {
+        _ if end >= next || (may_end_at(end) && !segment.rot.is_empty()) => next,
+        Some(indexed_end) if indexed_end == end => end,
+        _ => segment.base_offset,
+    })
 }
 
 /// Makes the new, empty `segment` a placeholder. Its index is durable before its log exists, so that

@@ -13,6 +13,7 @@ use crate::dir::home::Home;
 use crate::log::layout::CurrentSegments;
 use crate::segment::list::Segments;
 use crate::segment::txn_index;
+use crate::segment::verified::Verification;
 use crate::segment::{Located, Segment};
 
 /// After a first batch of this size a read ends with a whole batch. Readers discard a partial batch
@@ -57,6 +58,8 @@ pub struct ReadResult {
     pub left_out: u32,
     /// Whether the first batch exists but does not fit into the bytes allowed.
     pub first_batch_incomplete: bool,
+    /// Whether a corrupt batch follows the range, sooner or later in its segment.
+    pub is_before_rot: bool,
     /// Base offset of the segment that was read.
     pub segment_base_offset: i64,
     /// Where in that segment the data starts or would start.
@@ -133,11 +136,37 @@ impl LogReader {
     /// (kafka-semantics 74); [`Error::Corrupt`] when what is stored there is not a batch;
     /// [`Error::MovedToTieredStorage`] below the local log start.
     pub fn read(&self, request: ReadRequest) -> Result<ReadResult, Error> {
+        self.read_with(|segments| read(segments, &request, None), request.offset)
+    }
+
+    /// As [`read`](Self::read), but first reads the batches, and checks their checksums and offsets. The
+    /// range ends before a corrupt batch, which is [known](Self::rotten) from then on. With `now_ms`,
+    /// of any steady clock, what another read has just checked is not checked again.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read); [`Error::Corrupt`] also if the first batch is corrupt.
+    pub fn read_verified(
+        &self,
+        request: ReadRequest,
+        now_ms: Option<i64>,
+    ) -> Result<ReadResult, Error> {
+        let verified = |segments: &Arc<Segments>| {
+            let is_current = || Arc::ptr_eq(segments, &self.segments.load());
+            read(segments, &request, Some(&Verification { now_ms, is_current: &is_current }))
+        };
+        self.read_with(verified, request.offset)
+    }
+
+    fn read_with(
+        &self,
+        read: impl Fn(&Arc<Segments>) -> Result<ReadResult, Error>,
+        offset: i64,
+    ) -> Result<ReadResult, Error> {
         // Check the range first: a segment list loaded afterwards covers all offsets below its end.
-        self.check_range(request.offset)?;
+        self.check_range(offset)?;
         self.with_segments(|segments| {
-            self.check_local(segments, request.offset)?;
-            let found = read(segments, &request)?;
+            self.check_local(segments, offset)?;
+            let found = read(segments)?;
             Ok(ReadResult {
                 segments: found.range.is_some().then(|| Arc::clone(segments)),
                 ..found
@@ -211,19 +240,33 @@ impl LogReader {
     }
 }
 
-fn read(segments: &Segments, request: &ReadRequest) -> Result<ReadResult, Error> {
+fn read(
+    segments: &Segments,
+    request: &ReadRequest,
+    verification: Option<&Verification<'_>>,
+) -> Result<ReadResult, Error> {
     let following = segments.starting_at(request.offset);
     for (index, segment) in following.iter().enumerate() {
         if request.bound <= segment.base_offset.max(request.offset) {
             return Ok(nothing(segment, 0));
         }
         let end = segment.end();
-        if end.0.is_some_and(|next_offset| next_offset <= request.offset) {
+        if end.0.is_some_and(|next_offset| next_offset <= request.offset) && segment.rot.is_empty()
+        {
             continue;
         }
-        let Some(start) = Start::find(segment, request.offset, end.1)? else { continue };
         let next = following.get(index + 1).map(|next| next.base_offset);
-        let end = end_position(segment, end, next, request.bound)?;
+        verification.map_or(Ok(()), |it| it.run(segment, next, request))?;
+        let Some(start) = Start::find(segment, request.offset, end.1)? else { continue };
+        let end = match (end_position(segment, end, next, request.bound), verification) {
+            // Once the corruption near the bound is known, the lookup passes over it.
+            (Err(Error::Corrupt { .. }), Some(verification)) => {
+                let at_bound = ReadRequest { offset: request.bound, max_bytes: 0, ..*request };
+                verification.run(segment, next, &at_bound)?;
+                end_position(segment, end, next, request.bound)?
+            }
+            (end, _) => end?,
+        };
         return start.range(segment, end, request);
     }
     let active = segments.active();
@@ -256,7 +299,8 @@ impl Start {
             Self::Recent(position) => *position,
             Self::Batch(batch) => batch.position,
         };
-        let end = match segment.rot.from(position) {
+        let rot = segment.rot.from(position);
+        let end = match rot {
             Some(stretch) if stretch.position <= position => return Err(segment.rotten(stretch)),
             Some(stretch) => end.min(stretch.position),
             None => end,
@@ -289,7 +333,8 @@ impl Start {
             }
         }
         let range = segment.log().shared()?.range(position.into(), (len - left_out).into());
-        Ok(ReadResult { range: Some(range), left_out, ..nothing(segment, position) })
+        let is_before_rot = rot.is_some();
+        Ok(ReadResult { range: Some(range), left_out, is_before_rot, ..nothing(segment, position) })
     }
 }
 
@@ -298,6 +343,7 @@ fn nothing(segment: &Segment, position: u32) -> ReadResult {
         range: None,
         left_out: 0,
         first_batch_incomplete: false,
+        is_before_rot: false,
         segment_base_offset: segment.base_offset,
         position,
         segments: None,

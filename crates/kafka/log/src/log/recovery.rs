@@ -1,76 +1,24 @@
 //! Log recovery restores a log's state from its files: quickly after a clean shutdown, and
 //! otherwise by scanning everything that was not flushed (kafka-storage §4).
 
-use std::fmt;
 use std::sync::Arc;
 
 use records::BatchView;
-use replica::{AbortedTransaction, LeaderEpochs, ProducerStates};
+use replica::{LeaderEpochs, ProducerStates};
 
 use crate::dir::home::Home;
-use crate::log::append::marker_of;
 use crate::log::jumps::is_jump;
+use crate::log::known::Known;
 use crate::log::listing::{self, Listing};
 use crate::log::producer_snapshot;
-use crate::log::reframe::reframe;
+use crate::log::recovery_pass::{Pass, forget_transactions, open_transactions};
 use crate::log::replay;
-use crate::log::resume::{Resume, end_offset, find_resume};
-use crate::log::roll::jitter_ms;
+use crate::log::resume::{end_offset, find_resume};
 use crate::segment::Segment;
 use crate::segment::active::Active;
-use crate::segment::index::IndexEntry;
 use crate::segment::largest::Largest;
 use crate::segment::list::Segments;
-use crate::segment::offset_index::OffsetEntry;
-use crate::segment::scan::{SCAN_CHUNK, Scanner};
-use crate::segment::time_index::TimeEntry;
-use crate::segment::txn_index;
-use crate::{Error, LogSettings, SegmentFile, TopicPartition};
-
-/// What is known of a log before its files are read.
-#[derive(Clone, Debug)]
-pub(crate) struct Known {
-    pub(crate) topic_partition: TopicPartition,
-    pub(crate) settings: Arc<LogSettings>,
-    /// From the checkpoints of the log directory, 0 if not there.
-    pub(crate) recovery_point: i64,
-    /// From the checkpoints of the log directory, 0 if not there.
-    pub(crate) log_start_offset: i64,
-    /// The offset up to which the log was compacted, if it ever was.
-    pub(crate) cleaned_up_to: Option<i64>,
-    /// Whether the log directory was shut down cleanly.
-    pub(crate) clean: bool,
-    /// Whether other replicas may have what this one has lost, so that a search for it pays.
-    pub(crate) is_replicated: bool,
-    pub(crate) now_ms: i64,
-}
-
-impl Known {
-    pub(crate) fn is_or_was_compacted(&self) -> bool {
-        self.settings.compact || self.cleaned_up_to.is_some()
-    }
-
-    /// A power loss tears what was not flushed. If that was committed, the replica reports it later.
-    fn may_be_torn_at(&self, offset: i64) -> bool {
-        !self.clean && offset >= self.recovery_point
-    }
-
-    fn report_truncation(&self, segment: &Arc<Segment>, end_offset: i64) {
-        let path = segment.log().path();
-        let log = path.display();
-        if self.may_be_torn_at(end_offset) {
-            tracing::info!(%log, "truncating the log's torn end at offset {end_offset}");
-        } else {
-            tracing::warn!(%log, "truncating the log to offset {end_offset} and removing all later segments");
-        }
-    }
-
-    pub(crate) fn new_active(&self, base_offset: i64) -> Active {
-        let jitter_ms =
-            jitter_ms(&self.topic_partition, base_offset, self.settings.segment_jitter_ms);
-        Active::new(self.now_ms, jitter_ms)
-    }
-}
+use crate::{Error, SegmentFile};
 
 /// The active segment's bookkeeping and the log end offset.
 pub(crate) type End = (Active, i64);
@@ -88,11 +36,13 @@ pub(crate) struct Recovery<'a> {
     snapshots: Vec<i64>,
     pending_snapshots: Vec<(i64, Vec<u8>)>,
     /// The producer state at the scan position, once recovery scans batches.
-    producers: Option<ProducerStates>,
+    pub(super) producers: Option<ProducerStates>,
     /// Segments whose indexes were rebuilt and are not in their files yet.
     rolled: Vec<Arc<Segment>>,
-    /// Whether bytes were found that are not valid batches.
-    pub(crate) damaged: bool,
+    /// Whether records were removed.
+    pub(crate) has_cut: bool,
+    /// Whether the log goes on behind a corrupt batch or a gap.
+    pub(crate) keeps_damage: bool,
 }
 
 /// State that was recovered.
@@ -123,37 +73,41 @@ impl<'a> Recovery<'a> {
             pending_snapshots: Vec::new(),
             producers: None,
             rolled: Vec::new(),
-            damaged: false,
+            has_cut: false,
+            keeps_damage: false,
         }
     }
 
     /// Opens the last segment after a clean shutdown: finds the log end after its last index entry.
-    /// A segment that is corrupt nevertheless is recovered.
+    ///
+    /// Recovery after the next crash begins at the checkpointed recovery point. So only what lies
+    /// below that is trusted now: a log that ends anywhere else is scanned, as it would be then.
     pub(crate) fn reopen(
         &mut self,
         segments: &mut Vec<Arc<Segment>>,
         last: &Arc<Segment>,
     ) -> Result<Option<End>, Error> {
-        let found = end_offset(last).or_else(|error| match error {
-            Error::Corrupt { .. } if reframe(last)? => end_offset(last),
-            error => Err(error),
-        });
-        match found {
-            Ok(end_offset) => {
+        match end_offset(last, None) {
+            Ok(end_offset) if end_offset == self.known.recovery_point || !self.known.is_replica => {
                 let jitter = self.known.new_active(last.base_offset).jitter_ms;
                 last.publish(end_offset, last.size());
                 Ok(Some((Active::unread(self.known.now_ms, jitter), end_offset)))
             }
+            Ok(_) => self.recover(segments),
             Err(error @ Error::Corrupt { .. }) => {
                 tracing::error!("{error}; recovering the segment despite a clean shutdown");
-                self.damaged = true;
-                self.recover_from(segments, segments.len() - 1, last.base_offset)
+                self.recover(segments)
             }
             Err(error) => Err(error),
         }
     }
 
-    /// Scans everything above the recovery point, and truncates the log at the first invalid batch.
+    /// Whether batches were scanned, so that indexes and snapshots have to be flushed.
+    pub(crate) fn has_scanned(&self) -> bool {
+        self.producers.is_some()
+    }
+
+    /// Scans everything above the recovery point, and cuts off a torn end.
     pub(crate) fn recover(
         &mut self,
         segments: &mut Vec<Arc<Segment>>,
@@ -204,13 +158,14 @@ impl<'a> Recovery<'a> {
             let next = segments.get(index + 1).map(|next| next.base_offset);
             let before = Segments::of(&segments[..index]);
             let (recovered, active, end_offset, whole) =
-                self.recover_segment(&segment, before.as_ref(), recovery_point)?;
+                self.recover_segment(&segment, before.as_ref(), next, recovery_point)?;
             segments[index] = recovered.clone();
-            let gap = next.is_some_and(|next| self.has_lost_tail(&recovered, end_offset, next));
+            let is_short = next.is_some_and(|next| self.has_lost_tail(&recovered, end_offset, next));
+            let gap = is_short && self.known.ends_at_gap(end_offset);
             end = Some((active, end_offset));
             if !whole || gap {
-                self.damaged = true;
-                self.known.report_truncation(&recovered, end_offset);
+                self.has_cut = true;
+                self.report_truncation(&recovered, end_offset);
                 for segment in segments.drain(index + 1..) {
                     self.remove(&segment)?;
                 }
@@ -220,10 +175,49 @@ impl<'a> Recovery<'a> {
                 self.home.checked(&path, self.home.dir.files().sync_dir(&path))?;
             } else if next.is_some() {
                 self.close_segment(&recovered, active, end_offset)?;
+                if is_short {
+                    self.pass_gap();
+                }
             }
             index += 1;
         }
+        // Only a closed segment can be repaired or replaced.
+        if let Some((last, (active, end_offset))) = segments.last().cloned().zip(end)
+            && !last.rot.is_empty()
+        {
+            self.close_segment(&last, active, end_offset)?;
+            segments.push(Arc::new(Segment::new(self.home.clone(), end_offset)));
+            end = Some((self.known.new_active(end_offset), end_offset));
+        }
         Ok(end)
+    }
+
+    /// Goes on behind offsets that are missing.
+    fn pass_gap(&mut self) {
+        self.keeps_damage = true;
+        if let Some(producers) = self.producers.as_mut().filter(|_| self.known.is_replicated) {
+            let open = open_transactions(producers);
+            forget_transactions(producers, &open);
+        }
+    }
+
+    fn report_truncation(&self, segment: &Arc<Segment>, end_offset: i64) {
+        let path = segment.log().path();
+        let log = path.display();
+        if self.known.may_be_torn_at(end_offset) {
+            tracing::info!(%log, "truncating the log's torn end at offset {end_offset}");
+        } else {
+            tracing::warn!(%log, "truncating the log to offset {end_offset} and removing all later segments");
+        }
+    }
+
+    /// Adds the leader epoch of the next batch, if it is a new one.
+    pub(super) fn note_epoch(&mut self, batch: &BatchView<'_>) {
+        let epoch = batch.partition_leader_epoch();
+        let epoch_start = self.jump_start.take().unwrap_or_else(|| batch.base_offset());
+        if self.epochs.latest().is_none_or(|latest| epoch > latest.epoch) {
+            self.epochs_changed |= self.epochs.assign(epoch, epoch_start);
+        }
     }
 
     /// Whether records are lost between a segment whose batches end at `end_offset`, and the next one.
@@ -262,11 +256,12 @@ impl<'a> Recovery<'a> {
     }
 
     /// Scans a segment from about `recovery_point`, rebuilding its indexes from there. Returns the
-    /// recovered segment, its writer state, its end offset, and whether all of it was valid.
+    /// recovered segment, its writer state, its end offset, and whether the log goes on to its end.
     fn recover_segment(
         &mut self,
         segment: &Arc<Segment>,
         before: Option<&Segments>,
+        next_segment: Option<i64>,
         recovery_point: i64,
     ) -> Result<(Arc<Segment>, Active, i64, bool), Error> {
         segment.unshare_indexes()?;
@@ -286,7 +281,7 @@ impl<'a> Recovery<'a> {
         let previous = before.map(Segments::active).filter(|_| start == segment.base_offset);
         self.jump_start = previous.filter(|it| is_jump(it, start)).map(|it| it.base_offset);
         let epoch = self.epochs.latest().map_or(-1, |latest| latest.epoch);
-        let mut pass = Pass::begin(segment, self.known, resume, start, epoch)?;
+        let mut pass = Pass::begin(segment, self.known, next_segment, resume, start, epoch)?;
         let whole = pass.run(self)?;
         let (recovered, active, end_offset) = pass.finish(whole)?;
         Ok((recovered, active, end_offset, whole))
@@ -340,7 +335,7 @@ impl<'a> Recovery<'a> {
         self.producers = Some(ProducerStates::new(self.known.log_start_offset));
         self.epochs_changed |= !self.epochs.entries().is_empty();
         self.epochs.clear();
-        self.damaged = true;
+        self.has_cut = true;
         Ok(())
     }
 
@@ -402,177 +397,6 @@ impl<'a> Recovery<'a> {
         };
         let strays: Vec<i64> = self.snapshots.extract_if(.., stray).collect();
         strays.into_iter().try_for_each(|offset| producer_snapshot::remove(self.home, offset))
-    }
-}
-
-/// One recovery pass over a segment.
-struct Pass<'a> {
-    old: &'a Arc<Segment>,
-    segment: Arc<Segment>,
-    index_interval_bytes: u32,
-    active: Active,
-    position: u32,
-    next_offset: i64,
-    /// Leader epoch of the last batch.
-    epoch: i32,
-    /// Whether the batch at the present position has its index entry.
-    indexed: bool,
-    aborted: Vec<AbortedTransaction>,
-    aborted_changed: bool,
-}
-
-impl<'a> Pass<'a> {
-    fn begin(
-        old: &'a Arc<Segment>,
-        known: &'a Known,
-        resume: Option<Resume>,
-        start: i64,
-        epoch: i32,
-    ) -> Result<Self, Error> {
-        let (offsets, times) =
-            resume.as_ref().map_or((0, 0), |resume| (resume.offsets, resume.times));
-        cut_file(old, SegmentFile::OffsetIndex, u64::from(offsets) * OffsetEntry::SIZE as u64)?;
-        cut_file(old, SegmentFile::TimeIndex, u64::from(times) * TimeEntry::SIZE as u64)?;
-        let (mut aborted, mut aborted_changed) = match txn_index::read(old) {
-            Err(Error::Corrupt { .. }) => (Vec::new(), true),
-            aborted => (aborted?, false),
-        };
-        let before = aborted.len();
-        aborted.retain(|entry| entry.last_offset < start);
-        aborted_changed |= aborted.len() != before;
-        let (home, base_offset) = (old.home.clone(), old.base_offset);
-        let segment = Arc::new(Segment::with_entries(home, base_offset, offsets, times));
-        let mut active = known.new_active(base_offset);
-        if let Some(resume) = &resume {
-            active.largest = Some(resume.largest);
-            segment.set_largest_timestamp(resume.largest.timestamp);
-        }
-        Ok(Self {
-            old,
-            segment,
-            index_interval_bytes: known.settings.index_interval_bytes,
-            active,
-            position: resume.as_ref().map_or(0, |resume| resume.position),
-            next_offset: start,
-            epoch,
-            indexed: resume.is_some(),
-            aborted_changed,
-            aborted,
-        })
-    }
-
-    /// Applies each batch. Returns whether the whole segment was valid.
-    fn run(&mut self, state: &mut Recovery<'_>) -> Result<bool, Error> {
-        let size = self.old.size();
-        let mut scanner = Scanner::new(self.old.log(), self.position, size, SCAN_CHUNK);
-        loop {
-            let batch = match scanner.next_batch() {
-                Ok(Some((_, batch))) => batch,
-                Ok(None) => return Ok(true),
-                Err(error @ Error::Corrupt { .. }) => {
-                    self.report(state.known, &error);
-                    return Ok(false);
-                }
-                Err(error) => return Err(error),
-            };
-            if let Err(reason) = self.check(&batch) {
-                let path = self.old.log().path();
-                let error =
-                    format!("{} is corrupt at byte {}: {reason}", path.display(), self.position);
-                self.report(state.known, &error);
-                return Ok(false);
-            }
-            self.take_in(&batch, state)?;
-        }
-    }
-
-    fn report(&self, known: &Known, error: &dyn fmt::Display) {
-        if known.may_be_torn_at(self.next_offset) {
-            tracing::debug!("{error}");
-        } else {
-            tracing::warn!("{error}");
-        }
-    }
-
-    fn check(&self, batch: &BatchView<'_>) -> Result<(), String> {
-        batch.verify_crc().map_err(|error| error.to_string())?;
-        let (base_offset, last_offset) = (batch.base_offset(), batch.last_offset());
-        if base_offset < self.next_offset
-            || last_offset < base_offset
-            || !self.old.can_hold(last_offset)
-        {
-            return Err(format!(
-                "offsets {base_offset} to {last_offset} are out of order or outside the segment"
-            ));
-        }
-        // The checksum does not cover the base offset. Where a batch leaves a gap and the next one
-        // lies before it, the gap was not caused by compaction.
-        if base_offset > self.next_offset
-            && let Ok(Some(next)) =
-                self.old.batch_at(self.position + batch.size() as u32, self.old.size())
-            && next.base_offset <= last_offset
-        {
-            return Err(format!(
-                "the batch at offset {base_offset} overlaps the next batch at offset {}",
-                next.base_offset
-            ));
-        }
-        // A lower epoch after a higher one is truncated data that a power loss restored after newer
-        // writes.
-        let epoch = batch.partition_leader_epoch();
-        if epoch < self.epoch {
-            return Err(format!(
-                "leader epoch {epoch} is lower than the preceding epoch {}",
-                self.epoch
-            ));
-        }
-        marker_of(batch).map_err(|error| error.to_string())?;
-        Ok(())
-    }
-
-    fn take_in(&mut self, batch: &BatchView<'_>, state: &mut Recovery<'_>) -> Result<(), Error> {
-        let interval = if std::mem::take(&mut self.indexed) {
-            // The entry is there, and counting begins with this batch.
-            u32::MAX
-        } else {
-            self.index_interval_bytes
-        };
-        self.active.appended(&self.segment, batch, self.position, interval)?;
-        let epoch = batch.partition_leader_epoch();
-        let epoch_start = state.jump_start.take().unwrap_or_else(|| batch.base_offset());
-        if state.epochs.latest().is_none_or(|latest| epoch > latest.epoch) {
-            state.epochs_changed |= state.epochs.assign(epoch, epoch_start);
-        }
-        if let Some(producers) = &mut state.producers {
-            match marker_of(batch) {
-                Ok(Some(marker)) => {
-                    let completed = producers.complete(batch, marker);
-                    let aborted = completed.and_then(|completed| completed.aborted());
-                    self.aborted_changed |= aborted.is_some();
-                    self.aborted.extend(aborted);
-                }
-                _ => producers.append(batch),
-            }
-        }
-        self.epoch = epoch;
-        self.segment.note_recent(batch.base_offset(), self.position);
-        self.position += batch.size() as u32;
-        self.next_offset = batch.next_offset();
-        Ok(())
-    }
-
-    fn finish(self, whole: bool) -> Result<(Arc<Segment>, Active, i64), Error> {
-        if !whole {
-            self.segment.unshare()?;
-            self.segment.log().set_len(self.position.into())?;
-        }
-        if self.aborted_changed {
-            txn_index::rewrite(&self.segment, &self.aborted)?;
-        }
-        self.segment.set_has_aborted(!self.aborted.is_empty());
-        self.segment.publish(self.next_offset, self.position);
-        self.old.close_files();
-        Ok((self.segment, self.active, self.next_offset))
     }
 }
 

@@ -1,54 +1,87 @@
-//! Repairs the length or magic byte of a batch in the tail of a log that was closed cleanly.
+//! Restores the header fields that place a batch in its log.
 //!
-//! The checksum covers neither, so it proves the repair. Recovery would otherwise truncate the log at
-//! that batch, with the intact ones after it.
+//! The checksum proves the length, the magic byte, and the number of offsets, which a header has twice.
+//! The neighbours prove the base offset if they leave no room, and give the leader epoch.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use records::BatchView;
+use records::layout::BATCH_OVERHEAD;
 
+use crate::Error;
 use crate::segment::Segment;
-use crate::segment::rot;
-use crate::segment::scan::{SCAN_CHUNK, Scanner};
-use crate::{Error, SegmentFile};
+use crate::segment::rot::Stretch;
+use crate::segment::scan::{Head, Scanner};
 
+const BASE_OFFSET: Range<usize> = 0..8;
 /// The field `batchLength`, which counts the bytes after it.
-const LENGTH: std::ops::Range<usize> = 8..12;
+const LENGTH: Range<usize> = 8..12;
+const LEADER_EPOCH: Range<usize> = 12..16;
 const MAGIC_AT: usize = 16;
+const LAST_OFFSET_DELTA: Range<usize> = 23..27;
+const RECORD_COUNT: Range<usize> = 57..61;
 const BATCH_BYTES_MAX: u32 = 64 << 20;
 
-/// Returns whether the first bad batch after the last index entry was repaired.
-pub(super) fn reframe(segment: &Arc<Segment>) -> Result<bool, Error> {
-    let Some(position) = first_bad_batch(segment)? else { return Ok(false) };
-    let size = rot::resume_after(segment, position)? - position;
-    if size > BATCH_BYTES_MAX || size as usize <= MAGIC_AT {
-        return Ok(false);
+/// Returns the batch that a corrupt range was, if only such a field of it has changed. `offsets` are
+/// those between its neighbours.
+pub(super) fn restored(
+    segment: &Arc<Segment>,
+    stretch: Stretch,
+    offsets: &Range<i64>,
+) -> Result<Option<Vec<u8>>, Error> {
+    let size = stretch.end - stretch.position;
+    if size > BATCH_BYTES_MAX || (size as usize) < BATCH_OVERHEAD {
+        return Ok(None);
     }
     let mut bytes = vec![0; size as usize];
-    segment.log().read_exact_at(&mut bytes, position.into())?;
+    match segment.log().read_exact_at(&mut bytes, stretch.position.into()) {
+        Err(Error::Corrupt { .. }) => return Ok(None),
+        read => read?,
+    }
+    let stored = bytes[..BATCH_OVERHEAD].to_vec();
     bytes[LENGTH].copy_from_slice(&(size - LENGTH.end as u32).to_be_bytes());
     bytes[MAGIC_AT] = 2;
-    if !matches!(BatchView::first(&bytes), Ok(Some(batch)) if batch.verify_crc().is_ok()) {
-        return Ok(false);
+    let head = intact(&bytes)
+        .or_else(|| recount(&mut bytes, LAST_OFFSET_DELTA, RECORD_COUNT, -1))
+        .or_else(|| recount(&mut bytes, RECORD_COUNT, LAST_OFFSET_DELTA, 1));
+    let Some(head) = head else { return Ok(None) };
+    let count = head.last_offset.wrapping_sub(head.base_offset) + 1;
+    if !bytes.starts_with(&stored) {
+        return Ok(Some(bytes));
     }
-    segment.patch(position.into(), &bytes[..=MAGIC_AT])?;
-    segment.log().sync()?;
-    let path = segment.log().path();
-    tracing::error!("{} was corrupt at byte {position}: repaired the batch header", path.display());
-    Ok(true)
+    if head.base_offset < offsets.start || head.last_offset >= offsets.end {
+        let base_offset = offsets.start.to_be_bytes();
+        // With more differences it is rather another batch, which was written to the wrong place.
+        let differences = base_offset.iter().zip(&stored).filter(|(was, is)| was != is).count();
+        bytes[BASE_OFFSET].copy_from_slice(&base_offset);
+        return Ok((differences == 1 && offsets.end - offsets.start == count).then_some(bytes));
+    }
+    let next = Scanner::new(segment.log(), 0, segment.size(), 0).peek(stretch.end)?;
+    let epoch = next.and_then(|next| next.epoch).filter(|epoch| Some(*epoch) != head.epoch);
+    let Some(epoch) = epoch else { return Ok(None) };
+    bytes[LEADER_EPOCH].copy_from_slice(&epoch.to_be_bytes());
+    Ok(Some(bytes))
 }
 
-fn first_bad_batch(segment: &Arc<Segment>) -> Result<Option<u32>, Error> {
-    let indexed = segment.offsets.last(segment.io(SegmentFile::OffsetIndex))?;
-    let from = indexed.map_or(0, |entry| entry.position).min(segment.size());
-    let mut scanner = Scanner::new(segment.log(), from, segment.size(), SCAN_CHUNK);
-    loop {
-        let position = scanner.position();
-        match scanner.next_batch() {
-            Ok(Some((_, batch))) if batch.verify_crc().is_ok() => {}
-            Ok(None) => return Ok(None),
-            Ok(Some(_)) | Err(Error::Corrupt { .. }) => return Ok(Some(position)),
-            Err(error) => return Err(error),
-        }
+fn intact(bytes: &[u8]) -> Option<Head> {
+    let batch = BatchView::first(bytes).ok()??;
+    batch.verify_crc().is_ok().then(|| Head::of(&batch))
+}
+
+/// Sets `field` to `other` plus `difference`, if the checksum is right then.
+fn recount(
+    bytes: &mut [u8],
+    field: Range<usize>,
+    other: Range<usize>,
+    difference: i32,
+) -> Option<Head> {
+    let stored = bytes[field.clone()].to_vec();
+    let value = i32::from_be_bytes(bytes[other].try_into().ok()?).wrapping_add(difference);
+    bytes[field.clone()].copy_from_slice(&value.to_be_bytes());
+    let head = intact(bytes);
+    if head.is_none() {
+        bytes[field].copy_from_slice(&stored);
     }
+    head
 }

@@ -87,6 +87,7 @@ pub(crate) fn rebuild_indexes(
 /// Returns the segment with its indexes rebuilt in memory. A corrupt segment is indexed as far as
 /// it is readable.
 fn reindex(segment: &Arc<Segment>, settings: &LogSettings) -> Result<Arc<Segment>, Error> {
+    // An index entry from a corrupt header would misdirect reads.
     scrub::find(segment)?;
     let rebuilt = Arc::new(segment.reindexed());
     let mut active = Active::new(0, 0);

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use crate::segment::Segment;
 use crate::segment::largest::Largest;
-use crate::segment::scan::{SCAN_CHUNK, Scanner};
-use crate::segment::{rot, txn_index};
+use crate::segment::scan::LOOKUP_CHUNK;
+use crate::segment::txn_index;
+use crate::segment::walk::{Walk, Walked};
 use crate::{Error, SegmentFile};
 
 /// The starting point of a segment's recovery.
@@ -52,57 +53,37 @@ fn resume_at(segment: &Arc<Segment>, recovery_point: i64) -> Result<Option<Resum
     let relative = segment.relative(recovery_point);
     let (offsets, entry) = segment.offsets.search(offsets_io, |entry| entry.offset < relative)?;
     let Some(entry) = entry else { return Ok(None) };
-    let mut scanner = Scanner::new(segment.log(), entry.position, segment.size(), 0);
-    match scanner.next_batch()? {
-        Some((_, batch))
-            if batch.base_offset() >= segment.base_offset
-                && batch.last_offset() <= segment.base_offset + i64::from(entry.offset)
-                && batch.verify_crc().is_ok() => {}
-        _ => return Ok(None),
+    if !Walk::new(segment, None).go_to_entry(entry)? {
+        return Ok(None);
     }
     let (times, time) = segment.times.search(times_io, |time| time.offset <= entry.offset)?;
     let largest = Largest::of_entry(segment, time);
     Ok(Some(Resume { position: entry.position, offsets, times, largest }))
 }
 
-/// The offset after the last batch of a segment, found after its last index entry.
-pub(super) fn end_offset(segment: &Arc<Segment>) -> Result<i64, Error> {
-    let size = segment.size();
-    if size == 0 {
+/// The offset after the last batch of a segment. The batches from its last index entry on have to be
+/// intact. `next_segment` is the base offset of the segment after it.
+pub(super) fn end_offset(segment: &Arc<Segment>, next_segment: Option<i64>) -> Result<i64, Error> {
+    if segment.size() == 0 {
         return Ok(segment.base_offset);
     }
     let io = segment.io(SegmentFile::OffsetIndex);
-    let last = segment.offsets.last(io)?;
-    let from = last.map_or(0, |entry| entry.position);
-    if from >= size {
-        return Err(Error::corrupt(io.path(), 0, "the index points past the end of the log"));
+    let mut walk = Walk::with_chunk(segment, next_segment, 2 * LOOKUP_CHUNK);
+    if let Some(last) = segment.offsets.last(io)?
+        && !walk.go_to_entry(last)?
+    {
+        let reason = "the last index entry points to no intact batch";
+        return Err(Error::corrupt(segment.log().path(), last.position.into(), reason));
     }
-    let mut scanner = Scanner::new(segment.log(), from, size, SCAN_CHUNK);
-    let mut end = segment.base_offset;
-    let mut first = last;
-    while let Some((position, batch)) = scanner.next_header()? {
-        if let Some(entry) = first.take()
-            && batch.base_offset() > segment.base_offset + i64::from(entry.offset)
-        {
-            return Err(Error::corrupt(
-                segment.log().path(),
-                position.into(),
-                "the index points to the wrong batch",
-            ));
+    loop {
+        let position = walk.position();
+        match walk.step()? {
+            None => return Ok(walk.next_offset()),
+            Some(Walked::Intact(..)) => {}
+            Some(Walked::Known(stretch)) => return Err(segment.rotten(stretch)),
+            Some(Walked::Corrupt(reason)) => {
+                return Err(Error::corrupt(segment.log().path(), position.into(), reason));
+            }
         }
-        if batch.base_offset() < end || !segment.can_hold(batch.last_offset()) {
-            let reason = "batch offsets are out of order or outside the segment";
-            return Err(Error::corrupt(segment.log().path(), position.into(), reason));
-        }
-        // A corrupt magic byte makes a batch look like one message of an old format.
-        if !batch.is_v2() && !rot::is_good(segment, position)? {
-            return Err(Error::corrupt(
-                segment.log().path(),
-                position.into(),
-                "the checksum does not match",
-            ));
-        }
-        end = batch.next_offset();
     }
-    Ok(end)
 }

@@ -121,14 +121,21 @@ impl Search<'_> {
     fn read_chunk(&mut self, stop: i64, needs_filter: bool) -> Result<ControlFlow<()>, Error> {
         let Step { bound, chunk_bytes: max_bytes, .. } = *self.step;
         let offset = self.found.next_offset;
-        let read =
-            self.reader.read(ReadRequest { offset, bound, max_bytes, at_least_one_batch: true })?;
+        let request = ReadRequest { offset, bound, max_bytes, at_least_one_batch: true };
+        let read = self.reader.read(request)?;
         let bytes = read.range.as_ref().map(env::File::read_once);
         let (Some(segment), Some(Ok(bytes))) = (read.segment(), bytes) else {
             return Ok(ControlFlow::Break(()));
         };
         let range = ChunkRange { start: offset, stop, bound };
         let chunk = Chunk::search(&bytes, range, self.query, &mut self.decompressor);
+        // A chunk verifies checksums, but an offset can only be checked against its neighbours.
+        if (chunk.is_blocked || !chunk.matches.is_empty())
+            && self.reader.read_verified(request, None)?.len() < read.len()
+        {
+            // The next read ends before the corrupt batch.
+            return Ok(ControlFlow::Continue(()));
+        }
         self.filters.count_read(bytes.len());
         self.found.bytes_read += bytes.len();
         self.found.work += bytes.len().max(chunk.decompressed_bytes);

@@ -13,6 +13,8 @@ pub(crate) mod scan;
 pub(crate) mod time_index;
 pub mod txn_index;
 pub(crate) mod unshare;
+pub(crate) mod verified;
+pub(crate) mod walk;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -34,6 +36,7 @@ use crate::segment::offset_index::OffsetEntry;
 use crate::segment::rot::{Rot, Stretch};
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 use crate::segment::time_index::TimeEntry;
+use crate::segment::verified::Verified;
 use crate::{Error, SegmentFile, SegmentFileStage};
 
 /// How many of the newest batches can be found without the index.
@@ -73,6 +76,7 @@ pub(crate) struct Segment {
     arrived_ms: AtomicI64,
     /// The corrupt ranges, which must not be served.
     pub(crate) rot: Rot,
+    verified: Verified,
     /// Offset (relative) and position of the newest batches, packed like [`OffsetEntry`] but with
     /// *base* offsets: tail reads request one of these. Allocated on the first append.
     recent: OnceLock<Box<[AtomicU64; RECENT]>>,
@@ -161,6 +165,7 @@ impl Segment {
             largest_timestamp: AtomicI64::new(UNKNOWN_TIMESTAMP),
             arrived_ms: AtomicI64::new(UNKNOWN_TIMESTAMP),
             rot: Rot::default(),
+            verified: Verified::default(),
             recent: OnceLock::new(),
             recent_next: AtomicU32::new(0),
         }

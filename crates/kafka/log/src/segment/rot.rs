@@ -1,14 +1,13 @@
-//! Bit rot: the corrupt ranges of closed segments. Reads stop before them.
+//! Bit rot: the known corrupt ranges of a segment. Reads stop before them.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use records::BatchView;
 use sorting::SharedSort as _;
 
 use crate::segment::Segment;
-use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 use crate::{Error, SegmentFile};
 
 /// A range of a segment file that holds no batches, or batches that must not be served.
@@ -18,15 +17,26 @@ pub(crate) struct Stretch {
     pub(crate) end: u32,
 }
 
+/// A corrupt range, with what is known of it.
+#[derive(Debug, Clone)]
+pub(crate) struct Flaw {
+    pub(crate) stretch: Stretch,
+    /// From the end of the intact batch before to the start of the one after.
+    pub(crate) offsets: Range<i64>,
+    pub(crate) reason: String,
+    /// See [`RottenBatch::is_rejected`].
+    pub(crate) is_rejected: bool,
+}
+
 /// The known corrupt ranges of a segment, by position. Allocates nothing if there are none.
 #[derive(Debug, Default)]
-pub(crate) struct Rot(OnceLock<Box<Mutex<Vec<Stretch>>>>);
+pub(crate) struct Rot(OnceLock<Box<Mutex<Vec<Flaw>>>>);
 
 impl Rot {
     /// The first corrupt range that ends above `position`.
     pub(crate) fn from(&self, position: u32) -> Option<Stretch> {
         let known = self.0.get()?.lock();
-        known.iter().find(|stretch| stretch.end > position).copied()
+        known.iter().map(|flaw| flaw.stretch).find(|stretch| stretch.end > position)
     }
 
     /// The corrupt range that contains `position`.
@@ -38,20 +48,24 @@ impl Rot {
         self.0.get().is_none_or(|known| known.lock().is_empty())
     }
 
+    pub(crate) fn all(&self) -> Vec<Flaw> {
+        self.0.get().map(|known| known.lock().clone()).unwrap_or_default()
+    }
+
     /// Removes a range that was repaired.
     pub(crate) fn remove(&self, mended: Stretch) {
         if let Some(known) = self.0.get() {
-            known.lock().retain(|stretch| *stretch != mended);
+            known.lock().retain(|flaw| flaw.stretch != mended);
         }
     }
 
     /// Records a corrupt range. Returns whether it is new.
-    fn add(&self, stretch: Stretch) -> bool {
+    fn add(&self, flaw: Flaw) -> bool {
         let mut known = self.0.get_or_init(Box::default).lock();
-        let is_new = !known.contains(&stretch);
+        let is_new = known.iter().all(|it| it.stretch.position != flaw.stretch.position);
         if is_new {
-            known.push(stretch);
-            known.shared_sort_by_key(|stretch| stretch.position);
+            known.push(flaw);
+            known.shared_sort_by_key(|flaw| flaw.stretch.position);
         }
         is_new
     }
@@ -60,10 +74,9 @@ impl Rot {
 impl Clone for Rot {
     fn clone(&self) -> Self {
         let copy = Self::default();
-        let known = self.0.get().map(|known| known.lock().clone());
-        known.into_iter().flatten().for_each(|stretch| {
-            copy.add(stretch);
-        });
+        for flaw in self.all() {
+            copy.add(flaw);
+        }
         copy
     }
 }
@@ -76,113 +89,58 @@ pub struct RottenBatch {
     pub position: u64,
     /// The position of the next readable batch.
     pub end: u64,
-    /// No record from this offset on up to the next batch can be read.
-    pub offset: i64,
+    /// The offsets that cannot be read.
+    pub offsets: Range<i64>,
     pub reason: String,
+    /// Whether the batch is intact, but its reader cannot decode it. No replica has a better copy.
+    pub is_rejected: bool,
 }
 
 impl RottenBatch {
-    /// Reports the corrupt batch in the server log.
-    pub fn report(&self) {
-        let Self { path, position, end, offset, reason } = self;
-        tracing::error!(
-            "{} is corrupt at byte {position}: {reason}; records from offset {offset} up to byte \
-             {end} will not be served",
-            path.display()
-        );
-    }
-}
-
-/// Records a corrupt batch at a position of a closed segment, for the caller to log. Returns `None`
-/// if it was already known.
-pub(crate) fn note(
-    segment: &Arc<Segment>,
-    position: u32,
-    offset: i64,
-    reason: String,
-) -> Result<Option<RottenBatch>, Error> {
-    let end = match whole_at(segment, position)? {
-        // The batch size is correct if a valid batch or the segment end follows.
-        Some(end) if end == segment.size() || is_good(segment, end)? => end,
-        _ => resume_after(segment, position)?,
-    };
-    let is_new = segment.rot.add(Stretch { position, end });
-    let path = segment.path(SegmentFile::Log);
-    let (position, end) = (position.into(), end.into());
-    Ok(is_new.then_some(RottenBatch { path, position, end, offset, reason }))
-}
-
-/// Where the batch at a position ends, if its header can be read.
-fn whole_at(segment: &Arc<Segment>, position: u32) -> Result<Option<u32>, Error> {
-    let mut scanner = Scanner::new(segment.log(), position, segment.size(), LOOKUP_CHUNK);
-    match scanner.next_header() {
-        Ok(Some((_, header))) => Ok(Some(position + header.size() as u32)),
-        Ok(None) | Err(Error::Corrupt { .. }) => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-/// Whether the batch at a position is intact.
-pub(crate) fn is_good(segment: &Arc<Segment>, position: u32) -> Result<bool, Error> {
-    let mut scanner = Scanner::new(segment.log(), position, segment.size(), LOOKUP_CHUNK);
-    match scanner.next_batch() {
-        Ok(Some((_, batch))) => Ok(is_sound(segment, &batch)),
-        Ok(None) | Err(Error::Corrupt { .. }) => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-/// Bytes after a corrupt batch that are searched for the next one.
-const SEARCH_MAX: u32 = 4 << 20;
-/// The maximum bytes checksummed in that search: records may be crafted to look like batches.
-const CHECKED_MAX: usize = 64 << 20;
-
-/// Where the next valid batch begins when the size of the one at `position` is not to be trusted.
-pub(crate) fn resume_after(segment: &Arc<Segment>, position: u32) -> Result<u32, Error> {
-    let indexed = indexed_after(segment, position)?;
-    if indexed - position > SEARCH_MAX {
-        return Ok(indexed);
-    }
-    let mut bytes = vec![0; (indexed - position) as usize];
-    segment.log().read_exact_at(&mut bytes, position.into())?;
-    let mut left = CHECKED_MAX;
-    let found = (1..bytes.len()).find(|at| leads_to_end(segment, &bytes, *at, &mut left));
-    Ok(found.map_or(indexed, |at| position + at as u32))
-}
-
-/// Whether contiguous valid batches run from `at` to the end of `bytes`. Checks at most `left`
-/// bytes.
-fn leads_to_end(segment: &Segment, bytes: &[u8], mut at: usize, left: &mut usize) -> bool {
-    while at < bytes.len() {
-        let Ok(Some(batch)) = BatchView::first(&bytes[at..]) else { return false };
-        let Some(rest) = left.checked_sub(batch.size()) else { return false };
-        *left = rest;
-        if !is_sound(segment, &batch) {
-            return false;
+    pub(crate) fn new(segment: &Segment, flaw: Flaw) -> Self {
+        Self {
+            path: segment.path(SegmentFile::Log),
+            position: flaw.stretch.position.into(),
+            end: flaw.stretch.end.into(),
+            offsets: flaw.offsets,
+            reason: flaw.reason,
+            is_rejected: flaw.is_rejected,
         }
-        at += batch.size();
     }
-    true
+
+    pub(crate) fn stretch(&self) -> Stretch {
+        Stretch { position: self.position as u32, end: self.end as u32 }
+    }
 }
 
-fn is_sound(segment: &Segment, batch: &BatchView<'_>) -> bool {
-    segment.can_hold(batch.base_offset())
-        && segment.can_hold(batch.last_offset())
-        && batch.verify_crc().is_ok()
+/// Records, logs and counts a corrupt range. Returns `None` if it was already known.
+pub(crate) fn note(segment: &Segment, flaw: Flaw) -> Option<RottenBatch> {
+    if !segment.rot.add(flaw.clone()) {
+        return None;
+    }
+    segment.home.dir.count_corrupt_batch();
+    let rotten = RottenBatch::new(segment, flaw);
+    let RottenBatch { path, position, end, offsets, reason, .. } = &rotten;
+    tracing::error!(
+        "{} is corrupt at byte {position}: {reason}; records from offset {} up to byte {end} will \
+         not be served",
+        path.display(),
+        offsets.start
+    );
+    Some(rotten)
 }
 
-/// The next indexed position with a valid batch; the end of the segment if there is none.
-fn indexed_after(segment: &Arc<Segment>, position: u32) -> Result<u32, Error> {
-    let io = segment.io(SegmentFile::OffsetIndex);
-    let (mut nth, _) = segment.offsets.search(io, |entry| entry.position <= position)?;
-    while let Some(entry) = segment.offsets.get(io, nth)? {
-        if entry.position > position
-            && entry.position < segment.size()
-            && is_good(segment, entry.position)?
-        {
-            return Ok(entry.position);
-        }
-        nth += 1;
+/// Whether a corrupt range looks like a transaction marker. Without it, the transaction index may
+/// be wrong about the records before.
+pub(crate) fn may_be_marker(segment: &Arc<Segment>, stretch: Stretch) -> Result<bool, Error> {
+    const MARKER_BYTES: u32 = 78;
+    const ATTRIBUTES_AT: u64 = 22;
+    /// A marker has both bits, and one flip leaves one.
+    const TRANSACTIONAL_OR_CONTROL: u8 = 0x30;
+    if stretch.end - stretch.position != MARKER_BYTES {
+        return Ok(false);
     }
-    Ok(segment.size())
+    let mut attributes = [0];
+    segment.log().read_exact_at(&mut attributes, u64::from(stretch.position) + ATTRIBUTES_AT)?;
+    Ok(attributes[0] & TRANSACTIONAL_OR_CONTROL != 0)
 }

@@ -10,6 +10,27 @@ pub(crate) const LOOKUP_CHUNK: usize = 4096;
 /// Bytes read at a time when a whole segment is scanned.
 pub(crate) const SCAN_CHUNK: usize = 256 * 1024;
 
+/// The fields of a header that place its batch in a log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Head {
+    pub(crate) size: u32,
+    pub(crate) base_offset: i64,
+    pub(crate) last_offset: i64,
+    /// The old formats have none.
+    pub(crate) epoch: Option<i32>,
+}
+
+impl Head {
+    pub(crate) fn of(header: &BatchHeader<'_>) -> Self {
+        Self {
+            size: header.size() as u32,
+            base_offset: header.base_offset(),
+            last_offset: header.last_offset(),
+            epoch: header.is_v2().then(|| header.partition_leader_epoch()),
+        }
+    }
+}
+
 /// Iterates over batches. One that is malformed or extends past the end is [`Error::Corrupt`].
 pub(crate) struct Scanner<'a> {
     io: SegmentIo<'a>,
@@ -75,11 +96,35 @@ impl<'a> Scanner<'a> {
             self.fill(self.chunk.max(size))?;
             self.position = position + size as u32;
         }
-        let bytes = &self.buf[(position - self.buf_position) as usize..];
-        match BatchView::first(bytes) {
-            Ok(Some(batch)) => Ok(Some((position, batch))),
+        Ok(Some((position, self.buffered_batch(position)?)))
+    }
+
+    /// The batch that [`next_batch`](Self::next_batch) has just returned with `position`.
+    pub(crate) fn buffered_batch(&self, position: u32) -> Result<BatchView<'_>, Error> {
+        match BatchView::first(&self.buf[(position - self.buf_position) as usize..]) {
+            Ok(Some(batch)) => Ok(batch),
             _ => Err(self.corrupt("truncated batch")),
         }
+    }
+
+    /// The header at any position; `None` unless a batch begins there that ends within the segment.
+    pub(crate) fn peek(&self, position: u32) -> Result<Option<Head>, Error> {
+        let left = self.end.saturating_sub(position) as usize;
+        if left == 0 {
+            return Ok(None);
+        }
+        let mut read = [0; layout::BATCH_OVERHEAD];
+        let read = &mut read[..left.min(layout::BATCH_OVERHEAD)];
+        let from = position.checked_sub(self.buf_position).map(|from| from as usize);
+        match from.and_then(|from| self.buf.get(from..from + read.len())) {
+            Some(buffered) => read.copy_from_slice(buffered),
+            None => match self.io.read_exact_at(read, position.into()) {
+                Err(Error::Corrupt { .. }) => return Ok(None),
+                result => result?,
+            },
+        }
+        let header = BatchHeader::parse(read).ok().flatten();
+        Ok(header.filter(|it| it.size() <= left).map(|it| Head::of(&it)))
     }
 
     /// What was read of the batch at `position`.
@@ -105,7 +150,11 @@ impl<'a> Scanner<'a> {
         let len = want.min((self.end - self.position) as usize);
         self.buf.resize(len, 0);
         self.buf_position = self.position;
-        self.io.read_exact_at(&mut self.buf, u64::from(self.position))
+        let read = self.io.read_exact_at(&mut self.buf, u64::from(self.position));
+        if read.is_err() {
+            self.buf.clear();
+        }
+        read
     }
 
     fn corrupt(&self, reason: impl ToString) -> Error {

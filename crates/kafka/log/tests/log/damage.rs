@@ -255,13 +255,14 @@ fn a_stop_was_not_clean_if_the_disk_has_damaged_records_since() {
         host.disk().corrupt(node.path("00000000000000000000.log"), at).unwrap();
     }
     let (dirs, log) = world.start().log(&settings);
-    assert_eq!(log.log_end_offset(), 2);
+    assert_eq!(log.log_end_offset(), 3);
+    assert!(matches!(read(&log.reader(), 2, 1), Err(Error::Corrupt { .. })));
     // With the epoch the controller would hold that this replica has all that is committed.
     assert_eq!(dirs.previous_broker_epoch(), None);
 }
 
 #[test]
-fn a_damaged_offset_that_no_checksum_covers_is_found_by_the_batch_behind() {
+fn a_damaged_offset_that_no_checksum_covers_is_restored_from_its_neighbours() {
     let world = World::sim(1);
     let World::Sim { node: host, .. } = &world else { unreachable!() };
     let node = world.start();
@@ -271,8 +272,9 @@ fn a_damaged_offset_that_no_checksum_covers_is_found_by_the_batch_behind() {
     let base_offset = log.size() + 5;
     append(&mut log, batch(1, 10, NOW), 0);
     append(&mut log, batch(1, 10, NOW), 0);
+    let written = read_all(&log);
     drop((dirs, log));
     host.disk().corrupt(node.path("00000000000000000000.log"), base_offset).unwrap();
     let (_dirs, log) = world.start().log(&settings);
-    assert_eq!(log.log_end_offset(), 2);
+    assert_eq!(read_all(&log), written);
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use log::{Error, Log, LogDirs, ReadRequest, TopicPartition};
 use records::BatchBuilder;
 
+use crate::refills::refill;
 use crate::support::*;
 
 /// The name and the bytes of each field of a header.
@@ -96,7 +97,7 @@ fn damaged(world: &World, stop: Stop, flip: Flip) -> Vec<(i64, i64, Bytes)> {
 fn fetch(log: &Log, offset: i64) -> Result<Bytes, Error> {
     let bound = log.log_end_offset();
     let request = ReadRequest { offset, bound, max_bytes: 1 << 20, at_least_one_batch: true };
-    Ok(log.reader().read(request)?.read_bytes().unwrap())
+    Ok(log.reader().read_verified(request, Some(0))?.read_bytes().unwrap())
 }
 
 /// Checks every read, and returns the offsets at which a consumer waits.
@@ -167,7 +168,31 @@ fn flip_each_field(stop: Stop, is_replicated: bool) {
             assert!(waits.is_empty() || waits == own, "{context}: {waits:?}");
             assert!(is_replicated || !log.is_incomplete(), "{context}");
         }
+        if !is_replicated {
+            let (_dirs, mut log) = open(&world, false);
+            unreadable(&log, &written, &context);
+            let is_given_up = repair_or_give_up(&mut log);
+            let is_provable = !["crc", "attributes"].contains(&field) && !(27..57).contains(&flip.byte);
+            assert_eq!(is_given_up, !is_provable, "{context}");
+            let left = written.iter().map(|it| it.0).filter(|it| !is_given_up || *it != own[0]);
+            let found = read_all(&log).into_iter().map(|it| it.0).filter(|it| *it < END);
+            assert_eq!(Vec::from_iter(found), Vec::from_iter(left), "{context}");
+        }
     }
+}
+
+/// What the broker and its operator do without another replica. Returns whether a batch is given up.
+fn repair_or_give_up(log: &mut Log) -> bool {
+    let Some(rotten) = log.reader().rotten().pop() else { return false };
+    append(log, batch(1, 1, NOW), EPOCH);
+    log.roll(NOW).unwrap();
+    let restored = log.reader().restored(&rotten).unwrap();
+    match &restored {
+        Some(batch) => assert!(log.mend(&rotten, batch).unwrap()),
+        None => log.mark_rotten_as_missing(&rotten.offsets),
+    }
+    refill(log, &[], u32::MAX).unwrap();
+    restored.is_none()
 }
 
 #[test]

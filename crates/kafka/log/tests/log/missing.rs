@@ -192,11 +192,62 @@ fn the_refill_of_an_encrypted_log_is_encrypted() {
 }
 
 #[test]
-fn a_log_without_other_replicas_misses_nothing() {
-    let world = World::sim(1);
-    damage(&world, &plain(), Loss::Segments(&[0, 8]));
-    let (_dirs, log) = world.start().log(&plain());
-    assert_eq!((log.is_incomplete(), log.log_start_offset()), (false, 4));
+fn a_log_without_other_replicas_finds_its_losses_too() {
+    for (loss, offsets) in LOSSES {
+        let world = World::sim(1);
+        damage(&world, &plain(), loss);
+        // The second load follows a crash.
+        for _ in 0..2 {
+            let (_dirs, log) = world.start().log(&plain());
+            assert_eq!((log.log_start_offset(), log.log_end_offset()), (0, 13), "{loss:?}");
+            let rotten = log.reader().rotten().into_iter().flat_map(|it| it.offsets);
+            if matches!(loss, Loss::Torn) {
+                assert_eq!((missing(&log), Vec::from_iter(rotten)), (vec![], vec![7]));
+            } else {
+                assert_eq!(missing(&log), Vec::from_iter(offsets.clone()), "{loss:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_only_replica_takes_no_segment_with_holes_for_shortened() {
+    let (world, settings) = (World::sim(1), plain());
+    let (dirs, mut log) = world.start().log(&settings);
+    for offset in [0, 2, 3] {
+        let mut batch = record();
+        batch.stamp(offset, 0);
+        log.append_follower(&batch.to_bytes(), 0, NOW).unwrap();
+    }
+    close(&dirs, &mut log);
+    drop((dirs, log));
+    // A follower of Apache Kafka begins a segment at its first batch, also after a hole.
+    let mut next = record();
+    next.stamp(7, 0);
+    let node = world.start();
+    node.write_file(node.path("00000000000000000007.log"), &next.to_bytes());
+    let (_dirs, log) = node.log(&settings);
+    assert_eq!((missing(&log), log.log_end_offset()), (vec![], 8));
+}
+
+#[test]
+fn a_transaction_is_right_again_after_the_refill_of_its_corrupt_marker() {
+    let other = World::sim(0);
+    let (_peer_dirs, peer) = filled(&other, &plain());
+    for (offset, _, bytes) in read_all(&peer).into_iter().take(12) {
+        let world = World::sim(1);
+        let (dirs, log) = filled(&world, &plain());
+        let ReadResult { segment_base_offset, position, .. } = fetch(&log, offset, 1);
+        let path = log.path().join(format!("{segment_base_offset:020}.log"));
+        log.dir().write_offsets(log::OffsetCheckpoint::RecoveryPoint, std::iter::empty()).unwrap();
+        drop((dirs, log));
+        host(&world).disk().corrupt(&path, u64::from(position) + bytes.len() as u64 - 2).unwrap();
+        let (_dirs, mut log) = open(&world, &plain());
+        assert_eq!(missing(&log), Vec::from_iter(segment_base_offset..segment_base_offset + 4));
+        refill(&mut log, &[&peer], u32::MAX).unwrap();
+        assert_complete(&log, &peer, &format!("offset {offset}"));
+        assert!(![1, 2].into_iter().any(|id| log.producers().has_open_transaction(id)), "{offset}");
+    }
 }
 
 /// Crashes after so many disk operations of a refill. Returns whether that interrupted it.

@@ -35,7 +35,7 @@ fn kafka_storage_4_4_after_kill_minus_9_everything_is_there() {
 }
 
 #[test]
-fn kafka_storage_4_4_a_bad_batch_ends_the_log() {
+fn kafka_storage_4_4_a_sector_that_was_not_written_ends_the_log() {
     everywhere(|world| {
         let settings = Arc::new(small());
         let node = world.start();
@@ -49,11 +49,11 @@ fn kafka_storage_4_4_a_bad_batch_ends_the_log() {
         });
         let log::ReadResult { segment_base_offset, position, .. } = second.unwrap();
         drop((dirs, log));
-        // One bit of a record in the middle of a segment in the middle of the log.
+        // In the middle of a segment in the middle of the log.
         let path = format!("{segment_base_offset:020}.log");
         assert!(segment_base_offset > 0);
         let mut bytes = node.read_file(node.path(&path));
-        bytes[position as usize + 100] ^= 4;
+        bytes[position as usize..(position as usize + 1).next_multiple_of(512)].fill(0);
         node.write_file(node.path(&path), &bytes);
 
         let node = world.start();
@@ -116,7 +116,8 @@ fn kafka_storage_4_4_only_what_lies_above_the_recovery_point_is_looked_at() {
         // Without the index the whole segment is.
         node_remove(world, "00000000000000000000.index");
         let (_dirs, log) = world.start().log(&settings);
-        assert_eq!(log.log_end_offset(), 2);
+        assert_eq!(log.log_end_offset(), 40);
+        assert!(matches!(read(&log.reader(), 2, 1), Err(log::Error::Corrupt { .. })));
     });
 }
 

@@ -36,6 +36,7 @@ impl Refilling {
             replaces_records: writer.replaces_records(),
             is_flushed: writer.range().offsets.end <= log.recovery_point(),
             is_tiered: false,
+            may_give_up: true,
             local_id: 100,
             leader: 0,
             peers: (0..peers as i32).map(peer).collect(),

@@ -60,7 +60,7 @@ fn a_rotten_batch_is_named_and_reads_stop_before_it() {
     rot(host, &log, 2 * size - 1);
     let found = scrub(&log);
     let [batch] = &found[..] else { panic!("{found:?}") };
-    assert_eq!((batch.position, batch.end, batch.offset), (size, 2 * size, 2));
+    assert_eq!((batch.position, batch.end, &batch.offsets), (size, 2 * size, &(2..4)));
     assert!(batch.path.ends_with("t-0/00000000000000000000.log"), "{:?}", batch.path);
     assert!(batch.reason.contains("crc"), "{}", batch.reason);
     // Once is enough.
@@ -72,8 +72,7 @@ fn a_rotten_batch_is_named_and_reads_stop_before_it() {
     }
     assert_eq!(read_at(&log, 4).unwrap().0, 4);
     assert_eq!(read_at(&log, 9).unwrap().0, 8);
-    let after = |offset| log.reader().offset_after_rot(offset).unwrap();
-    assert_eq!([2, 3, 4].map(after), [Some(4), Some(4), None]);
+    assert_eq!(log.reader().rotten(), found);
 }
 
 #[test]

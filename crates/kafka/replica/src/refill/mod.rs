@@ -5,7 +5,8 @@
 //! unchanged, so a crash or a new attempt only repeats work.
 //!
 //! **Invariant:** an offset is given up only if no replica has it, and the leader has not removed it.
-//! A removal can be undone, and then the offset has to be missing again.
+//! A removal can be undone, and then the offset has to be missing again. A lost offset also needs an
+//! operator's consent, unless a replica that has lost nothing has no record there either.
 
 mod survey;
 
@@ -16,6 +17,9 @@ use survey::{Survey, Verdict};
 
 /// How long peers may hold up a refill before writes go on, and replicas that are behind stop counting.
 pub const PEER_TIMEOUT_MS: i64 = 300_000;
+
+/// The smallest gap that is a jump, with which a log keeps offsets from being used twice.
+pub const JUMP_MIN: i64 = 1 << 29;
 
 /// Why a replica fetches a range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +59,8 @@ pub struct Task {
     /// it would take a gap for a lost tail.
     pub is_flushed: bool,
     pub is_tiered: bool,
+    /// Whether an operator has given up the records that no running replica has.
+    pub may_give_up: bool,
     pub local_id: i32,
     /// Negative if there is none.
     pub leader: i32,
@@ -132,6 +138,9 @@ pub enum Wait {
     /// Only a stopped or damaged replica may have the records from `offset` on. This replica
     /// replicates although it lacks them, so that writes go on.
     Overdue { offset: i64 },
+    /// No replica has the record at `offset`, so an operator has to give it up. This replica replicates
+    /// meanwhile.
+    Lost { offset: i64 },
 }
 
 /// The refill of one replica, for as long as it lacks any range.
@@ -263,6 +272,7 @@ impl Attempt {
             Verdict::Removed if self.task.leader >= 0 => {
                 Step::ListLeaderStart { leader: self.task.leader }
             }
+            Verdict::Lost => self.wait(Wait::Lost { offset }),
             Verdict::Uncommitted => self.wait(Wait::HighWatermark),
             Verdict::OtherUnavailable if self.is_overdue => match self.task.range.cause {
                 Cause::Repair { source } => Step::AbandonRepair { source },

@@ -1,10 +1,10 @@
 //! Asks the peers for one offset, until it is clear who has it, or that nobody does.
 //!
-//! The first round asks each peer for whatever it has. If one cannot say, a second round asks the
-//! in-sync peers as a consumer would. A replica that has lost anything rejects that, so a reply proves
-//! that the skipped offsets have no records.
+//! The first round asks each peer for whatever it has. If one cannot say, or none has a lost offset, a
+//! second round asks the in-sync peers as a consumer would. A replica that has lost anything rejects
+//! that, so a reply proves that the skipped offsets have no records.
 
-use super::{Cause, Task};
+use super::{Cause, JUMP_MIN, Task};
 
 /// Another replica of the partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +66,8 @@ pub(super) enum Verdict {
     NoRecords,
     /// No replica has the offset, and the log of one starts above it.
     Removed,
+    /// No replica has the offset, and none proves that it had no record.
+    Lost,
     /// The leader cannot serve the records until its high watermark moves.
     Uncommitted,
     /// An in-sync replica cannot serve the range yet. It will, or it will leave the ISR.
@@ -91,6 +93,7 @@ pub(super) struct Survey {
     is_uncommitted: bool,
     is_in_sync_unavailable: bool,
     is_other_unavailable: bool,
+    is_lost: bool,
 }
 
 impl Survey {
@@ -99,7 +102,7 @@ impl Survey {
         let is_asked = |peer: &&Peer| match (task.range.cause, self.reader) {
             (Cause::Repair { source }, reader) => peer.id == source && reader == Reader::Replica,
             (_, Reader::Replica) => true,
-            (_, Reader::Consumer) => peer.is_in_sync && self.is_other_unavailable,
+            (_, Reader::Consumer) => peer.is_in_sync && (self.is_other_unavailable || self.is_lost),
         };
         task.peers.iter().filter(is_asked).nth(self.asked).copied()
     }
@@ -126,8 +129,10 @@ impl Survey {
             self.lowest = Some(Lowest { broker: peer.id, first_offset });
         }
         if self.reader == Reader::Consumer {
-            self.is_other_unavailable =
-                !matches!(offer, Offer::Batches { .. } | Offer::Nothing | Offer::OutOfRange);
+            if matches!(offer, Offer::Batches { .. } | Offer::Nothing | Offer::OutOfRange) {
+                self.is_other_unavailable = false;
+                self.is_lost = false;
+            }
             return;
         }
         match offer {
@@ -162,12 +167,18 @@ impl Survey {
             }
             // A source that is no longer a replica has not been asked.
             self.is_other_unavailable |= self.asked == 0 && task.range.is_repair();
+            self.is_other_unavailable &= !task.may_give_up || task.range.is_repair();
+            self.is_lost = task.range.cause == Cause::Loss
+                && !task.may_give_up
+                && !self.has_later_start
+                && self.next_offered(task) - offset < JUMP_MIN;
             self.reader = Reader::Consumer;
             self.asked = 0;
         }
         match (self.next_peer(task), self.lowest) {
             (Some(peer), _) => Verdict::Ask { broker: peer.id, reader: self.reader },
             _ if self.is_other_unavailable => Verdict::OtherUnavailable,
+            _ if self.is_lost => Verdict::Lost,
             _ if self.has_later_start => Verdict::Removed,
             (None, Some(Lowest { broker, .. })) => Verdict::Offered { broker },
             (None, None) => Verdict::NoRecords,

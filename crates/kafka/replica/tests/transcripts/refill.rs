@@ -67,6 +67,7 @@ impl World {
             replaces_records: words.has("damaged") || cause != Cause::Loss,
             is_flushed: !words.has("unflushed"),
             is_tiered: words.has("tiered"),
+            may_give_up: words.has("given-up"),
             local_id: 1,
             leader: self.leader,
             peers: self.peers.clone(),

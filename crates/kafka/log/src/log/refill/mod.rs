@@ -18,7 +18,7 @@ use crate::log::layout::JUMP_MIN;
 use crate::log::{Log, replay};
 use crate::segment::Segment;
 use crate::segment::list::Segments;
-use crate::segment::scan::{SCAN_CHUNK, Scanner};
+use crate::segment::walk::{Walk, Walked};
 use crate::{Error, Writer};
 pub use install::Refilled;
 use pieces::Pieces;
@@ -178,15 +178,17 @@ impl RefillWriter {
     pub fn give_up(&mut self, GiveUp { end, is_removed }: GiveUp) -> Result<Progress, Error> {
         let damaged = self.log.replaced.clone().filter(|_| !self.range.is_repair());
         if let Some(damaged) = damaged.filter(|_| self.next_offset < end) {
-            let mut scanner = Scanner::new(damaged.log(), 0, damaged.size(), SCAN_CHUNK);
-            loop {
-                let batch = match scanner.next_batch() {
-                    Ok(Some((_, batch))) => batch,
-                    Ok(None) | Err(Error::Corrupt { .. }) => break,
-                    Err(error) => return Err(error),
-                };
-                if batch.last_offset() < end && self.fits(&batch) && batch.verify_crc().is_ok() {
-                    self.write(&batch)?;
+            let mut walk = Walk::new(&damaged, Some(self.range.offsets.end));
+            while walk.next_offset() < end {
+                match walk.step()? {
+                    None => break,
+                    Some(Walked::Intact(_, batch))
+                        if batch.last_offset() < end && self.fits(&batch) =>
+                    {
+                        self.write(&batch)?;
+                    }
+                    Some(Walked::Intact(..) | Walked::Known(_)) => {}
+                    Some(Walked::Corrupt(reason)) => _ = walk.skip_flaw(reason)?,
                 }
             }
         }
@@ -217,7 +219,10 @@ impl RefillWriter {
         }
         // Otherwise the gap is a jump, or the work of compaction.
         let is_loss = is_removed || (end - skipped.start < JUMP_MIN && !self.has_holes);
-        let is_log_start = skipped.start == self.log_start_offset && !self.pieces.has_begun();
+        // A consumer that waits at a corrupt first batch must not find itself out of range.
+        let is_log_start = skipped.start == self.log_start_offset
+            && !self.pieces.has_begun()
+            && (is_removed || !self.replaces_records());
         // If the first records are lost, the log start rises past them. A tiered log keeps its start,
         // since the store may have what no peer has.
         if is_loss && is_log_start && !self.log.is_tiered {
