@@ -8,7 +8,7 @@ use coordination::{LogError, ShardLog, Wait};
 use env::Env;
 use records::{StampedBatch, ValidBatch};
 use replica::{ProducerError, Refusal, TransactionEnd, Verified};
-use replication::{AppendError, Awaited, LookupError, Partition, ReadAsk, ReadError, Visibility};
+use replication::{AppendError, Awaited, LookupError, Partition, ReadAsk, ReadError, ReadOutcome, Visibility};
 
 /// A replica that this broker leads in one leader epoch, or follows.
 #[derive(Debug)]
@@ -21,20 +21,26 @@ pub(crate) struct ReplicaLog {
 /// The longest wait for the high watermark before this broker checks whether it still leads. A
 /// change of leadership normally wakes the waiter at once.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(3_600);
+/// The pause between the reads of a load that has come upon damage.
+const DAMAGE_PAUSE: Duration = Duration::from_millis(100);
 
 impl ReplicaLog {
     pub(crate) fn new(env: Env, partition: Arc<Partition>, leader_epoch: i32) -> Self {
         Self { env, partition, leader_epoch }
     }
 
-    fn read_in_background(&self, ask: ReadAsk) -> Wait<Result<Bytes, LogError>> {
+    /// With `waits`, the read lasts until damage is repaired or given up.
+    fn read_in_background(&self, ask: ReadAsk, waits: bool) -> Wait<Result<Bytes, LogError>> {
         let (env, partition) = (self.env.clone(), Arc::clone(&self.partition));
         Box::pin(async move {
-            // The coordinator keeps loading until the replica has fetched what it lacks.
-            while partition.is_incomplete() {
-                env.sleep(Duration::from_millis(100)).await;
+            loop {
+                let partition = Arc::clone(&partition);
+                match env.blocking(move || partition.read(&ask).map(bytes_of)).await {
+                    Err(error) if waits && is_damage(&error) => env.sleep(DAMAGE_PAUSE).await,
+                    Err(error) => return Err(read_error(&error)),
+                    Ok(bytes) => return bytes,
+                }
             }
-            env.blocking(move || read(&partition, &ask)).await
         })
     }
 }
@@ -106,16 +112,23 @@ impl ShardLog for ReplicaLog {
     }
 
     fn read(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>> {
-        self.read_in_background(ReadAsk {
+        let ask = ReadAsk {
             visibility: Visibility::LogEnd,
             current_leader_epoch: Some(self.leader_epoch),
             from_any_replica: false,
             ..committed_from(offset, max_bytes)
-        })
+        };
+        self.read_in_background(ask, true)
     }
 
     fn read_committed(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>> {
-        self.read_in_background(committed_from(offset, max_bytes))
+        // One task replays all standbys, so it must not wait.
+        self.read_in_background(committed_from(offset, max_bytes), false)
+    }
+
+    fn reject(&self, offset: i64, reason: String) -> Wait<bool> {
+        let (env, partition) = (self.env.clone(), Arc::clone(&self.partition));
+        Box::pin(async move { env.blocking(move || partition.reject_batch(offset, &reason)).await })
     }
 }
 
@@ -132,8 +145,14 @@ fn committed_from(offset: i64, max_bytes: usize) -> ReadAsk {
     }
 }
 
-fn read(partition: &Partition, ask: &ReadAsk) -> Result<Bytes, LogError> {
-    let outcome = partition.read(ask).map_err(|error| read_error(&error))?;
+fn is_damage(error: &ReadError) -> bool {
+    matches!(
+        error,
+        ReadError::Refused(Refusal::OffsetNotAvailable) | ReadError::Log(log::Error::Corrupt { .. })
+    )
+}
+
+fn bytes_of(outcome: ReadOutcome) -> Result<Bytes, LogError> {
     let Some(range) = outcome.range else { return Ok(Bytes::new()) };
     let mut buffer = vec![0; range.len as usize];
     let filled = range.source.read_range(range.offset, &mut buffer);

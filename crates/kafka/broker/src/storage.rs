@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker_reports::{DamagedRange, FailedShards, Remote, StorageReport, Stray, Unenforced};
+use broker_reports::{DamagedRange, FailedShards, LocalDamage, Remote, StorageReport, Stray, Unenforced};
 use config::{Origin, UnenforcedClass};
 use metadata::ResourceType;
 use system_topics::settings::RECOVERY_HOLD;
@@ -20,6 +20,17 @@ pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> StorageReport
         ..StorageReport::default()
     };
     for partition in broker.replicas.online() {
+        for damage in partition.damage() {
+            let Some(topic) = visible(partition.topic()) else { break };
+            report.local_damage.push(LocalDamage {
+                broker: broker.node_id,
+                topic: topic.to_owned(),
+                partition: partition.index(),
+                start_offset: damage.offsets.start,
+                end_offset: damage.offsets.end,
+                reason: damage.reason,
+            });
+        }
         let Some(figures) = partition.remote_figures().filter(|_| partition.is_leader()) else {
             continue;
         };

@@ -25,7 +25,7 @@ use crate::partition::{Following, LostEnds, Partition};
 use crate::producer_expiry::ProducerLimit;
 use crate::refill::Refills;
 use crate::retention::ExpiryClock;
-use crate::scrubber::{ReadBudget, Suspects};
+use crate::damage::Suspects;
 use crate::search::Searches;
 use crate::table_holds::TableHolds;
 use crate::throttles::Throttles;
@@ -85,7 +85,6 @@ pub(crate) struct BrokerContext {
     pub(crate) refills: Refills,
     pub(crate) lost_ends: LostEnds,
     pub(crate) suspects: Suspects,
-    pub(crate) read_budget: ReadBudget,
     pub(crate) trash: RecordTrash,
     pub(crate) erasures: Erasures,
     pub(crate) feed: Feed,
@@ -129,7 +128,6 @@ impl BrokerContext {
             refills: Refills::default(),
             lost_ends: LostEnds::default(),
             suspects: Suspects::default(),
-            read_budget: ReadBudget::default(),
             trash: RecordTrash::default(),
             erasures: Erasures::default(),
             feed: Feed::default(),

@@ -12,6 +12,7 @@ mod broker_context;
 mod checkpoints;
 mod cleaner;
 mod closing;
+mod damage;
 mod delete_records;
 mod digest;
 mod erasures;
@@ -47,6 +48,7 @@ mod upkeep;
 
 pub use broker_context::DirectoryAssignment;
 pub use cleaner::{Cleaner, CleanerFigures, CleanerSettings, cleanable_bytes, dedupe_buffer_bytes};
+pub use damage::Damage;
 pub use delete_records::delete_records;
 pub use error::{AppendError, LookupError, ReadError};
 pub use feed::{LeaderOffsets, ReplicaKey, ReplicaStatus, ReplicaStorage};
@@ -68,7 +70,7 @@ pub use replicas::{
     TopicSettingsOf,
 };
 pub use retention::{ExpiryClock, ExpiryIntervals};
-pub use scrubber::{ScrubFigures, Scrubber, VerifiedRanges};
+pub use scrubber::{ScrubFigures, Scrubber};
 pub use settings::{BrokerDefaults, TieredSettings, TopicSettings};
 pub use throttles::{ThrottleSettings, ThrottleSettingsOf};
 pub use tiered::{

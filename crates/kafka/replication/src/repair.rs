@@ -21,28 +21,41 @@ const NO_SESSION: i32 = -1;
 /// A separate connection, so that repairs do not queue behind the replica fetchers.
 pub(crate) const CONNECTION: u32 = u32::MAX;
 
-/// Repairs a corrupt batch from the leader or another in-sync replica. If none can provide it, the
-/// next scrub of the segment retries.
-pub(crate) async fn mend(partition: &Partition, rotten: &RottenBatch, others: &dyn ToLeaders) {
+/// Repairs the corrupt batches of a partition, and reports those that are left. Blocks on disk I/O.
+pub(crate) async fn repair(partition: &Partition, others: &dyn ToLeaders) {
+    let mut left = None;
+    for rotten in partition.begin_repair() {
+        if rotten.is_rejected || !mend(partition, &rotten, others).await {
+            left.get_or_insert(rotten.offsets);
+        }
+    }
+    partition.end_repair(left);
+}
+
+/// Repairs a batch from the leader or another in-sync replica, or else from what is left of it.
+async fn mend(partition: &Partition, rotten: &RottenBatch, others: &dyn ToLeaders) -> bool {
+    let path = rotten.path.display();
+    let offset = rotten.offsets.start;
     for broker in partition.others_in_sync() {
         let from = FetcherId { leader: broker, number: CONNECTION };
         let Some(batches) = fetch(partition, rotten, from, others).await else { continue };
-        let mended = partition.lock().log.mend(rotten, &batches);
-        match mended {
-            Ok(true) => {
-                let (path, offset) = (rotten.path.display(), rotten.offset);
-                tracing::info!(
-                    "repaired {path} with the records of broker {broker} from offset {offset}"
-                );
-                return;
-            }
-            Ok(false) => tracing::debug!(
-                "cannot repair {partition:?} from broker {broker}: its batches differ"
-            ),
-            // A directory failure is logged where the directory is taken offline.
-            Err(error) => return tracing::debug!("cannot repair {partition:?}: {error}"),
+        if overwrite(partition, rotten, &batches) {
+            tracing::info!("repaired {path} with the records of broker {broker} from offset {offset}");
+            return true;
         }
     }
+    let restored = partition.view.with_reader(|reader| reader.restored(rotten));
+    let is_repaired = matches!(restored, Ok(Some(batch)) if overwrite(partition, rotten, &batch));
+    if is_repaired {
+        tracing::info!("repaired the header of the batch at offset {offset} in {path}");
+    }
+    is_repaired
+}
+
+fn overwrite(partition: &Partition, rotten: &RottenBatch, batches: &[u8]) -> bool {
+    let mended = partition.lock().log.mend(rotten, batches);
+    // A directory failure is logged where the directory is taken offline.
+    mended.inspect_err(|error| tracing::debug!("cannot repair {partition:?}: {error}")).unwrap_or(false)
 }
 
 /// Fetches batches from another replica that exactly fill the corrupt byte range.
@@ -53,7 +66,7 @@ async fn fetch(
     others: &dyn ToLeaders,
 ) -> Option<Vec<u8>> {
     let size = usize::try_from(rotten.end - rotten.position).ok()?;
-    let (mut bytes, mut offset) = (Vec::with_capacity(size), rotten.offset);
+    let (mut bytes, mut offset) = (Vec::with_capacity(size), rotten.offsets.start);
     while bytes.len() < size {
         let request = request(partition, offset, i32::try_from(size - bytes.len()).ok()?);
         let answer = others.send(from, request.into(), TIMEOUT).await;

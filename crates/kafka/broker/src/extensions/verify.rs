@@ -1,4 +1,5 @@
-//! Digest and Refetch: compare this broker's replica with the others, and repair it.
+//! Digest and Refetch: compare this broker's replica with the others, and repair it or give up its
+//! damage.
 
 use std::sync::Arc;
 
@@ -10,6 +11,9 @@ use wire::{ErrorCode, Str, Uuid};
 use super::Refused;
 use crate::error_map;
 use crate::request::Request;
+
+/// The source of a refetch that gives up what no replica provides.
+const NO_SOURCE: i32 = -1;
 
 pub(super) async fn digest(
     request: &Request,
@@ -41,6 +45,10 @@ pub(super) async fn refetch(
     let RefetchRequest { topic, topic_id, partition, start_offset, end_offset, source, .. } =
         message;
     let replica = find(request, Operation::Delete, &topic, topic_id, partition)?;
+    if source == NO_SOURCE && !message.prepare_only {
+        request.broker.env.blocking(move || replica.give_up(&(start_offset..end_offset))).await;
+        return Ok(RefetchResponse::default());
+    }
     if !(0..end_offset).contains(&start_offset) || end_offset > replica.high_watermark() {
         return Err(ErrorCode::OffsetOutOfRange.into());
     }

@@ -441,32 +441,24 @@ fn records(walked: &Walked, range: &FileRange, ranges: Vec<AcquiredRange>) -> Fo
     Found::Records(walked.slice(range, first, last).into(), ranges)
 }
 
-/// Reads from an offset on. Skips a corrupt batch, as if compaction had removed it. With Apache
-/// Kafka, the consumer rejects its records.
+/// Reads from an offset on.
 pub(super) fn read(
     replica: &Partition,
     visibility: Visibility,
-    mut offset: i64,
+    offset: i64,
     max_bytes: u32,
     at_least_one_batch: bool,
 ) -> Result<ReadOutcome, ReadError> {
-    loop {
-        let outcome = replica.read(&ReadAsk {
-            offset,
-            max_bytes,
-            at_least_one_batch,
-            visibility,
-            current_leader_epoch: None,
-            last_fetched_epoch: None,
-            follower: None,
-            from_any_replica: false,
-        });
-        let is_corrupt = outcome.as_ref().is_err_and(is_corrupt);
-        match is_corrupt.then(|| replica.offset_after_rot(offset)).flatten() {
-            Some(next) => offset = next,
-            None => return outcome,
-        }
-    }
+    replica.read(&ReadAsk {
+        offset,
+        max_bytes,
+        at_least_one_batch,
+        visibility,
+        current_leader_epoch: None,
+        last_fetched_epoch: None,
+        follower: None,
+        from_any_replica: false,
+    })
 }
 
 pub(super) fn aborted(outcome: &ReadOutcome) -> Vec<AbortedTransaction> {
@@ -479,8 +471,13 @@ pub(super) fn aborted(outcome: &ReadOutcome) -> Vec<AbortedTransaction> {
         .collect()
 }
 
-fn is_corrupt(error: &ReadError) -> bool {
-    error_map::read(error) == ErrorCode::CorruptMessage
+/// The code of a read error. A share consumer retries a storage error, and does not expect the code
+/// with which other consumers wait for a repair.
+pub(super) fn error_code(error: &ReadError) -> ErrorCode {
+    match error_map::read(error) {
+        ErrorCode::OffsetNotAvailable => ErrorCode::KafkaStorageError,
+        code => code,
+    }
 }
 
 pub(super) fn is_out_of_range(error: &ReadError) -> bool {
@@ -489,7 +486,7 @@ pub(super) fn is_out_of_range(error: &ReadError) -> bool {
 
 /// Maps a read error. A share partition starting past the log end is not an error: the log grows.
 fn failed(error: &ReadError) -> Found {
-    if is_out_of_range(error) { Found::Nothing } else { Found::Failed(error_map::read(error)) }
+    if is_out_of_range(error) { Found::Nothing } else { Found::Failed(error_code(error)) }
 }
 
 /// A wait that is registered with every partition until it is dropped.

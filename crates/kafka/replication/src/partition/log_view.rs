@@ -71,8 +71,8 @@ pub struct ReadOutcome {
     pub is_settled: bool,
     /// For a follower: DeleteRecords waits until it has `log_start_offset`, so its fetch must not wait.
     pub announces_deletion: bool,
-    /// Whether [`Partition::withhold_corrupt`](super::Partition::withhold_corrupt) checks the range.
-    pub(crate) needs_verification: bool,
+    /// See [`log::ReadResult::is_before_rot`].
+    pub(super) is_before_rot: bool,
     /// For a consumer at the end of what it may see: the partition's event count before the read.
     pub(super) caught_up_at: Option<u64>,
     /// The broker that the consumer should read from instead (KIP-392); then there is no data.
@@ -127,7 +127,7 @@ impl ReadOutcome {
             aborted_transactions: (visibility == Visibility::LastStable).then(Vec::new),
             is_settled: false,
             announces_deletion: false,
-            needs_verification: false,
+            is_before_rot: false,
             caught_up_at: None,
             preferred_read_replica: None,
             remote: None,
@@ -242,8 +242,8 @@ impl LogView {
         }
     }
 
-    /// Finds the batches for a read that was already admitted.
-    pub(super) fn read(&self, ask: &ReadAsk) -> Result<ReadOutcome, log::Error> {
+    /// Finds the batches for a read that was already admitted. With the time, it verifies them.
+    pub(super) fn read(&self, ask: &ReadAsk, verify_at_ms: Option<i64>) -> Result<ReadOutcome, log::Error> {
         // The bounds are read before the log's range is checked: what they allow is in the log.
         let mut outcome = self.nothing(ask.visibility);
         let bound = match ask.visibility {
@@ -258,7 +258,10 @@ impl LogView {
             at_least_one_batch: ask.at_least_one_batch,
         };
         let (found, aborted) = self.with_reader(|reader| {
-            let found = reader.read(request)?;
+            let found = match verify_at_ms {
+                None => reader.read(request)?,
+                now_ms => reader.read_verified(request, now_ms)?,
+            };
             let wanted = ask.visibility == Visibility::LastStable && !found.is_empty();
             let aborted = wanted.then(|| reader.aborted_transactions(ask.offset, &found));
             Ok((found, aborted.transpose()?))
@@ -267,6 +270,7 @@ impl LogView {
             outcome.aborted_transactions = aborted;
         }
         outcome.arrived_ms = ask.follower.and_then(|_| found.arrived_ms());
+        outcome.is_before_rot = found.is_before_rot;
         (outcome.range, outcome.left_out) = (found.range, found.left_out);
         Ok(outcome)
     }

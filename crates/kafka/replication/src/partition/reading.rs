@@ -16,41 +16,55 @@ use crate::tiered::{RemoteError, RemoteRead};
 struct Admitted {
     diverging_epoch: Option<EpochEndOffset>,
     offsets: LogOffsets,
-    needs_verification: bool,
+    is_old: bool,
+}
+
+/// How a read treats damage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Verified,
+    Unverified,
+    /// Verified, but passes over missing ranges.
+    Present,
 }
 
 impl Partition {
-    /// Reads from an offset on, up to what the reader may see.
+    /// Reads from an offset on, up to what the reader may see. The result ends before damage.
     pub fn read(&self, ask: &ReadAsk) -> Result<ReadOutcome, ReadError> {
-        self.read_as(ask, false)
+        self.read_as(ask, Mode::Verified)
+    }
+
+    /// As [`read`](Self::read), for a caller that does not serve the range.
+    pub fn read_unverified(&self, ask: &ReadAsk) -> Result<ReadOutcome, ReadError> {
+        self.read_as(ask, Mode::Unverified)
     }
 
     /// As [`read`](Self::read), but skips missing ranges instead of failing. So replicas that have lost
     /// the same records can tell each other.
     pub fn read_present(&self, ask: &ReadAsk) -> Result<ReadOutcome, ReadError> {
-        let mut outcome = self.read_as(ask, true);
+        let mut outcome = self.read_as(ask, Mode::Present);
         for range in self.missing_offsets().iter().filter(|range| range.end > ask.offset) {
             // A shortened segment ends inside a batch.
             if matches!(outcome, Err(ReadError::Log(log::Error::Corrupt { .. }))) {
-                outcome = self.read_as(&ReadAsk { offset: range.end, ..*ask }, true);
+                outcome = self.read_as(&ReadAsk { offset: range.end, ..*ask }, Mode::Present);
             }
         }
         outcome
     }
 
-    fn read_as(&self, ask: &ReadAsk, skips_missing: bool) -> Result<ReadOutcome, ReadError> {
+    fn read_as(&self, ask: &ReadAsk, mode: Mode) -> Result<ReadOutcome, ReadError> {
         let events = self.waiters.events();
-        let Admitted { diverging_epoch, offsets, needs_verification } =
-            self.admit_read(ask, skips_missing)?;
+        let Admitted { diverging_epoch, offsets, is_old } = self.admit_read(ask, mode == Mode::Present)?;
         if diverging_epoch.is_some() {
             return Ok(ReadOutcome { diverging_epoch, ..self.view.nothing(ask.visibility) });
         }
-        let mut outcome = match self.view.read(ask) {
+        let mut outcome = match self.read_local(ask, is_old && mode != Mode::Unverified) {
             Err(log::Error::MovedToTieredStorage { .. }) => return self.read_remote(ask),
+            Err(error @ log::Error::Corrupt { .. }) if mode != Mode::Present => {
+                return Err(self.on_corrupt_read(error));
+            }
             outcome => outcome?,
         };
-        // A refill would take an empty response for proof that this replica lacks the records.
-        outcome.needs_verification = needs_verification && !skips_missing;
         if self.is_isolated() && self.may_lack_records(ask, &outcome) {
             return Err(Refusal::NotLeaderOrFollower.into());
         }
@@ -67,6 +81,18 @@ impl Partition {
             }
         } else if outcome.range.is_none() && ask.offset == self.view.end_for(ask.visibility) {
             (outcome.caught_up_at, outcome.is_settled) = (Some(events), true);
+        }
+        Ok(outcome)
+    }
+
+    fn read_local(&self, ask: &ReadAsk, verifies: bool) -> Result<ReadOutcome, log::Error> {
+        let outcome = match self.view.read(ask, verifies.then(|| self.context.elapsed_ms())) {
+            // Only a verification finds out which records are corrupt.
+            Err(log::Error::Corrupt { .. }) if !verifies => return self.read_local(ask, true),
+            outcome => outcome?,
+        };
+        if outcome.is_before_rot {
+            self.repair_if_rotten();
         }
         Ok(outcome)
     }
@@ -102,7 +128,7 @@ impl Partition {
                 RemoteRead::Nothing => {}
                 RemoteRead::Loading => outcome.remote = Some(RemoteState::Loading),
                 RemoteRead::Local(next) => {
-                    match self.view.read(&ReadAsk { offset: next, ..*ask }) {
+                    match self.read_local(&ReadAsk { offset: next, ..*ask }, true) {
                         Err(log::Error::MovedToTieredStorage { .. }) => {
                             offset = next;
                             continue;
@@ -118,7 +144,7 @@ impl Partition {
     /// Runs the checks that need the lock: whether the fetch is allowed, and log divergence.
     fn admit_read(&self, ask: &ReadAsk, skips_missing: bool) -> Result<Admitted, ReadError> {
         let follower = ask.follower.map(|follower| follower.id);
-        let mut state = self.lock_to_serve()?;
+        let state = self.lock_to_serve()?;
         state.replica.admit_fetch(follower, ask.current_leader_epoch, !ask.from_any_replica)?;
         // A read from further below could pass over a compacted gap, and then over the range.
         let mut ahead = state.log.missing().filter(|range| ask.offset < range.offsets.end);
@@ -129,19 +155,12 @@ impl Partition {
         if is_blocked {
             return Err(Refusal::OffsetNotAvailable.into());
         }
-        let needs_verification = self.note_read(&mut state, ask);
         let offsets = state.offsets();
         let diverging_epoch = match ask.last_fetched_epoch.filter(|epoch| *epoch >= 0) {
             Some(epoch) => offsets.divergence(state.log.leader_epochs(), epoch, ask.offset)?,
             None => self.divergence_of_empty_log(&state, ask),
         };
-        Ok(Admitted { diverging_epoch, offsets, needs_verification })
-    }
-
-    /// The offset at which a reader that may skip records resumes after [`read`](Self::read) hit a
-    /// corrupt batch; `None` if the extent of the corruption is not known yet.
-    pub fn offset_after_rot(&self, offset: i64) -> Option<i64> {
-        self.view.with_reader(|reader| reader.offset_after_rot(offset)).ok().flatten()
+        Ok(Admitted { diverging_epoch, offsets, is_old: state.is_old(ask.offset) })
     }
 
     /// The timestamp of the first record at or above an offset, as `LogReader::time_at` returns it;

@@ -8,7 +8,7 @@ use super::acknowledgement::{Appended, Awaited};
 use crate::digest::Findings;
 use crate::error::AppendError;
 use crate::flush::{Flushing, Wanted};
-use crate::scrubber::Reads;
+use crate::damage::DamageState;
 
 /// The log and everything that has to agree with it.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct State {
     pub(crate) flushing: Flushing,
     pub(crate) verifications: Verifications,
     pub(super) arrivals: Option<Box<Arrivals>>,
-    pub(crate) reads: Reads,
+    pub(crate) damage: DamageState,
     pub(crate) digest_findings: Option<Box<Findings>>,
     /// The log is empty and stands in for one in a missing directory. Its own directory is reported
     /// once a leader responds to a fetch.
@@ -54,7 +54,7 @@ impl State {
             flushing,
             verifications,
             arrivals: None,
-            reads: Reads::default(),
+            damage: DamageState::default(),
             digest_findings: None,
             is_placeholder: false,
             is_reassigning: false,

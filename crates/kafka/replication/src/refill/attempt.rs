@@ -161,6 +161,7 @@ fn task(partition: &Partition, local_id: i32, writer: &RefillWriter) -> Option<T
         replaces_records: writer.replaces_records(),
         is_flushed: writer.range().offsets.end <= state.log.recovery_point(),
         is_tiered,
+        may_give_up: state.damage.may_give_up,
         local_id,
         // The image can be in another leader epoch than the replica.
         leader: state.replica.leader_id(),
@@ -228,14 +229,12 @@ impl Partition {
             Wait::Peers => {}
             Wait::Flush => self.flush_all(),
             Wait::HighWatermark => self.context.refills.release(self),
-            Wait::Overdue { offset } => {
+            Wait::Overdue { offset } | Wait::Lost { offset } => {
                 self.context.refills.release(self);
-                tracing::error!(
-                    "consumers of {self:?} wait for the offsets {:?}, which only a stopped or damaged \
-                     replica may have. Start that replica, or give the records up by reassigning the \
-                     partition to other brokers",
-                    offset..end
-                );
+                let was_stuck = std::mem::replace(&mut self.lock().damage.is_refill_stuck, true);
+                if !was_stuck {
+                    self.report_damage(&(offset..end));
+                }
             }
         }
     }

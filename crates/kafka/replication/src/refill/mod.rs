@@ -1,8 +1,8 @@
 //! Fetches the ranges that replicas have lost from their peers, as [`replica::refill`] decides.
 //!
-//! Until then a follower does not join the ISR, and nobody reads past the loss. A range that no peer
-//! has is given up: it was deleted or lost everywhere, or never had records. A range that only a
-//! stopped replica may have waits until that replica returns, or is reassigned.
+//! Until then a follower does not join the ISR, and nobody reads past the loss. A range that was
+//! deleted, or never had records, is passed over. One that is lost everywhere, or that only a stopped
+//! replica may have, waits until an operator [gives it up](Partition::give_up).
 
 mod attempt;
 mod peers;
@@ -77,6 +77,14 @@ impl Partition {
         state.log.is_incomplete() && state.log.check_online().is_ok()
     }
 
+    fn continues_refill(&self) -> bool {
+        let mut state = self.lock();
+        if !state.log.is_incomplete() {
+            state.end_refill();
+        }
+        state.log.is_incomplete() && state.log.check_online().is_ok()
+    }
+
     /// Has the segments that overlap `offsets` replaced with the records of the broker `source`, in the
     /// background. Blocks on disk I/O.
     ///
@@ -110,7 +118,7 @@ impl Replicas {
             refills
                 .pending
                 .lock()
-                .retain(|_, it| it.upgrade().is_some_and(|it| it.is_incomplete()));
+                .retain(|_, it| it.upgrade().is_some_and(|it| it.continues_refill()));
             let pending = refills.pending.lock().clone();
             running.retain(|key, _| pending.contains_key(key));
             refills.released.lock().retain(|key| pending.contains_key(key));

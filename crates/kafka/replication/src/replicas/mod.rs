@@ -381,6 +381,7 @@ impl Replicas {
         let name = topic.name.clone();
         let partition = Partition::new(name, topic.id, index, state, settings, context);
         self.context.refills.add_if_incomplete(&partition);
+        partition.repair_if_rotten();
         self.set(&topic.name, index, Slot::Online(partition));
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use metrics::Counter;
 use replication::{
     CaughtUp, Partition, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch, TopicReplicas,
-    VerifiedRanges, Visibility,
+    Visibility,
 };
 use requests::{Operation, Resource};
 use wire::{ErrorCode, Str};
@@ -59,9 +59,8 @@ pub(super) struct Plan {
     rack: Option<Str>,
     /// Whether the reader gets what a replica has, although it lacks earlier records.
     pub(super) skips_missing: bool,
-    /// A search verifies what it reads, and calls [`Plan::withhold_corrupt`] for the ranges it keeps.
+    /// A search verifies what it reads, and calls [`Plan::read_verified`] for the ranges it keeps.
     pub(super) is_search: bool,
-    verified: VerifiedRanges,
 }
 
 #[derive(Debug)]
@@ -174,7 +173,6 @@ impl Plan {
             rack: None,
             skips_missing: false,
             is_search: false,
-            verified: VerifiedRanges::default(),
         }
     }
 
@@ -239,11 +237,9 @@ impl Plan {
         self.entries.iter().map(|entry| (entry.replica.as_ref().ok(), &entry.interest))
     }
 
-    /// Ends the result of the partition at `index` before a corrupt batch.
-    pub(super) fn withhold_corrupt(&self, index: usize, read: &mut ReadOutcome) {
-        if let Entry { replica: Ok(replica), interest, .. } = &self.entries[index] {
-            replica.withhold_corrupt(interest.fetch_offset, read, &self.verified);
-        }
+    /// Reads up to `bytes` of the partition at `index` again. The result ends before a corrupt batch.
+    pub(super) fn read_verified(&self, index: usize, bytes: u64) -> Outcome {
+        self.read_one(&self.entries[index], bytes, bytes > 0, true)
     }
 
     /// The replicas that this broker has.
@@ -348,7 +344,7 @@ impl Plan {
 
     fn read_within(&self, entry: &Entry, budget: &mut Budget) -> Outcome {
         let left = u64::try_from(budget.max_bytes).unwrap_or(0).saturating_sub(budget.spent);
-        let outcome = self.read_one(entry, left, budget.spent == 0);
+        let outcome = self.read_one(entry, left, budget.spent == 0, !self.is_search);
         if outcome.bytes() > 0 && budget.max_bytes.min(entry.interest.max_bytes) < 0 {
             return Outcome::Failed(ErrorCode::UnknownServerError);
         }
@@ -356,7 +352,7 @@ impl Plan {
         outcome
     }
 
-    fn read_one(&self, entry: &Entry, left: u64, at_least_one_batch: bool) -> Outcome {
+    fn read_one(&self, entry: &Entry, left: u64, at_least_one_batch: bool, verifies: bool) -> Outcome {
         let replica = match &entry.replica {
             Ok(replica) => replica,
             Err(ErrorCode::TopicAuthorizationFailed) => {
@@ -393,14 +389,15 @@ impl Plan {
                 Err(error) => return Outcome::Failed(error_map::read(&error)),
             }
         }
-        let read = if self.skips_missing { replica.read_present(&ask) } else { replica.read(&ask) };
+        let read = if self.skips_missing {
+            replica.read_present(&ask)
+        } else if verifies {
+            replica.read(&ask)
+        } else {
+            replica.read_unverified(&ask)
+        };
         match read {
-            Ok(mut outcome) => {
-                if !self.is_search {
-                    replica.withhold_corrupt(ask.offset, &mut outcome, &self.verified);
-                }
-                Outcome::Read(outcome)
-            }
+            Ok(outcome) => Outcome::Read(outcome),
             Err(error) => Outcome::Failed(error_map::read(&error)),
         }
     }

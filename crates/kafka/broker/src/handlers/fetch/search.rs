@@ -104,8 +104,9 @@ impl Search {
             let Outcome::Read(read) = &mut outcomes[index] else { continue };
             match searched {
                 Searched::Unsearchable => {
-                    plan.withhold_corrupt(index, read);
-                    self.charged_bytes += read.bytes();
+                    let verified = plan.read_verified(index, read.bytes());
+                    self.charged_bytes += verified.bytes();
+                    outcomes[index] = verified;
                 }
                 Searched::Postponed => read.range = None,
                 Searched::Found(Found { batches, next_offset, bytes_read, .. }) => {

@@ -127,7 +127,7 @@ impl SharedPartition {
     }
 
     /// Reads the source records for a prefix of `dead`, and returns the prefix length with them.
-    /// Records that are corrupt or were removed by compaction are omitted.
+    /// Records that were given up or removed by compaction are omitted.
     fn read_sources(
         &self,
         settings: &QueueSettings,

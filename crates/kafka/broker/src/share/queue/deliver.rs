@@ -6,8 +6,7 @@ use wire::{ErrorCode, FileRange, Piece, Records, Str};
 
 use super::scan::{Scan, scan};
 use super::served::{EpochCheck, Served};
-use crate::error_map;
-use crate::share::fetch::{Found, is_out_of_range, read};
+use crate::share::fetch::{Found, error_code, is_out_of_range, read};
 use crate::share::partition::{Access, SharedPartition};
 use crate::share::walk::walk;
 use crate::state::Broker;
@@ -96,7 +95,7 @@ impl SharedPartition {
             let range = match read(&self.replica, visibility, *first, READ_BYTES, true) {
                 Ok(outcome) => outcome.range,
                 Err(error) if is_out_of_range(&error) => None,
-                Err(error) => return Err(error_map::read(&error)),
+                Err(error) => return Err(error_code(&error)),
             };
             let Some(range) = range else { break };
             let near = rest.windows(2).take_while(|pair| pair[1] - pair[0] <= WALK_MAX).count();

@@ -10,8 +10,7 @@ use wire::queue::header;
 use wire::{ErrorCode, FileRange};
 
 use super::served::Served;
-use crate::error_map;
-use crate::share::fetch::{aborted, is_out_of_range, read};
+use crate::share::fetch::{aborted, error_code, is_out_of_range, read};
 use crate::share::partition::SharedPartition;
 use crate::share::walk::walk;
 
@@ -64,7 +63,7 @@ pub(super) fn read_chunk(
     let outcome = match read(replica, visibility, offset, CHUNK_BYTES, true) {
         Ok(outcome) => outcome,
         Err(error) if is_out_of_range(&error) => return Ok(offset.max(replica.log_start_offset())),
-        Err(error) => return Err(error_map::read(&error)),
+        Err(error) => return Err(error_code(&error)),
     };
     let Some(range) = &outcome.range else { return Ok(offset) };
     scan_range(replica, &outcome, range, offset, sink).map_err(|error| {

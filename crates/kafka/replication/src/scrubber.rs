@@ -1,8 +1,5 @@
-//! Detects corruption by slowly rereading all closed segments on a dedicated thread. A corrupt
-//! batch is logged, and is not served until it is repaired from another replica.
-
-mod old_reads;
-mod suspects;
+//! Detects corruption by slowly rereading all closed segments on a dedicated thread. That thread
+//! also repairs the corrupt batches that it or a [read](crate::damage) finds.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -11,18 +8,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use env::{Env, Worker};
-use log::{Pace, ReadRequest, RottenBatch, Scrubbing};
+use log::{LogDir, Pace, Scrubbing};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::fetcher::{Key, ToLeaders};
 use crate::partition::Partition;
-use crate::repair::mend;
+use crate::repair::repair;
 use crate::replicas::Replicas;
-pub use old_reads::VerifiedRanges;
-pub(crate) use old_reads::{ReadBudget, Reads};
-pub(crate) use suspects::Suspects;
 
 /// The pause between passes, so that a broker with little data does not reread it constantly.
 const BETWEEN_PASSES: Duration = Duration::from_secs(10);
@@ -33,8 +27,6 @@ const RECHECK: Duration = Duration::from_secs(7 * 24 * 3600);
 const DEFAULT_PAUSE: Duration = Duration::from_secs(300);
 /// Fetches verify a record at the latest this long after its append.
 const OLD_AFTER: Duration = Duration::from_secs(300);
-/// How much is checked after a suspected offset: what a fetch usually returns.
-const SUSPECT_BYTES: u64 = 1 << 20;
 
 /// Scans the closed segments of a broker's logs for corrupt batches.
 pub struct Scrubber {
@@ -47,7 +39,6 @@ pub struct Scrubber {
     /// Wakes the thread when settings change.
     changed: Notify,
     bytes_read: AtomicU64,
-    rotten_batches: AtomicU64,
 }
 
 struct State {
@@ -83,19 +74,18 @@ impl Scrubber {
             state: Mutex::new(state),
             changed: Notify::new(),
             bytes_read: AtomicU64::new(0),
-            rotten_batches: AtomicU64::new(0),
         });
         scrubber.reconfigure(bytes_per_second);
         scrubber
     }
 
-    /// Changes the rate; 0 stops the thread.
+    /// Changes the rate. At 0 the thread only repairs.
     pub fn reconfigure(self: &Arc<Self>, bytes_per_second: f64) {
         let mut state = self.state();
         state.bytes_per_second = bytes_per_second;
         let rate = if bytes_per_second < 0.0 { DEFAULT_BYTES_PER_SECOND } else { bytes_per_second };
         state.pace.set(rate);
-        if bytes_per_second != 0.0 && state.thread.is_none() {
+        if state.thread.is_none() {
             match self.env.worker("scrubber") {
                 Ok(thread) => {
                     drop(thread.spawn("scrubber", Arc::clone(self).run()));
@@ -105,11 +95,7 @@ impl Scrubber {
                 }
                 Err(error) => tracing::error!("cannot start the log scrubber thread: {error}"),
             }
-        } else if bytes_per_second == 0.0 {
-            state.thread = None;
         }
-        // Without the thread, nothing would repair a batch that a fetch withholds.
-        self.replicas.context.read_budget.set_rate(if state.thread.is_some() { rate } else { 0.0 });
         drop(state);
         self.changed.notify_waiters();
     }
@@ -122,13 +108,17 @@ impl Scrubber {
     pub fn figures(&self) -> ScrubFigures {
         ScrubFigures {
             bytes_read: self.bytes_read.load(Ordering::Relaxed),
-            rotten_batches: self.rotten_batches.load(Ordering::Relaxed),
+            rotten_batches: self.replicas.dirs().dirs().iter().map(LogDir::corrupt_batches).sum(),
         }
     }
 
     /// Whether an operator has set a rate, at which all segments are checked again and again.
     fn is_continuous(&self) -> bool {
         self.state().bytes_per_second > 0.0
+    }
+
+    fn is_off(&self) -> bool {
+        self.state().bytes_per_second == 0.0
     }
 
     async fn run(self: Arc<Self>) {
@@ -142,6 +132,9 @@ impl Scrubber {
                     () = changed => {}
                     () = self.env.sleep(DEFAULT_PAUSE) => {}
                 }
+            }
+            if self.is_off() {
+                continue;
             }
             if self.is_continuous() || self.env.now() >= round_began + RECHECK {
                 (checked, round_began) = (HashMap::new(), self.env.now());
@@ -166,36 +159,25 @@ impl Scrubber {
     async fn scrub_log(&self, partition: &Partition, mut offset: i64) -> i64 {
         let end = partition.log_end_offset();
         while offset < end
+            && !self.is_off()
             && let Ok(Some((scrubbing, next))) =
                 partition.view.with_reader(|it| Ok(it.scrub_segment(offset)))
         {
-            self.scrub(partition, scrubbing, i64::MAX).await;
+            self.scrub(partition, scrubbing).await;
             offset = next;
         }
+        // Compaction and the rebuild of an index find corrupt batches too.
+        partition.repair_if_rotten();
         offset
     }
 
     async fn check_suspects(self: Arc<Self>) {
         loop {
-            let (partition, offset) = self.replicas.context.suspects.next().await;
-            if let Some(partition) = partition.upgrade() {
-                self.check_suspect(&partition, offset).await;
+            let suspect = self.replicas.context.suspects.next().await;
+            if let Some(partition) = suspect.upgrade() {
+                repair(&partition, &*self.others).await;
             }
             self.env.sleep(Duration::from_secs(1)).await;
-        }
-    }
-
-    async fn check_suspect(&self, partition: &Partition, offset: i64) {
-        let offset = skip_trailing_gap(partition, offset);
-        // Only closed segments are scrubbed and repaired.
-        let is_active = offset >= partition.lock().log.active_segment_base_offset();
-        if is_active && let Err(error) = partition.roll(self.env.clock().wall_ms()) {
-            return tracing::warn!(
-                "cannot roll {partition:?} to repair the corrupt batch at offset {offset}: {error}"
-            );
-        }
-        if let Ok(scrubbing) = partition.view.with_reader(|reader| reader.scrub_at(offset)) {
-            self.scrub(partition, scrubbing, offset).await;
         }
     }
 
@@ -207,10 +189,8 @@ impl Scrubber {
         }
     }
 
-    /// Scrubs until [`SUSPECT_BYTES`] past `offset`, and repairs what it finds.
-    async fn scrub(&self, partition: &Partition, mut scrubbing: Scrubbing, offset: i64) {
-        let mut past = 0;
-        while past < SUSPECT_BYTES {
+    async fn scrub(&self, partition: &Partition, mut scrubbing: Scrubbing) {
+        while !self.is_off() {
             let scrubbed = match scrubbing.step() {
                 Ok(Some(scrubbed)) => scrubbed,
                 Ok(None) => return,
@@ -219,16 +199,11 @@ impl Scrubber {
                     return tracing::debug!("cannot finish scrubbing {partition:?}: {error}");
                 }
             };
-            scrubbed.found.iter().for_each(RottenBatch::report);
-            self.rotten_batches.fetch_add(scrubbed.found.len() as u64, Ordering::Relaxed);
             self.bytes_read.fetch_add(scrubbed.bytes, Ordering::Relaxed);
-            for rotten in &scrubbed.rotten {
-                mend(partition, rotten, &*self.others).await;
+            if !scrubbed.found.is_empty() {
+                partition.repair_if_rotten();
             }
             self.rest(scrubbed.bytes).await;
-            if scrubbing.next_offset() > offset {
-                past += scrubbed.bytes;
-            }
         }
     }
 
@@ -252,17 +227,6 @@ impl Scrubber {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
-    }
-}
-
-/// A read from the gap at the end of a segment returns the batches of a later one. Returns that
-/// segment's base offset then, and otherwise `offset`.
-fn skip_trailing_gap(partition: &Partition, offset: i64) -> i64 {
-    let bound = partition.log_end_offset();
-    let request = ReadRequest { offset, bound, max_bytes: 1, at_least_one_batch: true };
-    match partition.view.with_reader(|reader| reader.read(request)) {
-        Ok(read) if !read.is_empty() => offset.max(read.segment_base_offset),
-        Ok(_) | Err(_) => offset,
     }
 }
 
