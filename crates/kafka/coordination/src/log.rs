@@ -53,11 +53,15 @@ pub trait ShardLog: Send + Sync + Debug + 'static {
     fn committed(&self, offset: i64) -> Wait<Result<i64, LogError>>;
 
     /// Reads whole batches from the one that holds `offset` on: at least one, further ones up to
-    /// `max_bytes`, none at the end of the log. Includes uncommitted records.
+    /// `max_bytes`, none at the end of the log. Includes uncommitted records. It waits at damage.
     fn read(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>>;
 
-    /// Like `read`, but stops at the high watermark and also works on a follower.
+    /// Like `read`, but stops at the high watermark, fails at damage, and also works on a follower.
     fn read_committed(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>>;
+
+    /// Makes the batch with `offset` count as damage, because a record of it cannot be decoded. Returns
+    /// whether that has worked: no read returns the batch then.
+    fn reject(&self, offset: i64, reason: String) -> Wait<bool>;
 }
 
 /// Why an operation on a shard's log failed.

@@ -10,15 +10,11 @@ use crate::log::ShardLog;
 /// The maximum decompressed size of a batch, in bytes. Batches of coordinators are small; this is
 /// far above what Kafka writes.
 const DECOMPRESSED_MAX: usize = 256 << 20;
-/// The maximum number of unreadable records that are logged individually. The rest are only
-/// counted.
-const NAMED_MAX: u64 = 20;
 /// The maximum number of key bytes in a log message.
 const KEY_SHOWN_MAX: usize = 300;
 
 /// A shard, and how far its log is replayed.
 pub(crate) struct Replay<S: Shard> {
-    name: String,
     pub(crate) shard: S,
     pub(crate) next_offset: i64,
     /// Where the log ended when the replay began, or the first offset after it that was not seen.
@@ -31,16 +27,35 @@ pub(crate) struct Counts {
     pub(crate) records: u64,
     /// Records of types that are not known.
     pub(crate) skipped: u64,
-    /// Records that cannot be read.
-    pub(crate) unreadable: u64,
     pub(crate) bytes: u64,
+}
+
+/// Why a replay has ended.
+#[derive(Debug, thiserror::Error)]
+#[error("at offset {offset}: {reason}")]
+pub(crate) struct Failure {
+    offset: i64,
+    reason: String,
+    /// Whether the batch is intact, but a record of it makes no sense.
+    is_undecodable: bool,
+}
+
+impl Failure {
+    fn corrupt(offset: i64, reason: impl ToString) -> Self {
+        Self { offset, reason: reason.to_string(), is_undecodable: false }
+    }
+
+    /// Has the log withhold a record that cannot be decoded, until an operator gives it up. Without it, a
+    /// shard could serve an offset or a transaction that is outdated. Returns whether the log does.
+    pub(crate) async fn reject(&self, log: &dyn ShardLog) -> bool {
+        self.is_undecodable && log.reject(self.offset, self.reason.clone()).await
+    }
 }
 
 impl<S: Shard> Replay<S> {
     /// Begins with an empty shard at the start of a log.
-    pub(crate) fn new(common: &Common<S>, partition: i32, log: &dyn ShardLog) -> Self {
+    pub(crate) fn new(common: &Common<S>, log: &dyn ShardLog) -> Self {
         Self {
-            name: format!("{}-{partition}", S::TOPIC),
             shard: common.new_shard(),
             next_offset: log.log_start_offset(),
             next_new_offset: log.log_end_offset(),
@@ -64,7 +79,7 @@ impl<S: Shard> Replay<S> {
         common: &Common<S>,
         bytes: Bytes,
         high_watermark: i64,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Failure> {
         let now_ms = common.env.clock().wall_ms();
         let _permit = common.loads.acquire().await;
         common
@@ -73,15 +88,13 @@ impl<S: Shard> Replay<S> {
             .await
     }
 
-    fn replay(&mut self, bytes: &Bytes, high_watermark: i64, now_ms: i64) -> Result<(), String> {
+    fn replay(&mut self, bytes: &Bytes, high_watermark: i64, now_ms: i64) -> Result<(), Failure> {
         for batch in records::batches(bytes) {
             let batch =
-                batch.map_err(|error| format!("after offset {}: {error}", self.next_offset))?;
+                batch.map_err(|error| Failure::corrupt(self.next_offset, error))?;
             // The shard drops its rollback state for committed records.
             self.shard.committed(high_watermark);
-            self.replay_batch(bytes, &batch, now_ms).map_err(|error| {
-                format!("in the batch at offset {}: {error}", batch.base_offset())
-            })?;
+            self.replay_batch(bytes, &batch, now_ms)?;
             self.next_offset = batch.next_offset();
             self.counts.bytes += batch.size() as u64;
         }
@@ -93,14 +106,15 @@ impl<S: Shard> Replay<S> {
         bytes: &Bytes,
         batch: &BatchView<'_>,
         now_ms: i64,
-    ) -> Result<(), String> {
-        batch.verify_crc().map_err(|error| error.to_string())?;
-        let records = batch.records(DECOMPRESSED_MAX).map_err(|error| error.to_string())?;
+    ) -> Result<(), Failure> {
+        let corrupt = |error: records::Error| Failure::corrupt(batch.base_offset(), error);
+        batch.verify_crc().map_err(corrupt)?;
+        let records = batch.records(DECOMPRESSED_MAX).map_err(corrupt)?;
         for record in &records {
-            let record = record.map_err(|error| error.to_string())?;
+            let record = record.map_err(corrupt)?;
             self.next_new_offset += i64::from(record.offset == self.next_new_offset);
             if batch.is_control() {
-                let marker = EndTxnMarker::read(&record).map_err(|error| error.to_string())?;
+                let marker = EndTxnMarker::read(&record).map_err(corrupt)?;
                 if let Some(marker) = marker {
                     let producer_id = batch.producer_id();
                     self.shard.replay_marker(record.offset, producer_id, marker.committed);
@@ -117,29 +131,20 @@ impl<S: Shard> Replay<S> {
                 }
                 // Written by a newer broker, or during an aborted upgrade.
                 Ok(None) => self.counts.skipped += 1,
-                Err(error) => self.leave_out(&record, &error.to_string()),
+                Err(error) => return Err(undecodable(&record, &error.to_string())),
             }
         }
         Ok(())
     }
 
-    /// Logs and skips an unreadable record. It stays in the log, and the other records still apply.
-    fn leave_out(&mut self, record: &RecordView<'_>, reason: &str) {
-        self.counts.unreadable += 1;
-        if self.counts.unreadable <= NAMED_MAX {
-            let key = record.key.unwrap_or_default();
-            // The raw key contains the group id or the transactional id.
-            let key = key[..key.len().min(KEY_SHOWN_MAX)].escape_ascii();
-            let (shard, offset) = (&self.name, record.offset);
-            tracing::error!(
-                shard,
-                offset,
-                %key,
-                reason,
-                "skipping an unreadable coordinator record"
-            );
-        }
-    }
+}
+
+/// Why a record cannot be decoded. Its raw key contains the group ID or the transactional ID.
+fn undecodable(record: &RecordView<'_>, reason: &str) -> Failure {
+    let key = record.key.unwrap_or_default();
+    let key = key[..key.len().min(KEY_SHOWN_MAX)].escape_ascii();
+    let reason = format!("the coordinator cannot decode the record with the key {key}: {reason}");
+    Failure { offset: record.offset, reason, is_undecodable: true }
 }
 
 /// A part of a record. It shares memory with the bytes that were read, unless the batch was

@@ -129,7 +129,7 @@ impl<S: Shard> Standby<S> {
                 return false;
             }
             State::Replaying(..) | State::Paused(_) => {
-                Box::new(Replay::new(common, self.partition, &*self.log))
+                Box::new(Replay::new(common, &*self.log))
             }
         };
         // Records committed during this step wait for the next round; otherwise the round would
@@ -167,7 +167,14 @@ impl<S: Shard> Standby<S> {
             Ok(_) | Err(LogError::NotLeader) => return Ok(replay),
             Err(error) => return Err(error.to_string()),
         };
-        let replay = replay.advance(common, bytes, high_watermark).await?;
+        let replay = match replay.advance(common, bytes, high_watermark).await {
+            Ok(replay) => replay,
+            Err(failure) => {
+                // Otherwise this replica would give the record back to one that has given it up.
+                failure.reject(&*self.log).await;
+                return Err(failure.to_string());
+            }
+        };
         if replay.has_seen_all_below(replay.next_offset) {
             Ok(Box::new(replay))
         } else {

@@ -417,33 +417,34 @@ fn fails_to_load_what_is_corrupt() {
     });
 }
 
-/// A record that cannot be read, or has a version of the future, harms nobody else.
+/// Without such a record, the shard could serve an outdated offset.
 #[test]
-fn loads_what_is_beside_unreadable_records() {
-    simulate(|env| async move {
-        let log = MemoryLog::new();
-        let first = serving(&env, Settings::default(), &log).await;
-        first.call("g", commit("g", &[(0, 5)])).await.unwrap().unwrap();
-        first.close();
-        let group = b"\0\x02\0\x01h";
-        let records: [(&[u8], &[u8]); 4] = [
-            (group, b"\0\x03\xff\xff"),
-            (group, b"\0\x63"),
-            (b"\0\x02\x7f\xffh", b"\0\x03"),
-            (b"", b""),
-        ];
-        let mut batch = BatchBuilder::new(0);
-        for (key, value) in records {
+fn waits_at_a_record_that_it_cannot_decode_until_that_is_given_up() {
+    let group = b"\0\x02\0\x01h";
+    let records: [(&[u8], &[u8]); 4] = [
+        (group, b"\0\x03\xff\xff"),
+        (group, b"\0\x63"),
+        (b"\0\x02\x7f\xffh", b"\0\x03"),
+        (b"", b""),
+    ];
+    for (key, value) in records {
+        simulate(|env| async move {
+            let log = MemoryLog::new();
+            let first = serving(&env, Settings::default(), &log).await;
+            first.call("g", commit("g", &[(0, 5)])).await.unwrap().unwrap();
+            first.close();
+            let mut batch = BatchBuilder::new(0);
             batch.push_key_value(0, Some(key), Some(value));
-        }
-        batch.push_key_value(0, None, Some(b"x"));
-        log.write(batch.build());
-        let second = serving(&env, Settings::default(), &log).await;
-        second.call("h", commit("h", &[(0, 6)])).await.unwrap().unwrap();
-        assert_eq!(fetch(&second, "g", false).await.unwrap()[&0], 5);
-        let third = serving(&env, Settings::default(), &log).await;
-        assert_eq!(fetch(&third, "h", false).await.unwrap()[&0], 6);
-    });
+            log.write(batch.build());
+            let second = coordinator(&env, Settings::default());
+            second.elected(PARTITION, 0, Arc::new(log.clone()));
+            settle(&env).await;
+            assert!(matches!(second.shards()[..], [(_, Status::Loading { .. })]), "{key:?} {value:?}");
+            log.set_readable(true);
+            until_loaded(&env, &second).await;
+            assert_eq!(fetch(&second, "g", false).await.unwrap()[&0], 5);
+        });
+    }
 }
 
 /// A request that takes little is answered by whoever brings it, but never before one that came

@@ -40,7 +40,7 @@ pub(super) async fn load<S: Shard>(
     let (mut replay, from_offset) = match take_over(context, standby).await {
         Some(taken) => taken,
         None => {
-            let replay = Replay::new(common, context.partition, &**log);
+            let replay = Replay::new(common, &**log);
             let from_offset = replay.next_offset;
             (replay_to_end(context, replay).await?, from_offset)
         }
@@ -80,7 +80,15 @@ async fn replay_to_end<S: Shard>(
         let read = log.read(next_offset, common.settings.load_buffer_bytes).await;
         let bytes = read.map_err(|error| LoadError::reading(next_offset, &error))?;
         let advanced = replay.advance(common, bytes, log.high_watermark()).await;
-        replay = advanced.map_err(LoadError::Broken)?;
+        replay = match advanced {
+            Ok(replay) => replay,
+            Err(failure) if failure.reject(&**log).await => {
+                // The next replay waits at the record.
+                replay = Replay::new(common, &**log);
+                continue;
+            }
+            Err(failure) => return Err(LoadError::Broken(failure.to_string())),
+        };
         if replay.next_offset <= next_offset {
             // Compaction may leave the end of a log without records.
             return Ok(replay);
@@ -90,7 +98,7 @@ async fn replay_to_end<S: Shard>(
 
 /// Empty shards are logged at debug level, because a new internal topic has many of them.
 fn report<S: Shard>(context: &Context<S>, counts: &Counts, from_offset: i64, began: Instant) {
-    let Counts { records, skipped, unreadable, bytes } = counts;
+    let Counts { records, skipped, bytes } = counts;
     let Context { name, leader_epoch, common, .. } = context;
     let took_ms = common.env.now().duration_since(began).as_millis() as u64;
     if *bytes == 0 {
@@ -101,7 +109,6 @@ fn report<S: Shard>(context: &Context<S>, counts: &Counts, from_offset: i64, beg
             leader_epoch,
             records,
             skipped,
-            unreadable,
             bytes,
             from_offset,
             took_ms,

@@ -252,6 +252,15 @@ impl ShardLog for MemoryLog {
     fn read_committed(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>> {
         self.read_below(self.high_watermark(), offset, max_bytes)
     }
+
+    /// Reads wait until the log is readable again, and the batch is given up by then.
+    fn reject(&self, offset: i64, _: String) -> Wait<bool> {
+        let mut state = self.state();
+        let place = state.batches.iter().rposition(|(base_offset, _)| *base_offset <= offset);
+        state.batches.remove(place.expect("a batch"));
+        self.set_readable(false);
+        Box::pin(async { true })
+    }
 }
 
 /// Runs a test on a simulated environment.
