@@ -127,6 +127,10 @@ groups:
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="RemoteRecordsDamaged"}) or on (type) max by (type) (ottla_problems{type="RemoteRecordsDamaged"}) > 0
         labels: {severity: critical}
         annotations: {summary: "Tiered storage has damaged ranges", description: "Run ottla tier verify to list them."}
+      - alert: RecordsDamaged
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="RecordsDamaged"}), "topic", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="RecordsDamaged"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Topic {{ $labels.subject }} has damaged records", description: "Consumers wait at them, since no running replica has them intact. Start any replica that is down. To go on without these records, run ottla cluster verify TOPIC --give-up."}
       - alert: StrayRecords
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="StrayRecords"}), "broker", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="StrayRecords"}) > 0
         labels: {severity: warning}

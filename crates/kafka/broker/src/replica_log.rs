@@ -8,7 +8,9 @@ use coordination::{LogError, ShardLog, Wait};
 use env::Env;
 use records::{StampedBatch, ValidBatch};
 use replica::{ProducerError, Refusal, TransactionEnd, Verified};
-use replication::{AppendError, Awaited, LookupError, Partition, ReadAsk, ReadError, ReadOutcome, Visibility};
+use replication::{
+    AppendError, Awaited, LookupError, Partition, ReadAsk, ReadError, ReadOutcome, Visibility,
+};
 
 /// A replica that this broker leads in one leader epoch, or follows.
 #[derive(Debug)]
@@ -148,7 +150,8 @@ fn committed_from(offset: i64, max_bytes: usize) -> ReadAsk {
 fn is_damage(error: &ReadError) -> bool {
     matches!(
         error,
-        ReadError::Refused(Refusal::OffsetNotAvailable) | ReadError::Log(log::Error::Corrupt { .. })
+        ReadError::Refused(Refusal::OffsetNotAvailable)
+            | ReadError::Log(log::Error::Corrupt { .. })
     )
 }
 

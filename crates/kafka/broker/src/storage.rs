@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use broker_reports::{DamagedRange, FailedShards, LocalDamage, Remote, StorageReport, Stray, Unenforced};
+use broker_reports::{
+    DamagedRange, FailedShards, LocalDamage, Remote, StorageReport, Stray, Unenforced,
+};
 use config::{Origin, UnenforcedClass};
 use metadata::ResourceType;
 use system_topics::settings::RECOVERY_HOLD;

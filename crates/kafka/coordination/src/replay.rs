@@ -90,8 +90,7 @@ impl<S: Shard> Replay<S> {
 
     fn replay(&mut self, bytes: &Bytes, high_watermark: i64, now_ms: i64) -> Result<(), Failure> {
         for batch in records::batches(bytes) {
-            let batch =
-                batch.map_err(|error| Failure::corrupt(self.next_offset, error))?;
+            let batch = batch.map_err(|error| Failure::corrupt(self.next_offset, error))?;
             // The shard drops its rollback state for committed records.
             self.shard.committed(high_watermark);
             self.replay_batch(bytes, &batch, now_ms)?;
@@ -136,7 +135,6 @@ impl<S: Shard> Replay<S> {
         }
         Ok(())
     }
-
 }
 
 /// Why a record cannot be decoded. Its raw key contains the group ID or the transactional ID.

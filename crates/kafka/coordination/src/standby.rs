@@ -128,9 +128,7 @@ impl<S: Shard> Standby<S> {
                 *state = State::Paused(until);
                 return false;
             }
-            State::Replaying(..) | State::Paused(_) => {
-                Box::new(Replay::new(common, &*self.log))
-            }
+            State::Replaying(..) | State::Paused(_) => Box::new(Replay::new(common, &*self.log)),
         };
         // Records committed during this step wait for the next round; otherwise the round would
         // never end on a busy log.

@@ -439,7 +439,10 @@ fn waits_at_a_record_that_it_cannot_decode_until_that_is_given_up() {
             let second = coordinator(&env, Settings::default());
             second.elected(PARTITION, 0, Arc::new(log.clone()));
             settle(&env).await;
-            assert!(matches!(second.shards()[..], [(_, Status::Loading { .. })]), "{key:?} {value:?}");
+            assert!(
+                matches!(second.shards()[..], [(_, Status::Loading { .. })]),
+                "{key:?} {value:?}"
+            );
             log.set_readable(true);
             until_loaded(&env, &second).await;
             assert_eq!(fetch(&second, "g", false).await.unwrap()[&0], 5);

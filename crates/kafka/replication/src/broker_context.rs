@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use wire::Uuid;
 
 use crate::checkpoints::Behind;
+use crate::damage::Suspects;
 use crate::erasures::Erasures;
 use crate::feed::Feed;
 use crate::fetcher::LeaderChange;
@@ -25,7 +26,6 @@ use crate::partition::{Following, LostEnds, Partition};
 use crate::producer_expiry::ProducerLimit;
 use crate::refill::Refills;
 use crate::retention::ExpiryClock;
-use crate::damage::Suspects;
 use crate::search::Searches;
 use crate::table_holds::TableHolds;
 use crate::throttles::Throttles;

@@ -163,7 +163,12 @@ impl Partition {
         }
         if state.damage.is_unrepaired {
             all.extend(state.rotten().into_iter().map(|it| Damage {
-                reason: format!("{} is corrupt at byte {}: {}", it.path.display(), it.position, it.reason),
+                reason: format!(
+                    "{} is corrupt at byte {}: {}",
+                    it.path.display(),
+                    it.position,
+                    it.reason
+                ),
                 offsets: it.offsets,
             }));
         }

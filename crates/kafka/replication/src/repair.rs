@@ -40,7 +40,9 @@ async fn mend(partition: &Partition, rotten: &RottenBatch, others: &dyn ToLeader
         let from = FetcherId { leader: broker, number: CONNECTION };
         let Some(batches) = fetch(partition, rotten, from, others).await else { continue };
         if overwrite(partition, rotten, &batches) {
-            tracing::info!("repaired {path} with the records of broker {broker} from offset {offset}");
+            tracing::info!(
+                "repaired {path} with the records of broker {broker} from offset {offset}"
+            );
             return true;
         }
     }
@@ -55,7 +57,9 @@ async fn mend(partition: &Partition, rotten: &RottenBatch, others: &dyn ToLeader
 fn overwrite(partition: &Partition, rotten: &RottenBatch, batches: &[u8]) -> bool {
     let mended = partition.lock().log.mend(rotten, batches);
     // A directory failure is logged where the directory is taken offline.
-    mended.inspect_err(|error| tracing::debug!("cannot repair {partition:?}: {error}")).unwrap_or(false)
+    mended
+        .inspect_err(|error| tracing::debug!("cannot repair {partition:?}: {error}"))
+        .unwrap_or(false)
 }
 
 /// Fetches batches from another replica that exactly fill the corrupt byte range.

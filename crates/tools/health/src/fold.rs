@@ -104,6 +104,7 @@ fn plural(kind: Kind) -> Option<&'static str> {
         Kind::BrokerDemoted => "brokers are demoted",
         Kind::ClassNotEnforced => "brokers do not enforce a configured Java class",
         Kind::StrayRecords => "brokers keep records that their partitions may have lost",
+        Kind::RecordsDamaged => "topics have damaged records",
         Kind::DiskOffline => "log directories are offline",
         Kind::DiskAlmostFull => "log directories are almost full",
         Kind::BackupLacksTopic => "topics could not be backed up",

@@ -234,6 +234,11 @@ kinds! {
         "Tiered storage has damaged ranges",
         "Run ottla tier verify to list them.",
         impact: Affected, command: "ottla tier verify";
+    RecordsDamaged: Error in "damage" after 0, rules ["RecordsDamaged"] by "topic",
+        "Topic {} has damaged records",
+        "Consumers wait at them, since no running replica has them intact. Start any replica that is \
+         down. To go on without these records, run ottla cluster verify TOPIC --give-up.",
+        impact: Affected, is_advisory: true;
     StrayRecords: Warning in "storage" after 0, rules ["StrayRecords"] by "broker",
         "Broker {} keeps records that their partitions may have lost",
         "Read the -stray directories with kafka-dump-log, and delete them when you have what you need.";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use backup::{Created, Drill, Summary};
-use broker_reports::{BackupSchedule, FailedShards, ListedBackup, StorageReport};
+use broker_reports::{BackupSchedule, FailedShards, ListedBackup, LocalDamage, StorageReport};
 use client_core::{Admin, Gap, Partial};
 use serde::Serialize;
 use sorting::CollectMap as _;
@@ -22,6 +22,8 @@ pub struct Storage {
     pub remote: BTreeMap<Str, broker_reports::Remote>,
     /// The remote ranges that leaders cannot serve.
     pub damage: Vec<Damage>,
+    /// The ranges of replicas at which consumers wait, by topic.
+    pub(crate) local_damage: BTreeMap<String, Vec<LocalDamage>>,
     /// Why a broker refuses to use its store.
     pub refusal: Option<String>,
     /// `None` if no broker has a schedule.
@@ -164,6 +166,9 @@ impl Storage {
             self.remote.entry(Str::from(topic)).or_default().add(remote);
         }
         self.damage.extend(report.damage.into_iter().map(Damage::from));
+        for damage in report.local_damage {
+            self.local_damage.entry(damage.topic.clone()).or_default().push(damage);
+        }
         self.refusal = report.tiering_error.or_else(|| self.refusal.take());
         self.is_held |= report.is_held;
         self.replaced = self.replaced.take().or(report.replaced);

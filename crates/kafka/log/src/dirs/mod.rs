@@ -404,9 +404,8 @@ impl LogDirs {
     ) -> Result<Log, Error> {
         let path = dir.path().join(&name);
         dir.written(&path, dir.files().create_dir_all(&path))?;
-        let known = Known {
-clean: true, ..Known::new(topic_partition.clone(), settings, self.now_ms())
-        };
+        let known =
+            Known { clean: true, ..Known::new(topic_partition.clone(), settings, self.now_ms()) };
         let mut log = load::load(Arc::new(Home::new(dir.clone(), name)), known)?;
         let segment = log.active_segment();
         segment.create_files()?;

@@ -10,8 +10,8 @@ use crate::dir::home::Home;
 use crate::dirs::LogDirs;
 use crate::format::partition_metadata::{self, PARTITION_METADATA_FILE};
 use crate::log::Log;
-use crate::log::load;
 use crate::log::known::Known;
+use crate::log::load;
 use crate::{
     Error, LogSettings, ReplicaDirName, SegmentFile, SegmentFileName, SegmentFileStage,
     TopicPartition,

@@ -160,7 +160,8 @@ impl<'a> Recovery<'a> {
             let (recovered, active, end_offset, whole) =
                 self.recover_segment(&segment, before.as_ref(), next, recovery_point)?;
             segments[index] = recovered.clone();
-            let is_short = next.is_some_and(|next| self.has_lost_tail(&recovered, end_offset, next));
+            let is_short =
+                next.is_some_and(|next| self.has_lost_tail(&recovered, end_offset, next));
             let gap = is_short && self.known.ends_at_gap(end_offset);
             end = Some((active, end_offset));
             if !whole || gap {

@@ -173,8 +173,7 @@ impl<'a> Pass<'a> {
             return Ok(Verdict::Repaired);
         }
         let is_cut_off = if ends_log {
-            let has_offsets =
-                !flaw.offsets.is_empty() && self.old.can_hold(flaw.offsets.end - 1);
+            let has_offsets = !flaw.offsets.is_empty() && self.old.can_hold(flaw.offsets.end - 1);
             known.is_replicated || claim.is_cut_short || !has_offsets
         } else if is_last {
             claim.is_cut_short && known.ends_at_gap(offset)
@@ -196,7 +195,10 @@ impl<'a> Pass<'a> {
         self.old.patch(position.into(), &batch)?;
         self.old.log().sync()?;
         let path = self.old.log().path();
-        tracing::error!("{} was corrupt at byte {position}: repaired the batch header", path.display());
+        tracing::error!(
+            "{} was corrupt at byte {position}: repaired the batch header",
+            path.display()
+        );
         Ok(true)
     }
 

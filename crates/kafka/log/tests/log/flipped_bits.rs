@@ -172,7 +172,8 @@ fn flip_each_field(stop: Stop, is_replicated: bool) {
             let (_dirs, mut log) = open(&world, false);
             unreadable(&log, &written, &context);
             let is_given_up = repair_or_give_up(&mut log);
-            let is_provable = !["crc", "attributes"].contains(&field) && !(27..57).contains(&flip.byte);
+            let is_provable =
+                !["crc", "attributes"].contains(&field) && !(27..57).contains(&flip.byte);
             assert_eq!(is_given_up, !is_provable, "{context}");
             let left = written.iter().map(|it| it.0).filter(|it| !is_given_up || *it != own[0]);
             let found = read_all(&log).into_iter().map(|it| it.0).filter(|it| *it < END);

@@ -243,7 +243,11 @@ impl LogView {
     }
 
     /// Finds the batches for a read that was already admitted. With the time, it verifies them.
-    pub(super) fn read(&self, ask: &ReadAsk, verify_at_ms: Option<i64>) -> Result<ReadOutcome, log::Error> {
+    pub(super) fn read(
+        &self,
+        ask: &ReadAsk,
+        verify_at_ms: Option<i64>,
+    ) -> Result<ReadOutcome, log::Error> {
         // The bounds are read before the log's range is checked: what they allow is in the log.
         let mut outcome = self.nothing(ask.visibility);
         let bound = match ask.visibility {

@@ -54,7 +54,8 @@ impl Partition {
 
     fn read_as(&self, ask: &ReadAsk, mode: Mode) -> Result<ReadOutcome, ReadError> {
         let events = self.waiters.events();
-        let Admitted { diverging_epoch, offsets, is_old } = self.admit_read(ask, mode == Mode::Present)?;
+        let Admitted { diverging_epoch, offsets, is_old } =
+            self.admit_read(ask, mode == Mode::Present)?;
         if diverging_epoch.is_some() {
             return Ok(ReadOutcome { diverging_epoch, ..self.view.nothing(ask.visibility) });
         }

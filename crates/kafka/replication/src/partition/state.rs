@@ -5,10 +5,10 @@ use replica::{Arrivals, LogOffsets, ReplicaState, Verifications};
 
 use super::ALL;
 use super::acknowledgement::{Appended, Awaited};
+use crate::damage::DamageState;
 use crate::digest::Findings;
 use crate::error::AppendError;
 use crate::flush::{Flushing, Wanted};
-use crate::damage::DamageState;
 
 /// The log and everything that has to agree with it.
 #[derive(Debug)]

@@ -1,5 +1,7 @@
 //! The problems in the reports of Ottla's brokers: health, coordinators, balancer, tiering.
 
+use broker_reports::LocalDamage;
+
 use super::Findings;
 use crate::observe::Observations;
 use crate::words::{count, duration};
@@ -14,6 +16,7 @@ pub(super) fn health(findings: &mut Findings<'_>, seen: &Observations) {
         for prefix in [
             "broker/health/",
             "broker/classes/",
+            "damage/",
             "leader/coordinators",
             "replica/balancer/",
             "storage/",
@@ -94,6 +97,9 @@ pub(super) fn storage(findings: &mut Findings<'_>, seen: &Observations) {
         let root = findings.add(problem.because(damage.to_string()));
         findings.affect(&root, Resource::topic(&damage.topic));
     }
+    for (topic, ranges) in &storage.local_damage {
+        add_damage(findings, topic, ranges);
+    }
     for ((broker, topic), path) in &storage.strays {
         let problem = new(Kind::StrayRecords, &broker.to_string(), Some(topic), now_ms);
         let cause = format!("a replica was replaced, and its leader has not confirmed {path}");
@@ -106,4 +112,23 @@ pub(super) fn storage(findings: &mut Findings<'_>, seen: &Observations) {
     } else if storage.is_held {
         findings.add(Problem::new(Kind::JobsHeld, "hold", Resource::Cluster, now_ms));
     }
+}
+
+fn add_damage(findings: &mut Findings<'_>, topic: &str, ranges: &[LocalDamage]) {
+    const NAMED_MAX: usize = 3;
+    let describe = |it: &LocalDamage| {
+        let LocalDamage { broker, partition, start_offset, reason, .. } = it;
+        let last = it.end_offset - 1;
+        format!(
+            "partition {partition} on broker {broker}, offsets {start_offset} to {last}: {reason}"
+        )
+    };
+    let mut parts = Vec::from_iter(ranges.iter().take(NAMED_MAX).map(describe));
+    if ranges.len() > NAMED_MAX {
+        parts.push(format!("and {} more", ranges.len() - NAMED_MAX));
+    }
+    let mut problem =
+        Problem::new(Kind::RecordsDamaged, topic, Resource::topic(topic), findings.now_ms);
+    problem.advice = problem.advice.replace("TOPIC", topic);
+    findings.add(problem.because(parts.join("; ")));
 }

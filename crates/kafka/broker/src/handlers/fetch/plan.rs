@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use metrics::Counter;
 use replication::{
-    CaughtUp, Partition, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch, TopicReplicas,
-    Visibility,
+    CaughtUp, Partition, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch, TopicReplicas, Visibility,
 };
 use requests::{Operation, Resource};
 use wire::{ErrorCode, Str};
@@ -352,7 +351,13 @@ impl Plan {
         outcome
     }
 
-    fn read_one(&self, entry: &Entry, left: u64, at_least_one_batch: bool, verifies: bool) -> Outcome {
+    fn read_one(
+        &self,
+        entry: &Entry,
+        left: u64,
+        at_least_one_batch: bool,
+        verifies: bool,
+    ) -> Outcome {
         let replica = match &entry.replica {
             Ok(replica) => replica,
             Err(ErrorCode::TopicAuthorizationFailed) => {

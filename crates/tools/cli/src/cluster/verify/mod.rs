@@ -1,10 +1,11 @@
 //! `ottla cluster verify`: compares the replicas of each partition by digests, and repairs them.
 //!
 //! `brokers` sends the requests, `scan` makes one pass over a partition, and `comparison` decides
-//! what follows from it.
+//! what follows from it. `give_up` ends the wait for records that cannot be repaired.
 
 mod brokers;
 mod comparison;
+mod give_up;
 mod scan;
 
 use std::collections::BTreeMap;
@@ -47,6 +48,10 @@ pub struct Verify {
     /// Repairs the named topics from this broker. Records that only other replicas have are lost.
     #[arg(long, value_name = "BROKER", requires = "repair", requires = "topics")]
     from: Option<i32>,
+    /// Gives up the corrupt or lost records of the named topics that no running replica has, so that
+    /// consumers go on. `ottla status` shows them first. This cannot be undone.
+    #[arg(long, requires = "topics", conflicts_with = "repair")]
+    give_up: bool,
 }
 
 /// A partition to verify.
@@ -101,6 +106,9 @@ impl Verify {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
         let cluster = context.admin.cluster().clone();
         let topics = self.select(&cluster).await?;
+        if self.give_up {
+            return Box::pin(give_up::run(&topics, context)).await;
+        }
         let (unreachable, rows) = (BTreeMap::new(), Vec::new());
         let mut run =
             Verification { cluster, unreachable, rows, equal: 0, different: 0, incomplete: 0 };
