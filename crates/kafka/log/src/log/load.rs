@@ -147,12 +147,18 @@ fn find_missing(
     }
     let find = if known.is_replicated { missing::find } else { missing::find_alone };
     let mut ranges = find(segments, known.is_or_was_compacted(), &listing.orphans)?;
+    let first = segments.first().filter(|_| !known.settings.tiered);
+    let mut lost_start = first.map(|first| log_start_offset..first.base_offset);
+    // The only replica may not recognize that loss again after a crash, so it gets a placeholder too.
+    if let Some(range) = lost_start.take_if(|it| !known.is_replicated && !it.is_empty()) {
+        ranges.insert(0, range);
+    }
     for placeholder in missing::placeholders(home, segments, &ranges)? {
         let place = segments.partition_point(|it| it.base_offset < placeholder.base_offset);
         segments.insert(place, placeholder);
     }
-    if let Some(first) = segments.first().filter(|_| !known.settings.tiered) {
-        ranges.insert(0, log_start_offset..first.base_offset);
+    if let Some(range) = lost_start {
+        ranges.insert(0, range);
     }
     Ok(ranges)
 }

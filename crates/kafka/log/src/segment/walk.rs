@@ -102,6 +102,10 @@ impl<'a> Walk<'a> {
             return Ok(false);
         }
         let is_known = head.last_offset == offset;
+        let next = self.scanner.peek(entry.position + head.size)?;
+        if !is_known && next.is_some_and(|next| next.base_offset <= head.last_offset) {
+            return Ok(false);
+        }
         self.go_to(entry.position, if is_known { head.base_offset } else { self.offsets.start });
         Ok(true)
     }

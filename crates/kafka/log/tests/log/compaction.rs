@@ -509,7 +509,8 @@ fn what_is_written_after_a_crash_cut_the_log_is_dirty() {
     }
     log.roll(NOW).unwrap();
     assert_eq!(clean(&mut log, NOW), Outcome::Cleaned(3));
-    host.disk().corrupt(node.path("00000000000000000000.log"), 100).unwrap();
+    let path = node.path("00000000000000000000.log");
+    host.disk().files().open(path, env::OpenOptions::write()).unwrap().set_len(100).unwrap();
     drop((dirs, log));
     let (_dirs, mut log) = world.start().log(&settings);
     assert_eq!(keys(&log), [(0, "a".into())]);

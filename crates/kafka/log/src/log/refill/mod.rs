@@ -219,10 +219,11 @@ impl RefillWriter {
         }
         // Otherwise the gap is a jump, or the work of compaction.
         let is_loss = is_removed || (end - skipped.start < JUMP_MIN && !self.has_holes);
-        // A consumer that waits at a corrupt first batch must not find itself out of range.
+        // A consumer that has waited at a damaged first segment must not find itself out of range.
+        let was_damaged = self.log.replaced.is_some() && self.range.cause == Cause::Loss;
         let is_log_start = skipped.start == self.log_start_offset
             && !self.pieces.has_begun()
-            && (is_removed || !self.replaces_records());
+            && (is_removed || !was_damaged);
         // If the first records are lost, the log start rises past them. A tiered log keeps its start,
         // since the store may have what no peer has.
         if is_loss && is_log_start && !self.log.is_tiered {
