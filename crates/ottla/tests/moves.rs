@@ -678,6 +678,27 @@ fn verify_finds_and_repairs_a_corrupt_leader() {
 }
 
 #[test]
+fn verify_gives_up_a_batch_that_is_corrupt_on_every_replica() {
+    let world = World::new(25);
+    world.run(async |admin, _nodes| {
+        three_segments(admin, "delete").await;
+        let (code, said) = world.finished("verify t --give-up").await;
+        assert!(code == 0 && said.contains("nothing was given up"), "{said}");
+        let hosts = [0, 1, 3].map(|nth| &world.hosts[nth]);
+        for host in hosts {
+            host.disk().corrupt(FIRST_SEGMENT, 70).expect("a segment");
+        }
+        set(admin, BROKER, "", "log.scrub.bytes.per.second", "1000000").await;
+        admin.cluster().env().sleep(Duration::from_secs(30)).await;
+        let (code, said) = world.finished("verify t --give-up").await;
+        assert!(code == 0 && said.contains("is corrupt at byte 0"), "{said}");
+        assert!(hosts.iter().all(|host| first_segment(host).is_empty()));
+        let (code, said) = world.finished("verify t").await;
+        assert!(code == 0 && said.starts_with("1 partition: 1 equal"), "{said}");
+    });
+}
+
+#[test]
 fn verify_replaces_the_only_copy_of_a_record_only_from_a_named_source() {
     let world = World::new(24);
     world.run(async |admin, _nodes| {

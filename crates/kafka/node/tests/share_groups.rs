@@ -392,7 +392,7 @@ async fn stored(cluster: &Cluster, topic_id: Uuid) -> (i64, usize) {
 
 /// A batch that became rotten costs the group its records, and does not hold it up.
 #[test]
-fn a_rotten_batch_is_passed_over() {
+fn a_share_group_waits_at_a_corrupt_batch_until_it_is_given_up() {
     on_a_node(3, async |broker, user| {
         let scrub = ("log.scrub.bytes.per.second", "1000000");
         let segments = ("log.segment.bytes", "1048576");
@@ -410,6 +410,14 @@ fn a_rotten_batch_is_passed_over() {
         broker.disk().corrupt(log, 100).expect("it is there");
         env.sleep(Duration::from_secs(30)).await;
         let mut member = Member::join(&env, "anne", topic_id).await;
+        let request = member.request(&[], 100);
+        let waiting = member.send(&request).await.responses.remove(0).partitions.remove(0);
+        assert_eq!(
+            (waiting.error_code, waiting.acquired_records.len()),
+            (ErrorCode::CorruptMessage.code(), 0)
+        );
+        crate::verify::give_up(&cluster, 0..1).await;
+        env.sleep(Duration::from_secs(3)).await;
         let mut seen = Vec::new();
         let mut acks = Vec::new();
         while seen.last().is_none_or(|value| value != "last") {

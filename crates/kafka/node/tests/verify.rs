@@ -1,10 +1,11 @@
 //! The broker's side of `ottla cluster verify`.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use client_core::{Cluster, Producer, ProducerConfig, ProducerRecord};
 use wire::extension::{Extension, ExtensionRequest};
-use wire::extensions::{DigestRequest, RefetchRequest};
+use wire::extensions::{DigestRequest, RefetchRequest, RefetchResponse};
 use wire::messages::AlterReplicaLogDirsRequest;
 use wire::{Bytes, ErrorCode, Uuid};
 
@@ -15,6 +16,29 @@ async fn call<R: ExtensionRequest>(cluster: &Cluster, request: &R) -> R::Respons
     let carrier = AlterReplicaLogDirsRequest { unknown_tagged_fields, ..Default::default() };
     let tags = cluster.call(&carrier).await.expect("a response").unknown_tagged_fields;
     <R::Response as Extension>::from_tags(&tags).expect("the extension").expect("decoded")
+}
+
+/// What `ottla cluster verify t --give-up` asks of a single node.
+pub(crate) async fn give_up(cluster: &Cluster, offsets: Range<i64>) {
+    let brokers = cluster.snapshot(None).await.expect("metadata").brokers;
+    give_up_on(cluster, *brokers.keys().next().expect("a broker"), offsets).await;
+}
+
+pub(crate) async fn give_up_on(cluster: &Cluster, broker: i32, offsets: Range<i64>) {
+    let request = RefetchRequest {
+        topic: TOPIC,
+        topic_id: cluster.snapshot(None).await.expect("metadata").topics["t"].id,
+        start_offset: offsets.start,
+        end_offset: offsets.end,
+        source: -1,
+        ..RefetchRequest::default()
+    };
+    let unknown_tagged_fields = request.to_tags().expect("encoded");
+    let carrier = AlterReplicaLogDirsRequest { unknown_tagged_fields, ..Default::default() };
+    let connection = cluster.broker(broker).await.expect("a connection");
+    let tags = connection.call(&carrier).await.expect("a response").unknown_tagged_fields;
+    let response = RefetchResponse::from_tags(&tags).expect("the extension").expect("decoded");
+    assert_eq!(response.error_code, 0, "{response:?}");
 }
 
 async fn up_to(cluster: &Cluster, end_offset: i64) -> DigestRequest {

@@ -41,9 +41,10 @@ const EXCEPTED_MODULES: &[&str] = &[
     // `CoordinatorsFailed`
     "broker::coordinators",
     "coordination::task",
-    // `CorruptBatches` and `IncompleteReplicas`
+    // `CorruptBatches`, `IncompleteReplicas` and `RecordsDamaged`
     "log::log",
     "log::segment",
+    "replication::damage",
     "replication::refill",
     // `RequestsPanic` and `FewFilesLeft`
     "net::accept",

@@ -9,7 +9,7 @@ const FIRST_SEGMENT: &str = "/data/t-0/00000000000000000000.log";
 /// Fetches once, and returns the number of batches, all of which must be intact.
 async fn intact_batches(world: &World<'_>, offset: i64) -> usize {
     let data = world.fetch(1, offset).await;
-    assert_eq!(data.error_code, 0);
+    assert!([0, ErrorCode::OffsetNotAvailable.code()].contains(&data.error_code), "{data:?}");
     let bytes = data.records.as_ref().and_then(Records::as_bytes).cloned();
     decode(&bytes.unwrap_or_default()).len()
 }
@@ -41,21 +41,52 @@ fn an_old_corrupt_batch_of_the_active_segment_is_withheld_and_repaired() {
 }
 
 #[test]
-fn a_batch_that_is_served_unverified_is_repaired_when_its_fetch_is_repeated() {
+fn a_replay_is_verified_whatever_the_rate_of_the_scrubber() {
     with_topic(&[], async |world| {
-        world.fill(0..6).await;
-        // The budget is smaller than the segment, whose first scrub is over after the pause.
-        let rate = Some("200000");
-        assert_eq!(world.configure(OF_BROKERS, "log.scrub.bytes.per.second", rate).await, 0);
-        world.pass(7).await;
-        world.host(1).disk().corrupt(FIRST_SEGMENT, 100).expect("a segment");
-        let segment = |id| world.host(id).disk().files().read(FIRST_SEGMENT).expect("a segment");
-        for _ in 0..3 {
-            let records = world.fetch(1, 0).await.records.expect("records");
-            assert!(records.as_bytes().is_some_and(|it| *it != segment(2) && !it.is_empty()));
-        }
+        let keys = world.fill(0..6).await;
+        assert_eq!(world.configure(OF_BROKERS, "log.scrub.bytes.per.second", Some("0")).await, 0);
         world.pass(1).await;
+        world.host(1).disk().corrupt(FIRST_SEGMENT, 100).expect("a segment");
+        assert_eq!(intact_batches(world, 0).await, 0);
+        assert_eq!(world.keys(1, 0).await, keys);
+        let segment = |id| world.host(id).disk().files().read(FIRST_SEGMENT).expect("a segment");
         assert!(segment(1) == segment(2));
+    });
+}
+
+/// One node with default settings, which is killed.
+#[test]
+fn the_only_replica_keeps_what_is_behind_damage_and_consumers_wait_until_it_is_given_up() {
+    on_a_node(1, async |host, user| {
+        std::mem::forget(start(&host.start()).await);
+        let env = user.start();
+        let cluster = client(&env);
+        create_topic(&cluster, "9223372036854775807").await;
+        let values = Vec::from_iter((0..10).map(|nth| format!("record-{nth}")));
+        for value in &values {
+            produce(&cluster, value).await;
+        }
+        host.kill();
+        let batch_bytes = host.disk().files().read(FIRST_SEGMENT).expect("a segment").len() / 10;
+        // The base offset of record 4, and the value of record 6.
+        for byte in [4 * batch_bytes + 7, 7 * batch_bytes - 3] {
+            host.disk().corrupt(FIRST_SEGMENT, byte as u64).expect("a segment");
+        }
+        let _node = start(&host.start()).await;
+        env.sleep(Duration::from_secs(3)).await;
+        let cluster = client(&env);
+        let served = |data: PartitionData| {
+            decode(data.records.as_ref().and_then(Records::as_bytes).expect("records"))
+        };
+        assert_eq!(served(fetch_at(&cluster, 0).await), values[..6]);
+        assert_eq!(fetch_at(&cluster, 6).await.error_code, ErrorCode::CorruptMessage.code());
+        assert_eq!(served(fetch_at(&cluster, 7).await), values[7..]);
+        assert_eq!(produce(&cluster, "later").await, 10);
+
+        give_up(&cluster, 6..7).await;
+        env.sleep(Duration::from_secs(3)).await;
+        assert_eq!(served(fetch_at(&cluster, 0).await), values[..6]);
+        assert_eq!(served(fetch_at(&cluster, 6).await), values[7..]);
     });
 }
 

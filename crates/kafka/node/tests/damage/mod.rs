@@ -27,6 +27,7 @@ use wire::messages::{CreateTopicsRequest, FetchRequest, IncrementalAlterConfigsR
 use wire::{Bytes, ErrorCode, Records, Str};
 
 use crate::support::*;
+use crate::verify::{give_up, give_up_on};
 
 const OF_TOPIC: i8 = 2;
 const OF_BROKERS: i8 = 4;
@@ -247,6 +248,14 @@ impl World<'_> {
     async fn assert_everywhere(&self, offset: i64, keys: &[String]) {
         for id in 1..=3 {
             assert_eq!(self.keys(id, offset).await, keys, "node {id}");
+        }
+    }
+
+    /// Gives up the offsets on each of these brokers.
+    async fn give_up(&self, ids: &[usize], offsets: std::ops::Range<i64>) {
+        let cluster = connect(&self.env, "n1:9092");
+        for id in ids {
+            give_up_on(&cluster, *id as i32, offsets.clone()).await;
         }
     }
 

@@ -1,10 +1,6 @@
 //! Replicas that lose segments, bytes or tombstones. Segments begin at the offsets 0, 4, 8 and 12.
 
 use env::OpenOptions;
-use wire::messages::AlterPartitionReassignmentsRequest;
-use wire::messages::alter_partition_reassignments_request::{
-    ReassignablePartition, ReassignableTopic,
-};
 
 use super::*;
 
@@ -83,7 +79,7 @@ fn replicas_that_lost_different_segments_complete_each_other() {
 }
 
 #[test]
-fn segments_that_no_replica_has_are_given_up_once() {
+fn segments_that_no_replica_has_wait_until_they_are_given_up_once() {
     with_topic(&[], async |world| {
         let keys = world.fill(0..16).await;
         let left = [&keys[4..8], &keys[12..]].concat();
@@ -93,6 +89,10 @@ fn segments_that_no_replica_has_are_given_up_once() {
         }
         world.start(&[1, 2, 3]).await;
         world.await_state(30, 1, &[1, 2, 3]).await;
+        world.pass(10).await;
+        assert_eq!(world.fetch(1, 4).await.error_code, ErrorCode::OffsetNotAvailable.code());
+        // The followers take the word of a replica that lacks nothing.
+        world.give_up(&[1], 0..12).await;
         world.assert_everywhere(4, &left).await;
         world.stop(3).await;
         world.stop(2).await;
@@ -132,15 +132,10 @@ fn writes_go_on_and_no_record_is_skipped_until_the_only_copy_returns() {
 }
 
 #[test]
-fn a_reassignment_gives_up_the_only_copy() {
+fn an_operator_gives_up_the_only_copy() {
     with_topic(&[], async |world| {
         let keys = wait_for_the_only_copy(world).await;
-        let partitions =
-            vec![ReassignablePartition { replicas: Some(vec![1, 2]), ..Default::default() }];
-        let topics = vec![ReassignableTopic { name: TOPIC, partitions, ..Default::default() }];
-        let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
-        let response = connect(&world.env, "n2:9092").call(&request).await.expect("a response");
-        assert_eq!(response.responses[0].partitions[0].error_code, 0);
+        world.give_up(&[1, 2], 0..4).await;
         world.pass(20).await;
         assert_eq!(
             ErrorCode::from(world.fetch(1, 0).await.error_code),
