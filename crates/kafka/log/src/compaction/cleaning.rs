@@ -392,7 +392,7 @@ impl Cleaning {
 
 /// Marks a batch as corrupt, so that it is no longer served to readers either.
 pub(super) fn rotten(segment: &Arc<Segment>, position: u64, reason: records::Error) -> Error {
-    if let Err(error) = scrub::find(segment) {
+    if let Err(error) = scrub::find(segment, None) {
         return error;
     }
     Error::corrupt(segment.path(SegmentFile::Log), position, reason)

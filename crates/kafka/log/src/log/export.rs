@@ -5,6 +5,7 @@ use std::sync::Arc;
 use replica::{AbortedTransaction, ProducerSnapshotEntry, ProducerStates};
 use wire::FileRange;
 
+use crate::log::scrub;
 use crate::log::tiered::timestamp_ms;
 use crate::log::{Log, replay};
 use crate::segment::list::Segments;
@@ -41,6 +42,8 @@ impl Log {
         let (segment, next_offset) = (Arc::clone(segment), next.base_offset);
         let snapshots = self.snapshots.offsets().to_vec();
         (next_offset <= bound).then_some(move || {
+            // A wrong offset would outlive the local segment, and nothing would find it then.
+            scrub::find(&segment, Some(next_offset))?;
             let (offset, size) = (offset.max(segment.base_offset), segment.size());
             let (start_offset, position) = match segment.locate(offset, size)? {
                 Some(batch) => (batch.base_offset.min(offset), batch.position),

@@ -88,7 +88,7 @@ pub(crate) fn rebuild_indexes(
 /// it is readable.
 fn reindex(segment: &Arc<Segment>, settings: &LogSettings) -> Result<Arc<Segment>, Error> {
     // An index entry from a corrupt header would misdirect reads.
-    scrub::find(segment)?;
+    scrub::find(segment, None)?;
     let rebuilt = Arc::new(segment.reindexed());
     let mut active = Active::new(0, 0);
     let mut scanner = Scanner::new(segment.log(), 0, segment.size(), SCAN_CHUNK);

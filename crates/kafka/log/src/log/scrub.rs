@@ -8,9 +8,10 @@ use crate::segment::Segment;
 use crate::segment::rot::{RottenBatch, note};
 use crate::segment::walk::{Walk, Walked};
 
-/// Records the corrupt ranges of a segment that is not written to.
-pub(crate) fn find(segment: &Arc<Segment>) -> Result<(), Error> {
-    let mut scrubbing = Scrubbing::of(vec![segment.clone()], None);
+/// Records the corrupt ranges of a segment that is not written to. `next_segment` is the base offset of the
+/// one after it, if that is known.
+pub(crate) fn find(segment: &Arc<Segment>, next_segment: Option<i64>) -> Result<(), Error> {
+    let mut scrubbing = Scrubbing::of(vec![segment.clone()], next_segment);
     while scrubbing.step()?.is_some() {}
     Ok(())
 }

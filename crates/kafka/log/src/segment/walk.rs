@@ -95,15 +95,13 @@ impl<'a> Walk<'a> {
     pub(crate) fn go_to_entry(&mut self, entry: OffsetEntry) -> Result<bool, Error> {
         let Some(head) = self.scanner.peek(entry.position)? else { return Ok(false) };
         let offset = self.segment.base_offset + i64::from(entry.offset);
-        // Apache Kafka may name the first offset, or the last one of several batches.
-        let is_exact = head.last_offset == offset || head.base_offset == offset;
-        let is_in_group = head.last_offset < offset && entry.position + head.size < self.size;
-        if !(is_exact || is_in_group) || !is_good(self.segment, entry.position)? {
-            return Ok(false);
-        }
         let is_known = head.last_offset == offset;
+        // Apache Kafka may name the first offset, or the last one of several batches. Only a next batch
+        // can then show that this one has not moved.
         let next = self.scanner.peek(entry.position + head.size)?;
-        if !is_known && next.is_some_and(|next| next.base_offset <= head.last_offset) {
+        let is_plausible =
+            head.base_offset <= offset && next.is_some_and(|it| it.base_offset > head.last_offset);
+        if !(is_known || is_plausible) || !is_good(self.segment, entry.position)? {
             return Ok(false);
         }
         self.go_to(entry.position, if is_known { head.base_offset } else { self.offsets.start });
