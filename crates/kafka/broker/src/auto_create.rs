@@ -141,7 +141,7 @@ fn chosen_here(config: &ServerConfig) -> (i32, i16) {
 /// The `min.insync.replicas` of an internal topic, which is 2 in Apache Kafka. A topic with fewer than
 /// three replicas gets none, so that the cluster's default follows its growth.
 fn min_isr(given: Option<i16>, replicas: i16) -> Option<(&'static str, String)> {
-    let count = given.or((replicas >= 3).then_some(2))?;
+    let count = given.or_else(|| (replicas >= 3).then_some(2))?;
     Some(("min.insync.replicas", count.to_string()))
 }
 

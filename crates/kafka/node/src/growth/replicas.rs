@@ -89,7 +89,8 @@ impl Progress {
                 tracing::warn!("cannot add replicas on the new brokers: {error}");
                 true
             });
-            let Some(seconds) = pauses.peek().copied().or(is_unfinished.then_some(PAUSE_MAX))
+            let Some(seconds) =
+                pauses.peek().copied().or_else(|| is_unfinished.then_some(PAUSE_MAX))
             else {
                 return;
             };
