@@ -86,7 +86,8 @@ fn sources(config: &ServerConfig) -> Vec<Source> {
         }
         let prefix = format!("listener.name.{}.", endpoint.listener.to_lowercase());
         let own = |name: &str| statics.get(&format!("{prefix}{name}"));
-        let mechanisms = own("sasl.enabled.mechanisms").or(statics.get("sasl.enabled.mechanisms"));
+        let mechanisms =
+            own("sasl.enabled.mechanisms").or_else(|| statics.get("sasl.enabled.mechanisms"));
         let handler = own("plain.sasl.server.callback.handler.class").unwrap_or_default();
         for mechanism in mechanisms.unwrap_or("GSSAPI").split(',').map(str::trim) {
             match mechanism {
