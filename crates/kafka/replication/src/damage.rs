@@ -29,8 +29,19 @@ pub(crate) struct DamageState {
     is_unrepaired: bool,
     /// Whether the refill waits for records that no running replica has.
     pub(crate) is_refill_stuck: bool,
-    /// Whether an operator has allowed the refill to go on without them.
-    pub(crate) may_give_up: bool,
+    /// The offsets whose damage an operator has given up.
+    given_up: Box<[Range<i64>]>,
+}
+
+impl DamageState {
+    /// Whether the refill of a missing range may go on without the records that no peer provides.
+    pub(crate) fn may_give_up(&self, missing: &Range<i64>) -> bool {
+        self.given_up.iter().any(|offsets| overlap(offsets, missing))
+    }
+}
+
+fn overlap(one: &Range<i64>, other: &Range<i64>) -> bool {
+    one.start < other.end && other.start < one.end
 }
 
 /// Offsets at which readers wait for an operator.
@@ -75,7 +86,7 @@ impl State {
     /// Forgets what concerned a refill that has ended.
     pub(crate) fn end_refill(&mut self) {
         self.damage.is_refill_stuck = false;
-        self.damage.may_give_up = false;
+        self.damage.given_up = Box::default();
         self.damage.is_unrepaired = self.damage.is_unrepaired && !self.rotten().is_empty();
     }
 }
@@ -180,13 +191,13 @@ impl Partition {
     pub fn give_up(&self, offsets: &Range<i64>) {
         let mut state = self.lock();
         state.log.mark_rotten_as_missing(offsets);
-        let is_meant = state.log.missing().any(|range| {
-            let Range { start, end } = range.offsets;
-            !range.is_repair() && start < offsets.end && offsets.start < end
-        });
-        if !is_meant || std::mem::replace(&mut state.damage.may_give_up, true) {
+        let is_meant =
+            state.log.missing().any(|it| !it.is_repair() && overlap(&it.offsets, offsets));
+        if !is_meant || state.damage.given_up.contains(offsets) {
             return;
         }
+        let given_up = state.damage.given_up.iter().chain([offsets]).cloned().collect();
+        state.damage.given_up = given_up;
         // It stays listed until the refill has ended.
         state.damage.is_refill_stuck = true;
         drop(state);

@@ -56,10 +56,7 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     let missing = find_missing(&home, &known, &listing, &mut segments, log_start_offset)?;
     let whole = known.clean && !recovery.has_scanned();
     let keeps_damage = recovery.keeps_damage;
-    let ends_early = known.is_replicated && end_offset < known.recovery_point;
-    if recovery.has_cut || keeps_damage || ends_early {
-        home.dir.records_are_lost();
-    }
+    note_losses(&home, &known, &recovery, end_offset);
     let recovery_point = if whole { end_offset } else { known.recovery_point.min(end_offset) };
     let state = recovery.finish(&segments, log_start_offset, end_offset)?;
     let aborted_segments_changed = aborted::base_offsets(&segments) != listed_aborted;
@@ -95,10 +92,16 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     if recovery_point == end_offset {
         log.active.synced_position = log.active_segment().size();
     }
-    if keeps_damage {
-        settle(&mut log, known.now_ms)?;
-    }
+    keeps_damage.then(|| settle(&mut log, known.now_ms)).transpose()?;
     Ok(log)
+}
+
+/// The controller must not count on a directory that lacks records which it had.
+fn note_losses(home: &Home, known: &Known, recovery: &Recovery<'_>, end_offset: i64) {
+    let ends_early = known.is_replicated && end_offset < known.recovery_point;
+    if recovery.has_cut || recovery.keeps_damage || ends_early {
+        home.dir.records_are_lost();
+    }
 }
 
 /// Moves the checkpointed recovery point past the damage that recovery has kept. After another crash,

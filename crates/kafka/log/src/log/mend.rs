@@ -17,7 +17,8 @@ impl LogReader {
     /// The known corrupt batches that reach above the log start. Each has at least one offset.
     pub fn rotten(&self) -> Vec<RottenBatch> {
         let segments = self.segments.load();
-        let mut all = Vec::from_iter(rotten_in(&segments, self.log_end_offset()).map(|it| it.0));
+        let mut all =
+            Vec::from_iter(rotten_in(&segments, self.log_end_offset()).map(|(rotten, _)| rotten));
         all.retain(|rotten| rotten.offsets.end > self.log_start_offset());
         all
     }

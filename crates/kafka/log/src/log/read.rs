@@ -150,6 +150,13 @@ impl LogReader {
         request: ReadRequest,
         now_ms: Option<i64>,
     ) -> Result<ReadResult, Error> {
+        // A fetch whose response is full asks each of its other partitions too.
+        if !request.at_least_one_batch
+            && let Ok(found) = self.read(request)
+            && found.first_batch_incomplete
+        {
+            return Ok(found);
+        }
         let verified = |segments: &Arc<Segments>| {
             let is_current = || Arc::ptr_eq(segments, &self.segments.load());
             read(segments, &request, Some(&Verification { now_ms, is_current: &is_current }))

@@ -156,7 +156,10 @@ impl<'a> Pass<'a> {
         }
         let may_be_torn = known.may_be_torn_at(offset);
         let claim = Claim::read(self.old, position)?;
-        if may_be_torn && claim.has_unwritten_sector(self.old, position, offset)? {
+        if may_be_torn
+            && !known.was_killed
+            && claim.has_unwritten_sector(self.old, position, offset)?
+        {
             return Ok(Verdict::CutOff);
         }
         let mut flaw = walk.skip_flaw(reason.to_owned())?;

@@ -231,7 +231,9 @@ impl<'a> Walk<'a> {
 
     /// Checks that the leader epoch lies between those of the neighbours.
     fn check_epoch(&self, head: Head, end: u32) -> Result<(), Error> {
-        let Some((before, epoch)) = self.epoch.zip(head.epoch).filter(|it| it.0 != it.1) else {
+        let Some((before, epoch)) =
+            self.epoch.zip(head.epoch).filter(|(before, epoch)| before != epoch)
+        else {
             return Ok(());
         };
         let next = self.scanner.peek(end)?.filter(|next| next.base_offset > head.last_offset);

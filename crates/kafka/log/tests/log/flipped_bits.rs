@@ -175,8 +175,9 @@ fn flip_each_field(stop: Stop, is_replicated: bool) {
             let is_provable =
                 !["crc", "attributes"].contains(&field) && !(27..57).contains(&flip.byte);
             assert_eq!(is_given_up, !is_provable, "{context}");
-            let left = written.iter().map(|it| it.0).filter(|it| !is_given_up || *it != own[0]);
-            let found = read_all(&log).into_iter().map(|it| it.0).filter(|it| *it < END);
+            let left =
+                written.iter().map(|(base, ..)| *base).filter(|it| !is_given_up || *it != own[0]);
+            let found = read_all(&log).into_iter().map(|(base, ..)| base).filter(|it| *it < END);
             assert_eq!(Vec::from_iter(found), Vec::from_iter(left), "{context}");
         }
     }

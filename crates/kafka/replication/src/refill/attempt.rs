@@ -161,7 +161,7 @@ fn task(partition: &Partition, local_id: i32, writer: &RefillWriter) -> Option<T
         replaces_records: writer.replaces_records(),
         is_flushed: writer.range().offsets.end <= state.log.recovery_point(),
         is_tiered,
-        may_give_up: state.damage.may_give_up,
+        may_give_up: state.damage.may_give_up(&writer.range().offsets),
         local_id,
         // The image can be in another leader epoch than the replica.
         leader: state.replica.leader_id(),

@@ -53,7 +53,7 @@ pub(super) async fn run(topics: &[Str], context: &mut Context<'_>) -> Result<(),
     let summary = if found.is_empty() {
         "No broker reports damage in these topics, so nothing was given up."
     } else {
-        "The damaged records among these offsets were given up. The intact ones are kept."
+        "The damaged batches among these offsets were given up. All others are kept."
     };
     if !found.is_empty() || context.format == Format::Json {
         table(context, &HEADER, Vec::from_iter(found.into_iter().map(row)))?;
