@@ -32,7 +32,6 @@ async fn response_to(
     let records = Some(Records::Bytes(batch.build()));
     let topic = TopicProduceData {
         name: "t".into(),
-        topic_id: world.topic("t").await.expect("the topic").0,
         partition_data: vec![PartitionProduceData { records, ..Default::default() }],
         ..Default::default()
     };
@@ -42,8 +41,10 @@ async fn response_to(
         topic_data: vec![topic],
         ..Default::default()
     };
+    world.topic("t").await.expect("the topic");
     let broker = world.admin.cluster().broker(1).await.expect("a connection");
-    let response = broker.call(&request).await.expect("a response");
+    // The last version that names topics, as librdkafka, Sarama and KafkaJS do.
+    let response = broker.call_version(&request, 12, SECOND * 10).await.expect("a response");
     response.responses[0].partition_responses[0].clone()
 }
 

@@ -32,7 +32,7 @@ use crate::transactions::rejections;
 /// `acks` of a client that wants no response.
 const NONE: i16 = 0;
 /// From this version on topics are named by id.
-const TOPIC_IDS: i16 = 13;
+pub(super) const TOPIC_IDS: i16 = 13;
 /// The first flexible version, in which lengths are varints.
 const FLEXIBLE: i16 = 9;
 /// From this version on zstd may be used (kafka-semantics 3).

@@ -230,6 +230,8 @@ pub(super) fn admit(
     let has_grown = image.topics.by_id(id).is_some_and(|it| it.partition_count() != count);
     let violated =
         replaced.hash.filter(|hash| !has_grown && !has_own_keys(replica, sent, *hash, count));
+    // A client that names the new topic's ID has its metadata already, and would only back off.
+    let writes = writes.filter(|_| request.version < super::produce::TOPIC_IDS);
     // No client refreshes its metadata after INVALID_RECORD. KafkaJS partitions a whole send again, and
     // skips the brokers that have acknowledged their part, so a batch that fits is rejected too.
     if writes.is_some_and(|it| it.is_stale(write, replaced.topic_id, violated.is_some())) {
