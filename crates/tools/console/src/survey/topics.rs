@@ -56,11 +56,16 @@ pub(super) fn update(
     merge(&mut snapshot.topics, changed, |topic| &topic.name);
     if has_connect_topics {
         for topic in &mut snapshot.topics {
-            topic.is_internal = system_topics::is_reserved(&topic.name);
+            topic.is_internal = has_internal_name(&topic.name);
         }
         mark_connect_topics(&mut snapshot.topics);
     }
     ends
+}
+
+/// The copy of an unfinished repartition is no application's topic either.
+fn has_internal_name(name: &str) -> bool {
+    system_topics::is_reserved(name) || system_topics::appending::is_temporary(name)
 }
 
 /// Marks the storage topics of Kafka Connect clusters as internal: three topics whose names differ
@@ -130,7 +135,7 @@ fn topic(
     }
     Topic {
         name: name.clone(),
-        is_internal: known.map_or_else(|| system_topics::is_reserved(name), |it| it.is_internal),
+        is_internal: known.map_or_else(|| has_internal_name(name), |it| it.is_internal),
         bytes: partitions.iter().filter_map(|it| it.bytes).reduce(|a, b| a + b),
         partitions,
         rate: known.and_then(|it| it.rate),
@@ -142,6 +147,11 @@ fn topic(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_copy_of_a_repartition_is_internal() {
+        assert!(has_internal_name("orders.ottla-new") && !has_internal_name("orders"));
+    }
 
     #[test]
     fn only_complete_sets_of_connect_topics_are_internal() {
