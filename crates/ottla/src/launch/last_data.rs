@@ -55,8 +55,8 @@ impl LastData {
 
     /// Records the directories of a node that has started.
     pub(super) fn remember(&self, files: &Files, settings: &StaticConfig) {
-        let dirs = Vec::from_iter(data_dirs(settings).map(|dir| dir.display().to_string()));
-        let text = dirs.join("\n");
+        let dirs = data_dirs(settings).filter_map(|dir| std::path::absolute(dir).ok());
+        let text = Vec::from_iter(dirs.map(|dir| dir.display().to_string())).join("\n");
         if self.dirs(files).as_ref() != Some(&text)
             && let Err(error) = files.write_atomically(&self.0, text.as_bytes())
         {
