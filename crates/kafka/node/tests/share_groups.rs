@@ -414,7 +414,7 @@ fn a_share_group_waits_at_a_corrupt_batch_until_it_is_given_up() {
         let waiting = member.send(&request).await.responses.remove(0).partitions.remove(0);
         assert_eq!(
             (waiting.error_code, waiting.acquired_records.len()),
-            (ErrorCode::CorruptMessage.code(), 0)
+            (ErrorCode::KafkaStorageError.code(), 0)
         );
         crate::verify::give_up(&cluster, 0..1).await;
         env.sleep(Duration::from_secs(3)).await;

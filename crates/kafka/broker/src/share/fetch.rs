@@ -471,12 +471,13 @@ pub(super) fn aborted(outcome: &ReadOutcome) -> Vec<AbortedTransaction> {
         .collect()
 }
 
-/// The code of a read error. A share consumer retries a storage error, and does not expect the code
-/// with which other consumers wait for a repair.
+/// The code of a read error. At damage it is a storage error, which a share consumer retries silently.
 pub(super) fn error_code(error: &ReadError) -> ErrorCode {
-    match error_map::read(error) {
-        ErrorCode::OffsetNotAvailable => ErrorCode::KafkaStorageError,
-        code => code,
+    match (error, error_map::read(error)) {
+        (_, ErrorCode::OffsetNotAvailable) | (ReadError::Log(_), ErrorCode::CorruptMessage) => {
+            ErrorCode::KafkaStorageError
+        }
+        (_, code) => code,
     }
 }
 

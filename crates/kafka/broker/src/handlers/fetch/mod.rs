@@ -328,7 +328,7 @@ impl Fetch {
         }
     }
 
-    fn reply(&mut self, plan: Plan, outcomes: Vec<Outcome>) -> Reply<FetchResponse> {
+    fn reply(&mut self, plan: Plan, mut outcomes: Vec<Outcome>) -> Reply<FetchResponse> {
         let (request, context) = (&self.request, &self.context);
         if let Some(mut last) = self.last.take()
             && let Some(state) = request.connection.state::<ConnectionState>()
@@ -355,6 +355,7 @@ impl Fetch {
         if !self.wait.longest.is_zero() {
             plan.note_served(request, &outcomes);
         }
+        plan.retry_at_damage(request, &mut outcomes);
         let failure = self.explains.then(|| plan.remote_read_failure()).flatten();
         let mut response = respond::to_wire(request, context, plan, outcomes);
         if let Some(failure) = failure {

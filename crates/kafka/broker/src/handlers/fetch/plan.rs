@@ -241,6 +241,21 @@ impl Plan {
         self.read_one(&self.entries[index], bytes, bytes > 0, true)
     }
 
+    /// Makes a consumer retry silently at a corrupt local batch. The Java consumer would throw an exception,
+    /// which ends most applications with all their partitions. Ottla's own clients go on with the others,
+    /// and a job or a backup names the cause.
+    pub(super) fn retry_at_damage(&self, request: &Request, outcomes: &mut [Outcome]) {
+        for (entry, outcome) in self.entries.iter().zip(outcomes) {
+            if let Outcome::Failed(error @ ErrorCode::CorruptMessage) = outcome
+                && let Ok(replica) = &entry.replica
+                && entry.interest.fetch_offset >= replica.local_log_start_offset()
+                && request.session().software().0 != "ottla"
+            {
+                *error = ErrorCode::OffsetNotAvailable;
+            }
+        }
+    }
+
     /// The replicas that this broker has.
     pub(super) fn replicas(&self) -> impl Iterator<Item = &Arc<Partition>> + Clone {
         self.entries.iter().filter_map(|entry| entry.replica.as_ref().ok())

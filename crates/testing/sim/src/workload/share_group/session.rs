@@ -97,8 +97,8 @@ impl Session {
         let acquired = partitions.flat_map(|partition| {
             let index = partition.partition_index;
             if let Err(error) = check(partition.error_code, partition.error_message.as_deref()) {
-                // A share group cannot get past a corrupt range until the broker knows its end.
-                is_whole &= is_corrupt(&error);
+                // A share group cannot get past a corrupt range until an operator gives it up.
+                is_whole &= is_corrupt(&error) || waits_at_rot(member, index, &error);
                 member.add(Event::Note(format!("{}, partition {index}: {error}", member.group)));
             }
             partition.acquired_records.into_iter().map(move |range| Acquired {
@@ -216,4 +216,12 @@ fn code(verdict: Verdict) -> Option<i8> {
         Verdict::Reject => Some(3),
         Verdict::Nothing => None,
     }
+}
+
+/// At a corrupt batch, a share consumer gets a storage error.
+fn waits_at_rot(member: &Member, index: i32, error: &Error) -> bool {
+    let partition = (member.topic.to_string(), index);
+    let is_rotten = |event: &Event| matches!(event, Event::BitRot(it) if it.partition == partition);
+    matches!(error, Error::Refused { code: wire::ErrorCode::KafkaStorageError, .. })
+        && member.history.state().entries.iter().any(|entry| is_rotten(&entry.event))
 }
