@@ -16,6 +16,7 @@ from pathlib import Path
 import disks
 import pytest
 import quorum
+from confluent_kafka import Consumer, Producer, TopicPartition
 from ledger import LARGE, MIB, PARTITIONS, PREFERRED_LEADERS, Ledger, degraded, three_nodes
 from replicas import flip
 from test_runbooks import blocks
@@ -24,6 +25,7 @@ from harness.load import Attempt, Loop
 from harness.local_cluster import LocalCluster, error_of, ottla, retry
 from harness.nodes import Apache, Ottla
 from harness.waiting import Failure, until
+from harness.worker import start_broker
 
 DISK_BYTES = 24 * MIB
 #: Records that are dated this far ahead outlast `in_a_second`. Brokers accept up to an hour.
@@ -222,6 +224,46 @@ def test_lost_segments(directory: Path) -> None:
         assert "1 different" in error_of(lambda: cluster.ottla("cluster", "verify", "orders"))
         assert "repaired" in cluster.ottla("cluster", "verify", "orders", "--repair")
         verify(cluster, orders)
+
+
+def test_consumers_of_the_only_replica_wait_at_damage(directory: Path, stack: ExitStack) -> None:
+    """Partition 0 has a flipped byte, and partition 1 has lost its second segment. Partition 2 is intact."""
+    node = start_broker(stack, directory, {"num.partitions": 3, "log.segment.bytes": MIB})
+    producer = Producer({"bootstrap.servers": node.bootstrap})
+    for _ in range(6):
+        for partition in range(3):
+            producer.produce("orders", b"v" * 400_000, partition=partition)
+        assert producer.flush(30) == 0
+    node.stop()
+    flip(segments(node, 0)[1], 1000)
+    segments(node, 1)[1].unlink()
+    node.start().wait_ready()
+
+    consumer = Consumer({"bootstrap.servers": node.bootstrap, "group.id": "unused", "enable.auto.commit": False})
+    stack.callback(consumer.close)
+    consumer.assign([TopicPartition("orders", partition, 0) for partition in range(3)])
+    offsets: list[list[int]] = [[], [], []]
+
+    def has_read(expected: list[list[int]]) -> bool:
+        for record in consumer.consume(20, 0.2):
+            if not record.error():
+                offsets[record.partition()].append(record.offset())
+        return offsets == expected
+
+    def status() -> str:
+        return error_of(lambda: ottla("status", "--server", node.bootstrap))
+
+    until("the consumer waits", lambda: has_read([[0, 1], [], list(range(6))]))
+    said = retry("the status names both partitions", lambda: names_both(status()))
+    assert "ottla cluster verify orders --give-up" in " ".join(said.split()), said
+    ottla("cluster", "verify", "orders", "--give-up", "--server", node.bootstrap)
+    until("the consumer goes on", lambda: has_read([[0, 1, 3, 4, 5], [0, 1, 4, 5], list(range(6))]))
+
+
+def names_both(said: str) -> str:
+    if not all(f"partition {partition} on broker" in " ".join(said.split()) for partition in (0, 1)):
+        raise Failure(said)
+    return said
 
 
 @pytest.mark.requires("Apache Kafka")
