@@ -106,8 +106,9 @@ pub(crate) struct Report {
     pub(crate) jobs: Vec<JobStatus>,
     /// By topic.
     stale: BTreeMap<String, Cause>,
-    /// By topic, the index of the source connector that writes it.
-    sources: BTreeMap<String, usize>,
+    /// By topic, the name of the source connector that writes it. An incomplete list keeps those of the
+    /// list before.
+    sources: BTreeMap<String, String>,
     /// Some or all jobs could not be listed.
     pub(crate) is_unknown: bool,
 }
@@ -244,16 +245,21 @@ impl JobCache {
 
     async fn read(self, cluster: Cluster, with_lag: bool) {
         let (admin, env) = (Admin::new(&cluster), cluster.env());
+        let last = self.0.borrow().report.as_ref().map(|it| it.1.sources.clone());
+        let mut former = last.unwrap_or_default();
         let JobList { mut jobs, mut unknown } = match job_status::list(&admin).await {
             Ok(list) => list,
             Err(error) => {
                 tracing::warn!(%error, "cannot list the jobs that feed views and tables");
-                let unknown = Report { is_unknown: true, ..Report::default() };
+                let unknown = Report { sources: former, is_unknown: true, ..Report::default() };
                 let report = Some((env.now(), Arc::new(unknown)));
                 self.0.send_replace(Cached { report, refreshing: None });
                 return;
             }
         };
+        if unknown.is_empty() {
+            former.clear();
+        }
         unknown.retain(|it| hides_jobs(&it.1));
         // The jobs of a fenced broker have moved. If this request fails, all brokers count.
         if !unknown.is_empty()
@@ -270,8 +276,10 @@ impl JobCache {
         let is_unknown = is_unknown || unavailable.is_err();
         let unavailable = unavailable.unwrap_or_default();
         let report = |jobs: Vec<JobStatus>| {
-            let known = Report::new(jobs, &|topic| unavailable.contains(topic));
-            Some((env.now(), Arc::new(Report { is_unknown, ..known })))
+            let mut known = Report::new(jobs, &|topic| unavailable.contains(topic));
+            let mut sources = former.clone();
+            sources.append(&mut known.sources);
+            Some((env.now(), Arc::new(Report { sources, is_unknown, ..known })))
         };
         if with_lag {
             // Measuring can outlast a read's wait, and that read still has to learn of failures.
@@ -323,11 +331,11 @@ impl Report {
             }
         }
         let mut sources = BTreeMap::new();
-        for (index, job) in jobs.iter().enumerate() {
-            if job.kind == "source" {
-                let topics = job.writes.iter().filter_map(Endpoint::topic);
-                sources.extend(topics.map(|it| (it.to_owned(), index)));
-            }
+        for job in jobs.iter().filter(|it| it.kind == "source") {
+            let written = job.writes.iter().filter_map(Endpoint::topic);
+            // A table may be loading before its first record is written.
+            let topics = written.chain(job.tables.keys().map(String::as_str));
+            sources.extend(topics.map(|it| (it.to_owned(), job.name.clone())));
         }
         Self { jobs, stale, sources, is_unknown: false }
     }
@@ -352,18 +360,6 @@ impl Report {
 }
 
 impl Server {
-    /// The source connector that writes a relation, if that is a captured table.
-    async fn source_name(&self, source: &Source) -> Option<String> {
-        let shape = source.shape.as_ref().filter(|it| it.is_captured())?;
-        if shape.is_copied() {
-            // The copy may be newer than the list.
-            return source_of(&source.topic);
-        }
-        let report = self.own.jobs.get(&self.env, &self.own.cluster, true).await?;
-        let job = report.jobs.get(*report.sources.get(&source.topic)?)?;
-        Some(job.name.clone())
-    }
-
     /// Reports on those of the relations that are captured tables. It asks only for their sources.
     pub(crate) async fn captured_tables(
         &self,
@@ -373,7 +369,17 @@ impl Server {
         let mut found = CapturedTables::default();
         let mut topics = BTreeMap::<String, Vec<&String>>::new();
         for source in sources {
-            if let Some(name) = self.source_name(source).await {
+            let Some(shape) = source.shape.as_ref().filter(|it| it.is_captured()) else { continue };
+            let name = if shape.is_copied() {
+                // The copy may be newer than the list.
+                source_of(&source.topic)
+            } else if let Some(all) = self.own.jobs.get(&self.env, &self.own.cluster, true).await {
+                all.sources.get(&source.topic).cloned()
+            } else {
+                found.unknown.insert(source.topic.clone());
+                None
+            };
+            if let Some(name) = name {
                 found.sources.insert(source.topic.clone(), name.clone());
                 topics.entry(name).or_default().push(&source.topic);
             }
@@ -442,10 +448,10 @@ impl Session {
         let shape = source.shape.as_ref().filter(|it| it.is_captured())?;
         let topic = source.topic.as_str();
         let general = server.own.jobs.get(&server.env, &server.own.cluster, true).await;
-        let writer = general.as_ref().and_then(|it| it.jobs.get(*it.sources.get(topic)?));
+        let writer = general.as_ref().and_then(|it| it.sources.get(topic));
         let name = match writer {
             // A view of an earlier release does not know that it reads a copy.
-            Some(job) => job.name.clone(),
+            Some(name) => name.clone(),
             // The copy may be newer than the list.
             None => source_of(topic).filter(|_| shape.is_copied())?,
         };

@@ -17,7 +17,7 @@ enum Phase {
     /// With the version of its tables.
     Live(u32),
     Loading,
-    /// The broker gives no report when it is asked for the source alone.
+    /// The broker gives no complete report.
     Silent,
 }
 
@@ -25,7 +25,7 @@ enum Phase {
 fn report_source(world: &World) -> Arc<Mutex<Phase>> {
     let phase = Arc::new(Mutex::new(Phase::Live(1)));
     let shared = Arc::clone(&phase);
-    world.broker_view.get().unwrap().add_command::<ListJobs>(Box::new(move |_, only| {
+    world.broker_view.get().unwrap().add_command::<ListJobs>(Box::new(move |_, _| {
         let phase = *shared.lock();
         let loading = (phase == Phase::Loading).then(|| ("t".to_owned(), StaleTable::Loading));
         let job = JobStatus {
@@ -38,7 +38,7 @@ fn report_source(world: &World) -> Arc<Mutex<Phase>> {
             ..JobStatus::default()
         };
         let mut list = job_status::encode(&[job]);
-        if phase != Phase::Silent || only.is_none() {
+        if phase != Phase::Silent {
             list.extend_from_slice(END_OF_LIST);
         }
         Box::pin(std::future::ready(list))
