@@ -220,6 +220,21 @@ def test_a_query_runs_as_a_service_account_until_that_is_deleted(cluster: Servic
     eventually("it runs again", lambda: '"RUNNING":2' in cluster.sql(eve, "SHOW QUERIES;")[1], True)
 
 
+def test_a_query_stops_at_a_deny_for_the_host_of_its_author(cluster: ServiceCluster) -> None:
+    add_stream(cluster, "roam")
+    cluster.run("role grant ResourceOwner --to User:roam --prefix roam")
+    cluster.add_user("roam")
+    create = {"ksql": "CREATE STREAM roam2 WITH (KAFKA_TOPIC='roam2') AS SELECT * FROM roam;"}
+    status, text = cluster.ask("roam", "ksql", "POST /ksql", create, host=ELSEWHERE)
+    assert status == 200, text
+    query = json.loads(text)[0]["commandStatus"]["queryId"]
+    cluster.run(f"kafka-acls --add --operation Read --topic roam --deny-principal User:roam --deny-host {ELSEWHERE}")
+    eventually("it stops", lambda: f"author, at {ELSEWHERE}" in cluster.sql("roam", f"EXPLAIN {query};")[1], True)
+    expect(cluster.sql("roam", f"SET 'ottla.owner'='roam'; RESUME {query};"), 200)
+    eventually("it runs again", lambda: '"RUNNING":2' in cluster.sql("roam", f"EXPLAIN {query};")[1], True)
+    expect(cluster.sql("roam", f"TERMINATE {query};"), 200)
+
+
 def test_a_push_subscription_runs_as_a_service_account_until_that_is_deleted(cluster: ServiceCluster) -> None:
     cluster.run("role grant ResourceOwner --to Group:hooks --prefix hooks")
     cluster.run("queue create hooks")
