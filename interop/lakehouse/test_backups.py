@@ -86,6 +86,7 @@ def test_a_large_file_is_uploaded_once_encrypted_and_restored_into_another_wareh
     new = successor(stack, directory, old, {"iceberg.warehouse.url": (directory / "shared").as_uri()})
     new.ottla("backup", "restore", *location, "--execute")
     new.ottla("recover", "--activate")
+    succeed(lambda: new.ottla("table", "resume", "--all", "--take-over"))
     assert sorted(row["text"] for row in new.pyiceberg.rows("kafka.t")) == texts
 
 

@@ -13,8 +13,7 @@ def restored(stack, directory, minio):
     add_table(first)
     first.ottla("backup", "create", f"file://{directory}/backups")
     second.ottla("backup", "restore", f"file://{directory}/backups", "--execute")
-    # The restore holds all jobs. Only the table's owner protects it after this.
-    second.ottla("config", "unset", "broker", "all", "recovery.hold")
+    second.ottla("recover", "--activate", "--no-fence")
     wait_reason(second, "orders", "another cluster")
     return first, second
 

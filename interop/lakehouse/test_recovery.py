@@ -15,8 +15,8 @@ ORDERS = "kafka.orders"
 ACLS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users": "User:ANONYMOUS"}
 
-# A restore beside its source holds all jobs. This starts them without a takeover.
-LIFT_HOLD = "config unset broker all recovery.hold"
+# A restore holds all jobs. This starts them without a takeover.
+LIFT_HOLD = "recover --activate --no-fence"
 
 
 def site(stack, directory, name):

@@ -52,8 +52,7 @@ def replace_cluster(shop: Shop) -> None:
 def rebuild(shop: Shop, arguments: str) -> None:
     replace_cluster(shop)
     shop.site.ottla(f"backup restore {arguments} --exclude '{formation.TOPIC}' --execute")
-    # The recoveries test the activation. Without one, each product must notice the loss and name its own repair.
-    shop.site.ottla("config unset broker all recovery.hold")
+    shop.site.ottla("recover --activate")
     shop.switch = Switch.WITH_LOSS
     shop.start_applications()
     wait_until_whole(shop)

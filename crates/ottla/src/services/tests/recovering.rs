@@ -210,6 +210,9 @@ fn a_whole_restore_holds_its_jobs_and_needs_a_flag_only_beside_its_source() {
         assert!(!sink_runs(&b, "b").await);
         assert_eq!(exit_code(&env, "b", "recover --activate").await, 0);
         assert!(sink_runs(&b, "b").await);
+        // That mark would let jobs take over tables and replication slots.
+        let entries = Admin::new(&client(&env, "b")).report(1, report::RECOVERY).await.unwrap();
+        assert!(entries.iter().all(|(name, _)| name.as_str() != "recovery.activated.ms"));
     });
 }
 

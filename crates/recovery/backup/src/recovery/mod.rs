@@ -108,7 +108,8 @@ impl Recovery {
     pub fn hold<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             RecoveryStatus::read(cluster).await?;
-            retrying(cluster.env(), &|| Box::pin(store(cluster, Some(self)))).await?;
+            let hold = set(RECOVERY_HOLD, serde_json::json!(self).to_string());
+            retrying(cluster.env(), &|| Box::pin(store(cluster, vec![hold.clone()]))).await?;
             retrying(cluster.env(), &|| Box::pin(check_applied(cluster, Some(self)))).await
         })
     }
@@ -116,7 +117,17 @@ impl Recovery {
     /// Lifts the hold, and lets CDC tasks with older offsets take a new snapshot.
     pub fn activate(cluster: &Cluster) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            retrying(cluster.env(), &|| Box::pin(store(cluster, None))).await?;
+            let now = set(RECOVERY_ACTIVATED, cluster.env().clock().wall_ms().to_string());
+            let changes = vec![now, no_hold()];
+            retrying(cluster.env(), &|| Box::pin(store(cluster, changes.clone()))).await?;
+            retrying(cluster.env(), &|| Box::pin(check_applied(cluster, None))).await
+        })
+    }
+
+    /// Only lifts the hold. The jobs of a copy must not take over what those of its source still use.
+    pub fn release(cluster: &Cluster) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            retrying(cluster.env(), &|| Box::pin(store(cluster, vec![no_hold()]))).await?;
             retrying(cluster.env(), &|| Box::pin(check_applied(cluster, None))).await
         })
     }
@@ -135,15 +146,15 @@ impl Recovery {
     }
 }
 
-async fn store(cluster: &Cluster, held: Option<&Recovery>) -> Result<(), Error> {
-    let set = |name, value: String| (Str::from_static(name), ConfigChange::Set(Str::from(value)));
-    let changes = match held {
-        Some(held) => vec![set(RECOVERY_HOLD, serde_json::json!(held).to_string())],
-        None => vec![
-            set(RECOVERY_ACTIVATED, cluster.env().clock().wall_ms().to_string()),
-            (Str::from_static(RECOVERY_HOLD), ConfigChange::Delete),
-        ],
-    };
+fn set(name: &'static str, value: String) -> (Str, ConfigChange) {
+    (Str::from_static(name), ConfigChange::Set(Str::from(value)))
+}
+
+fn no_hold() -> (Str, ConfigChange) {
+    (Str::from_static(RECOVERY_HOLD), ConfigChange::Delete)
+}
+
+async fn store(cluster: &Cluster, changes: Vec<(Str, ConfigChange)>) -> Result<(), Error> {
     let result = Admin::new(cluster).alter_configs(BROKER_RESOURCE, &Str::new(), changes).await;
     result.map_err(|error| Error::about(format!("cannot change {RECOVERY_HOLD}"), error))
 }

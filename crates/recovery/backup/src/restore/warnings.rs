@@ -97,8 +97,8 @@ impl Plan {
         warnings.extend(omitted.iter().map(|what| format!("the backup lacks {what}")));
         let has_table = |it: &TopicPlan| gate::is_on(&it.settings, jobs::ICEBERG_TABLE.enabled_by);
         if self.at_ms.is_some() && self.topics.iter().any(has_table) {
-            let text =
-                "Iceberg tables keep their later rows until you run `ottla recover --activate`";
+            let text = "Iceberg tables keep their later rows until a recovery is activated or, \
+                in a copy, you run `ottla table resume --all --take-over --roll-back`";
             warnings.push(text.to_owned());
         }
         if self.cut_ms().is_some() && self.earlier.is_none() {

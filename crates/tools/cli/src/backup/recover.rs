@@ -32,6 +32,8 @@ const LACKS_SECRETS: &str = "the backup was taken without a passphrase, so it la
     connectors and other secrets of its cluster; set backup.passphrase there, or accept that with \
     --without-secrets";
 const HELD: &str = "All jobs are held. To replace the source, run `ottla recover --activate`.";
+const COPY_RUNS: &str = "Activated as a copy, which takes nothing over. Iceberg tables wait for \
+    `ottla table resume --all --take-over`, and a CDC task whose slot is ahead of it names its repair.";
 const TARGETS: &str = "SQL sinks repair their tables, and keep the rows that they remove. The targets \
     of other sinks keep what the source wrote after the recovered time. `ottla copy verify NAME \
     --repair` repairs the copy of a database.";
@@ -202,15 +204,18 @@ impl Recover {
             given => given,
         };
         let consent = Consent::new(fencing, self.force);
-        let is_replacement = |held: &&Recovery| !held.is_copy || consent.fencing == Fencing::Fence;
-        let takeover =
-            match status.held.as_ref().filter(is_replacement).filter(|_| !self.keep_identity) {
-                Some(held) => {
-                    let passphrase = options.passphrase.as_ref();
-                    Box::pin(Takeover::of_recovery(context, cluster, held, passphrase)).await?
-                }
-                None => Takeover::default(),
-            };
+        if status.held.as_ref().is_some_and(|it| it.is_copy) && consent.fencing != Fencing::Fence {
+            fence::replace_source(context, cluster, &status, consent, None).await?;
+            Recovery::release(cluster).await.map_err(failed)?;
+            return note(context, COPY_RUNS);
+        }
+        let takeover = match status.held.as_ref().filter(|_| !self.keep_identity) {
+            Some(held) => {
+                let passphrase = options.passphrase.as_ref();
+                Box::pin(Takeover::of_recovery(context, cluster, held, passphrase)).await?
+            }
+            None => Takeover::default(),
+        };
         if fence::is_replaced(&status) {
             fence::lift(context, cluster, &status, consent).await?;
             if status.held.is_none() {
