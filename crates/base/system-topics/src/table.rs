@@ -322,10 +322,18 @@ pub const ICEBERG_WRITER: Declaration = Declaration {
 };
 
 pub const MIRROR_LINKS: &str = "_ottla_mirrors";
+pub const MIRROR_REMOVED: &str = "_ottla_removed.*";
 
 pub const MIRROR: Declaration = Declaration {
-    topics: &[SystemTopic::local(MIRROR_LINKS, "Mirror links and their progress")
-        .protected("the cluster loses its mirror links")],
+    topics: &[
+        SystemTopic::local(MIRROR_LINKS, "Mirror links and their progress")
+            .protected("the cluster loses its mirror links"),
+        SystemTopic {
+            // They are of any topic, whatever its ACLs.
+            holds_secrets: true,
+            ..SystemTopic::local(MIRROR_REMOVED, "The records that a failover has removed")
+        },
+    ],
     effects: Some("Copies another cluster"),
     // Links are not copied, and a held standby needs its own for the failover.
     has_own_targets: true,

@@ -37,6 +37,9 @@ pub struct SavedLine {
     /// Whether an exactly-once application has written it together with its input offsets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_result: bool,
+    /// Of a result: whether that application is known to read its input again. Format 38 has added it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_repeated: bool,
     /// The key, value and headers, if a [`SavedCipher`] has encrypted them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encrypted: Option<SavedCiphertext>,

@@ -141,6 +141,10 @@ impl Plan {
         let state = if is_output { SavedState::JobOutput } else { SavedState::Committed };
         let mut copies = topic.origins.iter().map(|it| self.copy_at(*it));
         let is_protected = copies.any(|it| it.holds_secrets() || it.data_key.is_some());
+        // Only a group that is restored with its input reads that again.
+        let has_all_groups = self.options.topics.is_empty()
+            && self.options.excluded.is_empty()
+            && self.options.excluded_groups.is_empty();
         let mut lines = String::new();
         for batch in records::batches(&bytes) {
             let batch = batch.map_err(damage)?;
@@ -151,6 +155,7 @@ impl Plan {
                 for record in batch.records(BATCH_BYTES_MAX).map_err(damage)?.iter() {
                     let mut line = line(&topic.name, index, &record.map_err(damage)?, state);
                     line.is_result = self.committers.contains(&batch.producer_id());
+                    line.is_repeated = line.is_result && has_all_groups;
                     if is_protected {
                         cipher.protect(&mut line)?;
                     }
@@ -227,6 +232,7 @@ fn line(topic: &str, partition: usize, record: &RecordView<'_>, state: SavedStat
         headers: headers.collect(),
         state,
         is_result: false,
+        is_repeated: false,
         encrypted: None,
     }
 }

@@ -45,6 +45,7 @@ impl SavedRecord {
             headers: record.headers.iter().map(header).collect(),
             state,
             is_result: false,
+            is_repeated: false,
             encrypted: None,
         })
     }
