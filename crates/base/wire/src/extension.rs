@@ -170,6 +170,9 @@ pub mod tag {
     /// A topic of CreateTopics, empty: a broker creates it for a client that is not the service with
     /// topics of such a name.
     pub const CREATED_FOR_CLIENT: u32 = 10_178;
+    /// A topic of CreateTopics, empty: only the number of brokers limits its replication factor, so it
+    /// grows with the cluster.
+    pub const GROWS: u32 = 10_179;
     /// DeleteTopics, empty: topics that are named bypass the trash, and IDs are erased from it.
     pub const ERASE: u32 = 10_180;
     /// DescribeCluster: the deleted topics in the trash.

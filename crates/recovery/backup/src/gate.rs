@@ -57,10 +57,9 @@ pub(crate) fn pairs(settings: &Settings) -> Vec<(Str, Str)> {
 }
 
 /// Creates topics, one request for each: together they could exceed the controller's limits.
-pub(crate) async fn create(cluster: &Cluster, topic: NewTopic) -> Result<(), Error> {
-    for (name, result) in Admin::new(cluster).create_topics(vec![topic]).await? {
-        result.map_err(|error| Error::about(format!("cannot create topic {name}"), error))?;
-    }
+pub(crate) async fn create(cluster: &Cluster, topic: NewTopic, grows: bool) -> Result<(), Error> {
+    let about = format!("cannot create topic {}", topic.name);
+    Admin::new(cluster).create_copy(topic, grows).await.map_err(|it| Error::about(about, it))?;
     Ok(())
 }
 

@@ -190,7 +190,7 @@ fn the_secret_of_a_push_subscription_is_backed_up_only_with_a_passphrase() {
 }
 
 #[test]
-fn a_topic_that_is_restored_with_fewer_replicas_has_a_warning() {
+fn a_topic_that_is_restored_with_fewer_replicas_has_a_warning_and_grows() {
     run(1, async |world| {
         world.backup(&with_fragile_topic(world).await).await;
         let small = world.site("small", 1, &[]).await;
@@ -200,6 +200,10 @@ fn a_topic_that_is_restored_with_fewer_replicas_has_a_warning() {
         }
         let warnings = world.restore(&small, &renamed("orders", "c")).await.expect("a restore");
         assert!(warnings.concat().contains("replication factor of c from 3 to 1"), "{warnings:?}");
+        let view = small.nodes[0].as_ref().and_then(node::Node::broker_view).expect("a broker");
+        let image = view.image().expect("metadata");
+        let grows = |name| image.is_growing(image.topics.id(name).expect("a topic"));
+        assert_eq!(["a", "b", "c"].map(grows), [false, false, true]);
     });
 }
 

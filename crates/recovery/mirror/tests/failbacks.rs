@@ -8,6 +8,18 @@ use wire::Str;
 use crate::support::*;
 
 #[test]
+fn the_mirror_of_a_small_source_has_the_replicas_that_its_own_cluster_allows() {
+    run(1, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 3, &[]).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["first"]).await;
+        b.mirror(&a).await.in_sync().await;
+        let topics = b.cluster.snapshot(None).await.unwrap().topics;
+        assert_eq!(topics["t"].partitions[0].replica_nodes.len(), 3);
+    });
+}
+
+#[test]
 fn a_failback_keeps_the_topic_and_gives_out_no_offset_twice() {
     run(1, async |world| {
         let (a, b) = (world.site("a", 3, &[]).await, world.site("b", 1, &[]).await);

@@ -74,9 +74,32 @@ impl Admin {
         &self,
         topics: Vec<NewTopic>,
     ) -> CallFuture<'_, Vec<(Str, Result<Uuid, Error>)>> {
+        self.send_new_topics(topics.into_iter().map(creatable).collect())
+    }
+
+    /// Creates a copy of another cluster's topic. If it `grows`, Ottla adds replicas as brokers join, as
+    /// for a topic without a replication factor.
+    ///
+    /// # Errors
+    /// The request failed, or the topic is rejected.
+    pub fn create_copy(&self, topic: NewTopic, grows: bool) -> CallFuture<'_, Uuid> {
+        let mut topic = creatable(topic);
+        if grows {
+            topic.unknown_tagged_fields.push(wire::extension::tag::GROWS, wire::Bytes::new());
+        }
+        Box::pin(async move {
+            let mut results = self.send_new_topics(vec![topic]).await?;
+            results.pop().map_or(Ok(Uuid::ZERO), |(_, id)| id)
+        })
+    }
+
+    fn send_new_topics(
+        &self,
+        topics: Vec<CreatableTopic>,
+    ) -> CallFuture<'_, Vec<(Str, Result<Uuid, Error>)>> {
         Box::pin(async move {
             let request = CreateTopicsRequest {
-                topics: topics.into_iter().map(creatable).collect(),
+                topics,
                 timeout_ms: CHANGE_TIMEOUT_MS,
                 ..CreateTopicsRequest::default()
             };

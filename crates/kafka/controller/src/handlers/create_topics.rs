@@ -9,7 +9,7 @@ use metadata::{ConfigResource, Image, ResourceType};
 use requests::Operation::{Create, DescribeConfigs};
 use requests::{RequestContext, Resource, check_setting, error_map};
 use system_topics::settings::{MIRROR_LINK, restore_gate};
-use wire::extension::tag::CREATED_FOR_CLIENT;
+use wire::extension::tag::{CREATED_FOR_CLIENT, GROWS};
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use wire::messages::{CreateTopicsRequest, CreateTopicsResponse};
@@ -129,9 +129,13 @@ pub(super) fn no_manual_assignment() -> Error {
     Error::new(Reason::PolicyViolation, "Manual replica assignment is not available to tenants.")
 }
 
+fn has_tag(topic: &CreatableTopic, tag: u32) -> bool {
+    topic.unknown_tagged_fields.as_slice().iter().any(|it| it.0 == tag)
+}
+
 /// Whether the topic gets the exemptions that go with its name.
 fn is_of_service(context: &RequestContext, image: &Image, topic: &CreatableTopic) -> bool {
-    if topic.unknown_tagged_fields.as_slice().iter().any(|it| it.0 == CREATED_FOR_CLIENT) {
+    if has_tag(topic, CREATED_FOR_CLIENT) {
         return false;
     }
     let setting = |name: &str| topic.configs.iter().find(|it| *it.name == *name)?.value.as_deref();
@@ -154,6 +158,7 @@ fn new_topic(context: &RequestContext, image: &Image, topic: &CreatableTopic) ->
         configs: configs.map(|c| (c.name.detach(), c.value.as_ref().map(Str::detach))).collect(),
         may_describe_configs: context.may_unlogged(DescribeConfigs, Resource::Topic(&topic.name)),
         is_of_service: is_of_service(context, image, topic),
+        grows: has_tag(topic, GROWS),
     }
 }
 

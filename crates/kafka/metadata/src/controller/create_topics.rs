@@ -42,6 +42,8 @@ pub struct NewTopic {
     pub may_describe_configs: bool,
     /// True if the client is the service that has topics of such a name.
     pub is_of_service: bool,
+    /// True if only the number of brokers limits `replication_factor`, as for a restored topic.
+    pub grows: bool,
 }
 
 /// The replicas that a client chose for a partition.
@@ -137,10 +139,14 @@ impl Controller {
 
     /// Whether a new topic gets fewer replicas only because the cluster is still small.
     fn will_grow(&self, topic: &NewTopic, records: &[MetadataRecord]) -> bool {
-        let is_small = |record: &MetadataRecord| matches!(record, MetadataRecord::Partition(it) if it.replicas.len() < DEFAULT_REPLICAS);
-        topic.replication_factor == -1
+        let is_small = |record: &MetadataRecord| match record {
+            MetadataRecord::Partition(it) => it.replicas.len() < DEFAULT_REPLICAS,
+            _ => false,
+        };
+        let has_default = topic.replication_factor == -1
             && topic.assignments.is_empty()
-            && self.settings.given_replication_factor().is_none()
+            && self.settings.given_replication_factor().is_none();
+        (has_default || topic.grows)
             && self.image.cluster.grows_topics()
             && records.iter().any(is_small)
     }

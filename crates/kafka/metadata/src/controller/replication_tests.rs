@@ -34,6 +34,7 @@ fn new_topic(name: &str, replication_factor: i16) -> NewTopic {
         configs: Vec::new(),
         may_describe_configs: true,
         is_of_service: false,
+        grows: false,
     }
 }
 

@@ -288,6 +288,7 @@ fn create(world: &mut World, words: &Words<'_>) -> Vec<String> {
         configs: pairs(words.get("config").unwrap_or_default()),
         may_describe_configs: words.has("describe"),
         is_of_service: false,
+        grows: false,
     });
     let request = CreateTopics {
         topics: topics.collect(),

@@ -144,6 +144,7 @@ impl Branch<'_> {
         gate::create(
             cluster,
             NewTopic { name, assignment: self.assignment(), configs, ..NewTopic::default() },
+            false,
         )
         .await?;
         let (hold, key) = (is_compacted.then_some(hold), settings.get(ENCRYPTION_KEY));

@@ -27,7 +27,7 @@ impl Plan {
             assignment: Vec::new(),
             configs: gate::pairs(&closed),
         };
-        match gate::create(&self.cluster, new).await {
+        match gate::create(&self.cluster, new, topic.grows).await {
             // A client or a service has just created it, and it may still be empty.
             Err(error) if error.has_code(ErrorCode::TopicAlreadyExists) => {
                 Err(Error::Interrupted(error.to_string()))

@@ -136,6 +136,8 @@ pub struct TopicPlan {
     pub source: String,
     pub name: Str,
     pub replication_factor: i16,
+    /// Whether only the number of brokers limits its replication factor.
+    grows: bool,
     pub bytes: u64,
     pub state: TargetState,
     /// Why this topic cannot be restored, although the others are.

@@ -57,7 +57,9 @@ impl Plan {
                 let (copy, source) = (self.copy_at(origins[0]), &self.sources[origins[0].source]);
                 // A topic that had a replica on every broker was limited by its cluster.
                 let least = if copy.replication_factor >= source.summary.brokers { 3 } else { 1 };
-                let fitting = copy.replication_factor.max(least).min(brokers) as i16;
+                let wanted = copy.replication_factor.max(least);
+                let fitting = wanted.min(brokers) as i16;
+                topic.grows = self.options.replication_factor.is_none() && brokers < wanted;
                 topic.replication_factor = self.options.replication_factor.unwrap_or(fitting);
                 topic.row = system.classify(&name, copy.is_compacted, copy.partitions.len());
                 topic.has_gap = topic.keeps_name()
@@ -142,6 +144,7 @@ impl Plan {
             source: first.name.clone(),
             name: Str::copy_from(name),
             replication_factor: 1,
+            grows: false,
             bytes: 0,
             state: TargetState::Missing,
             failure,

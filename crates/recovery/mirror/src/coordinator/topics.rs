@@ -9,7 +9,7 @@ use wire::extension::tag::MIRROR_LINK;
 use wire::messages::CreatePartitionsRequest;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::offset_spec::LATEST;
-use wire::{ErrorCode, Str, Uuid};
+use wire::{ErrorCode, Str};
 
 use super::view::Views;
 use super::{Notes, standby};
@@ -200,12 +200,12 @@ async fn add(
         Some(ours) => (ours.id, adopt(context, name, (ours, theirs), &configs).await?),
         None => {
             let replicas = theirs.partitions.first().map_or(1, |it| it.replica_nodes.len());
-            // In a failback, a topic that is new on a small standby must not stay that weak.
-            let was_limited =
-                !context.link.continued.is_empty() && replicas >= remote.brokers.len();
+            // A topic with a replica on every broker is limited by its cluster, and may grow with it.
+            let was_limited = replicas >= remote.brokers.len();
             let wanted = if was_limited { replicas.max(layout::USUAL_REPLICAS) } else { replicas };
             let given = context.link.options.replication_factor;
             let factor = layout::replication_factor(&context.local, wanted).await?;
+            let grows = given.is_none() && usize::from(factor.unsigned_abs()) < wanted;
             configs.push((Str::from_static(GATE), Str::copy_from(&context.name)));
             let spec = NewTopic {
                 name: name.clone(),
@@ -216,10 +216,11 @@ async fn add(
             };
             let mut tiered = spec.clone();
             tiered.configs.extend(settings.tiering());
-            let created = match create_topic(context, tiered).await {
+            let admin = Admin::new(&context.local);
+            let created = match admin.create_copy(tiered, grows).await {
                 // This cluster may have no tiered storage, which the status then says.
                 Err(client_core::Error::Refused { code: ErrorCode::InvalidConfig, .. }) => {
-                    create_topic(context, spec).await
+                    admin.create_copy(spec, grows).await
                 }
                 created => created,
             };
@@ -248,11 +249,6 @@ async fn add(
         has_own_retention: context.link.own_retention.contains(name.as_str()),
         ..Topic::default()
     })
-}
-
-async fn create_topic(context: &Context, spec: NewTopic) -> Result<Uuid, client_core::Error> {
-    let mut created = Admin::new(&context.local).create_topics(vec![spec]).await?;
-    created.pop().map_or(Ok(Uuid::ZERO), |(_, id)| id)
 }
 
 /// Takes over a topic that is empty, that the link has created, or that it was told to continue.
