@@ -188,8 +188,10 @@ impl Node {
         };
         watch.show_control(env, &cluster);
         Box::pin(watch.inherit(env, &config.load_full())).await;
-        let growth =
-            broker.as_ref().and_then(|_| growth::start(env, &config, &resources, &cluster));
+        let failure = Arc::clone(&watch.port.growth_failure);
+        let growth = broker
+            .as_ref()
+            .and_then(|_| growth::start(env, &config, &resources, &cluster, failure));
         let write = |queue| AuditTopic::start(env, &config.load(), cluster.metadata.cell(), queue);
         Ok(Self {
             audit_topic: audit_queue.map(write).transpose()?,

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, Cluster, NewTopic, StateTopic};
+use client_core::{AclRule, Admin, ClientConfig, Cluster, NewTopic, ResourcePattern, StateTopic};
 use config::ServerConfig;
 use env::{Env, Sim, SimNode};
 use metadata::ResourceType;
 use node::Node;
-use wire::{ErrorCode, Str};
+use wire::{ErrorCode, Str, acl};
 
 use crate::support::*;
 
@@ -84,10 +84,11 @@ fn topics_created_while_a_broker_is_down_have_three_replicas() {
     });
 }
 
-/// How many partitions of a topic each of the first three brokers leads.
-async fn leaders(cluster: &Cluster, name: &'static str) -> [usize; 3] {
+/// How many partitions of a topic each broker from 1 to `N` leads.
+async fn leaders<const N: usize>(cluster: &Cluster, name: &'static str) -> [usize; N] {
     let metadata = cluster.metadata(Some(&[name.into()])).await.expect("an answer");
-    [1, 2, 3].map(|id| metadata.topics[0].partitions.iter().filter(|it| it.leader_id == id).count())
+    let partitions = &metadata.topics[0].partitions;
+    std::array::from_fn(|at| partitions.iter().filter(|it| it.leader_id == at as i32 + 1).count())
 }
 
 async fn min_isr(cluster: &Cluster, name: &'static str) -> usize {
@@ -126,7 +127,7 @@ fn topics_without_a_replication_factor_grow_with_each_broker() {
             }
         }
         assert_eq!(in_sync(&cluster, "chosen").await, 1);
-        assert_eq!(leaders(&cluster, "__consumer_offsets").await, [4; 3]);
+        assert_eq!(leaders::<3>(&cluster, "__consumer_offsets").await, [4; 3]);
     });
 }
 
@@ -156,12 +157,12 @@ fn the_coordinators_spread_over_brokers_that_could_not_lead_at_first() {
         hosts[1..].iter().for_each(SimNode::kill);
         env.sleep(SETTLE).await;
         let cluster = create_topics(&env, &["orders"]).await;
-        assert_eq!(leaders(&cluster, "__consumer_offsets").await, [6, 0, 0]);
+        assert_eq!(leaders::<3>(&cluster, "__consumer_offsets").await, [6, 0, 0]);
         for id in [2, 3] {
             nodes.push(start_node_with(&hosts[id - 1], id, settings).await);
         }
         env.sleep(SETTLE).await;
-        assert_eq!(leaders(&cluster, "__consumer_offsets").await, [2; 3]);
+        assert_eq!(leaders::<3>(&cluster, "__consumer_offsets").await, [2; 3]);
     });
 }
 
@@ -194,6 +195,96 @@ fn a_topic_grows_at_a_limited_rate_and_only_where_there_is_room() {
         env.sleep(SETTLE * 3).await;
         assert_eq!(in_sync(&cluster, "t").await, 2);
         assert_eq!(throttle(&first), None);
+    });
+}
+
+#[test]
+fn the_throttle_of_a_broker_that_has_crashed_is_removed() {
+    for operators_rate in [None, Some("150000")] {
+        on_three_hosts(4, async |hosts, user| {
+            let rate = |bytes| [("balancer.throttle.bytes.per.second", bytes)];
+            let first = start_node_with(&hosts[0], 1, &rate("100000")).await;
+            let env = user.start();
+            let cluster = create_topics(&env, &["t"]).await;
+            for _ in 0..12 {
+                produce(&cluster, &"x".repeat(500_000)).await;
+            }
+            if let Some(rate) = operators_rate {
+                set_for_all_brokers(&cluster, "leader.replication.throttled.rate", rate).await;
+            }
+            let _second = start_node(&hosts[1], 2).await;
+            env.sleep(Duration::from_secs(10)).await;
+            assert!(has_throttled_replicas(&first));
+
+            hosts[0].kill();
+            let first = start_node_with(&hosts[0], 1, &rate("200000")).await;
+            env.sleep(SETTLE * 5).await;
+            assert_eq!(in_sync(&cluster, "t").await, 2);
+            assert_eq!(throttle(&first).as_deref(), operators_rate);
+            assert!(!has_throttled_replicas(&first));
+        });
+    }
+}
+
+fn has_throttled_replicas(node: &Node) -> bool {
+    let image = node.broker_view().expect("a broker").image().expect("metadata");
+    let lists = reassignment::throttle::REPLICAS;
+    lists.iter().any(|name| image.configs.value(ResourceType::Topic, "t", name).is_some())
+}
+
+#[test]
+fn a_copy_of_a_topic_grows_if_only_the_cluster_has_limited_it() {
+    on_three_hosts(6, async |hosts, user| {
+        let _first = start_node(&hosts[0], 1).await;
+        let env = user.start();
+        let cluster = create_topics(&env, &["orders"]).await;
+        for (name, grows) in [("limited", true), ("chosen", false)] {
+            let topic =
+                NewTopic { name: name.into(), replication_factor: Some(1), ..NewTopic::default() };
+            Admin::new(&cluster).create_copy(topic, grows).await.expect("a topic");
+        }
+        let _others = [start_node(&hosts[1], 2).await, start_node(&hosts[2], 3).await];
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "limited").await, 3);
+        assert_eq!(in_sync(&cluster, "chosen").await, 1);
+    });
+}
+
+#[test]
+fn a_broker_reports_that_acls_keep_it_from_adding_replicas() {
+    let settings = &[
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ];
+    on_three_hosts(7, async |hosts, user| {
+        let first = start_node_with(&hosts[0], 1, settings).await;
+        let env = user.start();
+        let cluster = create_topics(&env, &["orders"]).await;
+        let orders = ResourcePattern {
+            resource_type: acl::TOPIC,
+            name: "orders".into(),
+            pattern_type: acl::LITERAL,
+        };
+        let allow = async |principal: &'static str| {
+            let rule = AclRule {
+                principal: principal.into(),
+                host: "*".into(),
+                operation: acl::ALL,
+                permission: acl::ALLOW,
+            };
+            Admin::new(&cluster).create_acls(&orders, &[rule]).await.expect("an ACL");
+        };
+        let failure = || first.broker_view()?.metrics.vitals()?.growth_failure;
+        allow("User:ann").await;
+        let _second = start_node_with(&hosts[1], 2, settings).await;
+        env.sleep(SETTLE).await;
+        assert!(failure().is_some_and(|it| it.contains("may not describe")), "{:?}", failure());
+        assert_eq!(in_sync(&cluster, "__consumer_offsets").await, 2, "the other topics grow");
+
+        allow("User:ANONYMOUS").await;
+        env.sleep(SETTLE * 3).await;
+        assert_eq!(failure(), None);
+        assert_eq!(in_sync(&cluster, "orders").await, 2);
     });
 }
 
@@ -248,6 +339,39 @@ async fn start_member(host: &SimNode, id: usize, more: &[(&str, &str)]) -> Node 
     let mut settings = vec![("balancer.heal.broker.failure.threshold.ms", "40000")];
     settings.extend(more);
     launch(host.start(), member_configuration(id, "n1:9093", &settings)).await
+}
+
+/// Starts `N` nodes, each `pause` after the other. Returns their leaders of `__consumer_offsets`.
+fn leaders_of_new_cluster<const N: usize>(pause: Duration, has_application: bool) -> [usize; N] {
+    let sim = Sim::new(8);
+    let hosts = Vec::from_iter((1..=N).map(|id| sim.node(&format!("n{id}"))));
+    let user = sim.node("user");
+    sim.block_on(async {
+        let (env, mut nodes) = (user.start(), Vec::new());
+        let settings = &[("offsets.topic.num.partitions", "12")];
+        nodes.push(start_member(&hosts[0], 1, settings).await);
+        let cluster = create_topics(&env, if has_application { &["orders"] } else { &[] }).await;
+        for (host, id) in hosts.iter().zip(1..).skip(1) {
+            env.sleep(pause).await;
+            nodes.push(start_member(host, id, settings).await);
+        }
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "__consumer_offsets").await, 3);
+        leaders(&cluster, "__consumer_offsets").await
+    })
+}
+
+#[test]
+fn a_new_cluster_starts_balanced() {
+    for pause in [Duration::ZERO, SETTLE] {
+        assert_eq!(leaders_of_new_cluster::<3>(pause, false), [4; 3], "{pause:?}");
+        assert_eq!(leaders_of_new_cluster::<4>(pause, false), [3; 4], "{pause:?}");
+    }
+}
+
+#[test]
+fn a_cluster_in_use_moves_no_replica_to_its_fourth_broker() {
+    assert_eq!(leaders_of_new_cluster::<4>(SETTLE, true), [4, 4, 4, 0]);
 }
 
 fn client_of_fourth(env: &Env) -> Cluster {

@@ -65,6 +65,7 @@ impl State {
         condition.topics_awaiting_replicas.extend(waiting.cloned());
         condition.unchecked_accounts =
             vitals.unchecked_accounts.as_ref().map(|it| (it.count as u64, it.reason.clone()));
+        condition.growth_failure.clone_from(&vitals.growth_failure);
         condition.uncleanable.clear();
         condition.uncleanable.extend(vitals.uncleanable.iter().take(TOPICS_MAX).cloned());
         condition.producer_ids =

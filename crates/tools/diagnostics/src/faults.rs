@@ -66,7 +66,6 @@ const EXCEPTED_MODULES: &[&str] = &[
 pub(crate) const WARNINGS: &[&str] = &[
     "cannot flush the change history",
     "cannot load the LDAP groups",
-    "cannot raise the replication factor of",
     "cannot rebuild the indexes of",
     "cannot record the sent alerts",
     "cannot refresh the JWKS",

@@ -47,6 +47,8 @@ pub struct Condition {
     pub logged_faults: Vec<LoggedFault>,
     /// How many LDAP accounts keep their access without the directory's confirmation, and why.
     pub unchecked_accounts: Option<(u64, String)>,
+    /// Why it cannot give replicas to the topics that grow with the cluster.
+    pub growth_failure: Option<String>,
     /// By the stored name of a deleted user.
     pub left_acls: BTreeMap<String, LeftAcls>,
     /// The deleted source connectors of the cluster's own worker that still have offsets.

@@ -438,6 +438,12 @@ kinds! {
         "Their users keep their connections and jobs. Check the directory, and what its search \
          account may read. If the accounts are really gone, use ottla user disable.",
         command: "ottla doctor";
+    // The broker tries again every minute.
+    TopicsCannotGrow: Warning in "node" after 150, rules [] by "",
+        "Broker {} cannot add replicas to the topics that have too few",
+        "If it is not authorized, add the brokers' principal to super.users of every node. Or add \
+         the replicas yourself with ottla cluster grow.",
+        impact: Unaffected, command: "ottla cluster grow --all";
     // A new broker gets its secrets within moments.
     BrokerLacksAccess: Warning in "node" after 10, rules [] by "",
         "Broker {} cannot use something that the cluster needs",

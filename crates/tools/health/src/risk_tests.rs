@@ -153,6 +153,16 @@ fn a_disk_alerts_two_hours_before_it_is_full_and_does_not_flap() {
 }
 
 #[test]
+fn topics_that_cannot_grow_are_a_problem_after_several_attempts() {
+    let mut site = Site::new();
+    site.broker(1).growth_failure = Some("not authorized".to_owned());
+    assert!(site.at(0).is_empty() && site.at(120).is_empty());
+    assert_eq!(site.at(150), ["TopicsCannotGrow node/1/growth"]);
+    site.broker(1).growth_failure = None;
+    assert!(site.at(160).is_empty());
+}
+
+#[test]
 fn unchecked_ldap_accounts_are_a_problem_until_the_directory_confirms_them() {
     let mut site = Site::new();
     site.broker(2).unchecked_accounts = Some((3, "the directory has failed".to_owned()));

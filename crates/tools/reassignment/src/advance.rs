@@ -25,6 +25,29 @@ pub async fn advance(
     moves: &[Move],
     rate: u64,
 ) -> Result<usize, Error> {
+    advance_as(admin, survey, moves, rate, throttle::COMMAND).await
+}
+
+/// The same as [`advance`], for the topics that grow with the cluster.
+///
+/// # Errors
+/// The cluster refuses a move or does not answer.
+pub async fn advance_growth(
+    admin: &Admin,
+    survey: &Survey,
+    moves: &[Move],
+    rate: u64,
+) -> Result<usize, Error> {
+    advance_as(admin, survey, moves, rate, throttle::GROWTH).await
+}
+
+async fn advance_as(
+    admin: &Admin,
+    survey: &Survey,
+    moves: &[Move],
+    rate: u64,
+    mark: &str,
+) -> Result<usize, Error> {
     let begun = survey.begun();
     let key = |change: &Move| (change.topic.clone(), change.index);
     let waiting: Vec<&Move> = moves.iter().filter(|it| !begun.contains_key(&key(it))).collect();
@@ -41,8 +64,8 @@ pub async fn advance(
     if !large.is_empty() {
         // The records of partitions that have arrived would go on using up the throttle.
         throttle::lift(admin).await?;
-        throttle::limit(admin, rate).await?;
-        throttle::cover(admin, &large).await?;
+        throttle::limit_as(admin, rate, mark).await?;
+        throttle::cover_as(admin, &large, mark).await?;
     }
     let targets = large.iter().chain(small).map(|change| (key(change), Some(change.to.clone())));
     let targets: Partitions<Option<Vec<i32>>> = targets.collect();

@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use sorting::{CollectMap as _, SharedSort as _};
 
 use crate::layout::{Layout, Move};
+use crate::shares::Shares;
 use crate::{leaders, successors};
 
 /// A disk may hold this share more or less than the average: one in so many.
 const TOLERANCE: u64 = 10;
 
 /// Plans the moves that balance a cluster. No partition gets more or fewer replicas, and no two
-/// share a rack where that can be avoided. For a balanced cluster there is none.
+/// share a rack where that can be avoided. No broker is given much more than its share of a topic. For
+/// a balanced cluster there is none.
 pub fn balance(layout: &Layout) -> Vec<Move> {
     let mut wanted = layout.clone();
     spread_over_racks(&mut wanted);
@@ -68,8 +70,10 @@ fn spread_over_disks(layout: &mut Layout) {
         return;
     }
     let average = disks.keys().map(|id| layout.load(*id)).sum::<u64>() / disks.len() as u64;
-    while let Some((at, from, to)) = next_move(layout, &disks, average) {
+    let mut shares = Shares::of(layout);
+    while let Some((at, from, to)) = next_move(layout, &disks, &shares, average) {
         let partition = &layout.partitions()[at];
+        shares.note_move(&partition.topic, from, to);
         let entry = (partition.weight(), at);
         let replace = |id: &i32| if *id == from { to } else { *id };
         let replicas = partition.replicas.iter().map(replace).collect();
@@ -85,7 +89,12 @@ fn spread_over_disks(layout: &mut Layout) {
 
 /// Returns a partition with the broker that it leaves and the one that it goes to: from the fullest
 /// disk that can give anything to the emptiest that can take it.
-fn next_move(layout: &Layout, disks: &Disks, average: u64) -> Option<(usize, i32, i32)> {
+fn next_move(
+    layout: &Layout,
+    disks: &Disks,
+    shares: &Shares,
+    average: u64,
+) -> Option<(usize, i32, i32)> {
     let mut ids: Vec<i32> = disks.keys().copied().collect();
     ids.shared_sort_by_key(|id| (layout.load(*id), *id));
     let (low, high) = (average - average / TOLERANCE, average + average / TOLERANCE);
@@ -95,7 +104,7 @@ fn next_move(layout: &Layout, disks: &Disks, average: u64) -> Option<(usize, i32
             if (full <= high && empty >= low) || full <= empty {
                 break;
             }
-            if let Some(at) = best_partition(layout, disks, average, (*from, *to)) {
+            if let Some(at) = best_partition(layout, disks, shares, average, (*from, *to)) {
                 return Some((at, *from, *to));
             }
         }
@@ -108,6 +117,7 @@ fn next_move(layout: &Layout, disks: &Disks, average: u64) -> Option<(usize, i32
 fn best_partition(
     layout: &Layout,
     disks: &Disks,
+    shares: &Shares,
     average: u64,
     (from, to): (i32, i32),
 ) -> Option<usize> {
@@ -115,10 +125,8 @@ fn best_partition(
     let fits = full.saturating_sub(average).min(average.saturating_sub(empty));
     let disk = disks.get(&from)?;
     let may_move = |entry: &&(u64, usize)| {
-        let replicas = &layout.partitions()[entry.1].replicas;
-        let replace = |id: &i32| if *id == from { to } else { *id };
-        let moved: Vec<i32> = replicas.iter().map(replace).collect();
-        !replicas.contains(&to) && layout.crowding(&moved) <= layout.crowding(replicas)
+        shares.has_room(&layout.partitions()[entry.1].topic, to)
+            && layout.moved(entry.1, from, to).is_some()
     };
     let smaller = disk.range(..=(fits, usize::MAX)).rev().find(may_move);
     let largest = (full - empty) / 4 * 3;
@@ -208,6 +216,21 @@ mod tests {
         assert!((40..=45).contains(&copies.count()), "a quarter of 180 replicas, less a tenth");
         for id in 1..=4 {
             assert!((14..=16).contains(&leads(&after, id)), "{id} leads {}", leads(&after, id));
+        }
+    }
+
+    #[test]
+    fn an_emptied_broker_does_not_get_all_partitions_of_a_topic() {
+        for count in 2..=12 {
+            let brokers = (1..=3).map(|id| broker(id, "")).collect();
+            let others = (0..60).map(|at| partition(at, &[1, 2], 0));
+            let single = (0..count)
+                .map(|at| Partition { topic: "single".into(), ..partition(at, &[1 + at % 2], 1) });
+            let layout = Layout::new(brokers, others.chain(single).collect());
+            let after = layout.after(&balance(&layout));
+            let moved = after.partitions().iter().filter(|it| it.replicas == [3]).count();
+            assert!(moved <= count as usize / 2, "{moved} of {count}");
+            assert!(after.load(3) * 10 >= after.load(1) * 8, "{:?}", loads(&after));
         }
     }
 

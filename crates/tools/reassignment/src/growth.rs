@@ -7,6 +7,7 @@ use wire::Str;
 
 use crate::layout::{Layout, Move, Partition};
 use crate::leaders;
+use crate::shares::Shares;
 
 /// What a topic lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub enum Need {
     SameReplicas(usize),
     /// It has its replicas, but too few of their brokers lead.
     Leaders,
+    /// It has its replicas, and all brokers should hold and lead equal shares of them.
+    Brokers,
 }
 
 /// Adds replicas as far as the bytes of `room` suffice on each broker, and as `may_take` allows a topic
@@ -62,8 +65,43 @@ pub fn grow(
         }
         wanted.set(at, replicas);
     }
+    for (topic, _) in needs.iter().filter(|(_, need)| **need == Need::Brokers) {
+        spread_replicas(&mut wanted, topic, &mut room, &|id| may_take(topic, id));
+    }
     spread_leaders(&mut wanted, &may_change_leader);
     layout.moves_to(&wanted)
+}
+
+/// Moves replicas of a topic to the brokers that have the fewest, as far as racks and room allow.
+fn spread_replicas(
+    layout: &mut Layout,
+    topic: &Str,
+    room: &mut BTreeMap<i32, u64>,
+    may_take: &dyn Fn(i32) -> bool,
+) {
+    let mut shares = Shares::of(layout);
+    let brokers = layout.brokers().filter(|it| it.takes_replicas() && may_take(it.id));
+    let mut brokers = Vec::from_iter(brokers.map(|it| it.id));
+    for at in 0..layout.partitions().len() {
+        if layout.partitions()[at].topic != *topic {
+            continue;
+        }
+        let bytes = layout.partitions()[at].bytes;
+        // Each move makes the shares more even, so this ends.
+        loop {
+            let count = |id: i32| shares.count(topic, id);
+            brokers.shared_sort_by_key(|id| count(*id));
+            let targets = brokers.iter().filter(|id| room.get(*id).is_some_and(|it| *it > bytes));
+            let next = targets
+                .flat_map(|to| brokers.iter().rev().map(move |from| (*from, *to)))
+                .filter(|(from, to)| count(*from) > count(*to) + 1)
+                .find_map(|(from, to)| Some((from, to, layout.moved(at, from, to)?)));
+            let Some((from, to, replicas)) = next else { break };
+            shares.note_move(topic, from, to);
+            room.entry(to).and_modify(|room| *room -= bytes);
+            layout.set(at, replicas);
+        }
+    }
 }
 
 /// The other partitions count too, but keep their leaders: the planner sees no other replica of them.
@@ -152,6 +190,22 @@ mod tests {
         let layout = Layout::new(brokers, (0..4).map(|index| partition(index, &[1], 1)).collect());
         let moves = plan(&layout, Need::SameReplicas(3), &[99; 5]);
         assert_eq!(Vec::from_iter(moves.iter().map(|it| &it.to[..])), [[1, 2, 3]; 4]);
+    }
+
+    #[test]
+    fn further_brokers_get_equal_shares_of_replicas_and_leaders() {
+        for count in [4, 5, 6] {
+            let brokers = (1..=count).map(|id| broker(id, "")).collect();
+            let partitions = (0..60).map(|index| partition(index, &[1, 2, 3], 0));
+            let layout = Layout::new(brokers, partitions.collect());
+            let after = layout.after(&plan(&layout, Need::Brokers, &[9; 6]));
+            for id in 1..=count {
+                let held = after.partitions().iter().filter(|it| it.replicas.contains(&id));
+                assert_eq!(held.clone().count(), 180 / count as usize, "{id} of {count}");
+                assert_eq!(held.filter(|it| it.replicas[0] == id).count(), 60 / count as usize);
+            }
+            assert_eq!(plan(&after, Need::Brokers, &[9; 6]), []);
+        }
     }
 
     #[test]

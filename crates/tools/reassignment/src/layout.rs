@@ -115,6 +115,21 @@ impl Layout {
         self.brokers.get(&id).is_some_and(|broker| broker.is_up)
     }
 
+    pub(crate) fn takes_replicas(&self, id: i32) -> bool {
+        self.brokers.get(&id).is_some_and(Broker::takes_replicas)
+    }
+
+    /// Returns the replicas of a partition with `to` in the place of `from`. `None` unless it is on
+    /// `from` and not on `to`, or if more of its replicas would share a rack.
+    pub(crate) fn moved(&self, at: usize, from: i32, to: i32) -> Option<Vec<i32>> {
+        let replicas = &self.partitions[at].replicas;
+        if !replicas.contains(&from) || replicas.contains(&to) {
+            return None;
+        }
+        let moved = Vec::from_iter(replicas.iter().map(|id| if *id == from { to } else { *id }));
+        (self.crowding(&moved) <= self.crowding(replicas)).then_some(moved)
+    }
+
     /// Replaces the replicas of a partition.
     pub(crate) fn set(&mut self, at: usize, replicas: Vec<i32>) {
         let partition = &mut self.partitions[at];
@@ -169,7 +184,7 @@ impl Layout {
             let id = replicas[*place];
             let mut others = replicas.to_vec();
             others.remove(*place);
-            let is_in_use = self.brokers.get(&id).is_some_and(Broker::takes_replicas);
+            let is_in_use = self.takes_replicas(id);
             let fullest = std::cmp::Reverse((self.load(id), *place));
             (is_in_use, self.crowding(&others), *place == 0, fullest)
         };

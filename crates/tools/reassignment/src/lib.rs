@@ -15,6 +15,7 @@ mod new_topic;
 pub mod pace;
 mod replicas;
 mod restart;
+mod shares;
 pub mod status;
 mod successors;
 mod survey;
@@ -22,7 +23,7 @@ mod survey;
 mod testing;
 pub mod throttle;
 
-pub use advance::{CHANGES_MAX, COPIES_MAX, advance};
+pub use advance::{CHANGES_MAX, COPIES_MAX, advance, advance_growth};
 pub use balance::balance;
 pub use cordon::{set_cordon, uncordon_absent};
 pub use growth::{Need, grow};

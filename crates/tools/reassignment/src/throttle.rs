@@ -3,7 +3,8 @@
 //! An operator uses the same settings, and a command can be killed at any time. So the cluster itself
 //! has to tell whose a limit is: every number that is set here begins with a zero, which changes
 //! nothing for the brokers. What begins otherwise is left alone. The balancer's numbers begin with two
-//! zeros. A command replaces its rate, and leaves its replicas alone.
+//! zeros. A command replaces its rate, and leaves its replicas alone. Those of topics that grow with the
+//! cluster begin with three, so that any broker can remove them; a command treats them as its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,9 +22,13 @@ pub const RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 pub const REPLICAS: [&str; 2] = [LEADER_THROTTLED_REPLICAS, FOLLOWER_THROTTLED_REPLICAS];
 
+/// What the numbers of a command begin with, and those of a topic's growth.
+pub(crate) const COMMAND: &str = "0";
+pub(crate) const GROWTH: &str = "000";
+
 /// A throttled replica, as it stands in the setting of its topic.
-fn entry(index: i32, broker: i32) -> String {
-    format!("{index}:0{broker}")
+fn entry(index: i32, broker: i32, mark: &str) -> String {
+    format!("{index}:{mark}{broker}")
 }
 
 /// Returns the partition of a throttled replica that was set here.
@@ -38,15 +43,27 @@ fn own_entry(entry: &str) -> Option<i32> {
 /// # Errors
 /// The cluster refuses or does not answer.
 pub async fn limit(admin: &Admin, rate: u64) -> Result<(), Error> {
-    let rate = Str::from(format!("0{rate}"));
+    limit_as(admin, rate, COMMAND).await
+}
+
+/// The same as [`limit`], for the topics that grow with the cluster.
+///
+/// # Errors
+/// The cluster refuses or does not answer.
+pub async fn limit_growth(admin: &Admin, rate: u64) -> Result<(), Error> {
+    limit_as(admin, rate, GROWTH).await
+}
+
+pub(crate) async fn limit_as(admin: &Admin, rate: u64, mark: &str) -> Result<(), Error> {
+    let rate = Str::from(format!("{mark}{rate}"));
     let may_replace = |old: &str| is_own(old) || is_of_balancer(old);
     change_rates(admin, |old| old.is_none_or(may_replace).then(|| ConfigChange::Set(rate.clone())))
         .await
 }
 
-/// The rate of a brokers' setting, if [`limit`] has set it.
-pub fn own_rate(value: &str) -> Option<u64> {
-    is_own(value).then(|| value.parse().ok())?
+/// Whether a rate, or the broker of a throttled replica, was set for a topic's growth.
+pub fn is_of_growth(number: &str) -> bool {
+    number.len() > GROWTH.len() && number.starts_with(GROWTH)
 }
 
 fn is_own(number: &str) -> bool {
@@ -59,7 +76,7 @@ pub fn of_balancer(number: impl std::fmt::Display) -> String {
 }
 
 pub fn is_of_balancer(number: &str) -> bool {
-    number.len() > 2 && number.starts_with("00")
+    number.len() > 2 && number.starts_with("00") && !is_of_growth(number)
 }
 
 async fn change_rates(
@@ -88,11 +105,15 @@ async fn change_rates(
 /// # Errors
 /// The cluster refuses or does not answer.
 pub async fn cover(admin: &Admin, moves: &[Move]) -> Result<(), Error> {
+    cover_as(admin, moves, COMMAND).await
+}
+
+pub(crate) async fn cover_as(admin: &Admin, moves: &[Move], mark: &str) -> Result<(), Error> {
     let mut topics: BTreeMap<Str, [BTreeSet<String>; 2]> = BTreeMap::new();
     for change in moves.iter().filter(|change| change.copies_records()) {
         let [leaders, followers] = topics.entry(change.topic.clone()).or_default();
-        leaders.extend(change.from.iter().map(|id| entry(change.index, *id)));
-        followers.extend(change.added().map(|id| entry(change.index, id)));
+        leaders.extend(change.from.iter().map(|id| entry(change.index, *id, mark)));
+        followers.extend(change.added().map(|id| entry(change.index, id, mark)));
     }
     let asked: Vec<Str> = topics.keys().cloned().collect();
     let settings = topic_settings(admin, &asked, &REPLICAS).await?;
@@ -178,8 +199,15 @@ mod tests {
 
     #[test]
     fn limits_tell_whose_they_are() {
-        assert_eq!(own_entry(&entry(12, 3)), Some(12));
-        assert_eq!(own_entry(&entry(0, 0)), Some(0));
+        for mark in [COMMAND, GROWTH] {
+            assert_eq!(own_entry(&entry(12, 3, mark)), Some(12));
+            assert_eq!(own_entry(&entry(0, 0, mark)), Some(0));
+        }
+        for number in [0, 1, 1_000] {
+            let marked = [COMMAND, "00", GROWTH].map(|mark| format!("{mark}{number}"));
+            assert_eq!(marked.each_ref().map(|it| is_of_balancer(it)), [false, true, false]);
+            assert_eq!(marked.each_ref().map(|it| is_of_growth(it)), [false, false, true]);
+        }
         for operators in ["12:3", "0:0", "*", "", "1:10"] {
             assert_eq!(own_entry(operators), None, "{operators}");
         }

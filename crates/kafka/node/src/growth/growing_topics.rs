@@ -71,8 +71,14 @@ impl<'a> GrowingTopics<'a> {
         Self { config, names: Names::of(|setting| config.static_config().get(setting)) }
     }
 
-    /// `usable` are the brokers that take replicas.
-    pub(super) fn shortage(&self, image: &Image, usable: &[i32]) -> Shortage {
+    /// Whether no application has a topic yet.
+    pub(super) fn is_cluster_new(&self, image: &Image) -> bool {
+        image.topics.iter().all(|topic| self.replicas_of_internal(&topic.name).is_some())
+    }
+
+    /// `usable` are the brokers that take replicas. A cluster that `is_new` spreads its internal topics
+    /// over all of them.
+    pub(super) fn shortage(&self, image: &Image, usable: &[i32], is_new: bool) -> Shortage {
         let mut shortage = Shortage::default();
         let prioritized = topics_with_priorities(image);
         for topic in image.topics.iter() {
@@ -87,7 +93,8 @@ impl<'a> GrowingTopics<'a> {
             let is_lopsided = is_lopsided(topic, usable);
             let is_small =
                 |it: &Partition| it.replicas.len() < DEFAULT_REPLICAS || it.is_reassigning();
-            if !is_lopsided && !led().any(|(_, it)| is_small(it)) {
+            let is_uneven = is_new && is_uneven(topic, usable);
+            if !is_lopsided && !is_uneven && !led().any(|(_, it)| is_small(it)) {
                 continue;
             }
             let internal = self.replicas_of_internal(&topic.name);
@@ -108,6 +115,8 @@ impl<'a> GrowingTopics<'a> {
                 let is_together = prioritized.contains(topic.name.as_str());
                 let need = if is_together { Need::SameReplicas } else { Need::Replicas };
                 shortage.needs.insert(topic.name.clone(), need(wanted));
+            } else if is_uneven && internal.is_some() {
+                shortage.needs.insert(topic.name.clone(), Need::Brokers);
             } else if is_lopsided && internal.is_some() {
                 shortage.needs.insert(topic.name.clone(), Need::Leaders);
             }
@@ -165,6 +174,19 @@ fn topics_with_priorities(image: &Image) -> BTreeSet<&str> {
 
 fn at_most(given: Option<i16>) -> usize {
     given.map_or(DEFAULT_REPLICAS, |count| usize::from(count.unsigned_abs()).min(DEFAULT_REPLICAS))
+}
+
+/// Whether a topic has its three replicas, and some brokers lead too many of its partitions.
+fn is_uneven(topic: &Topic, usable: &[i32]) -> bool {
+    let partitions = || topic.partitions().map(|(_, it)| it);
+    let is_settled = |it: &Partition| {
+        it.replicas.len() == DEFAULT_REPLICAS
+            && !it.is_reassigning()
+            && it.replicas.iter().all(|id| usable.contains(id))
+    };
+    let leads = |id: &i32| partitions().filter(|it| it.preferred_replica() == *id).count();
+    let extremes = || usable.iter().map(leads).max().zip(usable.iter().map(leads).min());
+    partitions().all(is_settled) && extremes().is_some_and(|(most, least)| most > least + 1)
 }
 
 /// Whether a topic still has the leaders of its creation, when some of its brokers had registered but

@@ -13,6 +13,7 @@ use config::{Origin, ServerConfig};
 use controller::Metadata;
 use env::{Env, Task};
 use metadata::Image;
+use parking_lot::Mutex;
 
 use self::voter::Newcomer;
 use crate::cluster_metadata::ClusterMetadata;
@@ -20,11 +21,15 @@ use crate::inter_broker::InterBroker;
 use crate::resources::Resources;
 use crate::settings;
 
+/// Why the last attempt to add replicas has failed.
+pub(crate) type Failure = Arc<Mutex<Option<String>>>;
+
 struct Growth {
     env: Env,
     config: Arc<ArcSwap<ServerConfig>>,
     metadata: Metadata,
     brokers: InterBroker,
+    failure: Failure,
 }
 
 /// Starts the task of a broker.
@@ -33,6 +38,7 @@ pub(crate) fn start(
     live_config: &Arc<ArcSwap<ServerConfig>>,
     resources: &Resources,
     cluster: &ClusterMetadata,
+    failure: Failure,
 ) -> Option<Task<()>> {
     let config = live_config.load_full();
     let growth = Growth {
@@ -41,6 +47,7 @@ pub(crate) fn start(
         metadata: cluster.metadata.clone(),
         // The broker has started, so these settings are valid.
         brokers: InterBroker::of(&config).ok()?,
+        failure,
     };
     // The node that formed the cluster lists itself as a voter, also after it was replaced. Whoever has
     // named the controllers in a file also chooses the voters.

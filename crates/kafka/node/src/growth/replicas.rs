@@ -1,17 +1,18 @@
 //! Adds replicas to the topics that were created while the cluster had fewer than three brokers, and
-//! spreads their leaders over the new brokers.
+//! spreads their leaders over the new brokers. While no application has a topic, further brokers get
+//! their share of the internal topics too, so that a new cluster starts balanced.
 //!
 //! The active broker with the lowest ID does this after every change of the brokers, until no replica is
 //! missing. Each pass begins with what the metadata shows, so another broker can take over at any time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client_core::{Admin, ConfigChange, Error, TOPIC_RESOURCE};
 use config::ServerConfig;
 use metadata::{BrokerRegistration, DEFAULT_REPLICAS, Image, ResourceType};
 use reassignment::{MIN_IN_SYNC, Move, Need, Survey, throttle};
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use super::Growth;
 use super::growing_topics::{GrowingTopics, Key, Shortage};
@@ -28,10 +29,8 @@ const BATCH_PAUSE: Duration = Duration::from_millis(200);
 struct Progress {
     /// The partitions that move, each with the lowest partition epoch at which the move has begun.
     moving: BTreeMap<Key, i32>,
-    /// Whether a throttle may be left to remove.
-    may_throttle: bool,
-    /// The rate that this broker has last asked for.
-    rate: Option<u64>,
+    /// Whether the cluster had no topic of an application when its brokers last changed.
+    is_new: bool,
 }
 
 pub(super) async fn run(growth: &Growth) {
@@ -40,11 +39,14 @@ pub(super) async fn run(growth: &Growth) {
     let mut brokers = Vec::new();
     while growth.wait_for(|image| usable_brokers(image, node_id) != brokers).await {
         brokers = usable_brokers(&growth.metadata.image(), node_id);
-        // Another broker, or an earlier run of this one, may have left its throttle.
-        progress.may_throttle |= stored_rate(&growth.metadata.image()).is_some();
-        if brokers.is_empty() || (brokers.len() < 2 && !progress.may_throttle) {
+        *growth.failure.lock() = None;
+        let image = growth.metadata.image();
+        // An earlier run of a single broker may have left its throttle.
+        if brokers.is_empty() || (brokers.len() < 2 && !is_throttled(&image)) {
             continue;
         }
+        progress.is_new = GrowingTopics::of(&growth.config.load()).is_cluster_new(&image);
+        drop(image);
         let ids = Vec::from_iter(brokers.iter().map(|(id, _)| *id));
         tokio::select! {
             biased;
@@ -70,9 +72,20 @@ fn is_drained(image: &Image, broker: &BrokerRegistration) -> bool {
     !broker.has_uncordoned_directory() || cordon.is_some_and(|it| it.trim() == "*")
 }
 
-/// The brokers' rate, if growth or a command has set it.
-fn stored_rate(image: &Image) -> Option<u64> {
-    throttle::own_rate(image.configs.value(ResourceType::Broker, "", throttle::RATES[0])?)
+/// The brokers' rate, if growth has set it.
+fn own_rate(image: &Image) -> Option<u64> {
+    let rate = image.configs.value(ResourceType::Broker, "", throttle::RATES[0])?;
+    throttle::is_of_growth(rate).then(|| rate.parse().ok())?
+}
+
+/// Whether the growth of any broker has set a rate, or has listed a replica as throttled.
+fn is_throttled(image: &Image) -> bool {
+    let is_own = |entry: &str| entry.split_once(':').is_some_and(|it| throttle::is_of_growth(it.1));
+    own_rate(image).is_some()
+        || image.configs.of_type(ResourceType::Topic).iter().any(|(_, settings)| {
+            let mut lists = throttle::REPLICAS.iter().filter_map(|name| settings.get(*name));
+            lists.any(|list| list.split(',').any(is_own))
+        })
 }
 
 fn has_ended(image: &Image, key: &Key, epoch: i32) -> bool {
@@ -85,7 +98,9 @@ impl Progress {
     async fn complete(&mut self, growth: &Growth, usable: &[i32]) {
         let mut pauses = PAUSES.into_iter().peekable();
         loop {
-            let is_unfinished = Box::pin(self.pass(growth, usable)).await.unwrap_or_else(|error| {
+            let result = Box::pin(self.pass(growth, usable)).await;
+            *growth.failure.lock() = result.as_ref().err().map(ToString::to_string);
+            let is_unfinished = result.unwrap_or_else(|error| {
                 tracing::warn!("cannot add replicas on the new brokers: {error}");
                 true
             });
@@ -112,70 +127,54 @@ impl Progress {
         let image = growth.metadata.image();
         let config = growth.config.load_full();
         let topics = GrowingTopics::of(&config);
-        let Shortage { needs, copying, has_other_moves } = topics.shortage(&image, usable);
+        let Shortage { needs, copying, has_other_moves } =
+            topics.shortage(&image, usable, self.is_new);
         let mut elections = Vec::new();
         for (key, epoch) in std::mem::replace(&mut self.moving, copying) {
             let (topic, index) = &key;
             let Some(partition) = image.topics.partition(topic, *index) else { continue };
-            if has_ended(&image, &key, epoch) && !partition.has_preferred_leader() {
-                elections.push(key);
-            } else if partition.partition_epoch < epoch {
-                // This broker's metadata may be yet to show the move.
+            if !has_ended(&image, &key, epoch) {
                 self.moving.insert(key, epoch);
+            } else if !partition.has_preferred_leader() {
+                elections.push(key);
             }
         }
-        let is_copying = self.moving.iter().any(|(key, _)| is_reassigning(&image, key));
-        self.may_throttle |= is_copying;
+        let is_copying = self.moving.keys().any(|key| is_reassigning(&image, key));
+        let is_throttled = is_throttled(&image);
+        let rate = config.balancer_throttle();
+        if is_throttled && !is_copying {
+            throttle::lift(&growth.admin()?).await?;
+        } else if own_rate(&image).is_some_and(|stored| stored != rate) {
+            throttle::limit_growth(&growth.admin()?, rate).await?;
+        }
         if !elections.is_empty() && config.replication.auto_leader_rebalance_enable {
             growth.admin()?.elect_leaders(false, Some(elections)).await?;
         }
         if has_other_moves {
-            return Ok(!needs.is_empty() || self.may_throttle);
+            return Ok(!needs.is_empty() || is_throttled || is_copying);
         }
         let mut has_started = false;
         if !needs.is_empty() {
             let admin = growth.admin()?;
             remove_outdated_minimums(&admin, &image, &topics, &needs).await?;
-            has_started = self.start(&admin, &image, &config, &needs).await?;
+            let survey = Survey::of(&admin).await?;
+            has_started = self.start(&admin, &survey, &image, &config, &needs).await?;
+            check_visible(&admin, &survey, &needs).await?;
         }
-        if self.may_throttle && !has_started {
-            self.update_throttle(growth, &image, is_copying).await?;
-        }
-        Ok(self.may_throttle || needs.values().any(|need| *need != Need::Leaders))
-    }
-
-    /// Follows the setting while replicas are copied, and removes the throttle afterwards.
-    async fn update_throttle(
-        &mut self,
-        growth: &Growth,
-        image: &Image,
-        is_copying: bool,
-    ) -> Result<(), Error> {
-        let wanted = growth.config.load().balancer_throttle();
-        let stored = image.configs.value(ResourceType::Broker, "", throttle::RATES[0]);
-        let own = stored_rate(image);
-        // Any other such rate is that of a command, which removes the throttles when it ends.
-        if own.is_none_or(|rate| rate == self.rate.unwrap_or(wanted)) {
-            if is_copying && own.is_some_and(|rate| rate != wanted) {
-                throttle::limit(&growth.admin()?, wanted).await?;
-                self.rate = Some(wanted);
-            } else if !is_copying && stored.is_some() {
-                throttle::lift(&growth.admin()?).await?;
-            }
-        }
-        self.may_throttle = is_copying;
-        Ok(())
+        let lacks_replicas =
+            |need: &Need| matches!(need, Need::Replicas(_) | Need::SameReplicas(_));
+        Ok(has_started || is_copying || is_throttled || needs.values().any(lacks_replicas))
     }
 
     /// Starts the next moves. Returns false if there are none, as when no disk has room.
     async fn start(
         &mut self,
         admin: &Admin,
+        survey: &Survey,
         image: &Image,
         config: &ServerConfig,
         needs: &BTreeMap<Str, Need>,
     ) -> Result<bool, Error> {
-        let survey = Survey::of(admin).await?;
         let may_take = |topic: &str, id: i32| {
             let settings = image.configs.of(ResourceType::Topic, topic);
             image.cluster.broker(id).is_some_and(|it| it.is_active() && !is_drained(image, it))
@@ -193,12 +192,31 @@ impl Progress {
             let epoch = image.topics.partition(topic, *index).map_or(0, |it| it.partition_epoch);
             self.moving.insert((topic.clone(), *index), epoch.saturating_add(1));
         }
-        self.may_throttle = true;
         let rate = config.balancer_throttle();
-        self.rate = Some(rate);
-        reassignment::advance(admin, &survey, &moves, rate).await?;
+        if let Err(error) = reassignment::advance_growth(admin, survey, &moves, rate).await {
+            // The next pass would set the throttle again as soon as it has removed it.
+            throttle::lift(admin).await?;
+            return Err(error);
+        }
         Ok(true)
     }
+}
+
+/// Fails if ACLs hide a topic from the brokers, since a list of topics just leaves it out.
+async fn check_visible(
+    admin: &Admin,
+    survey: &Survey,
+    needs: &BTreeMap<Str, Need>,
+) -> Result<(), Error> {
+    let listed = BTreeSet::from_iter(reassignment::names(&survey.topics));
+    let Some(missing) = needs.keys().find(|name| !listed.contains(*name)) else { return Ok(()) };
+    let metadata = admin.cluster().metadata(Some(std::slice::from_ref(missing))).await?;
+    let code = ErrorCode::TopicAuthorizationFailed;
+    if metadata.topics.iter().any(|it| it.error_code == code.code()) {
+        let message = "the brokers may not describe all topics".to_owned();
+        return Err(Error::Refused { code, message });
+    }
+    Ok(())
 }
 
 fn is_reassigning(image: &Image, key: &Key) -> bool {

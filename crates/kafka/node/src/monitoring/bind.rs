@@ -57,6 +57,7 @@ impl Monitoring {
                 services: Arc::default(),
                 acceptors: Arc::default(),
                 rotation_step: Arc::default(),
+                growth_failure: Arc::default(),
                 rules,
             },
             selection: Selection::new(&config.metrics)?,

@@ -40,6 +40,7 @@ pub struct MetricsPort {
     pub(super) acceptors: Arc<Mutex<BTreeMap<String, Weak<tls::Acceptor>>>>,
     /// `None` without generated keys.
     pub(super) rotation_step: Arc<Mutex<Option<&'static str>>>,
+    pub(crate) growth_failure: crate::growth::Failure,
     pub(super) rules: Option<Rules>,
 }
 

@@ -29,6 +29,8 @@ pub struct Vitals {
     /// The log directories that are online, each with the bytes in its trash.
     pub dirs: Vec<(PathBuf, u64)>,
     pub unchecked_accounts: Option<ldap::UncheckedAccounts>,
+    /// Why this broker cannot give replicas to the topics that grow with the cluster.
+    pub growth_failure: Option<String>,
 }
 
 impl MetricsPort {
@@ -43,6 +45,7 @@ impl MetricsPort {
         let dirs = replicas.dirs().dirs().iter().filter(|dir| !dir.is_offline());
         let directory = parts.broker.identity.directory.as_ref();
         Some(Vitals {
+            growth_failure: self.growth_failure.lock().clone(),
             lost_ends: replicas.lost_ends(),
             topics_awaiting_replicas: replicas.leaderless_topics(),
             unchecked_accounts: directory.and_then(|it| it.unchecked_accounts()),

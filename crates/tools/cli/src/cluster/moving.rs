@@ -297,6 +297,10 @@ impl<'a> Moving<'a> {
         if next.is_empty() {
             return Ok(());
         }
+        if is_copy {
+            // Between two batches, whoever else has copied replicas may have removed the rate.
+            throttle::limit(&self.admin, self.limit).await?;
+        }
         throttle::cover(&self.admin, &next).await?;
         let asked = next
             .iter()

@@ -79,6 +79,10 @@ fn faults(findings: &mut Findings<'_>, broker: i32, condition: &Condition) {
         let cause = format!("{reason}; this concerns {}", count(*number, "account", "accounts"));
         findings.add(problem.because(cause));
     }
+    if let Some(reason) = &condition.growth_failure {
+        let problem = new(findings, Kind::TopicsCannotGrow, broker, "growth");
+        findings.add(problem.because(reason.clone()));
+    }
     if let Some((listener, error)) = condition.reload_errors.first_key_value() {
         let problem = new(findings, Kind::CertificateNotReloaded, broker, "keystore");
         findings.add(problem.because(format!("listener {listener}: {error}")));
