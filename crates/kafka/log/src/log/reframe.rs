@@ -1,7 +1,8 @@
 //! Restores the header fields that place a batch in its log.
 //!
 //! The checksum proves the length, the magic byte, and the number of offsets, which a header has twice.
-//! The neighbours prove the base offset if they leave no room, and give the leader epoch.
+//! The neighbours prove the base offset if they leave no room, and give the leader epoch. In a
+//! transaction marker, which decides about other batches, the checksum also locates one flipped bit.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use records::layout::BATCH_OVERHEAD;
 
 use crate::Error;
 use crate::segment::Segment;
-use crate::segment::rot::Stretch;
+use crate::segment::rot::{MARKER_BYTES, Stretch};
 use crate::segment::scan::{Head, Scanner};
 
 const BASE_OFFSET: Range<usize> = 0..8;
@@ -44,7 +45,8 @@ pub(super) fn restored(
     bytes[MAGIC_AT] = 2;
     let head = intact(&bytes)
         .or_else(|| recount(&mut bytes, LAST_OFFSET_DELTA, RECORD_COUNT, -1))
-        .or_else(|| recount(&mut bytes, RECORD_COUNT, LAST_OFFSET_DELTA, 1));
+        .or_else(|| recount(&mut bytes, RECORD_COUNT, LAST_OFFSET_DELTA, 1))
+        .or_else(|| correct_marker(&mut bytes));
     let Some(head) = head else { return Ok(None) };
     let count = head.last_offset.wrapping_sub(head.base_offset) + 1;
     if !bytes.starts_with(&stored) {
@@ -67,6 +69,23 @@ pub(super) fn restored(
 fn intact(bytes: &[u8]) -> Option<Head> {
     let batch = BatchView::first(bytes).ok()??;
     batch.verify_crc().is_ok().then(|| Head::of(&batch))
+}
+
+/// Flips the one bit that makes `bytes` an intact transaction marker. At this length, two valid
+/// batches differ in at least six bits.
+fn correct_marker(bytes: &mut [u8]) -> Option<Head> {
+    if bytes.len() != MARKER_BYTES as usize {
+        return None;
+    }
+    for bit in (MAGIC_AT + 1) * 8..bytes.len() * 8 {
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        let is_marker = matches!(BatchView::first(bytes), Ok(Some(batch)) if batch.is_control());
+        if is_marker && let Some(head) = intact(bytes) {
+            return Some(head);
+        }
+        bytes[bit / 8] ^= 1 << (bit % 8);
+    }
+    None
 }
 
 /// Sets `field` to `other` plus `difference`, if the checksum is right then.

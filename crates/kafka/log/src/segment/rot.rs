@@ -10,6 +10,9 @@ use sorting::SharedSort as _;
 use crate::segment::Segment;
 use crate::{Error, SegmentFile};
 
+/// The size of the batch of a transaction marker.
+pub(crate) const MARKER_BYTES: u32 = 78;
+
 /// A range of a segment file that holds no batches, or batches that must not be served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stretch {
@@ -133,7 +136,6 @@ pub(crate) fn note(segment: &Segment, flaw: Flaw) -> Option<RottenBatch> {
 /// Whether a corrupt range looks like a transaction marker. Without it, the transaction index may
 /// be wrong about the records before.
 pub(crate) fn may_be_marker(segment: &Arc<Segment>, stretch: Stretch) -> Result<bool, Error> {
-    const MARKER_BYTES: u32 = 78;
     const ATTRIBUTES_AT: u64 = 22;
     /// A marker has both bits, and one flip leaves one.
     const TRANSACTIONAL_OR_CONTROL: u8 = 0x30;

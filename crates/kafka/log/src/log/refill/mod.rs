@@ -4,6 +4,7 @@
 //! ones do. What a peer knows of aborted transactions is not used, since it may be incomplete too.
 
 mod install;
+mod markers;
 mod pieces;
 
 use std::ops::Range;
@@ -21,6 +22,7 @@ use crate::segment::list::Segments;
 use crate::segment::walk::{Walk, Walked};
 use crate::{Error, Writer};
 pub use install::Refilled;
+use markers::Outcomes;
 use pieces::Pieces;
 
 /// A peer's response to a fetch.
@@ -178,6 +180,9 @@ impl RefillWriter {
     pub fn give_up(&mut self, GiveUp { end, is_removed }: GiveUp) -> Result<Progress, Error> {
         let damaged = self.log.replaced.clone().filter(|_| !self.range.is_repair());
         if let Some(damaged) = damaged.filter(|_| self.next_offset < end) {
+            let outcomes = (self.range.cause == Cause::Loss && !is_removed && damaged.size() > 0)
+                .then(|| Outcomes::read(&damaged, self.range.offsets.end))
+                .transpose()?;
             let mut walk = Walk::new(&damaged, Some(self.range.offsets.end));
             while walk.next_offset() < end {
                 match walk.step()? {
@@ -185,15 +190,30 @@ impl RefillWriter {
                     Some(Walked::Intact(_, batch))
                         if batch.last_offset() < end && self.fits(&batch) =>
                     {
+                        self.write_markers(outcomes.as_ref(), batch.base_offset())?;
                         self.write(&batch)?;
                     }
                     Some(Walked::Intact(..) | Walked::Known(_)) => {}
                     Some(Walked::Corrupt(reason)) => _ = walk.skip_flaw(reason)?,
                 }
             }
+            self.write_markers(outcomes.as_ref(), end)?;
         }
         self.skip_to(end, is_removed)?;
         Ok(self.progress())
+    }
+
+    /// Writes the transaction markers that were among the offsets up to `end`, which are given up.
+    fn write_markers(&mut self, outcomes: Option<&Outcomes>, end: i64) -> Result<(), Error> {
+        let hole = self.next_offset..end;
+        let Some(outcomes) = outcomes.filter(|_| !hole.is_empty()) else { return Ok(()) };
+        self.begin_at(hole.start)?;
+        for bytes in outcomes.markers_in(hole, self.pieces.producers(), &self.log.epochs)? {
+            if let Some(marker) = BatchView::first(&bytes)? {
+                self.write(&marker)?;
+            }
+        }
+        Ok(())
     }
 
     fn progress(&self) -> Progress {
