@@ -29,6 +29,9 @@ pub(crate) struct Listing {
     pub(crate) deleted: Vec<i64>,
     /// The base offsets of other segments of which only index files were left.
     pub(crate) orphans: Vec<i64>,
+    /// A file of the last segment that was marked for deletion below the first one. It stays until the
+    /// load has recorded the new log start, or a second crash would make that look like a loss.
+    last_expired: Option<SegmentFileName>,
 }
 
 impl Listing {
@@ -49,6 +52,8 @@ impl Listing {
         }
         let deleted = names.iter().filter(|name| name.stage == SegmentFileStage::Deleted);
         listing.deleted = deleted.map(|name| name.base_offset).collect();
+        listing.last_expired = last_expired(&names);
+        names.retain(|name| Some(*name) != listing.last_expired);
         for file in finish_cleaning(home, names)? {
             match file.file {
                 SegmentFile::ProducerSnapshot => listing.snapshots.push(file.base_offset),
@@ -59,6 +64,11 @@ impl Listing {
         listing.remove_orphans(home)?;
         listing.remove_outdated_snapshots(home)?;
         Ok(listing)
+    }
+
+    /// Removes the one file marked for deletion that [`read`](Self::read) has kept.
+    pub(crate) fn remove_last_expired(&self, home: &Home) -> Result<(), Error> {
+        self.last_expired.as_ref().map_or(Ok(()), |file| remove(home, &name(file)))
     }
 
     /// A snapshot below the first segment lacks the batches in between. A transaction that has ended
@@ -89,6 +99,19 @@ impl Listing {
     }
 }
 
+fn name(file: &SegmentFileName) -> String {
+    format!("{}{}", file.file.name(file.base_offset), file.stage.suffix())
+}
+
+/// See [`Listing::remove_last_expired`]. An index is preferred, since the disk may be full.
+fn last_expired(files: &[SegmentFileName]) -> Option<SegmentFileName> {
+    let is_deleted = |file: &&SegmentFileName| file.stage == SegmentFileStage::Deleted;
+    let logs = files.iter().filter(|file| file.file == SegmentFile::Log && !is_deleted(file));
+    let first = logs.map(|file| file.base_offset).min()?;
+    let expired = files.iter().filter(is_deleted).filter(|file| file.base_offset < first);
+    expired.max_by_key(|file| (file.base_offset, file.file != SegmentFile::Log)).copied()
+}
+
 /// Completes or rolls back an interrupted cleaning. The remaining files are live.
 fn finish_cleaning(
     home: &std::sync::Arc<Home>,
@@ -96,9 +119,6 @@ fn finish_cleaning(
 ) -> Result<Vec<SegmentFileName>, Error> {
     use SegmentFileStage::{Cleaned, Deleted, Live, Swap};
     let in_stage = |stage| files.iter().filter(move |file| file.stage == stage);
-    let name = |file: &SegmentFileName| {
-        format!("{}{}", file.file.name(file.base_offset), file.stage.suffix())
-    };
     for file in in_stage(Deleted).chain(in_stage(Cleaned)) {
         remove(home, &name(file))?;
     }

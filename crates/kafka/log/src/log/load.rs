@@ -83,8 +83,9 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     log.rolled = state.rolled;
     log.aborted_segments_changed = aborted_segments_changed;
     log.mark_as_missing(missing, Cause::Loss);
-    if known.is_replica && epochs_start.is_some_and(|it| it < first) && lost_start.is_none() {
-        write_leader_epochs(&log);
+    let has_expired = epochs_start.is_some_and(|it| it < first) && lost_start.is_none();
+    if !known.is_replica || !has_expired || write_leader_epochs(&log) {
+        listing.remove_last_expired(log.home())?;
     }
     // Writes from before a crash may not be durable yet.
     log.metadata_changed = !known.clean && topic_id.is_some();
@@ -149,7 +150,10 @@ fn find_missing(
         return Ok(Vec::new());
     }
     let find = if known.is_replicated { missing::find } else { missing::find_alone };
-    let mut ranges = find(segments, known.is_or_was_compacted(), &listing.orphans)?;
+    let mut orphans = listing.orphans.clone();
+    // A power loss may keep the index of a segment that was never flushed, and drop its log.
+    orphans.retain(|base_offset| known.is_replicated || !known.ends_at_gap(*base_offset));
+    let mut ranges = find(segments, known.is_or_was_compacted(), &orphans)?;
     let first = segments.first().filter(|_| !known.settings.tiered);
     let mut lost_start = first.map(|first| log_start_offset..first.base_offset);
     // The only replica may not recognize that loss again after a crash, so it gets a placeholder too.
@@ -166,14 +170,13 @@ fn find_missing(
     Ok(ranges)
 }
 
-/// Records what retention has deleted. The load has removed the files that showed it, and the next one
-/// would take it for a loss. After a failure, the next flush writes the checkpoint.
-fn write_leader_epochs(log: &Log) {
+/// Records what retention has deleted, so that no later load takes it for a loss. Returns false after a
+/// failure; the next flush writes the checkpoint then.
+fn write_leader_epochs(log: &Log) -> bool {
     let entries = log.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset));
     let path = log.home().path().join(LEADER_EPOCH_CHECKPOINT);
-    if let Err(error) = log.dir().files().write_atomically(&path, &encode_leader_epochs(entries)) {
-        tracing::warn!("cannot write {}: {error}", path.display());
-    }
+    let written = log.dir().files().write_atomically(&path, &encode_leader_epochs(entries));
+    written.inspect_err(|error| tracing::warn!("cannot write {}: {error}", path.display())).is_ok()
 }
 
 /// Adds the first segment to a log that has none.

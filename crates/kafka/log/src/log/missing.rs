@@ -13,10 +13,11 @@ use replica::refill::{Cause, MissingRange};
 use crate::dir::home::Home;
 use crate::log::Log;
 use crate::log::layout::JUMP_MIN;
+use crate::log::reframe;
 use crate::log::resume::end_offset;
 use crate::segment::Segment;
 use crate::segment::index::IndexEntry;
-use crate::segment::rot;
+use crate::segment::rot::{self, Stretch};
 use crate::segment::time_index::TimeEntry;
 use crate::segment::walk::{Walk, Walked};
 use crate::{Error, SegmentFile};
@@ -144,7 +145,7 @@ fn first_missing_alone(
                 stretch
             }
         };
-        if rot::may_be_marker(segment, stretch)? {
+        if rot::may_be_marker(segment, stretch)? && !is_repairable(segment, stretch)? {
             return Ok(segment.base_offset);
         }
         if stretch.end == segment.size() {
@@ -154,8 +155,26 @@ fn first_missing_alone(
     Ok(match indexed_end {
         _ if end >= next || (may_end_at(end) && !segment.rot.is_empty()) => next,
         Some(indexed_end) if indexed_end == end => end,
+        None if may_end_at(end) && !is_indexed_from(segment, end)? => next,
         _ => segment.base_offset,
     })
+}
+
+/// Whether a known corrupt range can be repaired without another replica.
+fn is_repairable(segment: &Arc<Segment>, stretch: Stretch) -> Result<bool, Error> {
+    let flaw = segment.rot.all().into_iter().find(|flaw| flaw.stretch == stretch);
+    let Some(flaw) = flaw else { return Ok(false) };
+    Ok(reframe::restored(segment, stretch, &flaw.offsets)?.is_some())
+}
+
+/// Whether the offset index has an entry from `offset` on. Otherwise it shows no loss, even if it is
+/// corrupt, or in the form of an old release of Apache Kafka.
+fn is_indexed_from(segment: &Arc<Segment>, offset: i64) -> Result<bool, Error> {
+    match segment.offsets.last(segment.io(SegmentFile::OffsetIndex)) {
+        Ok(last) => Ok(last.is_some_and(|it| it.offset >= segment.relative(offset))),
+        Err(Error::Corrupt { .. }) => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 /// Makes the new, empty `segment` a placeholder. Its index is durable before its log exists, so that
