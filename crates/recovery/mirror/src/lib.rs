@@ -51,6 +51,7 @@ pub use link::{Filter, LinkOptions, Source};
 pub use links::{Command, Links};
 pub use report::{Ages, LinkReport, Phase, TopicReport};
 pub use reverse::{Reversal, SavedRecord, Surplus};
+pub use rewind::RemovedRecords;
 pub use supervisor::{Host, Service};
 pub use switch_plan::{Scope, SwitchPlan};
 pub use verify::{Verdict, Verified, Verifier};

@@ -161,14 +161,11 @@ pub(crate) struct Link {
     /// With [`Goal::Failover`]: the command saves the records after the exact cut.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cut_all: Option<CutAll>,
-    /// With `cut_all`: only queries and the topics with later transactions go back, as without it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) keeps_other_topics: bool,
 }
 
 impl Link {
     pub(crate) fn cuts_all_topics(&self) -> bool {
-        self.cut_all.is_some() && !self.keeps_other_topics
+        self.cut_all.is_some()
     }
 }
 

@@ -256,8 +256,7 @@ impl Links {
                 (Command::Promote, _) => Goal::Promote,
                 (Command::Failover, _) => Goal::Failover,
             };
-            let link =
-                Link { goal, part, fences, cut_all: None, keeps_other_topics: false, ..link };
+            let link = Link { goal, part, fences, cut_all: None, ..link };
             store.write(vec![Key::Link.put(name, &link)]).await
         })
     }

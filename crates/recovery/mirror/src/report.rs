@@ -205,7 +205,7 @@ impl LinkReport {
         not_copied.extend(unmirrored.map(|(name, records)| {
             format!("the source's topic {name} has no mirror (records: {records})")
         }));
-        not_copied.extend(crate::rewind::unsaved_records(state));
+        not_copied.extend(crate::rewind::removed_records(state));
         let is_switching_part = state.switch.is_none()
             && (state.waiting_part().is_some() || state.topics.values().any(|it| it.is_opening()));
         let is_unfenced = phase == Phase::FailedOver && state.fences.values().any(|is_set| !is_set);

@@ -83,10 +83,6 @@ pub struct SwitchPlan {
     pub topics: Vec<String>,
     /// The groups that leave a link that goes on.
     pub groups: Vec<String>,
-    /// The topics that a failover takes back to the cut for their transactions.
-    pub cut_topics: Vec<String>,
-    /// Whether a failover removes records that no job writes again, or may do so.
-    pub removes_records: bool,
     /// What a failover loses, as sentences.
     pub loss: Option<String>,
 }
@@ -251,12 +247,10 @@ impl SwitchPlan {
             ));
             return;
         };
-        self.cut_topics = tails.records.keys().cloned().collect();
-        self.removes_records = !tails.records.is_empty() || !tails.unknown.is_empty();
-        self.steps.extend(listed(&self.cut_topics).map(|it| {
+        self.steps.extend(listed(tails.records.keys()).map(|it| {
             let removed = records(tails.records.values().sum());
             format!(
-                "Take all groups and these topics back to {cut}, which removes {removed}: {it}."
+                "Take all groups and these topics back to {cut}, and save the {removed} after it: {it}."
             )
         }));
         self.warnings.extend(tails.unknown.iter().take(NAMES_MAX).map(|(name, error)| {
@@ -282,8 +276,10 @@ impl SwitchPlan {
         );
         if !tails.records.is_empty() {
             let removed = records(tails.records.values().sum());
-            text +=
-                &format!(" It also removes {removed} after the cut, to keep transactions whole.");
+            text += &format!(
+                " To keep transactions whole, it removes {removed} after the cut, which `ottla mirror \
+                 replay` can write again."
+            );
         }
         text
     }

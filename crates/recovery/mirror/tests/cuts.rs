@@ -2,7 +2,7 @@
 
 use client_core::{CommittedOffset, GroupMetadata, GroupOffset, Isolation, Producer};
 use job_status::{Endpoint, JobStatus, Repeats};
-use mirror::{Command, LinkOptions, SavedRecord, Scope};
+use mirror::{Command, LinkOptions, RemovedRecords, SavedRecord, Scope};
 use system_topics::commit_metadata::{INCONSISTENT, INEXACT, PRODUCER, starting_at, with_entry};
 
 use crate::support::*;
@@ -227,7 +227,7 @@ fn an_output_goes_back_with_the_transaction_of_an_application() {
             application.commit_transaction().await.unwrap();
             world.env.sleep(SECOND * 10).await;
             let report = link.command(Command::Failover).await;
-            let removed = "topic out after the cut (1)";
+            let removed = "the records after the cut (1)";
             assert!(report.not_copied.concat().contains(removed), "{report:?}");
             assert!(report.inexact.is_empty(), "{report:?}");
             assert_eq!(b.values("out").await, ["1"]);
@@ -246,9 +246,9 @@ async fn book(site: &Site, value: &str, offset: i64) {
 }
 
 #[test]
-fn a_failover_tears_no_transaction_and_its_replay_has_no_result() {
-    for saves in [false, true] {
-        run(6, async |world| {
+fn a_failover_tears_no_transaction_and_keeps_what_it_removes_despite_a_crash() {
+    for seed in 0..4 {
+        run(seed, async |world| {
             let (a, b, link) = standby(world, Repeats::Nothing).await;
             book(&a, "result of a", 1).await;
             world.env.sleep(SECOND * 15).await;
@@ -265,17 +265,17 @@ fn a_failover_tears_no_transaction_and_its_replay_has_no_result() {
             assert_eq!(b.values("ledger").await, ["result of a", "order", "result of b"]);
 
             let plan = link.links.plan(LINK, Command::Failover, &Scope::default()).await.unwrap();
-            assert_eq!(plan.cut_topics, ["ledger"]);
+            assert!(plan.steps.concat().contains("after it: ledger."), "{plan:?}");
             assert!(plan.loss.unwrap().contains("removes 2 records"));
-            let mut saved = Vec::new();
-            let mut save = |record: Option<&SavedRecord>| {
-                saved.extend(record.cloned());
-                Ok(())
-            };
-            if saves {
-                link.links.cut_transactions(LINK, false, &mut save).await.unwrap();
-            } else {
-                link.begin(Command::Failover).await.unwrap();
+            link.begin(Command::Failover).await.unwrap();
+            if seed > 0 {
+                let is_created = async || removed_topic(&b).await.is_some();
+                while !is_created().await {
+                    world.env.sleep(SECOND / 200).await;
+                }
+                world.env.sleep(SECOND / 50 * (seed as u32 - 1)).await;
+                b.hosts[0].kill();
+                b.start(0);
             }
             let report = link.until(|it| it.phase.has_ended()).await;
             assert!(report.inexact.is_empty(), "{report:?}");
@@ -283,8 +283,55 @@ fn a_failover_tears_no_transaction_and_its_replay_has_no_result() {
             assert!(!b.values("bulk").await.contains(&"order".to_owned()));
             assert_eq!(b.values("in").await, ["a", "b", "c"]);
             assert_eq!(b.committed("accountant").await, Some(1));
-            let is_replayed = Vec::from_iter(saved.iter().map(|it| it.skip_reason().is_none()));
-            assert_eq!(is_replayed, if saves { vec![true, false] } else { Vec::new() });
+            let topic = removed_topic(&b).await.unwrap();
+            let advice = format!("(2); to write them again: ottla mirror replay {topic}");
+            assert!(report.not_copied.concat().contains(&advice), "{report:?}");
+            let mut removed = RemovedRecords::open(&b.cluster, &topic).await.unwrap();
+            let mut kinds = Vec::new();
+            while let Some(line) = removed.next_line().await.unwrap() {
+                let saved: SavedRecord = serde_json::from_str(&line).unwrap();
+                kinds.push((saved.is_result(), saved.is_uncertain()));
+            }
+            assert_eq!(kinds, [(false, false), (true, false)]);
+
+            // The failback saves only the part of the order that the mirror never had.
+            a.start(0);
+            a.wait_for_brokers().await;
+            let (_, mut replayed) = link.reverse(&a, &b).await.unwrap();
+            replayed.retain(|it| !it.starts_with(b"x"));
+            assert_eq!(replayed, ["order"]);
+        });
+    }
+}
+
+async fn removed_topic(site: &Site) -> Option<String> {
+    let topics = site.cluster.snapshot(None).await.expect("the topics").topics;
+    topics.keys().map(ToString::to_string).find(|it| RemovedRecords::is_topic(it))
+}
+
+#[test]
+fn a_lost_result_is_uncertain_if_its_group_was_not_copied() {
+    for is_copied in [true, false] {
+        run(7, async |world| {
+            let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+            for topic in ["in", "ledger"] {
+                a.create(topic, 1, &[]).await;
+            }
+            a.write("in", &["a"]).await;
+            let mut options = LinkOptions::default();
+            options.groups.exclude.extend((!is_copied).then(|| "accountant".to_owned()));
+            let link = b.mirror_with(&a, options).await;
+            link.in_sync().await;
+            link.command(Command::Failover).await;
+            book(&a, "result of a", 1).await;
+            let mut uncertain = Vec::new();
+            let mut save = |record: Option<&SavedRecord>| {
+                uncertain.extend(record.filter(|it| it.is_result()).map(SavedRecord::is_uncertain));
+                Ok(())
+            };
+            let plan = mirror::Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
+            plan.execute(&link.links, &b.source(), &mut save).await.unwrap();
+            assert_eq!(uncertain, [!is_copied]);
         });
     }
 }

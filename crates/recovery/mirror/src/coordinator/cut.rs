@@ -15,7 +15,7 @@ use crate::services::applications;
 use crate::state::LinkState;
 
 /// The commit markers of a transaction are taken to be written within this time.
-const MARKERS_MS: i64 = 5_000;
+pub(crate) const MARKERS_MS: i64 = 5_000;
 /// For the time that it takes to read the positions, and for the brokers' clocks.
 const READING_MS: i64 = 2_000;
 

@@ -37,6 +37,7 @@ use wire::Str;
 
 use self::access::Access;
 use self::cut::Cut;
+pub(crate) use self::cut::MARKERS_MS;
 use self::deletions::Deletions;
 use self::ends::LogEnds;
 use self::exact_cuts::ExactCuts;

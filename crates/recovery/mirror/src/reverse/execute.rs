@@ -7,7 +7,7 @@ use client_core::{BoxFuture, Cluster, ConsumedRecord, Isolation, Partitions};
 use wire::Str;
 use wire::offset_spec::EARLIEST;
 
-use super::applications::Applications;
+use super::applications::{Applications, has_all_inputs, has_late_marker};
 use super::saved::{Save, State, unsaved};
 use super::topic::TopicPlan;
 use super::{Reversal, SavedRecord, Surplus};
@@ -160,6 +160,7 @@ impl Reversal {
         let starts =
             layout::offsets_of(old, (topic.clone(), ends.len() as i32), (EARLIEST, false)).await?;
         let is_internal = self.state.services.is_internal(topic);
+        let has_inputs = has_all_inputs(&self.state);
         for Surplus { partition, start, end, .. } in surplus {
             let (at, index) = ((topic.clone(), partition), partition as usize);
             let (start, (first_copied, copied_end)) =
@@ -169,9 +170,9 @@ impl Reversal {
             } else {
                 Box::pin(applications.results(old, topic, partition, start..end)).await?
             };
-            let is_result = |offset: i64| {
-                let next = results.get(results.partition_point(|it| it.end <= offset));
-                next.is_some_and(|it| it.contains(&offset))
+            let result_at = |offset: i64| {
+                let next = results.get(results.partition_point(|it| it.offsets.end <= offset));
+                next.filter(|it| it.offsets.contains(&offset))
             };
             let mut all = Reader::new(old, &at, (start, end), Isolation::ReadUncommitted);
             let mut committed = Reader::new(old, &at, (start, end), Isolation::ReadCommitted);
@@ -195,7 +196,11 @@ impl Reversal {
                     _ if self.job_outputs.contains(topic.as_str()) => State::JobOutput,
                     _ => State::Committed,
                 };
-                let saved = SavedRecord::new(&record, state).with_result(is_result(record.offset));
+                let mut saved = SavedRecord::new(&record, state);
+                if let Some(run) = result_at(record.offset) {
+                    let is_late = has_late_marker(&self.state, run, copied_end);
+                    saved = saved.into_result(has_inputs && !is_late);
+                }
                 save(Some(&saved)).map_err(unsaved)?;
             }
         }

@@ -4,7 +4,7 @@
 //! clusters have. Every step can be repeated.
 
 mod access;
-mod applications;
+pub(crate) mod applications;
 mod execute;
 pub(crate) mod saved;
 mod topic;

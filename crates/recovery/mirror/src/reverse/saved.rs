@@ -56,13 +56,18 @@ impl SavedRecord {
     }
 
     #[must_use]
-    pub(crate) fn with_result(self, is_result: bool) -> Self {
-        Self(SavedLine { is_result, ..self.0 })
+    pub(crate) fn into_result(self, is_repeated: bool) -> Self {
+        Self(SavedLine { is_result: true, is_repeated, ..self.0 })
     }
 
-    /// Whether it is left out only because an exactly-once application writes it again.
+    /// Whether it is left out only because an exactly-once application has derived it from others.
     pub fn is_result(&self) -> bool {
         self.0.is_result && matches!(self.0.state, State::Committed | State::OtherProducer)
+    }
+
+    /// Whether it is a result that its application may not write again, so that the user has to decide.
+    pub fn is_uncertain(&self) -> bool {
+        self.is_result() && !self.0.is_repeated
     }
 
     pub(super) fn of_schema(key: &Bytes, value: &Bytes) -> Self {
@@ -102,6 +107,7 @@ impl SavedRecord {
     /// Why a replay must leave the record out, if so.
     pub fn skip_reason(&self) -> Option<&'static str> {
         match self.0.state {
+            _ if self.is_uncertain() => Some("its exactly-once application may not write it again"),
             _ if self.is_result() => Some(
                 "an exactly-once application writes it again; to replay it, name it with --topic",
             ),

@@ -5,7 +5,7 @@ use job_status::Units;
 use wire::Str;
 
 use super::{
-    CutAll, Restart, Rewind, Tails, Truncation, UNSAVED, groups, jobs, plan, share_groups,
+    CutAll, Restart, Rewind, Tails, Truncation, UNSAVED, groups, jobs, plan, removed, share_groups,
 };
 use crate::state::{Key, LinkState};
 use crate::supervisor::Context;
@@ -67,6 +67,10 @@ pub(crate) async fn run(context: &Context) -> Result<(), Error> {
     };
     if link.cut_all == Some(CutAll::Unsaved) {
         return Err(Error::Unavailable(UNSAVED.to_owned()));
+    }
+    if !plan.transactional.is_empty() && plan.removed.is_none() {
+        plan.removed = Some(Box::pin(removed::save(context, &state, &plan)).await?);
+        store.write(vec![Key::Rewind.put(name, &plan)]).await?;
     }
     let queries = jobs::queries(&state);
     truncate_all(context, &queries, &mut plan).await?;

@@ -7,7 +7,9 @@ mod cut;
 mod execute;
 mod groups;
 mod jobs;
+mod later_records;
 mod plan;
+mod removed;
 mod save;
 mod share_groups;
 mod stored;
@@ -15,13 +17,15 @@ pub(crate) mod tail;
 mod transactions;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::cut::{ExactCut, Gap, Offsets, TopicCut, at, of_partition};
 pub(crate) use self::execute::{run, unaffected_topics, without_transactions};
 pub(crate) use self::jobs::Jobs;
+use self::later_records::OpenRanges;
+use self::removed::Removed;
+pub use self::removed::RemovedRecords;
 pub(crate) use self::share_groups::{ShareOffsets, share_offsets};
 pub(crate) use self::stored::{Chain, CutEncoder, CutParts};
 pub(crate) use self::transactions::Tails;
@@ -39,6 +43,9 @@ pub(crate) struct Rewind {
     /// The topics that go back for their transactions, with the committed records that they lose.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     transactional: BTreeMap<String, i64>,
+    /// Their records, once the brokers have saved them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed: Option<Removed>,
     groups: BTreeMap<String, Restart>,
     /// What does not go back exactly.
     notes: Vec<String>,
@@ -62,19 +69,16 @@ enum Restart {
     Fail,
 }
 
-/// How far the command is with saving what a failover removes.
+/// How far the command is with saving what a cut of all topics removes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum CutAll {
     Unsaved,
-    /// By `TOPIC/PARTITION`, the offsets of open transactions. Only the source knows their outcome.
-    Saved {
-        open: BTreeMap<String, Vec<Range<i64>>>,
-    },
+    Saved { open: OpenRanges },
 }
 
 impl Rewind {
-    /// Whether a command that saves records has those of this topic.
+    /// Whether the removed records of this topic are saved.
     fn saves(&self, topic: &str) -> bool {
         self.has_all_topics || self.transactional.contains_key(topic)
     }
@@ -88,26 +92,29 @@ impl Truncation {
     }
 }
 
-/// Whether the failover's own file has this record with its outcome.
+/// Whether the failover has saved this record with its outcome.
 pub(crate) fn was_saved(state: &LinkState, topic: &str, partition: i32, offset: i64) -> bool {
     let cut_all = state.link.as_ref().and_then(|it| it.cut_all.as_ref());
     let rewind = state.rewind.as_ref().filter(|it| it.saves(topic));
     let truncation = rewind.and_then(|it| it.topics.get(topic));
-    let (Some(CutAll::Saved { open }), Some(truncation)) = (cut_all, truncation) else {
-        return false;
+    let open = match cut_all {
+        Some(CutAll::Saved { open }) => Some(open),
+        _ => rewind.and_then(|it| it.removed.as_ref()).map(|it| &it.open),
     };
+    let (Some(open), Some(truncation)) = (open, truncation) else { return false };
     let open = open.get(&format!("{topic}/{partition}"));
     offset.max(at(&truncation.ends, partition)) < at(&truncation.copied, partition)
         && open.is_none_or(|ranges| ranges.iter().all(|it| !it.contains(&offset)))
 }
 
-/// Names the records that a failover has removed, and no command has saved.
-pub(crate) fn unsaved_records(state: &LinkState) -> Vec<String> {
-    let is_unsaved = state.link.as_ref().is_some_and(|it| it.cut_all.is_none());
-    let rewind = state.rewind.iter().filter(|it| is_unsaved && it.is_done);
-    let removed = rewind.flat_map(|it| &it.transactional);
-    Vec::from_iter(removed.map(|(name, records)| {
-        format!("the records of topic {name} after the cut ({records}): only the source has them")
+/// Says where the records are that a failover has removed.
+pub(crate) fn removed_records(state: &LinkState) -> Vec<String> {
+    let rewind = state.rewind.as_ref().filter(|it| it.is_done);
+    let counts = rewind.and_then(|it| it.removed.as_ref()).into_iter().flat_map(|it| &it.counts);
+    Vec::from_iter(counts.map(|(topic, count)| {
+        format!(
+            "the records after the cut ({count}); to write them again: ottla mirror replay {topic}"
+        )
     }))
 }
 

@@ -22,6 +22,8 @@ pub(crate) struct Run {
     pub(crate) is_transactional: bool,
     /// `None` while its transaction is open.
     pub(crate) is_committed: Option<bool>,
+    /// The time of its marker, if it has one.
+    pub(crate) ended_ms: Option<i64>,
 }
 
 struct Scan {
@@ -67,8 +69,9 @@ impl Scan {
                 let Some(record) = records.iter().next() else { continue };
                 let is_committed = EndTxnMarker::read(&record?)?.map(|it| it.committed);
                 if self.next > self.cut {
+                    let ended_ms = Some(batch.max_timestamp());
                     let ended = ended.into_iter().flatten();
-                    self.decided.extend(ended.map(|run| Run { is_committed, ..run }));
+                    self.decided.extend(ended.map(|run| Run { is_committed, ended_ms, ..run }));
                 }
                 continue;
             }
@@ -88,7 +91,13 @@ impl Scan {
                 }
                 _ => {
                     let is_committed = (!is_transactional).then_some(true);
-                    runs.push(Run { offsets, producer_id, is_transactional, is_committed });
+                    runs.push(Run {
+                        offsets,
+                        producer_id,
+                        is_transactional,
+                        is_committed,
+                        ended_ms: None,
+                    });
                 }
             }
         }

@@ -13,9 +13,8 @@ use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::plan::{CONCURRENCY, freeze};
-use super::{CutAll, at, jobs, tail};
+use super::{at, jobs, tail};
 use crate::error::During as _;
-use crate::link::Link;
 use crate::state::{LinkState, WITH_WHOLE_TRANSACTIONS, id_text};
 use crate::supervisor::Context;
 use crate::{Error, layout};
@@ -36,9 +35,8 @@ impl Tails {
     /// A command's view, while the link still copies.
     pub(crate) async fn read(cluster: &Cluster, state: &LinkState) -> Result<Self, Error> {
         let mut tails = Tails::default();
-        let is_saved = |link: &Link| matches!(link.cut_all, Some(CutAll::Saved { .. }));
         let is_possible =
-            state.link.as_ref().is_some_and(|it| it.options.services && !is_saved(it))
+            state.link.as_ref().is_some_and(|it| it.options.services && !it.cuts_all_topics())
                 && state.status.as_ref().is_some_and(|it| it.version >= WITH_WHOLE_TRANSACTIONS);
         if !is_possible {
             return Ok(tails);

@@ -28,7 +28,6 @@ pub(super) async fn fail_over(
     if !link.phase.has_ended() {
         let saving = Saving {
             cut_all_topics: restore.cut_all_topics.clone(),
-            file: None,
             passphrase: options.passphrase.clone(),
         };
         let command = Command::Failover;

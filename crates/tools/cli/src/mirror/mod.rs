@@ -4,6 +4,7 @@ mod replay;
 mod replayed;
 mod reverse;
 mod saved;
+mod saved_lines;
 mod status;
 mod switch;
 mod verify;
@@ -94,8 +95,8 @@ pub enum MirrorCommand {
     Reverse(reverse::Reverse),
     /// Writes the committed records that `reverse` or `failover` has saved to their topics.
     ///
-    /// Without `--execute` it only shows the plan. FILE.replayed notes what is written, so another run
-    /// writes only the rest.
+    /// Without `--execute` it only shows the plan. Another run writes only the rest, since the topic or
+    /// FILE.replayed notes what is written.
     Replay(replay::Replay),
     /// Deletes a link that is paused or has ended. No topic is deleted.
     Delete {
@@ -286,7 +287,7 @@ pub(super) async fn run(command: MirrorCommand, context: &mut Context<'_>) -> Re
             Box::pin(switch.run(context, &links, Command::Promote, Saving::default())).await
         }
         MirrorCommand::Failover(failover) => Box::pin(failover.run(context, &links)).await,
-        MirrorCommand::Replay(replay) => replay.run(context, &cluster).await,
+        MirrorCommand::Replay(replay) => Box::pin(replay.run(context, &cluster)).await,
         MirrorCommand::Reverse(reverse) => reverse.run(context, &links).await,
     }
 }

@@ -1,15 +1,21 @@
-//! What `ottla mirror replay` has written of a file, in a second file beside it.
+//! What `ottla mirror replay` has written: in the topic that it replays, or in a file beside the file.
 
 use std::collections::BTreeMap;
 use std::io;
 
 use backup::SavedLine;
-use env::{Env, Files};
+use client_core::Cluster;
 use kafka_tools::error::Error;
+use mirror::RemovedRecords;
 
+use super::failed;
+use super::saved_lines::SavedLines;
+
+#[derive(Clone)]
 pub(super) struct Replayed {
-    files: Files,
-    path: String,
+    cluster: Cluster,
+    /// The topic or the file with the progress.
+    place: String,
     /// Tells the file from an earlier one with its name.
     first_record: String,
     /// The last saved offset that was written, by [stream](Self::stream).
@@ -17,29 +23,32 @@ pub(super) struct Replayed {
 }
 
 impl Replayed {
-    pub(super) fn read(env: &Env, saved_file: &str) -> Result<Self, Error> {
-        let unreadable =
-            |path: &str, error: io::Error| Error::Refused(format!("cannot read {path}: {error}"));
-        let path = format!("{saved_file}.replayed");
-        let offsets = match env.files().read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
-            read => read.and_then(|json| serde_json::from_slice(&json).map_err(io::Error::from)),
-        };
-        let offsets = offsets.map_err(|error| unreadable(&path, error))?;
-        let first_line =
-            backup::saved_lines(env, saved_file).and_then(|mut it| it.next().transpose());
-        let first_line = first_line.map_err(|error| unreadable(saved_file, error))?;
+    pub(super) async fn read(cluster: &Cluster, saved: &str) -> Result<Self, Error> {
+        let first_line = SavedLines::open(cluster, saved).await?.next().await?;
         // The replay reports a line that is not valid.
         let first: SavedLine =
             first_line.and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default();
         let first_record = format!("{}@{}", first.offset, first.timestamp);
-        Ok(Replayed { files: env.files().clone(), path, first_record, offsets })
+        let is_topic = RemovedRecords::is_topic(saved);
+        let place = if is_topic { saved.to_owned() } else { format!("{saved}.replayed") };
+        let unreadable = |error: io::Error| Error::Refused(format!("cannot read {place}: {error}"));
+        let json = if is_topic {
+            let records = RemovedRecords::open(cluster, saved).await.map_err(failed)?;
+            records.into_progress().await.map_err(failed)?.map(|it| it.to_vec())
+        } else {
+            match cluster.env().files().read(&place) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+                read => Some(read.map_err(unreadable)?),
+            }
+        };
+        let offsets = json.map(|it| serde_json::from_slice(&it)).transpose();
+        let offsets = offsets.map_err(|error| unreadable(error.into()))?.unwrap_or_default();
+        Ok(Replayed { cluster: cluster.clone(), place, first_record, offsets })
     }
 
     /// Names records that are written in the order of their offsets. The topic's ID tells the clusters
-    /// apart. Records that are written only on request have their own, since a later run may ask for them.
-    pub(super) fn stream(&self, topic_id: &str, partition: i32, is_on_request: bool) -> String {
-        let kind = if is_on_request { "/results" } else { "" };
+    /// apart.
+    pub(super) fn stream(&self, topic_id: &str, partition: i32, kind: &str) -> String {
         format!("{}/{topic_id}/{partition}{kind}", self.first_record)
     }
 
@@ -52,10 +61,15 @@ impl Replayed {
         *last = offset.max(*last);
     }
 
-    pub(super) fn store(&self) -> Result<(), Error> {
+    pub(super) async fn store(&self) -> Result<(), Error> {
         let json = serde_json::json!(self.offsets).to_string();
-        self.files.write_atomically(&self.path, json.as_bytes()).map_err(|error| {
-            Error::Refused(format!("cannot note the progress in {}: {error}", self.path))
+        let place = &self.place;
+        if RemovedRecords::is_topic(place) {
+            return RemovedRecords::note_progress(&self.cluster, place, json).await.map_err(failed);
+        }
+        let written = self.cluster.env().files().write_atomically(place, json.as_bytes());
+        written.map_err(|error| {
+            Error::Refused(format!("cannot note the progress in {place}: {error}"))
         })
     }
 }

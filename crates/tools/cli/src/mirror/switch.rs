@@ -42,20 +42,15 @@ pub struct Failover {
     /// records are saved to this new file, for `mirror replay`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["topics", "groups"])]
     cut_all_topics: Option<String>,
-    /// A new file for the records that are removed to keep transactions whole. The default is
-    /// NAME-after-cut-TIME.jsonl.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["topics", "groups", "cut_all_topics"])]
-    save: Option<String>,
     #[command(flatten)]
     passphrase: PassphraseFile,
 }
 
-/// Where a failover saves the records that it removes.
+/// Where a cut of all topics saves the records that it removes.
 #[derive(Default)]
 pub(crate) struct Saving {
     /// With this file, all topics end at the cut.
     pub(crate) cut_all_topics: Option<String>,
-    pub(crate) file: Option<String>,
     pub(crate) passphrase: Option<Passphrase>,
 }
 
@@ -66,14 +61,14 @@ pub(crate) struct Prepared {
     name: String,
     command: Command,
     scope: Scope,
+    /// With it, all topics end at the cut.
     saved: Option<Saved>,
-    cuts_all_topics: bool,
 }
 
 impl Failover {
     pub(super) async fn run(self, context: &mut Context<'_>, links: &Links) -> Result<(), Error> {
         let passphrase = self.passphrase.read(&context.env)?;
-        let saving = Saving { cut_all_topics: self.cut_all_topics, file: self.save, passphrase };
+        let saving = Saving { cut_all_topics: self.cut_all_topics, passphrase };
         self.switch.run(context, links, Command::Failover, saving).await
     }
 }
@@ -153,27 +148,22 @@ impl Prepared {
             decided => decided.map_err(failed)?,
         };
         scope.fence = Fencing::from_choice(Some(fences));
-        let Saving { cut_all_topics, file, passphrase } = saving;
-        let cuts_all_topics = cut_all_topics.is_some();
-        let mut plan = if cuts_all_topics {
+        let Saving { cut_all_topics, passphrase } = saving;
+        let mut plan = if cut_all_topics.is_some() {
             links.plan_cut_of_all_topics(name, fences).map_err(failed)?
         } else {
             links.plan(name, command, &scope).await.map_err(failed)?
         };
         let mut saved = None;
-        if cuts_all_topics || plan.removes_records {
-            let seconds = context.env.clock().wall_ms() / 1_000;
-            let path = cut_all_topics.or(file);
-            let path = path.unwrap_or_else(|| format!("{name}-after-cut-{seconds}.jsonl"));
-            let topics = if cuts_all_topics { &plan.topics } else { &plan.cut_topics };
-            let topics = Vec::from_iter(topics.iter().map(String::as_str));
+        if let Some(path) = cut_all_topics {
+            let topics = Vec::from_iter(plan.topics.iter().map(String::as_str));
             match Saved::new(context.admin.cluster(), &path, passphrase, &topics).await {
                 Err(error) if !execute => warn(context, &error.to_string()),
                 checked => saved = Some(checked?),
             }
             plan.steps.push(format!("Keep the removed records in {path}."));
         }
-        Ok(Prepared { plan, fences, name: name.to_owned(), command, scope, saved, cuts_all_topics })
+        Ok(Prepared { plan, fences, name: name.to_owned(), command, scope, saved })
     }
 
     /// Returns the link's final report.
@@ -182,7 +172,7 @@ impl Prepared {
         context: &mut Context<'_>,
         links: &Links,
     ) -> Result<LinkReport, Error> {
-        let Prepared { name, fences, command, scope, saved, cuts_all_topics, .. } = self;
+        let Prepared { name, fences, command, scope, saved, .. } = self;
         if let Some(mut saved) = saved {
             // A wrong path must not leave the topics frozen.
             saved.create().map_err(|error| {
@@ -190,11 +180,7 @@ impl Prepared {
                     "{error}; name another file, or run this in another directory"
                 ))
             })?;
-            let result = if cuts_all_topics {
-                links.cut_all_topics(&name, fences, &mut |record| saved.add(record)).await
-            } else {
-                links.cut_transactions(&name, fences, &mut |record| saved.add(record)).await
-            };
+            let result = links.cut_all_topics(&name, fences, &mut |record| saved.add(record)).await;
             result.map_err(failed)?;
             saved.announce(context)?;
         } else {

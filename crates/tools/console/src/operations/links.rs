@@ -110,9 +110,6 @@ async fn plan_switch(
     plan.steps = switch.steps;
     plan.warnings = switch.warnings;
     plan.warnings.extend(switch.loss);
-    plan.warnings.extend(switch.removes_records.then(|| {
-        format!("To keep the removed records in a file, run ottla mirror failover {}.", link.name)
-    }));
     plan.warnings.extend(link.problems);
     plan.warnings.extend(link.not_copied.iter().map(|it| format!("Not copied: {it}")));
     Ok(plan)
