@@ -114,6 +114,8 @@ pub struct Cleaning {
     filter: Filter,
     legacy_horizon_ms: i64,
     first_unread_offset: i64,
+    /// The offset after the last batch that this phase has read.
+    next_offset: i64,
     phase: Phase,
     summary: CleaningSummary,
 }
@@ -188,6 +190,7 @@ impl Cleaning {
             chunk: Chunk::new(options.buffer_bytes),
             filter,
             first_unread_offset: i64::MAX,
+            next_offset: 0,
             legacy_horizon_ms: 0,
             summary: CleaningSummary::default(),
         })
@@ -224,6 +227,7 @@ impl Cleaning {
             return self.begin_copying();
         }
         let segment = self.segments[*index].clone();
+        let span = span(&self.segments, *index);
         if *position == u32::MAX {
             // The first step.
             let end = self.cleanable.first_uncleanable_offset;
@@ -239,7 +243,7 @@ impl Cleaning {
             for batch in batches(bytes) {
                 let at = u64::from(*position) + read as u64;
                 let corrupt = |error| Error::corrupt(segment.path(SegmentFile::Log), at, error);
-                let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch));
+                let batch = batch.and_then(|batch| checked(batch, &mut self.next_offset, &span));
                 let batch = batch.map_err(|error| rotten(&segment, at, error))?;
                 let decompressor = &mut self.filter.decompressor;
                 let noted =
@@ -256,8 +260,7 @@ impl Cleaning {
         }
         self.summary.dirty_bytes += read as u64;
         if !is_full && *position >= segment.size() {
-            let next = self.segments.get(*index + 1).map_or(i64::MAX, |next| next.base_offset);
-            self.map.advance(next.min(self.cleanable.first_uncleanable_offset) - 1);
+            self.map.advance(span.end.min(self.cleanable.first_uncleanable_offset) - 1);
             *index += 1;
             *position = 0;
         }
@@ -299,6 +302,7 @@ impl Cleaning {
             let retention_ms = delete_retention_ms.saturating_add(horizon_delay_ms);
             self.legacy_horizon_ms = last.modified_ms()?.saturating_sub(retention_ms);
         }
+        self.next_offset = 0;
         self.phase = Phase::Copying { groups, copy: None };
         Ok(Step::Worked(0))
     }
@@ -352,10 +356,9 @@ impl Cleaning {
     /// Copies the retained records of a segment's next chunk. Returns the bytes read and written.
     fn copy_chunk(&mut self, copy: &mut Copy) -> Result<u64, CleanError> {
         let segment = self.segments[copy.segment].clone();
+        let span = span(&self.segments, copy.segment);
         if copy.position == 0 {
-            let next = self.segments.get(copy.segment + 1);
-            let end = next.map_or(i64::MAX, |next| next.base_offset);
-            let aborted = aborted_between(&self.segments, segment.base_offset, end)?;
+            let aborted = aborted_between(&self.segments, span.start, span.end)?;
             self.filter.transactions.expect(aborted);
             self.filter.retain_legacy_tombstones = segment.modified_ms()? > self.legacy_horizon_ms;
         }
@@ -372,7 +375,7 @@ impl Cleaning {
             for batch in batches(bytes) {
                 let at = u64::from(copy.position) + read as u64;
                 let corrupt = |error| Error::corrupt(segment.path(SegmentFile::Log), at, error);
-                let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch));
+                let batch = batch.and_then(|batch| checked(batch, &mut self.next_offset, &span));
                 let batch = batch.map_err(|error| rotten(&segment, at, error))?;
                 let rules = rules.of_batch(&batch, self.first_unread_offset);
                 let kept = self.filter.filter(&batch, &self.map, &rules).map_err(corrupt)?;
@@ -388,6 +391,29 @@ impl Cleaning {
         }
         Ok(read as u64 + copy.output.size() - before)
     }
+}
+
+/// The offsets that the segment at `index` may have.
+fn span(segments: &[Arc<Segment>], index: usize) -> Range<i64> {
+    segments[index].base_offset..segments.get(index + 1).map_or(i64::MAX, |next| next.base_offset)
+}
+
+/// Verifies the checksum and the offsets of a batch, and moves `next_offset` past it. A wrong offset
+/// could not be found any more once compaction has removed the batch's neighbours.
+fn checked<'a>(
+    batch: BatchView<'a>,
+    next_offset: &mut i64,
+    span: &Range<i64>,
+) -> Result<BatchView<'a>, records::Error> {
+    batch.verify_crc()?;
+    let base_offset = batch.base_offset();
+    if base_offset < span.start.max(*next_offset)
+        || !(base_offset..span.end).contains(&batch.last_offset())
+    {
+        return Err(records::Error::Record("the offsets are out of order or outside the segment"));
+    }
+    *next_offset = batch.next_offset();
+    Ok(batch)
 }
 
 /// Marks a batch as corrupt, so that it is no longer served to readers either.

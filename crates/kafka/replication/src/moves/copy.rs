@@ -200,7 +200,8 @@ fn read_on(
     let offset = future.log_end_offset();
     let found = partition.view.with_reader(|reader| {
         let bound = reader.log_end_offset();
-        reader.read(ReadRequest { offset, bound, max_bytes: bytes_max, at_least_one_batch: true })
+        let request = ReadRequest { offset, bound, max_bytes: bytes_max, at_least_one_batch: true };
+        reader.read_verified(request, None)
     });
     let arrived_ms = found.as_ref().ok().and_then(log::ReadResult::arrived_ms);
     let bytes = match found {
