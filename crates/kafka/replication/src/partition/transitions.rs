@@ -117,6 +117,8 @@ impl Partition {
             // The log start may have moved, and only that of a tiered log is always checkpointed.
             state.replica.on_log_bounds(offsets);
             self.context.behind.logs_changed();
+            // Until the leader epochs are flushed, a load takes the remote offsets for a loss.
+            state.flushing.want_rolled();
         }
         let outcome = self.context.with(|context| state.replica.on_rules(rules, offsets, context));
         let published = self.publish(state);
