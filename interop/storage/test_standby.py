@@ -183,18 +183,23 @@ def test_a_failback_truncates_a_diverged_topic_on_every_replica(clusters):
         assert b"second" in stored and b"stray" not in stored, node.folder
 
 
+def book(side: Side) -> None:
+    """Writes a result, and commits the offset of its input in the same transaction."""
+    application = side.transactional_producer()
+    application.begin_transaction()
+    application.produce("ledger", b"booked")
+    with side.consumer("accountant") as consumer:
+        offsets = [TopicPartition("orders", 0, 1)]
+        application.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), TIMEOUT_SECONDS)
+    application.commit_transaction(TIMEOUT_SECONDS)
+
+
 def test_a_replay_writes_results_only_on_request_and_nothing_twice(clusters, directory):
     a, b = clusters.pair()
     create(a, "orders", "ledger")
     b.follow(a)
     b(FAILOVER)
-    application = a.transactional_producer()
-    application.begin_transaction()
-    application.produce("ledger", b"booked")
-    with a.consumer("accountant") as consumer:
-        offsets = [TopicPartition("orders", 0, 1)]
-        application.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), TIMEOUT_SECONDS)
-    application.commit_transaction(TIMEOUT_SECONDS)
+    book(a)
     a("record write orders stray")
     b(f"{REVERSE} --save {directory / 'saved'}")
     replay = f"mirror replay {directory / 'saved'} --execute"
@@ -205,6 +210,50 @@ def test_a_replay_writes_results_only_on_request_and_nothing_twice(clusters, dir
     for _ in range(2):
         b(f"{replay} --topic ledger")
     assert b.values("ledger") == ["first", "booked"]
+
+
+def test_a_replay_stops_at_results_whose_group_was_not_copied(clusters, directory):
+    a, b = clusters.pair()
+    create(a, "orders", "ledger")
+    b.follow(a, "--exclude-groups accountant")
+    b(FAILOVER)
+    book(a)
+    b(f"{REVERSE} --save {directory / 'saved'}")
+    replay = f"mirror replay {directory / 'saved'} --execute"
+    assert "--write-uncertain-results" in error_of(lambda: b(replay))
+    assert "wrote 0 records" in b(f"{replay} --skip-results")
+    assert "wrote 1 record" in b(f"{replay} --write-uncertain-results")
+    assert "wrote 0 records" in b(replay)
+    assert b.values("ledger") == ["first", "booked"]
+
+
+def test_a_failover_keeps_the_records_that_it_removes_with_their_key(clusters, directory):
+    (directory / "keys").write_text(f"k:1={base64.b64encode(bytes(32)).decode()}\n")
+    a, b = clusters.pair(settings={"encryption.key.file": directory / "keys"})
+    create(a, "bulk", "ledger")
+    create(a, "cards", options="--set encryption.key=k")
+    b.follow(a, "--throttle 50KB")
+    until("the link has a cut", lambda: b.json("mirror status dr")["cut_ms"])
+    application = a.transactional_producer()
+    application.begin_transaction()
+    # The mirror needs minutes for these, so it reaches no later cut.
+    for _ in range(500):
+        application.produce("bulk", secrets.token_hex(10_000))
+        application.flush(TIMEOUT_SECONDS)
+    for topic in ("ledger", "cards"):
+        application.produce(topic, "paid")
+    application.commit_transaction(TIMEOUT_SECONDS)
+    eventually("the commit is copied", lambda: b.values("ledger") + b.values("cards"), ["first", "paid"] * 2)
+    a.nodes[0].stop(kill=True)
+    b(FAILOVER)
+    assert [b.values(topic) for topic in ("bulk", "ledger", "cards")] == [["first"]] * 3
+    plain, encrypted = re.findall(r"ottla mirror replay (\S+)", b("mirror status dr"))
+    assert b.setting(f"topic {encrypted}", "encryption.key") == "k"
+    for saved in (plain, encrypted):
+        assert "wrote 1 record" in b(f"mirror replay {saved} --execute")
+        assert "wrote 0 records" in b(f"mirror replay {saved} --execute")
+        b(f"topic delete {saved}")
+    assert b.values("ledger") == b.values("cards") == ["first", "paid"]
 
 
 def test_the_saved_file_has_no_encrypted_record_and_no_password(clusters, directory):

@@ -10,8 +10,8 @@ use std::ops::Range;
 
 use client_core::Cluster;
 use system_topics::CONSUMER_OFFSETS;
-use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
+use wire::{ErrorCode, Str};
 
 use crate::coordinator::MARKERS_MS;
 use crate::link::Filter;
@@ -21,7 +21,11 @@ use crate::{Error, layout};
 
 /// The producer IDs that have committed group offsets in a transaction. They are read when needed.
 #[derive(Default)]
-pub(super) struct Applications(Option<BTreeSet<i64>>);
+pub(super) struct Applications {
+    committers: Option<BTreeSet<i64>>,
+    /// The user may not read the commits, so any transaction may have results.
+    pub(super) are_unknown: bool,
+}
 
 impl Applications {
     /// Returns the runs that such an application has written, in ascending order.
@@ -35,10 +39,17 @@ impl Applications {
         let start = offsets.start;
         let mut runs = tail::read(cluster, topic, partition, offsets, start).await?;
         runs.retain(|run| run.is_transactional);
-        if !runs.is_empty() && self.0.is_none() {
-            self.0 = Some(Box::pin(committers(cluster)).await?);
+        if !runs.is_empty() && self.committers.is_none() && !self.are_unknown {
+            match Box::pin(committers(cluster)).await {
+                Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                    self.are_unknown = true;
+                }
+                ids => self.committers = Some(ids?),
+            }
         }
-        runs.retain(|run| self.0.as_ref().is_some_and(|ids| ids.contains(&run.producer_id)));
+        runs.retain(|run| {
+            self.committers.as_ref().is_none_or(|ids| ids.contains(&run.producer_id))
+        });
         Ok(runs)
     }
 }

@@ -199,7 +199,7 @@ impl Reversal {
                 let mut saved = SavedRecord::new(&record, state);
                 if let Some(run) = result_at(record.offset) {
                     let is_late = has_late_marker(&self.state, run, copied_end);
-                    saved = saved.into_result(has_inputs && !is_late);
+                    saved = saved.into_result(has_inputs && !is_late && !applications.are_unknown);
                 }
                 save(Some(&saved)).map_err(unsaved)?;
             }
