@@ -69,13 +69,39 @@ static CORPUS: LazyLock<PathBuf> = LazyLock::new(|| {
 
 fn replay(module: &str, target: fn(&[u8])) {
     let (_, name) = module.rsplit_once("::").unwrap();
-    let seeds: Vec<_> = fs::read_dir(CORPUS.join(name)).unwrap().collect();
-    assert!(!seeds.is_empty(), "{name} has no seeds");
-    for seed in seeds {
-        let path = seed.unwrap().path();
-        let input = fs::read(&path).unwrap();
-        assert!(std::panic::catch_unwind(|| target(&input)).is_ok(), "{}", path.display());
+    let mut paths: Vec<_> =
+        fs::read_dir(CORPUS.join(name)).unwrap().map(|seed| seed.unwrap().path()).collect();
+    assert!(!paths.is_empty(), "{name} has no seeds");
+    paths.sort();
+    let seeds: Vec<_> = paths.iter().map(|path| fs::read(path).unwrap()).collect();
+    let passes = |input: &[u8]| std::panic::catch_unwind(|| target(input)).is_ok();
+    for (path, seed) in paths.iter().zip(&seeds) {
+        assert!(passes(seed), "{}", path.display());
     }
+    let mutations = std::env::var("FUZZ_MUTATIONS").map_or(0, |count| count.parse().unwrap());
+    for number in 0..mutations {
+        let input = mutation(&seeds, &env::Random::seeded(number));
+        assert!(passes(&input), "mutation {number}: {input:?}");
+    }
+}
+
+/// One seed, or two in a row, with a few changed bytes.
+fn mutation(seeds: &[Vec<u8>], random: &env::Random) -> Vec<u8> {
+    let below = |end: usize| random.below(end as u64) as usize;
+    let mut input = Vec::new();
+    for _ in 0..=below(2) {
+        input.extend_from_slice(&seeds[below(seeds.len())]);
+    }
+    for _ in 0..=below(6) {
+        let position = below(input.len().max(1));
+        let Some(byte) = input.get_mut(position) else { break };
+        *byte = match below(3) {
+            0 => *byte ^ (1 << below(8)),
+            1 => below(20) as u8,
+            _ => below(256) as u8,
+        };
+    }
+    input
 }
 
 #[test]
