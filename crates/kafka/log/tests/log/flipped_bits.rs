@@ -104,7 +104,7 @@ fn fetch(log: &Log, offset: i64) -> Result<Bytes, Error> {
 fn unreadable(log: &Log, written: &[(i64, i64, Bytes)], context: &str) -> Vec<i64> {
     let mut waits = Vec::new();
     // Backwards, so that each read is the first to come upon the damage.
-    for offset in (0..END).rev() {
+    for offset in (0..log.log_end_offset().min(END)).rev() {
         if log.missing().any(|range| range.offsets.contains(&offset)) {
             continue;
         }
@@ -144,26 +144,25 @@ fn flip_each_field(stop: Stop, is_replicated: bool) {
     let last = 2 * PER_SEGMENT - 1;
     for (field, flip) in [0, 2, 4, 5, 7, last].into_iter().flat_map(flips) {
         let context = format!("{field}, {flip:?}");
-        if flip.batch == last {
-            // A replica fetches its end again. Without a checkpoint, an offset at the end that has
-            // moved up looks like the gap that a mirror or a restore leaves.
-            let is_unprovable = stop == Stop::EarlyPowerLoss && field == "baseOffset";
-            if is_replicated || is_unprovable {
-                continue;
-            }
-        }
-        // After a power loss, a replica takes a lower epoch for data that it had truncated.
-        if is_replicated && stop == Stop::EarlyPowerLoss && field == "partitionLeaderEpoch" {
+        let is_early = stop == Stop::EarlyPowerLoss;
+        // Without a checkpoint, an offset at the end that has moved up looks like the gap that a
+        // mirror or a restore leaves.
+        if is_early && flip.batch == last && field == "baseOffset" {
             continue;
         }
+        // A replica fetches a damaged last batch again. After a power loss it also takes a lower epoch
+        // for data that it had truncated.
+        let may_be_cut =
+            is_replicated && (flip.batch == last || is_early && field == "partitionLeaderEpoch");
         let world = World::sim(1);
         let written = damaged(&world, stop, flip);
         let own = [2 * flip.batch as i64, 2 * flip.batch as i64 + 1];
         // The second load follows a crash.
         for _ in 0..2 {
             let (_dirs, log) = open(&world, is_replicated);
-            assert_eq!(log.log_end_offset(), END, "{context}");
-            assert_eq!(log.size(), (written.len() * written[0].2.len()) as u64, "{context}");
+            let end = log.log_end_offset();
+            assert!(end == END || may_be_cut && (own[0]..END).contains(&end), "{context}: {end}");
+            assert_eq!(log.size(), (end as usize / 2 * written[0].2.len()) as u64, "{context}");
             let waits = unreadable(&log, &written, &context);
             assert!(waits.is_empty() || waits == own, "{context}: {waits:?}");
             assert!(is_replicated || !log.is_incomplete(), "{context}");

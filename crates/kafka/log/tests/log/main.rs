@@ -19,6 +19,7 @@ mod idle;
 mod journal;
 mod journal_model;
 mod jumps;
+mod markers;
 mod missing;
 mod model;
 mod model_of_peers;

@@ -9,7 +9,7 @@ use env::{OpenOptions, Random, SimNode};
 use log::{CleanupSettings, Log, LogDirs, LogSettings, ReadRequest, ReadResult, TopicPartition};
 use records::{BatchBuilder, EndTxnMarker, Producer, StampedBatch};
 
-use crate::compaction::{Model, Outcome, append_random, clean, compacted};
+use crate::compaction::{Model, Outcome, append_random, clean, clean_with, compacted, options};
 use crate::refills::refill;
 use crate::support::*;
 
@@ -241,13 +241,95 @@ fn a_transaction_is_right_again_after_the_refill_of_its_corrupt_marker() {
         let path = log.path().join(format!("{segment_base_offset:020}.log"));
         log.dir().write_offsets(log::OffsetCheckpoint::RecoveryPoint, std::iter::empty()).unwrap();
         drop((dirs, log));
-        host(&world).disk().corrupt(&path, u64::from(position) + bytes.len() as u64 - 2).unwrap();
+        // One flipped bit of a marker would be repaired.
+        for back in [2, 3] {
+            let byte = u64::from(position) + bytes.len() as u64 - back;
+            host(&world).disk().corrupt(&path, byte).unwrap();
+        }
         let (_dirs, mut log) = open(&world, &plain());
         assert_eq!(missing(&log), Vec::from_iter(segment_base_offset..segment_base_offset + 4));
         refill(&mut log, &[&peer], u32::MAX).unwrap();
         assert_complete(&log, &peer, &format!("offset {offset}"));
         assert!(![1, 2].into_iter().any(|id| log.producers().has_open_transaction(id)), "{offset}");
     }
+}
+
+#[test]
+fn retention_is_no_loss_for_an_only_replica_that_crashes_again_during_its_start() {
+    let settings = Arc::new(LogSettings { file_delete_delay_ms: 60_000, ..(*plain()).clone() });
+    for operations in 0..60 {
+        let world = World::sim(1);
+        let (dirs, mut log) = filled(&world, &settings);
+        expire(&mut log, 400);
+        let start = log.log_start_offset();
+        drop((dirs, log));
+        let node = world.start();
+        let dirs = node.open();
+        host(&world).disk().process_crash_after(operations);
+        drop((node.load(&dirs, &settings), dirs));
+        let (_dirs, log) = world.start().log(&settings);
+        assert_eq!((missing(&log), log.log_start_offset()), (vec![], start), "{operations}");
+        let files = host(&world).disk().files().read_dir(log.path()).unwrap();
+        assert!(files.iter().all(|it| !it.name.ends_with(".deleted")), "{operations}");
+    }
+}
+
+/// Leaves a compacted log whose first segment ends at offset 1, and whose second begins at 4.
+fn compacted_only_replica(world: &World) -> Arc<LogSettings> {
+    let settings = Arc::new(compacted());
+    let (dirs, mut log) = world.start().log(&settings);
+    append(&mut log, record(), 0);
+    close(&dirs, &mut log);
+    drop((dirs, log));
+    let mut next = record();
+    next.stamp(4, 0);
+    let node = world.start();
+    node.write_file(node.path("00000000000000000004.log"), &next.to_bytes());
+    settings
+}
+
+#[test]
+fn a_corrupt_index_of_a_compacted_segment_is_no_loss() {
+    let world = World::sim(1);
+    let settings = compacted_only_replica(&world);
+    let (dirs, mut log) = world.start().log(&settings);
+    close(&dirs, &mut log);
+    drop((dirs, log));
+    let node = world.start();
+    node.write_file(node.path("00000000000000000000.index"), &[0, 0, 0, 0, 0, 0, 0, 9]);
+    let (_dirs, log) = node.log(&settings);
+    assert_eq!((missing(&log), log.log_end_offset()), (vec![], 5));
+}
+
+#[test]
+fn the_index_of_a_segment_that_was_never_flushed_is_no_loss() {
+    let world = World::sim(1);
+    let settings = compacted_only_replica(&world);
+    let node = world.start();
+    node.write_file(node.path("00000000000000000001.index"), &[]);
+    node.env.files().remove_file("/data/d/.kafka_cleanshutdown").unwrap();
+    node.env.files().sync_file_system("/").unwrap();
+    host(&world).power_loss();
+    let (_dirs, log) = world.start().log(&settings);
+    assert_eq!((missing(&log), log.log_end_offset()), (vec![], 5));
+}
+
+#[test]
+fn compaction_stops_at_a_batch_that_has_moved() {
+    let (world, settings) = (World::sim(1), Arc::new(compacted()));
+    let (_dirs, mut log) = world.start().log(&settings);
+    for key in [b"a", b"b", b"b", b"b", b"b"] {
+        let mut builder = BatchBuilder::new(0);
+        builder.push_key_value(NOW, Some(key), Some(b"value"));
+        append(&mut log, StampedBatch::new(&builder.build()).unwrap().unwrap(), 0);
+    }
+    log.roll(NOW).unwrap();
+    flush(&mut log);
+    let file = log.path().join("00000000000000000000.log");
+    let file = host(&world).disk().files().open(file, OpenOptions::write()).unwrap();
+    file.write_all_at(&[2], 7).unwrap();
+    assert!(matches!(clean_with(&mut log, options(NOW)), Err(log::Error::Corrupt { .. })));
+    assert_eq!(log.reader().rotten().pop().unwrap().offsets, 0..1);
 }
 
 /// Crashes after so many disk operations of a refill. Returns whether that interrupted it.
