@@ -52,7 +52,7 @@ pub(crate) async fn check_broker(
     })
 }
 
-async fn own_openness(context: &Context) -> Result<Openness, Error> {
+pub(crate) async fn own_openness(context: &Context) -> Result<Openness, Error> {
     if let Some(known) = context.openness.get() {
         return Ok(*known);
     }

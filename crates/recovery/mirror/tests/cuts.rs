@@ -310,6 +310,21 @@ async fn removed_topic(site: &Site) -> Option<String> {
 }
 
 #[test]
+fn the_removed_records_get_an_acl_where_a_topic_without_one_is_open() {
+    run(8, async |world| {
+        let (a, mut b, link) = standby(world, Repeats::Nothing).await;
+        b.restart_with(&[AUTHORIZER[0], AUTHORIZER[1], ("allow.everyone.if.no.acl.found", "true")])
+            .await;
+        fall_behind(&a).await;
+        book(&a, "result of a", 1).await;
+        world.env.sleep(SECOND * 10).await;
+        link.command(Command::Failover).await;
+        let topic = removed_topic(&b).await.unwrap();
+        assert_eq!(b.acls().await, [format!("* {topic}")]);
+    });
+}
+
+#[test]
 fn a_lost_result_is_uncertain_if_its_group_was_not_copied() {
     for is_copied in [true, false] {
         run(7, async |world| {

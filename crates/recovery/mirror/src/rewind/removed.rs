@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use backup::Openness;
 use bytes::Bytes;
 use client_core::{
     BoxFuture, Cluster, Isolation, NewTopic, Producer, ProducerConfig, ProducerRecord, StateTopic,
@@ -17,17 +18,19 @@ use client_core::{
 use serde::{Deserialize, Serialize};
 use system_topics::MIRROR_REMOVED;
 use wire::Str;
+use wire::acl::{ALLOW, DESCRIBE, LITERAL, TOPIC};
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::Rewind;
 use super::later_records::{LaterRecords, OpenRanges};
+use crate::access::{self, Item, Value};
 use crate::error::During as _;
 use crate::gate::Settings;
 use crate::reader::Reader;
 use crate::reverse::saved::State;
 use crate::state::LinkState;
 use crate::supervisor::Context;
-use crate::{Error, layout};
+use crate::{Error, exposure, layout};
 
 /// A line has a record uncompressed, and in Base64.
 const LINE_BYTES_MAX: usize = 64 << 20;
@@ -78,6 +81,7 @@ pub(super) async fn save(
                 continue;
             }
             if !removed.counts.contains_key(&target) {
+                close(context, &target).await?;
                 create(local, &target, key, replication_factor).await.during(&step)?;
             }
             *removed.counts.entry(target.clone()).or_default() += 1;
@@ -113,6 +117,17 @@ fn topic_name(link: &str, planned_ms: i64, encryption_key: &str) -> String {
     let number =
         hash.as_ref().iter().take(8).fold(0_u64, |all, byte| (all << 8) | u64::from(*byte));
     format!("{name}.{number:x}")
+}
+
+/// With `allow.everyone.if.no.acl.found`, anybody could read the topic unless it has some ACL.
+async fn close(context: &Context, name: &str) -> Result<(), Error> {
+    if matches!(exposure::own_openness(context).await?, Openness::Everything | Openness::Nothing) {
+        return Ok(());
+    }
+    let rule = ("User:*".into(), "*".into(), DESCRIBE, ALLOW);
+    let acl = Item::Acl((TOPIC, name.to_owned(), LITERAL), rule);
+    let written = access::write(&context.local, &acl, None, Some(&Value::default())).await;
+    written.during(format!("create an ACL for topic {name}"))
 }
 
 async fn create(
