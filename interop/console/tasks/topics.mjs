@@ -4,7 +4,7 @@ import { expect, seen } from "../browser.mjs";
 
 const row = (page, name) => page.getByRole("row").filter({ has: page.getByRole("link", { name, exact: true }) });
 
-export const tasks = ({ look }) => ({
+export const tasks = ({ look, isOttla }) => ({
   "create a topic with configs": async (page, hand) => {
     await hand.click("link", "Topics");
     await hand.click("button", "Create topic");
@@ -58,26 +58,28 @@ export const tasks = ({ look }) => ({
     await row(page, "orders").waitFor();
     expect((await row(page, "obsolete").count()) === 0, "the topic is still listed");
   },
-  "cancel a repartition": async (page, hand) => {
-    await page.request.post("/api/topics", { data: { name: "widened", partitions: 1, replicas: 1 } });
-    await page.request.post("/api/topics/widened/records", { data: { value: { text: "a" } } });
-    // The first request reaches the console only after Cancel, as if the copy had taken that long.
-    const cancelled = Promise.withResolvers();
-    await page.route("**/api/topics/widened/repartition", (route) => cancelled.promise.then(() => route.continue()));
-    await page.goto("/topics/widened/partitions");
-    await hand.click("button", "Topic actions");
-    await hand.click("menuitem", "Repartition");
-    const dialog = page.getByRole("dialog");
-    await dialog.getByLabel("Partitions", { exact: true }).fill("3");
-    await hand.click("button", "Repartition", dialog);
-    await seen(dialog, /Cancel deletes the copy/);
-    await hand.click("button", "Cancel", dialog);
-    cancelled.resolve();
-    await seen(page, "Cancelled the repartition of widened");
-    const plan = await (await page.request.post("/api/topics/widened/repartition/plan", { data: { partitions: 2 } })).json();
-    expect(plan.obstacles.length === 0 && plan.steps[0].includes("from 1 to 2"), "the topic has changed, or its copy is left");
-    await page.request.delete("/api/topics/widened");
-  },
+  ...(isOttla && {
+    "cancel a repartition": async (page, hand) => {
+      await page.request.post("/api/topics", { data: { name: "widened", partitions: 1, replicas: 1 } });
+      await page.request.post("/api/topics/widened/records", { data: { value: { text: "a" } } });
+      // The first request reaches the console only after Cancel, as if the copy had taken that long.
+      const cancelled = Promise.withResolvers();
+      await page.route("**/api/topics/widened/repartition", (route) => cancelled.promise.then(() => route.continue()));
+      await page.goto("/topics/widened/partitions");
+      await hand.click("button", "Topic actions");
+      await hand.click("menuitem", "Repartition");
+      const dialog = page.getByRole("dialog");
+      await dialog.getByLabel("Partitions", { exact: true }).fill("3");
+      await hand.click("button", "Repartition", dialog);
+      await seen(dialog, /Cancel deletes the copy/);
+      await hand.click("button", "Cancel", dialog);
+      cancelled.resolve();
+      await seen(page, "Cancelled the repartition of widened");
+      const plan = await (await page.request.post("/api/topics/widened/repartition/plan", { data: { partitions: 2 } })).json();
+      expect(plan.obstacles.length === 0 && plan.steps[0].includes("from 1 to 2"), "the topic has changed, or its copy is left");
+      await page.request.delete("/api/topics/widened");
+    },
+  }),
   "sort by partition count": async (page, hand) => {
     await hand.click("link", "Topics");
     await hand.click("button", "Partitions");
