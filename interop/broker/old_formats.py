@@ -53,14 +53,15 @@ def golden(name, first):
     return struct.pack(">q", first + 3) + data[8:]
 
 
-def segments():
+def segments(all_have_keys=False):
     """Two segments by their base offsets, and the offset after them. Most keys come again and again."""
     offset, sets = 0, []
 
     def some(count, magic):
         nonlocal offset
         offset += count
-        return [(i, None if i % 7 == 3 else b"key-%d" % (i % 5), None if i % 11 == 4 else b"value %d of magic %d" % (i, magic),
+        return [(i, None if i % 7 == 3 and not all_have_keys else b"key-%d" % (i % 5),
+                 None if i % 11 == 4 else b"value %d of magic %d" % (i, magic),
                  TIME + 1000 * i - 2500 * (i % 3)) for i in range(offset - count, offset)]
 
     def single(count, magic):
@@ -71,8 +72,11 @@ def segments():
     second = offset
     later = [wrapped(1, some(3, 1), relative=True, attributes=GZIP | APPEND_TIME)]
     for name in ["v1-gzip", "v1-snappy", "v1-lz4"]:
-        later.append(golden(name, offset))
-        offset += 4
+        if all_have_keys:
+            later.append(wrapped(1, some(4, 1), relative=True))
+        else:
+            later.append(golden(name, offset))
+            offset += 4
     whole = [(offset + i, b"only here %d" % i, b"value", TIME) for i in range(6)]
     offset += len(whole)
     later += [wrapped(1, whole[:3], relative=True), *(message(1, *m) for m in whole[3:])]
@@ -96,7 +100,8 @@ def prepare(folder):
             file.unlink()
         # A leader epoch begins with the first batch of the present format.
         (log / "leader-epoch-checkpoint").write_text("0\n0\n")
-        for base, data in segments()[0].items():
+        # Compaction keeps a record without a key in Ottla, and removes it in Apache Kafka.
+        for base, data in segments(all_have_keys=name == "compacted")[0].items():
             (log / f"{base:020}.log").write_bytes(data)
 
 
