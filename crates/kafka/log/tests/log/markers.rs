@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use log::{Log, LogDirs, ReadRequest};
+use log::{Error, Log, LogDirs, ReadRequest};
 use records::{BatchBuilder, BatchView, EndTxnMarker, Producer, StampedBatch};
 
 use crate::refills::refill;
@@ -45,7 +45,11 @@ fn damaged(
     let mut bytes = node.read_file(node.path(SEGMENT));
     change(&mut bytes[data(0).to_bytes().len()..][..MARKER_BYTES]);
     node.write_file(node.path(SEGMENT), &bytes);
-    node.log(&settings)
+    let (dirs, log) = node.log(&settings);
+    // The load has only looked behind the last index entry.
+    let request = ReadRequest { offset: 1, bound: 5, max_bytes: 1, at_least_one_batch: true };
+    assert!(matches!(log.reader().read_verified(request, None), Err(Error::Corrupt { .. })));
+    (dirs, log)
 }
 
 /// The offsets of the transactional records that a `read_committed` consumer delivers.
@@ -84,6 +88,7 @@ fn a_marker_that_is_given_up_is_written_again() {
         for closed in [2, 3, 4] {
             let world = World::sim(1);
             let (dirs, mut log) = damaged(&world, commits, closed, |bytes| bytes[43..].fill(0x55));
+            log.mark_rotten_as_missing(&(1..2));
             assert!(log.is_incomplete());
             refill(&mut log, &[], u32::MAX).unwrap();
             assert_eq!(committed(&log), expected, "{commits:?}, {closed} batches");
