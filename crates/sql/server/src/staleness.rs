@@ -245,7 +245,7 @@ impl JobCache {
 
     async fn read(self, cluster: Cluster, with_lag: bool) {
         let (admin, env) = (Admin::new(&cluster), cluster.env());
-        let last = self.0.borrow().report.as_ref().map(|it| it.1.sources.clone());
+        let last = self.0.borrow().report.as_ref().map(|(_, report)| report.sources.clone());
         let mut former = last.unwrap_or_default();
         let JobList { mut jobs, mut unknown } = match job_status::list(&admin).await {
             Ok(list) => list,

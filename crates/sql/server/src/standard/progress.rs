@@ -103,7 +103,7 @@ impl Session {
             let mut ends = wait.ends(&topics).await?;
             if let Some(time) = before_ms {
                 let firsts = wait.list(&ends, (time, Isolation::ReadUncommitted)).await?;
-                for (end, first) in ends.values_mut().zip(firsts).filter(|it| it.1 >= 0) {
+                for (end, first) in ends.values_mut().zip(firsts).filter(|(_, first)| *first >= 0) {
                     *end = first;
                 }
             }
