@@ -231,7 +231,7 @@ def test_a_query_stops_at_a_deny_for_the_host_of_its_author(cluster: ServiceClus
     cluster.run(f"kafka-acls --add --operation Read --topic roam --deny-principal User:roam --deny-host {ELSEWHERE}")
     eventually("it stops", lambda: f"author, at {ELSEWHERE}" in cluster.sql("roam", f"EXPLAIN {query};")[1], True)
     expect(cluster.sql("roam", f"SET 'ottla.owner'='roam'; RESUME {query};"), 200)
-    eventually("it runs again", lambda: '"RUNNING":2' in cluster.sql("roam", f"EXPLAIN {query};")[1], True)
+    eventually("it runs again", lambda: '"state":"RUNNING"' in cluster.sql("roam", f"EXPLAIN {query};")[1], True)
     expect(cluster.sql("roam", f"TERMINATE {query};"), 200)
 
 
