@@ -292,6 +292,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("operations", "cluster/test_operations.py", "node docs/guide/migration/README.md").takes(8),
     suite("migration-beside-connect", "cluster/test_migration_beside_connect.py", "connect crates/ottla/src/services/").takes(5),
     suite("balancing", "cluster/test_balancing.py", "balancer reassignment node").takes(3),
+    suite("new-cluster", "cluster/test_new_cluster.py", "reassignment node").takes(1),
     suite("runbooks", "cluster/test_runbooks.py", "node crates/ottla/src/ docs/guide/runbooks.md").takes(10),
     suite("disks", "cluster/test_disks.py", "node cli docs/guide/runbooks.md").takes(7),
     suite("power-cuts", "cluster/test_power_cuts.py", "log replication node").takes(6),
