@@ -112,10 +112,13 @@ impl Survey {
     }
 }
 
-/// The space of a directory's replicas, which includes the trash. `None` if it takes no replicas, or if
-/// its free space is unknown.
+/// The space of a directory's replicas, which includes the trash. `None` if it takes no replicas.
 fn disk(dir: &DescribeLogDirsResult) -> Option<Disk> {
-    let free = u64::try_from(dir.usable_bytes).ok().filter(|_| !dir.is_cordoned)?;
+    if dir.is_cordoned || dir.error_code != 0 {
+        return None;
+    }
+    // An elastic file system can have more free space than the response can express.
+    let free = u64::try_from(dir.usable_bytes).unwrap_or(u64::MAX);
     let replicas = dir.topics.iter().flat_map(|topic| &topic.partitions);
     let used: u64 = replicas.map(|it| it.partition_size.max(0).unsigned_abs()).sum();
     Some(Disk { total: used.saturating_add(free).saturating_add(trash_bytes(dir)), used })
