@@ -265,5 +265,5 @@ fn a_batch_whose_size_is_rotten_ends_the_move() {
     // The highest byte of the size.
     file.write_all_at(&[0x7f], 8).unwrap();
     let copied = copy_some(&world.partition, 0, 300, NOW);
-    assert!(matches!(copied, Err(MoveError::Records(_))), "{copied:?}");
+    assert!(matches!(copied, Err(MoveError::Source(log::Error::Corrupt { .. }))), "{copied:?}");
 }
