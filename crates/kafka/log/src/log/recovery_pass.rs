@@ -113,6 +113,8 @@ impl<'a> Pass<'a> {
     /// Applies each batch. Returns false if the log ends before the end of the segment.
     pub(super) fn run(&mut self, state: &mut Recovery<'_>) -> Result<bool, Error> {
         let mut walk = self.walk();
+        // The damage since the last intact batch. It has no offsets of its own if the log ends there.
+        let mut damage = Vec::new();
         let whole = loop {
             let reason = match walk.step()? {
                 None | Some(Walked::Known(_)) => break true,
@@ -121,6 +123,7 @@ impl<'a> Pass<'a> {
                     break false;
                 }
                 Some(Walked::Intact(_, batch)) => {
+                    damage.drain(..).try_for_each(|flaw| self.keep(flaw, state))?;
                     self.take_in(&batch, state)?;
                     continue;
                 }
@@ -132,9 +135,16 @@ impl<'a> Pass<'a> {
                     break false;
                 }
                 Verdict::Repaired => walk = self.walk(),
-                Verdict::Damage(flaw) => self.keep(flaw, state)?,
+                Verdict::Damage(flaw) => {
+                    self.position = flaw.stretch.end;
+                    damage.push(flaw);
+                }
             }
         };
+        match damage.first() {
+            Some(first) if !whole => self.position = first.stretch.position,
+            _ => damage.into_iter().try_for_each(|flaw| self.keep(flaw, state))?,
+        }
         if let Some(producers) = &mut state.producers {
             forget_transactions(producers, &self.in_doubt);
         }

@@ -67,6 +67,14 @@ fn what_a_clean_start_has_accepted_is_not_cut_after_the_next_crash() {
 }
 
 #[test]
+fn damage_right_before_a_torn_end_is_cut_off_with_it() {
+    let mut second = segment([(1 << 40, 0), (6, 0)]);
+    second.pop();
+    let [first, _] = intact();
+    survives_a_crash([first, second], 0, false, "a moved batch");
+}
+
+#[test]
 fn a_log_with_random_damage_is_the_same_after_a_crash() {
     for seed in seeds(0..400) {
         let random = Random::seeded(seed);
