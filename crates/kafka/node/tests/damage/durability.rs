@@ -51,6 +51,19 @@ async fn starts_after(world: &mut World<'_>, crash: fn(&SimNode)) -> Vec<i64> {
     brokers.map(|it| it.0.replicas().get("t", 0).expect("a replica").log_start_offset()).collect()
 }
 
+/// Opens the log directory of a stopped node, which writes the journal's records to their segments.
+fn replay_journal(world: &World<'_>, id: usize) {
+    let options = log::LogDirsOptions {
+        dirs: vec!["/data".into()],
+        node_id: id as i32,
+        cluster_id: None,
+        open_files_max: 10,
+        min_free_bytes: None,
+        recovery_threads_per_dir: 1,
+    };
+    drop(log::LogDirs::open(&world.host(id).start(), options).expect("a log directory"));
+}
+
 #[test]
 fn acks_all_waits_for_the_fsync_of_a_follower() {
     for (resource, name, value) in
@@ -64,6 +77,7 @@ fn acks_all_waits_for_the_fsync_of_a_follower() {
             assert!(took >= SLOW_DISK, "{name}: {took:?}");
             let log = |id| world.host(id).disk().files().read(format!("/data/t-0/{:020}.log", 0));
             world.host(3).power_loss();
+            replay_journal(world, 3);
             assert_eq!(log(3).expect("a segment"), log(1).expect("a segment"), "{name}");
         });
     }
