@@ -157,11 +157,11 @@ fn a_deny_for_the_host_of_its_author_stops_a_running_query() {
     with_tenants(async |world| {
         let cluster = super_user(&world.env);
         for topic in ["a", "b"] {
-            allow(&cluster, "alice", acl::ALL, topic).await;
+            allow(&cluster, "bob", acl::ALL, topic).await;
         }
         let script = "CREATE STREAM a (id INT) WITH (kafka_topic='a', value_format='JSON', \
                       partitions=1); CREATE STREAM b WITH (kafka_topic='b') AS SELECT * FROM a;";
-        expect(&world, ("alice:of alice", "POST /ksql"), json!({"ksql": script}), (200, "")).await;
+        expect(&world, ("bob:pw", "POST /ksql"), json!({"ksql": script}), (200, "")).await;
         let topic = ResourcePattern {
             resource_type: acl::TOPIC,
             name: Str::from_static("a"),
@@ -169,7 +169,7 @@ fn a_deny_for_the_host_of_its_author_stops_a_running_query() {
         };
         for (host, is_running) in [("192.0.2.1", true), ("127.0.0.1", false)] {
             let rule = AclRule {
-                principal: Str::from_static("User:alice"),
+                principal: Str::from_static("User:bob"),
                 host: Str::from_static(host),
                 operation: acl::READ,
                 permission: acl::DENY,
