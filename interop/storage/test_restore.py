@@ -173,6 +173,27 @@ def test_a_schedule_selects_topics_and_encrypts_them(directory: pathlib.Path, ur
         assert values(site, "copy") == ["of-shop.logins"]
 
 
+def test_a_directory_that_the_hosts_do_not_share_is_a_problem(
+    directory: pathlib.Path, stack: contextlib.ExitStack, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The path leads through each node's working directory, which only the first two have in common."""
+    site = LocalCluster(nodes.Ottla, directory / "site", 3, {"backup.url": "file:///proc/self/cwd/backups"})
+    (directory / "shared" / "backups").mkdir(parents=True)
+    (directory / "shared" / "backups" / "data.txt").touch()
+    (directory / "own").mkdir()
+    for node, host in zip(site.nodes, ("shared", "shared", "own"), strict=True):
+        monkeypatch.chdir(directory / host)
+        stack.callback(node.stop, kill=True)
+        node.start()
+    for node in site.nodes:
+        node.wait_ready()
+
+    def noticed() -> list[bool]:
+        return ["is not the directory that broker" in node.log.read_text() for node in site.nodes]
+
+    eventually("only the third broker lacks the directory", noticed, [False, False, True])
+
+
 def test_tier_verify_does_not_pass_without_a_topic_to_check(site: Site) -> None:
     assert "no tiered topic" in error_of(lambda: site.ottla("tier", "verify"))
     create(site, "history", "remote.storage.enable=true")
