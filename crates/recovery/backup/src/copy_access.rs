@@ -35,7 +35,7 @@ impl CopyAccess {
             Err(error) if error.has_code(ErrorCode::SecurityDisabled) => Vec::new(),
             Err(error) if error.has_code(ErrorCode::ClusterAuthorizationFailed) => {
                 let text = "a copy under another name gets the DENY ACLs of its source, which you \
-                            may not list; this needs Alter and Describe on the cluster";
+                            may not list; this needs Describe and Alter on the cluster";
                 return Err(Error::Rejected(text.to_owned()));
             }
             acls => acls?,

@@ -386,7 +386,7 @@ fn the_topics_that_define_jobs_are_closed_first_and_opened_last() {
 }
 
 #[test]
-fn the_backups_of_an_empty_rebuild_come_last_but_not_those_of_a_restored_cluster() {
+fn the_backups_of_a_rebuilt_cluster_are_told_apart_by_their_history() {
     run(11, async |world| {
         let rebuild = async |mut site: Site| {
             site.hosts[0].kill();
@@ -403,17 +403,17 @@ fn the_backups_of_an_empty_rebuild_come_last_but_not_those_of_a_restored_cluster
         site.create("orders", 1, &[]).await;
         fill(&site.producer(None), "orders", 1, 1, 1).await;
         let empty = world.backup(&site).await;
-        let plan = async |site: &Site, options| {
-            backup::Plan::new(&site.cluster, &world.store, &options).await.expect("a plan")
-        };
-        assert_eq!(plan(&site, renamed("orders", "copy")).await.backup, real);
+        let single = renamed("orders", "copy");
+        let error = world.restore(&site, &single).await.expect_err("two histories").to_string();
+        for backup in [&real, &empty] {
+            assert!(error.contains(&format!("--source {}", backup.history)), "{error}");
+        }
         let site = rebuild(site).await;
-        let warnings = world.restore(&site, &RestoreOptions::default()).await.expect("a restore");
-        assert!(warnings.concat().contains(&empty.id), "{warnings:?}");
+        let by_id = RestoreOptions { source: Some(real.cluster_id), ..RestoreOptions::default() };
+        world.restore(&site, &by_id).await.expect_err("both have that ID");
+        let by_history = RestoreOptions { source: Some(real.history), ..by_id };
+        world.restore(&site, &by_history).await.expect("a restore");
         assert_eq!(site.read("orders", 0).await.len(), 9);
-        site.admin().delete_records([((ORDERS, 0), 8)].into()).await.expect("a deletion");
-        let smaller = world.backup(&site).await;
-        assert_eq!(plan(&rebuild(site).await, RestoreOptions::default()).await.backup, smaller);
     });
 }
 

@@ -71,12 +71,10 @@ pub fn branch<'a>(
     Box::pin(async move {
         let (parent, name) = (Str::copy_from(parent), Str::copy_from(name));
         let mut layout = cluster.snapshot(Some(&[parent.clone(), name.clone()])).await?;
-        // A name that the user may not see could be that of another topic, which a DENY would close.
-        for topic in [&parent, &name] {
-            if let Some(error) = layout.errors.remove(topic) {
-                return Err(Error::about(format!("topic {topic}"), error));
-            }
+        if let Some(error) = layout.errors.remove(&parent) {
+            return Err(Error::about(format!("topic {parent}"), error));
         }
+        let name_error = layout.errors.remove(&name);
         let reason = match layout.topics.remove(&parent) {
             None => format!("topic {parent} does not exist"),
             Some(_) if topics::is_left_out(&parent) => format!("topic {parent} is internal"),
@@ -85,6 +83,10 @@ pub fn branch<'a>(
             }
             Some(layout) => {
                 let access = Box::pin(CopyAccess::read(cluster)).await?;
+                // A name that the user may not see could be another topic's, which a DENY would close.
+                if let Some(error) = name_error {
+                    return Err(unusable(&name, error));
+                }
                 access.check(&parent, &name)?;
                 let denied = Box::pin(access.deny(cluster, &parent, &name)).await?;
                 let mut branch = Branch {
@@ -106,6 +108,16 @@ pub fn branch<'a>(
         };
         Err(Error::Rejected(reason))
     })
+}
+
+fn unusable(name: &str, error: client_core::Error) -> Error {
+    let error = Error::about(format!("topic {name}"), error);
+    if !error.has_code(ErrorCode::InvalidTopicException) {
+        return error;
+    }
+    Error::Rejected(format!(
+        "cannot branch to {name:?}: a topic name has up to 249 ASCII letters, digits, '.', '_' and '-'"
+    ))
 }
 
 impl Branch<'_> {

@@ -152,7 +152,7 @@ fn choices(left: &BTreeSet<History>, all: &BTreeSet<History>, backups: &[&Summar
         let is_unique = all.iter().filter(|it| it.cluster_id == history.cluster_id).count() == 1;
         let source = if is_unique { history.cluster_id.as_str() } else { label(&history) };
         let Summary { id, topics, bytes, .. } = backup;
-        choices.push(format!("--source {source} (backup {id}, {topics} topics, {bytes} bytes)"));
+        choices.push(format!("--source {source} (backup {id}, topics: {topics}, bytes: {bytes})"));
     }
     choices.truncate(NAMED_MAX);
     choices.join(" or ")
