@@ -91,6 +91,39 @@ fn the_only_replica_keeps_what_is_behind_damage_and_consumers_wait_until_it_is_g
 }
 
 #[test]
+fn a_last_batch_that_is_given_up_leaves_an_end_that_consumers_reach_and_a_restart_keeps() {
+    on_a_node(1, async |host, user| {
+        std::mem::forget(start(&host.start()).await);
+        let env = user.start();
+        let cluster = client(&env);
+        create_topic(&cluster, "9223372036854775807").await;
+        for value in ["intact", "corrupt"] {
+            produce(&cluster, value).await;
+        }
+        // The high watermark is checkpointed, so the last batch is no torn end.
+        env.sleep(Duration::from_secs(10)).await;
+        host.kill();
+        let size = host.disk().files().read(FIRST_SEGMENT).expect("a segment").len();
+        host.disk().corrupt(FIRST_SEGMENT, size as u64 - 3).expect("a segment");
+        std::mem::forget(start(&host.start()).await);
+        env.sleep(Duration::from_secs(3)).await;
+        let cluster = client(&env);
+        give_up(&cluster, 1..2).await;
+        env.sleep(Duration::from_secs(10)).await;
+        let data = fetch_at(&cluster, 1).await;
+        let bytes = data.records.as_ref().and_then(Records::as_bytes).expect("records");
+        let last = records::batches(bytes).last().expect("a batch").expect("a whole batch");
+        assert_eq!(last.next_offset(), data.high_watermark);
+        assert!(decode(bytes).is_empty());
+
+        host.kill();
+        let _node = start(&host.start()).await;
+        env.sleep(Duration::from_secs(3)).await;
+        assert_eq!(produce(&client(&env), "later").await, data.high_watermark);
+    });
+}
+
+#[test]
 fn a_corrupt_batch_is_repaired_for_a_consumer_in_the_gap_before_its_segment() {
     let compacted = [("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")];
     with_topic(&compacted, async |world| {

@@ -68,7 +68,7 @@ impl Partition {
         self.append_stamped(&stamped.into(), (leader_epoch, link), Some(end), now_ms)
     }
 
-    fn append_stamped(
+    pub(super) fn append_stamped(
         &self,
         batches: &Bytes,
         (leader_epoch, link): (i32, &str),

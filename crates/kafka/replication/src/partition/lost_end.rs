@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use log::ReadRequest;
 use parking_lot::Mutex;
 use records::StampedBatch;
 use system_topics::{jobs, origin};
@@ -62,6 +63,32 @@ impl Partition {
         let lost =
             LostEnd { topic: self.topic.clone(), partition: self.index, offsets, found_ms: now_ms };
         self.context.lost_ends.0.lock().insert((self.topic_id, self.index), lost);
+    }
+
+    /// Appends a batch without records if the log ends at `end` with offsets that were given up. No
+    /// consumer could otherwise reach its end before the next write. Blocks on disk I/O.
+    pub(crate) fn close_gap_at_end(&self, end: i64, leader_epoch: i32, now_ms: i64) {
+        let state = self.lock();
+        // The offsets of a mirror are those of its source.
+        let may_append = state.replica.is_leader()
+            && self.settings.load().mirror_link.is_empty()
+            && self.may_have_gap(&state);
+        if !may_append || state.log.log_end_offset() != end {
+            return;
+        }
+        drop(state);
+        let last =
+            ReadRequest { offset: end - 1, bound: end, max_bytes: 0, at_least_one_batch: true };
+        if !self.view.with_reader(|reader| reader.read(last)).is_ok_and(|read| read.is_empty()) {
+            return;
+        }
+        let Ok(Some(mut batch)) = StampedBatch::new(&records::empty_batch(end)) else { return };
+        batch.stamp(end, leader_epoch);
+        if let Err(error) =
+            self.append_stamped(&batch.to_bytes(), (leader_epoch, ""), Some(end), now_ms)
+        {
+            tracing::warn!("consumers reach the end of {self:?} only after its next write: {error}");
+        }
     }
 
     fn may_have_gap(&self, state: &State) -> bool {

@@ -182,6 +182,7 @@ async fn write(
 impl Partition {
     /// Adds the new segments to the log. Blocks on disk I/O.
     fn finish_refill(&self, writer: RefillWriter, leader_epoch: i32) -> Result<(), log::Error> {
+        let range = writer.range().offsets.clone();
         let refilled = writer.finish()?;
         let offsets = refilled.offsets();
         let size = refilled.size();
@@ -193,6 +194,7 @@ impl Partition {
         }
         // An error may come after the producer state has changed, which readers must learn too.
         let result = refilled.put_in_place(&mut state.log, now_ms);
+        let is_given_up = state.damage.may_give_up(&range);
         state.flushing.want_rolled();
         let wanted = state.next_flush(now_ms);
         self.on_log_bounds(state, wanted);
@@ -206,6 +208,9 @@ impl Partition {
         }
         if size > 0 {
             tracing::info!("restored the offsets {offsets:?} of {self:?} ({size} bytes)");
+        }
+        if is_given_up {
+            self.close_gap_at_end(range.end, leader_epoch, now_ms);
         }
         self.confirm_restore()
     }

@@ -67,11 +67,24 @@ impl Refilled {
             let base_offset = first.offsets.start;
             log.leave_journal(i64::MIN..=self.range.offsets.end - 1)?;
             prepare_checkpoints(log, base_offset, self.log_start_offset)?;
+            self.keep_log_end(log)?;
             self.write_producer_state(log)?;
             self.swap(log, now_ms)?;
         }
         log.raise_log_start_offset(self.log_start_offset);
         Ok(true)
+    }
+
+    /// After a gap, only the name of the active segment tells a load where the log ends. That segment
+    /// has no files before its first batch.
+    fn keep_log_end(&self, log: &Log) -> Result<(), Error> {
+        let ends_with_gap = self.pieces.closed().last().is_some_and(|it| it.segment.size() == 0);
+        if !ends_with_gap || self.range.offsets.end < log.log_end_offset() {
+            return Ok(());
+        }
+        log.active_segment().create_files()?;
+        let path = log.path();
+        log.home().checked(&path, log.dir().files().sync_dir(&path))
     }
 
     fn write_producer_state(&mut self, log: &mut Log) -> Result<(), Error> {
