@@ -132,3 +132,24 @@ fn wrong_topics_offsets_and_sources_are_rejected() {
         assert_eq!(read_all(&cluster).await, ["only copy"]);
     });
 }
+
+#[test]
+fn a_digest_of_a_segment_that_no_replica_has_names_the_way_out() {
+    on_a_node(1, async |host, user| {
+        std::mem::forget(start(&host.start()).await);
+        let env = user.start();
+        let cluster = client(&env);
+        create_with(&cluster, TOPIC, 1, 1, &[("segment.bytes", "1048576")]).await;
+        for _ in 0..3 {
+            produce(&cluster, &"v".repeat(1_000_000)).await;
+        }
+        env.sleep(Duration::from_secs(70)).await;
+        host.kill();
+        host.disk().files().remove_file("/data/t-0/00000000000000000001.log").expect("a segment");
+        let _node = start(&host.start()).await;
+        env.sleep(Duration::from_secs(10)).await;
+        let cluster = client(&env);
+        let response = format!("{:?}", call(&cluster, &up_to(&cluster, 3).await).await);
+        assert!(response.contains("ottla cluster verify t --give-up"), "{response}");
+    });
+}

@@ -90,6 +90,9 @@ fn remedy(code: ErrorCode, message: &str) -> &'static str {
             "Set read-only settings in the node's properties file, then restart the node."
         }
         ErrorCode::InvalidRequest => "",
+        ErrorCode::CorruptMessage if message.contains("when fetching offset") => {
+            "`ottla status` names the damaged records, and the command that gives them up."
+        }
         // This is how a listener without SASL responds to a handshake.
         ErrorCode::IllegalSaslState => {
             "This listener takes no login: leave out --user and the SASL settings, or use the port \
@@ -235,6 +238,14 @@ mod tests {
         let gone = "The records are no longer in the trash.";
         assert_eq!(told(gone), gone);
         assert!(told("Topic t violates the topic policy.").contains("Follow the policy"));
+    }
+
+    #[test]
+    fn a_reader_of_a_corrupt_batch_is_told_the_way_out() {
+        let message = "Encountered corrupt message when fetching offset 5 for topic-partition t-0";
+        let code = ErrorCode::CorruptMessage;
+        let text = shown(&ClientError::Refused { code, message: message.to_owned() }.into());
+        assert!(text.contains("ottla status") && !text.contains("without a key"), "{text}");
     }
 
     #[test]

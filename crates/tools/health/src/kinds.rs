@@ -382,9 +382,9 @@ kinds! {
             [{window}])) > 0";
     RecordsLost: Error in "lost" after 0, rules ["RecordsLost"] by "topic",
         "Topic {} has lost acknowledged records",
-        "Its broker stopped before they were on its disk: log.flush.before.ack is false, or the disk \
-         ignores flushes. Views, sinks and earlier backups may still have them. To accept the loss, \
-         run ottla risk dismiss lost/TOPIC.",
+        "Their segment was removed, or was not on the disk when the broker stopped: \
+         log.flush.before.ack is false, or the disk ignores flushes. Views, sinks and earlier backups \
+         may still have them. To accept the loss, run ottla risk dismiss lost/TOPIC.",
         impact: Affected, is_dismissible: true, is_advisory: true, window_seconds: 7 * DAY_SECONDS;
     PartitionsAwaitReplicas: Error in "leader" after 60, rules ["PartitionsAwaitReplicas"] by "",
         "Partitions are offline until a missing replica returns",

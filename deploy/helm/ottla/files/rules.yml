@@ -254,7 +254,7 @@ groups:
       - alert: RecordsLost
         expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="RecordsLost"}), "topic", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="RecordsLost"}) > 0
         labels: {severity: critical}
-        annotations: {summary: "Topic {{ $labels.subject }} has lost acknowledged records", description: "Its broker stopped before they were on its disk: log.flush.before.ack is false, or the disk ignores flushes. Views, sinks and earlier backups may still have them. To accept the loss, run ottla risk dismiss lost/TOPIC."}
+        annotations: {summary: "Topic {{ $labels.subject }} has lost acknowledged records", description: "Their segment was removed, or was not on the disk when the broker stopped: log.flush.before.ack is false, or the disk ignores flushes. Views, sinks and earlier backups may still have them. To accept the loss, run ottla risk dismiss lost/TOPIC."}
       - alert: PartitionsAwaitReplicas
         expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsAwaitReplicas"}) or on (type) max by (type) (ottla_problems{type="PartitionsAwaitReplicas"}) > 0
         labels: {severity: critical}

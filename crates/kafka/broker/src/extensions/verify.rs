@@ -27,7 +27,16 @@ pub(super) async fn digest(
         let unavailable = |text: String| Refused(ErrorCode::OffsetNotAvailable, Some(text));
         if let Some(missing) = replica.missing_offsets().first() {
             let (first, last) = (missing.start, missing.end - 1);
-            return Err(unavailable(format!("the replica is fetching offsets {first} to {last}")));
+            let is_lost = replica.damage().iter().any(|damage| damage.offsets == *missing);
+            return Err(unavailable(if is_lost {
+                format!(
+                    "no running replica has offsets {first} to {last}; to go on without them, run \
+                     `ottla cluster verify {} --give-up`",
+                    message.topic
+                )
+            } else {
+                format!("the replica is fetching offsets {first} to {last}")
+            }));
         }
         // A replica that is far behind would leave nothing to compare among the others.
         if !is_member {

@@ -87,7 +87,9 @@ impl Partition {
         if let Err(error) =
             self.append_stamped(&batch.to_bytes(), (leader_epoch, ""), Some(end), now_ms)
         {
-            tracing::warn!("consumers reach the end of {self:?} only after its next write: {error}");
+            tracing::warn!(
+                "consumers reach the end of {self:?} only after its next write: {error}"
+            );
         }
     }
 
