@@ -1,5 +1,6 @@
 //! `ottla recover`, and a restore beside its source. A file stands for the outside system.
 
+use std::io::Write;
 use std::time::Duration;
 
 use clap::Parser;
@@ -9,6 +10,7 @@ use health::{Kind, Monitor, Query};
 use web::Method;
 use wire::extension::report;
 
+use super::trash::Printed;
 use super::{PLAINTEXT, World, start};
 
 const BACKUPS: &str = "file:///backups --passphrase-file /passphrase";
@@ -30,14 +32,25 @@ async fn site(node: &SimNode, host: &str, more: &[(&str, &str)]) -> World {
 }
 
 pub(super) async fn exit_code(env: &Env, host: &str, words: &str) -> u8 {
+    run(env, host, words, Box::new(std::io::stderr())).await
+}
+
+/// Returns the notes and warnings of a command that succeeds.
+async fn notes_of(env: &Env, host: &str, words: &str) -> String {
+    let printed = Printed::default();
+    let code = run(env, host, words, Box::new(printed.clone())).await;
+    assert_eq!(code, 0, "{words}: {}", printed.text());
+    printed.text()
+}
+
+async fn run(env: &Env, host: &str, words: &str, err: Box<dyn Write + Send>) -> u8 {
     #[derive(Parser)]
     struct Line {
         #[command(subcommand)]
         command: cli::ClusterCommand,
     }
     let line = Line::try_parse_from(format!("ottla {words} --server {host}:9092").split(' '));
-    let (out, err) = (Box::new(std::io::sink()), Box::new(std::io::stderr()));
-    Box::pin(cli::run_in(env, line.unwrap().command, out, err)).await
+    Box::pin(cli::run_in(env, line.unwrap().command, Box::new(std::io::sink()), err)).await
 }
 
 fn client(env: &Env, host: &str) -> Cluster {
@@ -126,6 +139,28 @@ fn a_replaced_cluster_returns_read_only_and_with_its_jobs_held_until_that_is_lif
         assert_eq!(exit_code(&old.env, "old", "record write t stale").await, 0);
         assert!(!has_problem(&old.env, "old", Kind::ClusterReplaced).await);
         assert!(String::from_utf8_lossy(&written()).contains("stale"));
+    });
+}
+
+#[test]
+fn an_activation_names_what_the_source_has_backed_up_since_the_restore() {
+    let sim = Sim::new(1);
+    let [source, target, laptop] = ["old", "new", "laptop"].map(|it| sim.node(it));
+    sim.block_on(async {
+        let (old, env) = (site(&source, "old", &[]).await, laptop.start());
+        back_up(&old, &env).await;
+        let _new = site(&target, "new", &[]).await;
+        assert_eq!(exit_code(&env, "new", &format!("recover {BACKUPS} --execute")).await, 0);
+        assert!(!notes_of(&env, "new", "recover").await.contains("--source"));
+        env.sleep(Duration::from_secs(1)).await;
+        assert_eq!(exit_code(&env, "old", "record write t later").await, 0);
+        assert_eq!(exit_code(&env, "old", &format!("backup create {BACKUPS}")).await, 0);
+        source.kill();
+        drop(old);
+        for words in ["recover", ACTIVATE] {
+            let notes = notes_of(&env, "new", words).await;
+            assert!(notes.contains("ottla backup restore file:///backups --source "), "{notes}");
+        }
     });
 }
 

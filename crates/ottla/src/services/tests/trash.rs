@@ -25,7 +25,13 @@ struct Line {
 }
 
 #[derive(Clone, Default)]
-struct Printed(Arc<Mutex<Vec<u8>>>);
+pub(super) struct Printed(Arc<Mutex<Vec<u8>>>);
+
+impl Printed {
+    pub(super) fn text(&self) -> String {
+        String::from_utf8(self.0.lock().clone()).unwrap()
+    }
+}
 
 impl Write for Printed {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
@@ -46,7 +52,7 @@ impl User {
         let printed = Printed::default();
         let (out, err) = (Box::new(printed.clone()), Box::new(printed.clone()));
         let ended = Box::pin(cli::run_in(&self.0, line.unwrap().command, out, err)).await;
-        let text = String::from_utf8(printed.0.lock().clone()).unwrap();
+        let text = printed.text();
         assert_eq!(ended, code, "{words}: {text}");
         text
     }

@@ -209,6 +209,9 @@ impl Recover {
             Recovery::release(cluster).await.map_err(failed)?;
             return note(context, COPY_RUNS);
         }
+        if let Some(held) = &status.held {
+            Box::pin(warn_of_later_backups(context, held)).await;
+        }
         let takeover = match status.held.as_ref().filter(|_| !self.keep_identity) {
             Some(held) => {
                 let passphrase = options.passphrase.as_ref();
@@ -249,6 +252,25 @@ impl Recover {
 pub(super) fn lost_after(end_ms: i64, now_ms: i64) -> String {
     let age = duration(now_ms.saturating_sub(end_ms).max(0));
     format!("Lost: what the source got after {}, {age} ago.", format_time(end_ms))
+}
+
+/// The source may have gone on since the restore, so more is lost than the plan has said.
+/// A location that cannot be read must not keep a cluster from its activation.
+async fn warn_of_later_backups(context: &mut Context<'_>, recovery: &Recovery) {
+    let (Some(url), Some(restored)) = (&recovery.url, &recovery.backup) else { return };
+    let Ok(store) = open(context, url) else { return };
+    let Ok(last_ms) = backup::last_written(&store, restored).await else { return };
+    if last_ms > restored.time_ms {
+        let text = format!(
+            "this cluster lacks what the source got after {}, but the location has it up to {}. To \
+             keep it, recover again into an empty cluster, or restore single topics beside these: \
+             `ottla backup restore {url} --source {} --topic TOPIC=NAME`",
+            format_time(restored.time_ms),
+            format_time(last_ms),
+            restored.cluster_id
+        );
+        warn(context, &text);
+    }
 }
 
 fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
@@ -308,6 +330,9 @@ async fn show_hold(
     note(context, if recovery.is_copy { restore::HELD } else { HELD })?;
     if recovery.needs_verification {
         warn(context, "the recovery has not passed its verification");
+    }
+    if !recovery.is_copy {
+        Box::pin(warn_of_later_backups(context, &recovery)).await;
     }
     let jobs = match (&recovery.url, &recovery.link) {
         (Some(url), _) => {
