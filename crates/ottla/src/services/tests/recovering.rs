@@ -235,6 +235,8 @@ fn a_whole_restore_holds_its_jobs_and_needs_a_flag_only_beside_its_source() {
         back_up(&old, &env).await;
         let restore = format!("backup restore {BACKUPS} --execute");
         assert_eq!(exit_code(&env, "a", &restore).await, 0);
+        let hold = notes_of(&env, "a", "recover").await;
+        assert!(hold.contains("only with --fence") && !hold.contains("replaces"), "{hold}");
         assert_eq!(exit_code(&env, "a", "recover --activate").await, 1);
         assert!(!sink_runs(&a, "a").await);
         assert_eq!(exit_code(&env, "a", "recover --activate --no-fence").await, 0);

@@ -27,6 +27,8 @@ const ON_ACTIVATION: &str = "Activation records that this cluster replaces the s
     a new snapshot if changes are missing. MongoDB's snapshot writes no deletes, so its topics keep \
     the documents that were deleted meanwhile. Java sources are not checked: reset the offsets of \
     Debezium's PostgreSQL jar, unless its slot has kept the changes.";
+const ON_COPY_ACTIVATION: &str = "Activation starts the jobs of this copy, with the source's configs. \
+    It fences the source and takes over its tables and replication slots only with --fence.";
 const OMITTED: &str = "that needs its service's topic, from a backup with a passphrase";
 const LACKS_SECRETS: &str = "the backup was taken without a passphrase, so it lacks the users, \
     connectors and other secrets of its cluster; set backup.passphrase there, or accept that with \
@@ -285,11 +287,11 @@ fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
         let tenant = job.tenant.as_ref().map(|it| format!(" of tenant {it}")).unwrap_or_default();
         warn(context, &format!("{kind} {name}{tenant} is not restored: {OMITTED}"));
     }
-    show_jobs(context, &plan.jobs())?;
+    show_jobs(context, &plan.jobs(), Intent::Replacement)?;
     note(context, &lost_after(plan.end_ms(), context.env.clock().wall_ms()))
 }
 
-pub(super) fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(), Error> {
+pub(super) fn show_jobs(context: &mut Context<'_>, jobs: &[Outline], intent: Intent) -> Result<(), Error> {
     let row = |job: &Outline| {
         vec![
             Cell::from(&*job.kind),
@@ -308,7 +310,7 @@ pub(super) fn show_jobs(context: &mut Context<'_>, jobs: &[Outline]) -> Result<(
     } else {
         table(context, &["kind", "tenant", "name", "outside"], jobs.iter().map(row).collect())?;
     }
-    note(context, ON_ACTIVATION)
+    note(context, if intent == Intent::Copy { ON_COPY_ACTIVATION } else { ON_ACTIVATION })
 }
 
 async fn show_hold(
@@ -344,7 +346,7 @@ async fn show_hold(
         }
         _ => return Ok(()),
     };
-    show_jobs(context, &jobs)
+    show_jobs(context, &jobs, if recovery.is_copy { Intent::Copy } else { Intent::Replacement })
 }
 
 fn open(context: &Context<'_>, url: &str) -> Result<Store, Error> {

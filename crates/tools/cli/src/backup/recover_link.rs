@@ -1,6 +1,6 @@
 //! `ottla recover --link`: fails over a standby, with its jobs held.
 
-use backup::{FenceRecord, Fencing, Recovery, RecoveryStatus, RestoreOptions};
+use backup::{FenceRecord, Fencing, Intent, Recovery, RecoveryStatus, RestoreOptions};
 use client_core::Cluster;
 use kafka_tools::error::Error;
 use mirror::{Command, LinkReport, Links, Scope};
@@ -39,7 +39,7 @@ pub(super) async fn fail_over(
     } else if status.held.is_none() {
         return Err(Error::Refused(format!("mirror link {name} has ended, and the jobs run")));
     }
-    show_jobs(context, &link.jobs)?;
+    show_jobs(context, &link.jobs, Intent::Replacement)?;
     note(context, &loss_of(&link, context.env.clock().wall_ms()))?;
     if !restore.execute {
         return Ok(());
