@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Parser;
 use client_core::{Admin, ClientConfig, Cluster};
 use env::{Env, Sim, SimNode};
+use futures_util::future::{Either, select};
 use health::{Kind, Monitor, Query};
 use web::Method;
 use wire::extension::report;
@@ -291,6 +292,30 @@ fn a_standby_fails_over_with_its_jobs_held() {
         assert!(!sink_runs(&new, "new").await);
         assert_eq!(exit_code(&new.env, "new", "recover --activate").await, 0);
         assert!(sink_runs(&new, "new").await);
+    });
+}
+
+#[test]
+fn a_promotion_whose_source_is_lost_names_the_failover() {
+    let sim = Sim::new(1);
+    let [source, target] = ["old", "new"].map(|it| sim.node(it));
+    sim.block_on(async {
+        let (old, new) = (site(&source, "old", &[]).await, site(&target, "new", &[]).await);
+        assert_eq!(exit_code(&new.env, "old", "topic create t").await, 0);
+        assert_eq!(exit_code(&new.env, "new", "mirror create dr --from old:9092").await, 0);
+        new.env.sleep(Duration::from_secs(60)).await;
+        source.kill();
+        drop(old);
+        new.env.sleep(Duration::from_secs(60)).await;
+        let printed = Printed::default();
+        let promoting =
+            run(&new.env, "new", "mirror promote dr --execute", Box::new(printed.clone()));
+        let patience = new.env.sleep(Duration::from_secs(120));
+        assert!(matches!(select(Box::pin(promoting), Box::pin(patience)).await, Either::Right(_)));
+        let text = printed.text();
+        assert!(text.contains("`ottla mirror failover dr`"), "{text}");
+        assert_eq!(exit_code(&new.env, "new", "mirror failover dr --execute").await, 0);
+        assert_eq!(exit_code(&new.env, "new", "record write t one").await, 0);
     });
 }
 

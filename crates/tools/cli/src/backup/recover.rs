@@ -291,7 +291,11 @@ fn show_plan(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
     note(context, &lost_after(plan.end_ms(), context.env.clock().wall_ms()))
 }
 
-pub(super) fn show_jobs(context: &mut Context<'_>, jobs: &[Outline], intent: Intent) -> Result<(), Error> {
+pub(super) fn show_jobs(
+    context: &mut Context<'_>,
+    jobs: &[Outline],
+    intent: Intent,
+) -> Result<(), Error> {
     let row = |job: &Outline| {
         vec![
             Cell::from(&*job.kind),

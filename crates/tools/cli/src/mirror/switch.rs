@@ -192,6 +192,7 @@ impl Prepared {
 
 async fn wait(context: &mut Context<'_>, links: &Links, name: &str) -> Result<LinkReport, Error> {
     let mut progress_at = context.env.now() + PROGRESS_INTERVAL;
+    let mut shown = String::new();
     loop {
         let link = links.report(name).map_err(failed)?;
         let progress = match (link.phase, &link.waiting_for) {
@@ -203,12 +204,25 @@ async fn wait(context: &mut Context<'_>, links: &Links, name: &str) -> Result<Li
             }
             _ => return Ok(link),
         };
-        if context.env.now() >= progress_at {
+        if context.env.now() >= progress_at && progress != shown {
             progress_at = context.env.now() + PROGRESS_INTERVAL;
             context.terminal.print_error(printable(progress.trim_end()));
+            if link.phase == Phase::Promoting && !link.problems.is_empty() {
+                note(context, &ways_out(name))?;
+            }
+            shown = progress;
         }
         context.env.sleep(POLL_INTERVAL).await;
     }
+}
+
+/// A promotion that waits for a problem never ends by itself if its source is lost.
+fn ways_out(name: &str) -> String {
+    format!(
+        "The promotion goes on waiting if you interrupt this command; `ottla mirror resume {name}` \
+         cancels it. If the source is lost, `ottla mirror failover {name}` switches without what is \
+         not copied."
+    )
 }
 
 fn part_outcome(
