@@ -118,6 +118,8 @@ class Namespace:
         defaults = self.bed.state / f"values-{self.bed.tag}.json"
         defaults.write_text(json.dumps(images))
         options = ["--reuse-values"] if self.is_installed else ["--install", "--values", str(defaults)]
+        # As in the guide: a new CRD has to be served before its first resource is created.
+        options += ["--wait"] if "cluster" in values and not self.is_installed else []
         output("helm", "upgrade", "ottla", CHART, "-n", self.name, *options, "--values", "-", stdin=json.dumps(values))
         self.is_installed = True
         self.kubectl("rollout", "status", "deployment/ottla-operator", "--timeout=60s")

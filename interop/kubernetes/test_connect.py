@@ -191,7 +191,7 @@ def test_connect(bed: Bed) -> None:
         )
         space.start_cluster(1, **SECURE)
         named = warnings(space.wait(CONNECTS, "workers"))
-        expect("Ottla has Debezium's PostgreSQL connector" in named and "(own) is missing" in named, named)
+        expect("Ottla has Debezium's PostgreSQL connector" in named and "(own) is not installed" in named, named)
         space.wait(CONNECTORS, "lines")
         expect("root:x:0" in read(client_of(space, "admin"), "lines", 1)[0], "the file was not read")
         fail_and_restart(space)

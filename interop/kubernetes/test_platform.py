@@ -204,7 +204,9 @@ def start_standby(space: Namespace, source: Cluster, standby: Cluster) -> None:
 def test_mirror_link(bed: Bed, binary: Path) -> None:
     with bed.namespace("link") as space:
         source, standby = Cluster(space, binary), Cluster(space, binary, STANDBY, "root")
-        space.kubectl("label", "secret/admin", "ottla.io/shared=true")
+        # A label on the Secret itself would not outlast a new password.
+        shared = {"secret": {"metadata": {"labels": {"ottla.io/shared": "true"}}}}
+        source.change("kafkausers", "admin", {"template": shared})
         start_standby(space, source, standby)
         keys = {"secretName": f"{CLUSTER}-cluster-operator-certs", "password": "tls.key"}
         standby.change(LINKS, "dr", {"source": {"authentication": {"passwordSecret": keys}}}, "NotReady", "not allowed")
