@@ -45,9 +45,8 @@ pub(super) fn restored(
     bytes[MAGIC_AT] = 2;
     let head = intact(&bytes)
         .or_else(|| recount(&mut bytes, LAST_OFFSET_DELTA, RECORD_COUNT, -1))
-        .or_else(|| recount(&mut bytes, RECORD_COUNT, LAST_OFFSET_DELTA, 1))
-        .or_else(|| correct_marker(&mut bytes));
-    let Some(head) = head else { return Ok(None) };
+        .or_else(|| recount(&mut bytes, RECORD_COUNT, LAST_OFFSET_DELTA, 1));
+    let Some(head) = head else { return Ok(correct_marker(&mut bytes).then_some(bytes)) };
     let count = head.last_offset.wrapping_sub(head.base_offset) + 1;
     if !bytes.starts_with(&stored) {
         return Ok(Some(bytes));
@@ -71,21 +70,21 @@ fn intact(bytes: &[u8]) -> Option<Head> {
     batch.verify_crc().is_ok().then(|| Head::of(&batch))
 }
 
-/// Flips the one bit that makes `bytes` an intact transaction marker. At this length, two valid
-/// batches differ in at least six bits.
-fn correct_marker(bytes: &mut [u8]) -> Option<Head> {
+/// Flips the one bit that makes `bytes` an intact transaction marker, and returns whether there is one.
+/// At this length, two valid batches differ in at least six bits.
+fn correct_marker(bytes: &mut [u8]) -> bool {
     if bytes.len() != MARKER_BYTES as usize {
-        return None;
+        return false;
     }
     for bit in (MAGIC_AT + 1) * 8..bytes.len() * 8 {
         bytes[bit / 8] ^= 1 << (bit % 8);
         let is_marker = matches!(BatchView::first(bytes), Ok(Some(batch)) if batch.is_control());
-        if is_marker && let Some(head) = intact(bytes) {
-            return Some(head);
+        if is_marker && intact(bytes).is_some() {
+            return true;
         }
         bytes[bit / 8] ^= 1 << (bit % 8);
     }
-    None
+    false
 }
 
 /// Sets `field` to `other` plus `difference`, if the checksum is right then.
