@@ -390,7 +390,6 @@ async fn stored(cluster: &Cluster, topic_id: Uuid) -> (i64, usize) {
     (partition.start_offset, partition.state_batches.len())
 }
 
-/// A batch that became rotten costs the group its records, and does not hold it up.
 #[test]
 fn a_share_group_waits_at_a_corrupt_batch_until_it_is_given_up() {
     on_a_node(3, async |broker, user| {
@@ -407,7 +406,7 @@ fn a_share_group_waits_at_a_corrupt_batch_until_it_is_given_up() {
         produce(&cluster, &"x".repeat(1_048_400)).await;
         produce(&cluster, "last").await;
         let log = Path::new("/data/t-0/00000000000000000000.log");
-        broker.disk().corrupt(log, 100).expect("it is there");
+        broker.disk().corrupt(log, 65).expect("it is there");
         env.sleep(Duration::from_secs(30)).await;
         let mut member = Member::join(&env, "anne", topic_id).await;
         let request = member.request(&[], 100);
