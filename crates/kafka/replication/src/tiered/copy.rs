@@ -55,7 +55,12 @@ impl Tiering {
             (export, state.log.leader_epochs().entries().to_vec())
         };
         let Some(export) = export else { return Ok(false) };
-        let export = self.env.blocking(export).await?;
+        let export = self.env.blocking(export).await;
+        if matches!(export, Err(log::Error::Corrupt { .. })) {
+            self.counters.add(partition.topic(), |counts| counts.copy_errors += 1);
+            partition.repair_if_rotten();
+        }
+        let export = export?;
         let offsets = export.start_offset..export.next_offset;
         let mut epochs = tier::epochs_between(&history, offsets.clone());
         // The history begins at the log start, which can lie inside the first batch. A restore follows
