@@ -58,6 +58,10 @@ impl Mounts {
         above.max_by_key(|it| it.point.components().count())
     }
 
+    pub(super) fn is_mount_point(&self, path: &Path) -> bool {
+        self.0.iter().any(|it| it.point == path)
+    }
+
     /// Whether a path in a container is in a volume that its user has mounted.
     pub(super) fn is_in_volume(&self, path: &Path) -> bool {
         self.holding(path).is_some_and(Mount::is_volume)

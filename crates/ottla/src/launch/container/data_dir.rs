@@ -101,8 +101,9 @@ fn of_image(setup: &Setup<'_>, conventions: &Conventions) -> PathBuf {
 /// The log directory of wurstmeister's image, if a volume is mounted for it.
 fn wurstmeister_dir(setup: &Setup<'_>) -> Option<PathBuf> {
     let host = variable(setup.environment, "HOSTNAME")?;
-    let dir = setup.root.join(OF_WURSTMEISTER).join(format!("{HOST_PREFIX}{host}"));
-    setup.mounts.is_in_volume(&dir).then_some(dir)
+    let volume = setup.root.join(OF_WURSTMEISTER);
+    // This image declares no volume there, so even an anonymous one is the user's choice.
+    setup.mounts.is_mount_point(&volume).then(|| volume.join(format!("{HOST_PREFIX}{host}")))
 }
 
 /// Rejects an empty log directory that only seems to be in the user's volume.
