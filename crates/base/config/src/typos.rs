@@ -7,7 +7,7 @@ use crate::table;
 use crate::warnings::{AUTHORIZER, is_unknown};
 
 /// Up to this number of typos, a message suggests a setting. A typo is a wrong, missing or additional
-/// letter, or two letters that are swapped.
+/// letter, or two letters that are swapped. Capitals and other separators than dots do not count.
 const SUGGESTED_MAX: usize = 2;
 /// The beginnings of names that other products have, or that start scripts use for their own purposes.
 const FOREIGN: [&str; 3] = ["confluent.", "broker.ip", "node.ip"];
@@ -63,9 +63,10 @@ pub(crate) fn with_meant(name: &str) -> String {
 }
 
 fn nearest(name: &str, typos_max: usize) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase().replace(['_', '-'], ".");
     let rows = table::broker().iter().flat_map(|area| area.rows).map(|row| row.name);
     let known = rows.chain(AUTHORIZER.iter().copied());
-    let (typos, nearest) = known.map(|it| (strsim::osa_distance(name, it), it)).min()?;
+    let (typos, nearest) = known.map(|it| (strsim::osa_distance(&name, it), it)).min()?;
     (typos <= typos_max).then_some(nearest)
 }
 
@@ -83,6 +84,8 @@ mod tests {
     fn one_typo_that_matters_is_found() {
         for (name, value, expected) in [
             ("log.retention.hour", "-1", "log.retention.hours"),
+            ("log_retention_hours", "-1", "log.retention.hours"),
+            ("Log.Retention.Hour", "-1", "log.retention.hours"),
             ("num.partitinos", "3", "num.partitions"),
             ("super.user", "User:a", "super.users"),
             ("listener.name.a.ssl.client.aut", "required", "listener.name.a.ssl.client.auth"),
