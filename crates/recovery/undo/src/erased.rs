@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use broker_reports::StorageReport;
 use client_core::{Admin, CallFuture, Error, unless_withheld};
+use system_topics::MIRROR_REMOVED;
 use wire::{Str, Uuid};
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,6 +51,10 @@ async fn find(admin: &Admin, topics: &[Erased]) -> Result<Vec<String>, Error> {
     let ids = Vec::from_iter(topics.iter().map(|it| it.id));
     for name in admin.copies_of_topics(&ids).await? {
         lines.push(format!("the topic {name} began as a branch or restored copy; erase there too"));
+    }
+    let names = admin.cluster().metadata(None).await?.topics.into_iter().filter_map(|it| it.name);
+    for name in names.filter(|name| system_topics::matches(MIRROR_REMOVED, name.as_str())) {
+        lines.push(format!("the topic {name} has what a failover removed, of any topic; erase it"));
     }
     let tables = match table_admin::list(admin.cluster(), true).await {
         Ok(tables) => tables,

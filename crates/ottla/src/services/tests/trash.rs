@@ -450,6 +450,16 @@ fn an_erasure_names_the_branches_that_keep_a_copy() {
 }
 
 #[test]
+fn an_erasure_names_the_records_that_a_failover_has_removed() {
+    with_user(async |user| {
+        user.fill("t").await;
+        user.expect(0, "topic create _ottla_removed.dr.1 --partitions 1").await;
+        let text = user.expect(0, "topic delete t --erase").await;
+        assert!(text.contains("not erased: the topic _ottla_removed.dr.1 "), "{text}");
+    });
+}
+
+#[test]
 fn a_purge_that_would_leave_its_records_in_the_topic_cannot_erase() {
     with_user(async |user| {
         user.fill("shared").await;
