@@ -198,7 +198,7 @@ async fn execute(context: &mut Context<'_>, options: &Options) -> Result<Outcome
         // A producer chooses the ID by which the error names it.
         let text = error.to_string();
         let lines = Vec::from_iter(text.lines().map(printable));
-        Error::Refused(format!("{}\nTo finish, {RESUME}.", lines.join("\n")))
+        Error::Refused(format!("{}\nThen {RESUME}.", lines.join("\n")))
     })
 }
 
