@@ -20,7 +20,7 @@ const RATCHETS: &[Ratchet] = &[
         what: "statements of the form `let (a, b) = (x, y)`",
         instead: "write one statement for each value",
         count: joined_bindings,
-        allowed: 3559,
+        allowed: 3541,
     },
     Ratchet {
         what: "tuple fields of a closure's parameter, such as `it.0`",
@@ -32,7 +32,7 @@ const RATCHETS: &[Ratchet] = &[
         what: "results with a `String` as error",
         instead: "use an error type",
         count: string_errors,
-        allowed: 480,
+        allowed: 475,
     },
     Ratchet {
         what: "errors that are discarded after `.await`",
