@@ -34,7 +34,8 @@ def test_each_node_leads_its_share(size: int, directory: Path) -> None:
             expect(OFFSETS in topics, f"the topics are {sorted(topics)}")
             for topic, rows in topics.items():
                 expect(rows and all(len(str(row["in_sync"]).split(",")) == 3 for row in rows), f"{topic}: {rows}")
-            for rows in (topics[OFFSETS], [row for rows in topics.values() for row in rows]):
+            all_rows = [row for rows in topics.values() for row in rows]
+            for rows in (topics[OFFSETS], all_rows):
                 leads = Counter(row["leader"] for row in rows)
                 expect(len(leads) == size and max(leads.values()) <= min(leads.values()) * 1.2, f"leaders: {leads}")
 

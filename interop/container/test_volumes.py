@@ -36,7 +36,8 @@ def write(project: Project, numbers: range) -> None:
 
 def expect_records(project: Project, *ranges: range) -> None:
     def check() -> None:
-        found = sorted(map(int, re.findall(r"record-(\d+)", shell(project, "ottla record read orders --server $server"))))
+        printed = shell(project, "ottla record read orders --server $server")
+        found = sorted(map(int, re.findall(r"record-(\d+)", printed)))
         expect(found == [number for numbers in ranges for number in numbers], f"the topic has {found}")
 
     succeed(check, 60)
