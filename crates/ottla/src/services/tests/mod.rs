@@ -30,6 +30,7 @@ mod pages;
 mod permissions;
 mod problem_list;
 mod read_rules;
+mod record_errors;
 mod recovering;
 mod resets;
 mod restored_queries;

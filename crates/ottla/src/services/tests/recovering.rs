@@ -19,7 +19,7 @@ const ACTIVATE: &str = "recover --activate --passphrase-file /passphrase";
 const SINK: &str = r#"{"connector.class": "FileStreamSink", "file": "/out", "topics": "t",
     "value.converter": "org.apache.kafka.connect.storage.StringConverter"}"#;
 
-async fn site(node: &SimNode, host: &str, more: &[(&str, &str)]) -> World {
+pub(super) async fn site(node: &SimNode, host: &str, more: &[(&str, &str)]) -> World {
     let listeners = format!("CLIENTS://{host}:9092,CONTROLLER://{host}:9093");
     let quorum = format!("{host}:9093");
     let mut settings = vec![
@@ -44,7 +44,7 @@ async fn notes_of(env: &Env, host: &str, words: &str) -> String {
     printed.text()
 }
 
-async fn run(env: &Env, host: &str, words: &str, err: Box<dyn Write + Send>) -> u8 {
+pub(super) async fn run(env: &Env, host: &str, words: &str, err: Box<dyn Write + Send>) -> u8 {
     #[derive(Parser)]
     struct Line {
         #[command(subcommand)]

@@ -6,6 +6,7 @@ mod find;
 mod json;
 mod key;
 mod last;
+mod lost;
 pub(super) mod read;
 pub(super) mod schemas;
 mod warnings;

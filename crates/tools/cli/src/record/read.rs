@@ -17,6 +17,7 @@ use super::begin::{Begin, Span, begins, offsets, partitions};
 use super::find::Finder;
 use super::json::HOW_TO_COPY;
 use super::key::{KeyFormat, WantedKey};
+use super::lost::why_lost;
 use super::schemas::{Decoding, RegistryOption};
 use crate::availability::{FAILOVER, Lookup, outage};
 use crate::show::{Cell, Table, Tint, is_coloured};
@@ -315,13 +316,16 @@ async fn report_outage(
     *reported = current;
 }
 
-/// A consumer retries for ever if an object of tiered storage is missing.
+/// A consumer retries for ever if a segment or an object of tiered storage is missing.
 pub(super) async fn check_readable(
     cluster: &Cluster,
     stalled: Partitions<i64>,
 ) -> Result<(), Error> {
     if stalled.is_empty() {
         return Ok(());
+    }
+    if let Some(cause) = Box::pin(why_lost(cluster, &stalled)).await {
+        return Err(Error::Refused(cause));
     }
     backup::why_unreadable(cluster, stalled).await.map_or(Ok(()), |it| Err(Error::Refused(it)))
 }
