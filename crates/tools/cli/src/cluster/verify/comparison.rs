@@ -110,6 +110,12 @@ impl Comparison {
         found
     }
 
+    /// Whether no replica differs from an intact one: all are damaged wherever one is.
+    pub(super) fn is_only_damage(&self) -> bool {
+        let mut contents = self.mismatches.iter().flat_map(|it| it.contents.values());
+        contents.all(|it| matches!(it, Content::Damaged(_)))
+    }
+
     /// Chooses the replica to copy. It must qualify in every range: whole segments are replaced.
     pub(super) fn source(&self, named: Option<i32>) -> Result<i32, NoSource> {
         let is_damaged =
@@ -177,6 +183,12 @@ mod tests {
         assert_eq!(compacted.source(None), Ok(2));
         compacted.skipped.insert(4, "down".to_owned());
         assert_eq!(compacted.source(None), Err(NoSource::NoMajority));
+    }
+
+    #[test]
+    fn a_corrupt_only_replica_differs_from_none() {
+        let found = ["!", "!! !!", "!a", "!! ab"].map(|it| comparison(it).is_only_damage());
+        assert_eq!(found, [true, true, false, false]);
     }
 
     #[test]

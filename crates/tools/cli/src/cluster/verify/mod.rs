@@ -328,8 +328,9 @@ impl Verification {
             (true, false) => self.incomplete += 1,
             (false, _) => self.different += 1,
         }
+        let state = if found.is_only_damage() { "corrupt" } else { "differs" };
         for (broker, difference) in found.differences(None) {
-            self.rows.push(subject.row(broker, "differs", Tint::Bad, difference));
+            self.rows.push(subject.row(broker, state, Tint::Bad, difference));
         }
         for (broker, reason) in found.skipped {
             let unknown = Difference { ranges: Vec::new(), reason };
