@@ -45,13 +45,23 @@ async fn notes_of(env: &Env, host: &str, words: &str) -> String {
 }
 
 pub(super) async fn run(env: &Env, host: &str, words: &str, err: Box<dyn Write + Send>) -> u8 {
+    run_to(env, host, words, Box::new(std::io::sink()), err).await
+}
+
+async fn run_to(
+    env: &Env,
+    host: &str,
+    words: &str,
+    out: Box<dyn Write + Send>,
+    err: Box<dyn Write + Send>,
+) -> u8 {
     #[derive(Parser)]
     struct Line {
         #[command(subcommand)]
         command: cli::ClusterCommand,
     }
     let line = Line::try_parse_from(format!("ottla {words} --server {host}:9092").split(' '));
-    Box::pin(cli::run_in(env, line.unwrap().command, Box::new(std::io::sink()), err)).await
+    Box::pin(cli::run_in(env, line.unwrap().command, out, err)).await
 }
 
 fn client(env: &Env, host: &str) -> Cluster {
@@ -316,6 +326,38 @@ fn a_promotion_whose_source_is_lost_names_the_failover() {
         assert!(text.contains("`ottla mirror failover dr`"), "{text}");
         assert_eq!(exit_code(&new.env, "new", "mirror failover dr --execute").await, 0);
         assert_eq!(exit_code(&new.env, "new", "record write t one").await, 0);
+    });
+}
+
+/// Whether `ottla mirror status` and the console show something on standby.
+async fn shows_standby(new: &World) -> [bool; 2] {
+    let printed = Printed::default();
+    let (out, err) = (Box::new(printed.clone()), Box::new(std::io::stderr()));
+    assert_eq!(run_to(&new.env, "new", "mirror status dr", out, err).await, 0);
+    let target = (Method::GET, "/api/mirrors?brief=true");
+    new.ask(new.port("console"), None, target.clone(), "").await;
+    // The console responds from its last survey.
+    new.env.sleep(Duration::from_secs(10)).await;
+    let (status, body) = new.ask(new.port("console"), None, target, "").await;
+    assert_eq!(status, 200, "{body}");
+    [printed.text().contains("\nstandby  "), body.contains(r#""standby":[""#)]
+}
+
+#[test]
+fn nothing_is_on_standby_after_a_failover() {
+    let sim = Sim::new(1);
+    let [source, target] = ["old", "new"].map(|it| sim.node(it));
+    sim.block_on(async {
+        let (old, new) = (site(&source, "old", &[]).await, site(&target, "new", &[]).await);
+        add_sink(&old).await;
+        assert_eq!(exit_code(&new.env, "new", "mirror create dr --from old:9092").await, 0);
+        new.env.sleep(Duration::from_secs(60)).await;
+        assert_eq!(shows_standby(&new).await, [true, true]);
+        source.kill();
+        drop(old);
+        new.env.sleep(Duration::from_secs(180)).await;
+        assert_eq!(exit_code(&new.env, "new", "mirror failover dr --execute").await, 0);
+        assert_eq!(shows_standby(&new).await, [false, false]);
     });
 }
 

@@ -92,9 +92,9 @@ pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), E
         format!("{lag}  {}, {age}", counted(link.lag_records, "record")),
     ];
     lines.extend(ages(link).map(|ages| format!("age      {ages}")));
-    lines.extend(
-        (!link.standby.is_empty()).then(|| format!("standby  {}", link.standby.join(", "))),
-    );
+    if !link.standby.is_empty() && !link.phase.has_ended() {
+        lines.push(format!("standby  {}", link.standby.join(", ")));
+    }
     let cut_age = link.cut_ms.map(|cut_ms| seconds((now_ms - cut_ms).max(0)));
     lines.extend(cut_age.map(|age| format!("cut      {age} ago")));
     lines.extend(link.options.throttle.map(|rate| format!("throttle {}/s", bytes(rate as i64))));

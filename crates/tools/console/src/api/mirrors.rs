@@ -32,13 +32,16 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     }))
 }
 
-/// A link without its lists of topics and groups.
+/// A link without its lists of topics and groups. Once it has ended, nothing is on standby.
 fn brief(link: &LinkReport) -> Value {
     let mut shown = json!(LinkReport { topics: Vec::new(), ..link.clone() });
     if let Some(fields) = shown.as_object_mut() {
         for list in ["topics", "active_groups", "promoted_groups"] {
             fields.remove(list);
         }
+    }
+    if link.phase.has_ended() {
+        shown["standby"] = json!([]);
     }
     shown["is_first_copy"] = json!(link.topics.iter().any(|topic| topic.is_first_copy));
     shown
