@@ -19,7 +19,8 @@ pub(super) async fn why_lost(cluster: &Cluster, stalled: &Partitions<i64>) -> Op
     let mut positions: BTreeMap<(i32, i32), i64> = BTreeMap::new();
     let mut leaders: BTreeSet<i32> = BTreeSet::new();
     for partition in &metadata.topics.first()?.partitions {
-        let (leader, index) = (partition.leader_id, partition.partition_index);
+        let leader = partition.leader_id;
+        let index = partition.partition_index;
         if let Some(position) = stalled.get(&(topic.clone(), index))
             && leader >= 0
         {
