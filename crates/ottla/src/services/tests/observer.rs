@@ -157,9 +157,11 @@ fn another_node_continues_the_charts_and_problems_of_a_lost_observer() {
         sim.block_on(async {
             let settings = &[ONLY_CONSOLE, ("offsets.topic.replication.factor", "3")];
             let mut worlds = start_all(&hosts, 3, settings).await;
+            let env = user.start();
+            // The first node may not know yet that the last one is unfenced.
+            env.sleep(SECOND).await;
             let order = observer_order(&worlds[0].node.broker_view().unwrap().image().unwrap());
             let [first, second, third] = [0, 1, 2].map(|at| order[at] as usize);
-            let env = user.start();
             let (cluster, monitor) = (client(&env, third), Monitor::new(&client(&env, third)));
             add_unread(&cluster, "t", 3).await;
             for _ in 0..42 {
