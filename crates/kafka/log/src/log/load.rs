@@ -55,7 +55,8 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     };
     let missing = find_missing(&home, &known, &listing, &mut segments, log_start_offset)?;
     let whole = known.clean && !recovery.has_scanned();
-    let keeps_damage = recovery.keeps_damage;
+    // The placeholder of an only replica's lost start is a gap to the next recovery.
+    let keeps_damage = recovery.keeps_damage || (!known.is_replicated && !missing.is_empty());
     note_losses(&home, &known, &recovery, end_offset);
     let recovery_point = if whole { end_offset } else { known.recovery_point.min(end_offset) };
     let state = recovery.finish(&segments, log_start_offset, end_offset)?;

@@ -274,6 +274,27 @@ fn retention_is_no_loss_for_an_only_replica_that_crashes_again_during_its_start(
     }
 }
 
+#[test]
+fn a_lost_start_is_no_torn_end_after_a_second_power_loss() {
+    let world = World::sim(1);
+    let settings = Arc::new(LogSettings { file_delete_delay_ms: 60_000, ..(*plain()).clone() });
+    let node = world.start();
+    let (dirs, mut log) = node.log(&settings);
+    append(&mut log, record(), 0);
+    log.roll(NOW).unwrap();
+    append(&mut log, record(), 0);
+    // No checkpoint says that the records are flushed.
+    flush(&mut log);
+    node.env.files().remove_file(node.path("00000000000000000000.log")).unwrap();
+    drop((dirs, log));
+    for _ in 0..2 {
+        host(&world).disk().files().sync_file_system("/").unwrap();
+        host(&world).power_loss();
+        let (_dirs, log) = world.start().log(&settings);
+        assert_eq!((missing(&log), log.log_end_offset()), (vec![0], 2));
+    }
+}
+
 /// Leaves a compacted log whose first segment ends at offset 1, and whose second begins at 4.
 fn compacted_only_replica(world: &World) -> Arc<LogSettings> {
     let settings = Arc::new(compacted());
