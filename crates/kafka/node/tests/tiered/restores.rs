@@ -208,7 +208,9 @@ fn a_follower_that_has_started_over_uploads_its_removed_records_after_a_power_lo
 
 #[test]
 fn a_broker_that_cannot_read_the_remote_log_metadata_does_not_call_records_lost() {
-    on_cluster(3, &[], async |world| {
+    // Without the setting, the topic would grow again after its move to one broker.
+    let settings = &[("rlmm.config.remote.log.metadata.topic.replication.factor", "1")];
+    on_cluster(3, settings, async |world| {
         world.create(&[&[2]], &[]).await;
         world.produce(0..13).await;
         world.until_offset(EARLIEST_LOCAL, 10).await;
