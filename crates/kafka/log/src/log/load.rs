@@ -55,8 +55,7 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     };
     let missing = find_missing(&home, &known, &listing, &mut segments, log_start_offset)?;
     let whole = known.clean && !recovery.has_scanned();
-    // The placeholder of an only replica's lost start is a gap to the next recovery.
-    let keeps_damage = recovery.keeps_damage || (!known.is_replicated && !missing.is_empty());
+    let keeps_damage = recovery.keeps_damage || has_placeholder(&known, &missing);
     note_losses(&home, &known, &recovery, end_offset);
     let recovery_point = if whole { end_offset } else { known.recovery_point.min(end_offset) };
     let state = recovery.finish(&segments, log_start_offset, end_offset)?;
@@ -104,6 +103,11 @@ fn note_losses(home: &Home, known: &Known, recovery: &Recovery<'_>, end_offset: 
     if recovery.has_cut || recovery.keeps_damage || ends_early {
         home.dir.records_are_lost();
     }
+}
+
+/// Whether an only replica has a placeholder, which is a gap to the next recovery even at the log's start.
+fn has_placeholder(known: &Known, missing: &[Range<i64>]) -> bool {
+    !known.is_replicated && missing.iter().any(|offsets| !offsets.is_empty())
 }
 
 /// Moves the checkpointed recovery point past the damage that recovery has kept. After another crash,
