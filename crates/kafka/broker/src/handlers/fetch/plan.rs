@@ -249,7 +249,7 @@ impl Plan {
             if let Outcome::Failed(error @ ErrorCode::CorruptMessage) = outcome
                 && let Ok(replica) = &entry.replica
                 && entry.interest.fetch_offset >= replica.local_log_start_offset()
-                && request.session().software().0 != "ottla"
+                && !request.is_of_ottla()
             {
                 *error = ErrorCode::OffsetNotAvailable;
             }
