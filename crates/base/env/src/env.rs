@@ -14,6 +14,8 @@ use tokio::time::Sleep;
 
 use crate::data_thread::{JobHandle, Queue};
 use crate::erased::{self, AnyFuture, AnyOutput, AnyWork, MainFuture, erase};
+use crate::memory::NodeMemory;
+use crate::open_files;
 use crate::processes::{self, Process};
 use crate::program::Program;
 #[cfg(feature = "sim")]
@@ -23,7 +25,6 @@ use crate::termination::{self, Termination};
 use crate::threads::OsThreads;
 use crate::usage::{self, Usage};
 use crate::{AllowedHosts, Clock, Files, Instant, Network, Random};
-use crate::{memory, open_files};
 
 /// A node's only access to the outside world: clock, random numbers, files, network, threads and
 /// timers. Cheap to clone; clones are the same environment.
@@ -38,6 +39,7 @@ struct Inner {
     random: Random,
     files: Files,
     network: Network,
+    memory: Arc<NodeMemory>,
     tasks: Arc<Tasks>,
     /// The threads of all workers and separate environments that derive from the same environment.
     derived: Arc<Mutex<Vec<Weak<Tasks>>>>,
@@ -104,6 +106,7 @@ impl Env {
             random,
             files,
             network,
+            memory: Arc::default(),
             tasks: tasks.into(),
             derived: Arc::default(),
             broken,
@@ -133,6 +136,7 @@ impl Env {
             random,
             files,
             network,
+            memory: Arc::default(),
             tasks: tasks.into(),
             derived: Arc::default(),
             broken,
@@ -336,6 +340,7 @@ impl Env {
             random: self.0.random.clone(),
             files: self.0.files.clone(),
             network: self.0.network.restricted(hosts, setting),
+            memory: Arc::clone(&self.0.memory),
             tasks: Arc::clone(&self.0.tasks),
             derived: Arc::clone(&self.0.derived),
             broken: self.0.broken.clone(),
@@ -356,11 +361,17 @@ impl Env {
     }
 
     fn on_own_thread(&self, name: &str, is_urgent: bool) -> io::Result<Self> {
-        let (tasks, derived) = (self.derive_thread(name, is_urgent)?, Arc::clone(&self.0.derived));
-        let (clock, random) = (self.0.clock.clone(), self.0.random.clone());
-        let (files, network) = (self.0.files.clone(), self.0.network.clone());
-        let (started, broken) = (self.0.started, watch::Sender::new(None));
-        Ok(Self(Arc::new(Inner { started, clock, random, files, network, tasks, derived, broken })))
+        Ok(Self(Arc::new(Inner {
+            started: self.0.started,
+            clock: self.0.clock.clone(),
+            random: self.0.random.clone(),
+            files: self.0.files.clone(),
+            network: self.0.network.clone(),
+            memory: Arc::clone(&self.0.memory),
+            tasks: self.derive_thread(name, is_urgent)?,
+            derived: Arc::clone(&self.0.derived),
+            broken: watch::Sender::new(None),
+        })))
     }
 
     /// Unmaps the pages of the executable, so that only those that are used again stay resident.
@@ -387,26 +398,8 @@ impl Env {
         }
     }
 
-    /// Returns how much memory this process may use, in bytes: the machine's, or less if a control
-    /// group limits it. In a simulation it is one gigabyte.
-    #[must_use]
-    pub fn memory(&self) -> u64 {
-        match &*self.0.tasks {
-            Tasks::Os(_) => memory::os(),
-            #[cfg(feature = "sim")]
-            Tasks::Sim(_) => 1 << 30,
-        }
-    }
-
-    /// Returns the default size of a large buffer or cache: `full_bytes`, or in proportion less if
-    /// the process has under 2 GiB of [memory](Self::memory). A simulation has the full size.
-    #[must_use]
-    pub fn memory_budget(&self, full_bytes: usize) -> usize {
-        match &*self.0.tasks {
-            Tasks::Os(_) => memory::budget(full_bytes, memory::os()),
-            #[cfg(feature = "sim")]
-            Tasks::Sim(_) => full_bytes,
-        }
+    pub(crate) fn node_memory(&self) -> &NodeMemory {
+        &self.0.memory
     }
 
     /// Raises the limit of open files and connections as far as the system allows, and returns it.

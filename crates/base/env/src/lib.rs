@@ -45,6 +45,7 @@ pub use files::{
 };
 #[cfg(feature = "sim")]
 pub use files::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
+pub use memory::Metered;
 pub use network::{
     AllowedHosts, Datagrams, DetachedSocket, EarlyListener, Layer, ListenError, ListenOptions,
     Listener, Network, Port, Socket, SocketReader, SocketWriter, layered,

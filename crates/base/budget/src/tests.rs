@@ -1,0 +1,169 @@
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+use crate::{Account, Cause, Exhausted, Pool, Reservation, Service};
+
+#[derive(Default)]
+struct Wakes(AtomicUsize);
+
+impl Wake for Wakes {
+    fn wake(self: Arc<Self>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+fn poll<F: Future>(future: Pin<&mut F>) -> Option<F::Output> {
+    match future.poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(output) => Some(output),
+        Poll::Pending => None,
+    }
+}
+
+/// Reserves all that the account can get.
+fn fill(account: &Account) -> Reservation {
+    let mut reservation = account.reservation();
+    while reservation.try_grow(10).is_ok() {}
+    reservation
+}
+
+#[test]
+fn memory_returns_and_accounts_are_unlisted() {
+    let pool = Pool::new(10_000);
+    let account = pool.account(Service::Rest, "a");
+    let mut reservation = account.try_reserve(700).unwrap();
+    drop(account);
+    let part = reservation.split_off(200);
+    reservation.try_resize(100).unwrap();
+    assert_eq!([pool.reserved(), pool.usage(Service::Rest).reserved], [300, 300]);
+    assert_eq!(pool.accounts()[0].name(), "a");
+    reservation.resize_anyway(20_000);
+    assert_eq!(pool.reserved(), 20_200);
+    drop((reservation, part));
+    assert_eq!([pool.reserved(), pool.accounts().len()], [0, 0]);
+}
+
+#[test]
+fn large_holders_leave_room_for_small_ones_and_for_other_services() {
+    let pool = Pool::new(100_000);
+    let first = fill(&pool.account(Service::Sql, "view"));
+    assert_eq!(first.bytes(), pool.account_limit());
+    let second = fill(&pool.account(Service::Sql, "sort"));
+    assert!(first.account().should_release() && !second.account().should_release());
+    let query = pool.account(Service::Sql, "query");
+    assert!(query.try_reserve(2_000).unwrap_err().is_temporary());
+    query.try_reserve(700).unwrap();
+    pool.account(Service::Amqp, "connection").try_reserve(8_000).unwrap();
+}
+
+#[test]
+fn holders_that_spill_when_refused_get_equal_parts() {
+    let pool = Pool::new(100_000);
+    let mut early = fill(&pool.account(Service::Sql, "early"));
+    let mut late = pool.account(Service::Iceberg, "late").reservation();
+    for _ in 0..10_000 {
+        for holder in [&mut early, &mut late] {
+            if holder.try_grow(10).is_err() {
+                holder.shrink(100);
+            }
+        }
+    }
+    assert!(early.bytes().abs_diff(late.bytes()) < 2_000, "{early:?} {late:?}");
+}
+
+#[test]
+fn a_refusal_names_its_limit() {
+    let pool = Pool::new(100 << 20);
+    let _held = pool.account(Service::Connect, "secret").try_reserve(70 << 20).unwrap();
+    let account = pool.account(Service::Sql, "query");
+    assert_eq!(
+        account.try_reserve(29 << 20).unwrap_err().to_string(),
+        "out of memory: the memory pool of 100 MiB has no room for 29 MiB, and Connect holds 70 MiB \
+         of it; try again later, or raise services.memory.bytes"
+    );
+    let too_large = poll(pin!(account.reserve(90 << 20))).unwrap().unwrap_err();
+    assert!(too_large.cause() == Cause::Pool && !too_large.is_temporary());
+    assert_eq!(pool.usage(Service::Sql).refusals, 1);
+}
+
+#[test]
+fn a_cap_counts_what_is_reserved_through_it() {
+    let account = Account::unlimited().capped(100, "outer");
+    let inner = account.clone().capped(50, "inner");
+    let held = inner.try_reserve(40).unwrap();
+    assert!(inner.try_reserve(20).unwrap_err().to_string().ends_with("inner"));
+    assert!(account.try_reserve(70).unwrap_err().to_string().ends_with("outer"));
+    assert_eq!(poll(pin!(inner.reserve(51))).unwrap().unwrap_err().cause(), Cause::Cap);
+    let mut waiting = pin!(inner.reserve(50));
+    assert!(poll(waiting.as_mut()).is_none());
+    drop(held);
+    assert_eq!(poll(waiting).unwrap().unwrap().bytes(), inner.limit());
+}
+
+#[test]
+fn only_small_requests_and_holders_pass_a_waiter_of_their_service() {
+    let pool = Pool::new(100_000);
+    let [holder, large, medium, small] =
+        ["holder", "large", "medium", "small"].map(|name| pool.account(Service::Rest, name));
+    let held = holder.try_reserve(50_000).unwrap();
+    let mut first = pin!(large.reserve(60_000));
+    let mut second = pin!(medium.reserve(5_000));
+    assert!(poll(first.as_mut()).is_none() && poll(second.as_mut()).is_none());
+    assert!(holder.should_release());
+    poll(pin!(small.reserve(100))).unwrap().unwrap();
+    poll(pin!(holder.reserve(5_000))).unwrap().unwrap();
+    poll(pin!(pool.account(Service::Push, "other").reserve(5_000))).unwrap().unwrap();
+    drop(held);
+    assert_eq!([pool.reserved(), pool.usage(Service::Rest).waiting], [65_000, 0]);
+    assert!(poll(first).is_some() && poll(second).is_some());
+}
+
+#[test]
+fn a_cancelled_waiter_leaves_nothing_behind() {
+    let pool = Pool::new(100_000);
+    let [holder, large, medium] = ["a", "b", "c"].map(|name| pool.account(Service::Rest, name));
+    let _held = holder.try_reserve(50_000).unwrap();
+    let mut first = Box::pin(large.reserve(60_000));
+    let mut second = Box::pin(medium.reserve(5_000));
+    assert!(poll(first.as_mut()).is_none() && poll(second.as_mut()).is_none());
+    drop(first);
+    assert_eq!(pool.reserved(), 55_000);
+    drop(second);
+    assert_eq!([pool.reserved(), pool.usage(Service::Rest).waiting], [50_000, 0]);
+}
+
+#[test]
+fn withheld_memory_is_granted_when_it_is_back() {
+    let pool = Pool::new(100_000);
+    let account = pool.account(Service::Mirror, "link");
+    pool.withhold(usize::MAX);
+    account.try_reserve(40_000).unwrap();
+    let mut waiting = pin!(account.reserve(50_000));
+    assert!(poll(waiting.as_mut()).is_none());
+    pool.withhold(0);
+    poll(waiting).unwrap().unwrap();
+}
+
+#[test]
+fn a_stop_wakes_and_fails_everything_of_the_account() {
+    let pool = Pool::new(1_000);
+    let account = pool.account(Service::Sql, "view");
+    let mut held = account.try_reserve(800).unwrap();
+    let wakes = Arc::new(Wakes::default());
+    let waker = Waker::from(Arc::clone(&wakes));
+    let mut stopped = pin!(account.stopped());
+    let mut waiting = pin!(account.reserve(100));
+    for _ in 0..3 {
+        assert!(stopped.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+        assert!(waiting.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+    }
+    let cause = Exhausted::by_guard(800, 2_000);
+    account.stop(cause.clone());
+    assert_eq!(wakes.0.load(Ordering::Relaxed), 2);
+    assert_eq!(poll(stopped), Some(cause.clone()));
+    assert_eq!(poll(waiting).unwrap().unwrap_err(), cause);
+    held.try_resize(0).unwrap();
+    assert_eq!(held.try_grow(1), Err(cause));
+    assert_eq!([pool.reserved(), pool.usage(Service::Sql).stops as usize], [0, 1]);
+}

@@ -1,0 +1,94 @@
+//! How much memory this process may use, and who uses it.
+
+mod metered;
+
+use std::sync::{LazyLock, OnceLock};
+
+use budget::{Account, Pool};
+
+pub use self::metered::Metered;
+use crate::Env;
+
+/// The assumed memory in bytes if the system does not report it.
+const UNKNOWN: u64 = 1 << 30;
+
+/// With this much memory or more, budgets have their full size. Together they are about half of it.
+const AMPLE: u64 = 2 << 30;
+/// Budgets shrink no further than for this much memory.
+const SCARCE: u64 = 128 << 20;
+
+/// The default size of the memory pool, in percent of the memory.
+const POOL_PERCENT: u64 = 40;
+/// The memory of a simulated process, and the size of its pool.
+const SIMULATED: u64 = 1 << 30;
+
+/// What all environments of a node share.
+#[derive(Debug, Default)]
+pub(crate) struct NodeMemory {
+    /// Created at its first use, since a client has no need to read the limits.
+    pool: OnceLock<Pool>,
+}
+
+impl Env {
+    /// Returns how much memory this process may use, in bytes: the machine's, or less if a control
+    /// group limits it. In a simulation it is one gigabyte.
+    #[must_use]
+    pub fn memory(&self) -> u64 {
+        if self.is_sim() { SIMULATED } else { os() }
+    }
+
+    /// Returns the default size of a large buffer or cache of the broker: `full_bytes`, or in
+    /// proportion less if the process has under 2 GiB of [memory](Self::memory). A simulation has the
+    /// full size.
+    #[must_use]
+    pub fn memory_budget(&self, full_bytes: usize) -> usize {
+        if self.is_sim() { full_bytes } else { scaled(full_bytes, os()) }
+    }
+
+    /// Returns the pool from which all services reserve memory. Derived environments have the same.
+    #[must_use]
+    pub fn memory_pool(&self) -> &Pool {
+        self.node_memory().pool.get_or_init(|| {
+            let bytes = if self.is_sim() { SIMULATED } else { os() / 100 * POOL_PERCENT };
+            Pool::new(usize::try_from(bytes).unwrap_or(usize::MAX))
+        })
+    }
+
+    /// Charges what `future` allocates to `account` until it is freed, on whatever thread. The memory
+    /// guard picks its victim by these charges. Tasks that the future starts are not charged.
+    pub fn metered<F: Future>(&self, account: &Account, future: F) -> Metered<F> {
+        Metered::new(account.clone(), future)
+    }
+
+    /// Does the same as [`metered`](Self::metered) for blocking work.
+    pub fn metered_call<T>(&self, account: &Account, work: impl FnOnce() -> T) -> T {
+        metered::charged_to(account, work)
+    }
+}
+
+/// Returns the machine's memory, or the limit of this process's control group (version 2 or 1).
+fn os() -> u64 {
+    static BYTES: LazyLock<u64> =
+        LazyLock::new(|| crate::platform::memory::total().unwrap_or(UNKNOWN));
+    *BYTES
+}
+
+fn scaled(full_bytes: usize, memory: u64) -> usize {
+    (full_bytes as u128 * u128::from(memory.clamp(SCARCE, AMPLE)) / u128::from(AMPLE)) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{os, scaled};
+
+    #[test]
+    fn budgets_shrink_in_proportion() {
+        assert_eq!([u64::MAX, 2 << 30, 512 << 20, 0].map(|it| scaled(256, it)), [256, 256, 64, 16]);
+    }
+
+    #[test]
+    fn memory_is_told() {
+        assert!(os() > 1 << 20);
+        assert_eq!(crate::platform::memory::total(), Some(os()));
+    }
+}
