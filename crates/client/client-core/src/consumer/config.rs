@@ -71,6 +71,9 @@ pub struct ConsumerConfig {
     pub poll_interval_max: Duration,
     /// `max.poll.records`.
     pub poll_records_max: usize,
+    /// A poll ends with the record that reaches this many bytes, and a fetch asks for no more. The
+    /// Java client has no such limit.
+    pub poll_bytes_max: usize,
     /// `fetch.max.wait.ms`.
     pub fetch_wait_max: Duration,
     /// `fetch.min.bytes`.
@@ -106,6 +109,7 @@ impl Default for ConsumerConfig {
             heartbeat_interval: Duration::from_secs(3),
             poll_interval_max: Duration::from_secs(300),
             poll_records_max: 500,
+            poll_bytes_max: usize::MAX,
             fetch_wait_max: Duration::from_millis(500),
             fetch_bytes_min: 1,
             fetch_bytes_max: 50 << 20,

@@ -74,6 +74,8 @@ impl Drop for OpenFetch {
 struct Leader {
     open: Option<OpenFetch>,
     session: FetchSession,
+    /// Decides which partition comes first in a small request.
+    turn: usize,
     /// The consumer's own connection, between requests.
     connection: Option<Connection>,
 }
@@ -131,6 +133,10 @@ impl Fetches {
             FetchDelta::without_session(&asked)
         };
         let mut request = FetchRequest { rack_id, ..request(config, &delta, wait) };
+        if config.poll_bytes_max < usize::MAX {
+            leader.turn += 1;
+            rotate(&mut request.topics, leader.turn);
+        }
         let search = self.search.clone();
         let with_ids = asked.values().all(|wanted| !wanted.topic_id.is_zero());
         let at_most = if with_ids { i16::MAX } else { BY_NAME };
@@ -198,6 +204,17 @@ impl Fetches {
     }
 }
 
+/// A broker fills a response in the order of the request, so each partition has to be the first
+/// in turn. Otherwise one backlog would keep all later partitions waiting.
+fn rotate(topics: &mut [FetchTopic], turn: usize) {
+    let count = topics.len().max(1);
+    topics.rotate_left(turn % count);
+    for topic in topics {
+        let first = turn / count % topic.partitions.len().max(1);
+        topic.partitions.rotate_left(first);
+    }
+}
+
 fn request(config: &ConsumerConfig, delta: &FetchDelta, wait: Duration) -> FetchRequest {
     let mut topics: BTreeMap<&Str, FetchTopic> = BTreeMap::new();
     for ((name, partition), wanted) in &delta.changed {
@@ -223,10 +240,11 @@ fn request(config: &ConsumerConfig, delta: &FetchDelta, wait: Duration) -> Fetch
         });
         topic.partitions.push(*partition);
     }
+    let of_poll = i32::try_from(config.poll_bytes_max).unwrap_or(i32::MAX);
     FetchRequest {
         max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: config.fetch_bytes_min,
-        max_bytes: config.fetch_bytes_max,
+        max_bytes: config.fetch_bytes_max.min(of_poll.max(config.fetch_bytes_min)),
         isolation_level: config.isolation.code(),
         session_id: delta.session_id,
         session_epoch: delta.session_epoch,

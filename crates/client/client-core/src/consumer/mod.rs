@@ -391,6 +391,12 @@ impl Consumer {
         self.topics.get(topic).map(|topic| topic.id)
     }
 
+    /// Changes [`ConsumerConfig::poll_records_max`] and [`ConsumerConfig::poll_bytes_max`].
+    pub fn limit_polls(&mut self, records: usize, bytes: usize) {
+        self.config.poll_records_max = records.max(1);
+        self.config.poll_bytes_max = bytes.max(1);
+    }
+
     /// Pauses or resumes consumption. A paused member stays in its group as long as it is polled.
     pub fn set_paused(&mut self, is_paused: bool) {
         self.is_paused = is_paused;

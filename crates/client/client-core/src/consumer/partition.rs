@@ -13,6 +13,18 @@ use crate::error::Error;
 /// The number of replaced topics whose position a partition remembers.
 const FORMER_MAX: usize = 4;
 
+/// What a poll may still return.
+pub(super) struct Room {
+    pub(super) records: usize,
+    pub(super) bytes: usize,
+}
+
+impl Room {
+    pub(super) fn is_used_up(&self) -> bool {
+        self.records == 0 || self.bytes == 0
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct PartitionState {
     /// True once the caller has been notified that the next poll revokes the partition.
@@ -116,21 +128,25 @@ impl PartitionState {
         self.fetched.take_if(|fetched| fetched.is_exhausted());
     }
 
-    /// Moves fetched records to `records`, until it has `count`.
+    /// Moves fetched records to `records`, until no room is left.
     pub(super) fn take_into(
         &mut self,
         at: (&Str, i32),
         config: &ConsumerConfig,
         records: &mut Vec<ConsumedRecord>,
-        count: usize,
+        room: &mut Room,
     ) -> Result<(), Error> {
         while let Some(fetched) = &mut self.fetched
             && self.paused_since.is_none()
-            && records.len() < count
+            && !room.is_used_up()
         {
             let (record, position) = fetched.next(at, config)?;
             self.advance(position);
-            records.extend(record);
+            if let Some(record) = record {
+                room.records -= 1;
+                room.bytes = room.bytes.saturating_sub(record.size());
+                records.push(record);
+            }
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ use super::config::{Isolation, OffsetReset};
 use super::fetch::{Answer, LeaderFetch, PartitionFetch};
 use super::fetched::Fetched;
 use super::offsets::{self, TopicPartition};
+use super::partition::Room;
 use super::record::{ConsumedRecord, PartitionRecords};
 use crate::error::{Error, check};
 use crate::read_replicas::Redirect;
@@ -42,16 +43,16 @@ impl Consumer {
 
     pub(super) fn take_at_most(&mut self, count: usize) -> Result<Vec<ConsumedRecord>, Error> {
         let mut records = Vec::new();
+        let mut room = Room { records: count, bytes: self.config.poll_bytes_max };
         let first = self.next_to_serve.take().unwrap_or_default();
         for from in [first, TopicPartition::default()] {
             for (at, state) in self.assigned.range_mut(from..) {
                 // A long-lived consumer refills partitions early, so they have to take turns.
-                let is_full = records.len() >= count;
-                if is_full {
+                if room.is_used_up() {
                     self.next_to_serve = self.is_long_lived.then(|| at.clone());
                     return Ok(records);
                 }
-                match state.take_into((&at.0, at.1), &self.config, &mut records, count) {
+                match state.take_into((&at.0, at.1), &self.config, &mut records, &mut room) {
                     Ok(()) => {}
                     // The records before the error are returned first. The next call returns the
                     // error.

@@ -50,6 +50,13 @@ pub struct RecordId {
 }
 
 impl ConsumedRecord {
+    /// The bytes of the key, the value and the headers.
+    pub fn size(&self) -> usize {
+        let size = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+        let headers: usize = self.headers.iter().map(|it| it.key.len() + size(&it.value)).sum();
+        size(&self.key) + size(&self.value) + headers
+    }
+
     pub fn id(&self) -> RecordId {
         let Self { partition, offset, leader_epoch, timestamp, .. } = *self;
         RecordId { partition, offset, leader_epoch, timestamp }
