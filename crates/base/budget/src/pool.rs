@@ -17,6 +17,8 @@ const ACCOUNT_FACTOR: usize = 4;
 const SERVICE_FACTOR: usize = 8;
 /// An account is small while it holds no more than this part of the pool.
 const SMALL_DIVISOR: usize = 128;
+/// Memory that an account can do without leaves this part of the pool free.
+const SPARE_DIVISOR: usize = 4;
 
 /// The memory that all services of a process share. Clones are the same pool.
 #[derive(Clone)]
@@ -52,6 +54,13 @@ pub(crate) struct Waiter {
     pub(crate) account: Account,
     pub(crate) bytes: usize,
     pub(crate) waker: Waker,
+}
+
+impl Waiter {
+    /// Returns whether it waits for the pool, and not for room under its own cap.
+    fn lacks_pool(&self) -> bool {
+        self.account.check_caps(|used| used.saturating_add(self.bytes)).is_ok()
+    }
 }
 
 impl Pool {
@@ -167,10 +176,25 @@ impl State {
         if self.free().checked_sub(bytes).is_some_and(is_fair) {
             return Ok(());
         }
+        Err(self.full(needed))
+    }
+
+    /// Decides the same for memory that the account can do without.
+    pub(crate) fn admit_spare(&self, account: &Account, bytes: usize) -> Result<(), Exhausted> {
+        self.admit(account, bytes)?;
+        let needed = account.reserved() + bytes;
+        let is_awaited = !self.is_small(needed) && self.waiters.values().any(Waiter::lacks_pool);
+        if is_awaited || self.free() - bytes < self.limit / SPARE_DIVISOR {
+            return Err(self.full(needed));
+        }
+        Ok(())
+    }
+
+    fn full(&self, needed: usize) -> Exhausted {
         let held = |service: &Service| self.services[*service as usize].reserved;
         let largest = Service::ALL.into_iter().max_by_key(held).unwrap_or(Service::Sql);
         let largest_bytes = held(&largest);
-        Err(Exhausted(Refusal::Full { needed, limit: self.limit, largest, largest_bytes }))
+        Exhausted(Refusal::Full { needed, limit: self.limit, largest, largest_bytes })
     }
 
     fn is_small(&self, bytes: usize) -> bool {
@@ -180,7 +204,8 @@ impl State {
     /// Returns whether the account holds more than it would be granted now, or keeps others waiting.
     pub(crate) fn is_crowding(&self, account: &Account) -> bool {
         let held = account.reserved();
-        let is_awaited = || self.waiters.values().any(|waiter| waiter.account.reserved() < held);
+        let is_smaller = |waiter: &Waiter| waiter.lacks_pool() && waiter.account.reserved() < held;
+        let is_awaited = || self.waiters.values().any(is_smaller);
         !self.is_small(held) && (self.free() < held / ACCOUNT_FACTOR || is_awaited())
     }
 

@@ -1,6 +1,7 @@
 //! Memory that an account holds.
 
-use crate::{Account, Exhausted};
+use crate::pool::State;
+use crate::{Account, Cause, Exhausted};
 
 /// Bytes that an account holds in the pool, until this is dropped. Each change takes the pool's
 /// lock, so grow it in steps of 64 KiB or more.
@@ -31,13 +32,30 @@ impl Reservation {
     /// # Errors
     /// The pool or a cap has no room, or the account is stopped.
     pub fn try_grow(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        self.grow(bytes, State::admit)
+    }
+
+    /// Like [`try_grow`](Self::try_grow), but leaves a quarter of the pool free. It is for caches and
+    /// for state that can spill, which so never keep out work that has no other way.
+    ///
+    /// # Errors
+    /// The pool has nothing to spare, a cap has no room, or the account is stopped.
+    pub fn try_grow_spare(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        self.grow(bytes, State::admit_spare)
+    }
+
+    fn grow(
+        &mut self,
+        bytes: usize,
+        admit: fn(&State, &Account, usize) -> Result<(), Exhausted>,
+    ) -> Result<(), Exhausted> {
         self.account.check()?;
         if bytes == 0 {
             return Ok(());
         }
         let mut state = self.account.ledger.pool.lock();
-        if let Err(refusal) = state.admit(&self.account, bytes) {
-            let is_by_pool = refusal.cause() == crate::Cause::Pool;
+        if let Err(refusal) = admit(&state, &self.account, bytes) {
+            let is_by_pool = refusal.cause() == Cause::Pool;
             state.services[self.account.service() as usize].refusals += u64::from(is_by_pool);
             return Err(refusal);
         }

@@ -73,6 +73,19 @@ fn holders_that_spill_when_refused_get_equal_parts() {
 }
 
 #[test]
+fn spare_memory_leaves_a_quarter_and_gives_way_to_waiters() {
+    let pool = Pool::new(100_000);
+    let mut cache = pool.account(Service::Sql, "cache").reservation();
+    while cache.try_grow_spare(1_000).is_ok() {}
+    assert_eq!(cache.bytes(), 75_000);
+    cache.shrink(25_000);
+    let request = pool.account(Service::Rest, "request");
+    let mut waiting = pin!(request.reserve(60_000));
+    assert!(poll(waiting.as_mut()).is_none());
+    assert!(cache.try_grow_spare(1_000).is_err() && cache.try_grow(1_000).is_ok());
+}
+
+#[test]
 fn a_refusal_names_its_limit() {
     let pool = Pool::new(100 << 20);
     let _held = pool.account(Service::Connect, "secret").try_reserve(70 << 20).unwrap();
