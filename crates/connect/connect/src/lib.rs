@@ -2,7 +2,7 @@
 //!
 //! A [`Worker`] has everything that the tasks of connectors share. A [`Herder`] decides which of
 //! them run, from what is stored in Kafka's topics or in this process. [`Api`] answers requests.
-//! Each task has a thread of its own: one that blocks or panics stops nothing else.
+//! Tasks run on other threads than the worker, and one that panics stops nothing else.
 
 mod adoption;
 mod api;
@@ -38,6 +38,7 @@ mod settings;
 mod store;
 mod task;
 mod tenancy;
+mod threads;
 mod validate;
 mod verify;
 mod worker;

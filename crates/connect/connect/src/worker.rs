@@ -18,6 +18,7 @@ use crate::meters::{Rules, WorkerMeter};
 use crate::providers::Providers;
 use crate::settings::{Mode, WorkerSettings};
 use crate::store::{ConfigStore, Log, OffsetStore, Producers, StatusStore, WorkerKind};
+use crate::threads::TaskThreads;
 
 /// How long storing a change in a topic may take.
 const STORE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -36,6 +37,7 @@ struct Inner {
     configs: ConfigStore,
     statuses: StatusStore,
     offsets: OffsetStore,
+    threads: TaskThreads,
     meter: WorkerMeter,
     rules: Option<Rules>,
     loggers: OnceLock<Arc<dyn Loggers>>,
@@ -110,6 +112,7 @@ impl Worker {
             configs,
             statuses,
             offsets,
+            threads: TaskThreads::default(),
             meter: WorkerMeter::new(env.clock().wall_ms()),
             rules,
             loggers: OnceLock::new(),
@@ -129,6 +132,10 @@ impl Worker {
 
     pub(crate) fn env(&self) -> &Env {
         &self.0.env
+    }
+
+    pub(crate) fn threads(&self) -> &TaskThreads {
+        &self.0.threads
     }
 
     pub(crate) fn meter(&self) -> &WorkerMeter {

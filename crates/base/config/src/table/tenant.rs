@@ -29,7 +29,7 @@ pub(super) const ROWS: &[Setting] = &[
         .cluster_wide()
         .own()
         .works()
-        .doc("Upper bound for the sum of `tasks.max` of all connectors. Each task has a thread."),
+        .doc("Upper bound for the sum of `tasks.max` of all connectors."),
     limit("max.message.bytes", 0).doc("Upper bound for the `max.message.bytes` of a topic."),
     limit("max.partitions", 0).doc("Maximum number of partitions of all topics."),
     limit("max.retention.ms", 0).doc("Upper bound for the `retention.ms` of a topic."),

@@ -50,23 +50,19 @@ impl Assignor {
         let mut changes: BTreeMap<String, Change> =
             members.keys().map(|member| (member.clone(), Change::default())).collect_map();
         let mut next = members.clone();
-        let mut count: BTreeMap<&Unit, usize> = BTreeMap::new();
-        for unit in members.values().flatten() {
-            *count.entry(unit).or_default() += 1;
+        let mut running = Units::new();
+        let mut twice = Units::new();
+        for units in members.values() {
+            twice.extend(running.intersection(units).cloned());
+            running.append(&mut units.clone());
         }
         // What is deleted, or runs twice, ends everywhere; the latter is given anew.
-        let twice: Units = count
-            .iter()
-            .filter(|(_, count)| **count > 1)
-            .map(|(unit, _)| (*unit).clone())
-            .collect();
         for (member, units) in &mut next {
-            let ends = |unit: &Unit| !configured.contains(unit) || twice.contains(unit);
-            let (ending, staying) = std::mem::take(units).into_iter().partition(ends);
-            *units = staying;
+            let ending = units.difference(configured).chain(units.intersection(&twice));
+            let ending: Units = ending.cloned().collect();
+            units.retain(|unit| !ending.contains(unit));
             change(&mut changes, member).revoked = ending;
         }
-        let running: Units = members.values().flatten().cloned().collect();
         let missing: Units = configured.difference(&running).cloned().collect();
         let lost: Units = missing.intersection(&self.previous).cloned().collect();
         let delay = self.wait_for_lost(&lost, members, (now, delay_max));
@@ -74,17 +70,7 @@ impl Assignor {
             self.spread(configured, &mut next, &mut changes);
         }
         let ready = missing.into_iter().filter(|unit| delay == 0 || !lost.contains(unit));
-        for unit in ready {
-            let is_connector = unit.task == Unit::CONNECTOR;
-            let load = |units: &Units| {
-                units.iter().filter(|unit| (unit.task == Unit::CONNECTOR) == is_connector).count()
-            };
-            let least = next.iter_mut().min_by_key(|(_, units)| load(units));
-            if let Some((member, units)) = least {
-                change(&mut changes, member).assigned.insert(unit.clone());
-                units.insert(unit);
-            }
-        }
+        give_to_least_loaded(ready.collect(), &mut next, &mut changes);
         self.previous = next.into_values().flatten().chain(lost).collect();
         self.previous_members = members.keys().cloned().collect();
         Round { changes, delay }
@@ -128,13 +114,13 @@ impl Assignor {
             let total = configured.iter().filter(of_kind).count();
             let (share, mut extras) = (total / workers, total % workers);
             for (member, units) in next.iter_mut() {
-                let own: Vec<Unit> = units.iter().filter(of_kind).cloned().collect();
-                if own.len() <= share {
+                if units.iter().filter(of_kind).count() <= share {
                     continue;
                 }
                 let most = share + usize::from(extras > 0);
                 extras = extras.saturating_sub(1);
-                for unit in own.into_iter().skip(most) {
+                let surplus: Vec<Unit> = units.iter().filter(of_kind).skip(most).cloned().collect();
+                for unit in surplus {
                     if self.moves >= MOVES_MAX {
                         break;
                     }
@@ -145,6 +131,29 @@ impl Assignor {
             }
         }
         self.moves = if has_moved { self.moves + 1 } else { 0 };
+    }
+}
+
+/// Connectors and tasks are balanced apart from each other.
+fn give_to_least_loaded(
+    ready: Vec<Unit>,
+    next: &mut BTreeMap<String, Units>,
+    changes: &mut BTreeMap<String, Change>,
+) {
+    for is_connector in [true, false] {
+        let of_kind = |unit: &&Unit| (unit.task == Unit::CONNECTOR) == is_connector;
+        let mut loads = Vec::new();
+        for (member, units) in next.iter_mut() {
+            loads.push((units.iter().filter(of_kind).count(), member, units));
+        }
+        for unit in ready.iter().filter(of_kind) {
+            let Some((load, member, units)) = loads.iter_mut().min_by_key(|it| it.0) else {
+                return;
+            };
+            *load += 1;
+            change(changes, member).assigned.insert(unit.clone());
+            units.insert(unit.clone());
+        }
     }
 }
 
@@ -160,7 +169,7 @@ mod tests {
         let (connector, task) = text
             .split_once('-')
             .map_or((text, -1), |(connector, task)| (connector, task.parse().expect("a number")));
-        Unit { connector: connector.to_owned(), task }
+        Unit { connector: connector.into(), task }
     }
 
     fn units(text: &str) -> Units {

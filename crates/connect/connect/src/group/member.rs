@@ -1,6 +1,7 @@
 //! This worker as a member of its group: it joins, runs what it is given, and decides if it leads.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,8 +15,8 @@ use sorting::CollectMap as _;
 use wire::{ErrorCode, Str};
 
 use super::assignor::{Assignor, Round};
-use super::protocol::{Assignment, PROTOCOLS, Unit, Units, WorkerState};
-use super::{Group, MemberStatus, Phase};
+use super::protocol::{Assignment, PROTOCOLS, Units, WorkerState};
+use super::{Group, MemberStatus, Owners, Phase};
 use crate::herder::Herder;
 
 pub(crate) const PROTOCOL_TYPE: Str = Str::from_static("connect");
@@ -64,7 +65,7 @@ struct State {
     current: Assignment,
     units: Units,
     assignor: Assignor,
-    owners: BTreeMap<Unit, String>,
+    owners: Arc<Owners>,
 }
 
 /// Takes part in the group until the worker leaves it.
@@ -178,7 +179,7 @@ impl Protocol {
             state.current = Assignment::default();
             state.units.clear();
         }
-        group.standing.send_replace(MemberStatus::default());
+        group.standing.send_replace(Arc::default());
         self.herder.reconcile().await;
     }
 
@@ -229,7 +230,7 @@ impl Protocol {
                 leader_node: node_of_classic_member(&assignment.leader),
                 generation: membership.generation_id(),
                 units: state.units.clone(),
-                owners: if is_leader { state.owners.clone() } else { BTreeMap::new() },
+                owners: if is_leader { Arc::clone(&state.owners) } else { Arc::default() },
             };
             state.current = assignment;
             standing
@@ -239,7 +240,7 @@ impl Protocol {
             leader = standing.leader_url,
             "joined the worker group"
         );
-        group.standing.send_replace(standing);
+        group.standing.send_replace(Arc::new(standing));
         self.herder.renew_session_key().await;
         self.herder.reconcile().await;
         worker.meter().rebalanced(worker.env().now() - began, worker.env().clock().wall_ms());
@@ -290,7 +291,7 @@ impl GroupProtocol for Protocol {
         } else {
             let offset = configs.state().offset;
             tracing::debug!(workers = workers.len(), offset, "this worker is the group leader");
-            let configured = self.herder.units();
+            let configured = configs.state().units();
             let mut running: BTreeMap<String, Units> =
                 workers.iter().map(|(id, worker)| (id.clone(), worker.units.clone())).collect_map();
             if version == 0 {
@@ -301,7 +302,7 @@ impl GroupProtocol for Protocol {
             let now = self.herder.worker().env().clock().wall_ms();
             let delay_max = if version == 0 { 0 } else { self.settings.delay_max };
             let round = state.assignor.assign(&configured, &running, (now, delay_max));
-            state.owners = owners(&workers, &running, &round);
+            state.owners = Arc::new(owners(&workers, &running, &round));
             round
         };
         let assignments = workers.keys().map(|id| {
@@ -323,15 +324,16 @@ fn owners(
     workers: &BTreeMap<String, WorkerState>,
     running: &BTreeMap<String, Units>,
     round: &Round,
-) -> BTreeMap<Unit, String> {
-    let mut owners = BTreeMap::new();
+) -> Owners {
+    let mut owners = Vec::new();
     for (id, worker) in workers {
+        let url: Arc<str> = worker.url.as_str().into();
         let change = round.changes.get(id).cloned().unwrap_or_default();
         let stays =
             running.get(id).into_iter().flatten().filter(|unit| !change.revoked.contains(unit));
         for unit in stays.chain(&change.assigned) {
-            owners.insert(unit.clone(), worker.url.clone());
+            owners.push((unit.clone(), Arc::clone(&url)));
         }
     }
-    owners
+    Owners::from_iter(owners)
 }

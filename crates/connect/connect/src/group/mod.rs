@@ -37,6 +37,9 @@ impl Peer {
     }
 }
 
+/// The address of the worker that runs something.
+pub(crate) type Owners = BTreeMap<Unit, Arc<str>>;
+
 /// What this worker is in its group at present.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MemberStatus {
@@ -50,8 +53,8 @@ pub(crate) struct MemberStatus {
     pub(crate) generation: i32,
     /// What this worker has to run.
     pub(crate) units: Units,
-    /// For the leader: the address of the worker that runs something.
-    pub(crate) owners: BTreeMap<Unit, String>,
+    /// Only the leader knows them.
+    pub(crate) owners: Arc<Owners>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,7 +69,7 @@ enum Phase {
 /// This worker's place in its group, as the rest of the worker sees it.
 #[derive(Clone)]
 pub(crate) struct Group {
-    standing: Arc<watch::Sender<MemberStatus>>,
+    standing: Arc<watch::Sender<Arc<MemberStatus>>>,
     /// Asks for a new round, since there is more or less to run.
     rejoin: Arc<Notify>,
     phase: watch::Sender<Phase>,
@@ -74,7 +77,7 @@ pub(crate) struct Group {
 
 impl Group {
     pub(crate) fn new() -> Self {
-        let standing = Arc::new(watch::Sender::new(MemberStatus::default()));
+        let standing = Arc::new(watch::Sender::default());
         Group {
             standing,
             rejoin: Arc::new(Notify::new()),
@@ -82,9 +85,9 @@ impl Group {
         }
     }
 
-    pub(crate) fn standing(&self) -> MemberStatus {
+    pub(crate) fn standing(&self) -> Arc<MemberStatus> {
         let is_member = *self.phase.borrow() == Phase::Member;
-        if is_member { self.standing.borrow().clone() } else { MemberStatus::default() }
+        if is_member { Arc::clone(&self.standing.borrow()) } else { Arc::default() }
     }
 
     /// Waits until this worker is a member, for no longer than `limit`.
@@ -98,10 +101,10 @@ impl Group {
 
     /// Waits until the worker at `url` neither leads the group nor runs a task.
     pub(crate) async fn departed(&self, url: &str) {
-        let has_departed = |standing: &MemberStatus| {
+        let has_departed = |standing: &Arc<MemberStatus>| {
             standing.is_member
                 && standing.leader_url != url
-                && standing.owners.values().all(|owner| owner != url)
+                && standing.owners.values().all(|owner| &**owner != url)
         };
         _ = self.standing.subscribe().wait_for(has_departed).await;
     }

@@ -2,6 +2,7 @@
 //! versions 0 (`default`), 1 (`compatible`) and 2 (`sessioned`).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use wire::{DecodeError, EncodeError, Reader, Str, Writer};
@@ -13,7 +14,7 @@ pub(crate) const PROTOCOLS: [(&str, i16); 3] =
 /// A connector, or one of its tasks: what is assigned. The connector itself has the number -1.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Unit {
-    pub(crate) connector: String,
+    pub(crate) connector: Arc<str>,
     pub(crate) task: i32,
 }
 
@@ -132,7 +133,7 @@ impl Assignment {
 fn write_units(writer: &mut Writer, units: &Units) -> Result<(), EncodeError> {
     let mut connectors: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for Unit { connector, task } in units {
-        connectors.entry(connector).or_default().push(*task);
+        connectors.entry(&**connector).or_default().push(*task);
     }
     writer.array_length(connectors.len(), false)?;
     for (connector, tasks) in connectors {
@@ -145,14 +146,14 @@ fn write_units(writer: &mut Writer, units: &Units) -> Result<(), EncodeError> {
 
 /// Reads an array that may be null. Each element takes bytes, so a count alone costs nothing.
 fn read_units(reader: &mut Reader) -> Result<Units, DecodeError> {
-    let mut units = Units::new();
+    let mut units = Vec::new();
     for _ in 0..reader.i32()? {
-        let connector = reader.str(false)?;
+        let connector: Arc<str> = reader.str(false)?.as_str().into();
         for _ in 0..reader.i32()? {
-            units.insert(Unit { connector: connector.to_string(), task: reader.i32()? });
+            units.push(Unit { connector: Arc::clone(&connector), task: reader.i32()? });
         }
     }
-    Ok(units)
+    Ok(Units::from_iter(units))
 }
 
 #[cfg(test)]
@@ -197,8 +198,9 @@ mod tests {
 
     #[test]
     fn a_worker_with_many_connectors_tells_of_all() {
-        let units =
-            (0..500).map(|n| Unit { connector: format!("connector-{n}"), task: 0 }).collect();
+        let units = (0..500)
+            .map(|n| Unit { connector: format!("connector-{n}").into(), task: 0 })
+            .collect();
         let state = WorkerState { url: "http://h:1/".to_owned(), offset: 3, units };
         let current = Assignment { leader: "w".to_owned(), ..Assignment::default() };
         let bytes = state.encode(2, &current).expect("it fits");

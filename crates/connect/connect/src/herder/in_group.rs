@@ -1,5 +1,6 @@
 //! What a worker does as one of a group: it runs only its part, and changes go through the leader.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,10 +16,10 @@ use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
 use crate::group::{
     ALGORITHM, ALGORITHM_HEADER, Group, MemberSettings, MemberStatus, Peer, PeerAddress,
-    SIGNATURE_HEADER, SessionKey, Unit, Units, take_part,
+    SIGNATURE_HEADER, SessionKey, Unit, take_part,
 };
 use crate::settings::Mode;
-use crate::store::TaskId;
+use crate::store::{ConfigState, TaskId};
 use crate::tenancy::TENANT_HEADER;
 
 const PROTOCOL: Setting =
@@ -102,27 +103,19 @@ impl Herder {
 
     /// Follows what others store: more or less to run is shared anew, anything else is carried out.
     async fn follow_settings(self, group: Group) {
-        let mut changes = self.worker().configs().changes();
-        let mut known = self.units();
+        let configs = self.worker().configs();
+        let mut changes = configs.changes();
+        let mut known = configs.state();
+        let tasks = |state: &ConfigState, name: &str| Some(state.connector(name)?.1.tasks.len());
         while changes.changed().await.is_ok() {
             self.apply_levels();
-            let now = self.units();
-            if now != known {
-                known = now;
+            let now = configs.state();
+            if now.differences(&known).iter().any(|it| tasks(&now, it) != tasks(&known, it)) {
                 group.rejoin();
             }
+            known = now;
             self.reconcile().await;
         }
-    }
-
-    /// Everything that workers have to run.
-    pub(crate) fn units(&self) -> Units {
-        let state = self.worker().configs().state();
-        let units = state.connectors().flat_map(|(name, _, connector)| {
-            let tasks = i32::try_from(connector.tasks.len()).unwrap_or(i32::MAX);
-            (Unit::CONNECTOR..tasks).map(|task| Unit { connector: name.to_owned(), task })
-        });
-        units.collect()
     }
 
     fn url(&self) -> String {
@@ -137,7 +130,7 @@ impl Herder {
         }
     }
 
-    pub(crate) fn standing(&self) -> Option<MemberStatus> {
+    pub(crate) fn standing(&self) -> Option<Arc<MemberStatus>> {
         self.0.group.as_ref().map(Group::standing)
     }
 
@@ -145,7 +138,7 @@ impl Herder {
     pub(crate) fn runs(&self, connector: &str, task: Option<u32>) -> bool {
         let Some(standing) = self.standing() else { return true };
         let task = task.map_or(Unit::CONNECTOR, |task| i32::try_from(task).unwrap_or(i32::MAX));
-        standing.units.contains(&Unit { connector: connector.to_owned(), task })
+        standing.units.contains(&Unit { connector: connector.into(), task })
     }
 
     pub(super) fn generation(&self) -> i32 {
@@ -168,7 +161,7 @@ impl Herder {
         };
         // Standalone workers on several machines that are all called localhost cannot reach each
         // other. Then each stores changes itself, and all follow.
-        let url = Some(standing.leader_url).filter(|url| *url != self.url());
+        let url = Some(standing.leader_url.clone()).filter(|url| *url != self.url());
         Ok(address.or_else(|| url.map(PeerAddress::Url)).map(Peer::last))
     }
 
@@ -178,11 +171,12 @@ impl Herder {
     /// That worker is unknown.
     pub(crate) async fn owner_elsewhere(&self, id: &TaskId) -> Result<Option<Peer>, ApiError> {
         let task = i32::try_from(id.task).unwrap_or(i32::MAX);
-        let unit = Unit { connector: id.connector.clone(), task };
+        let unit = Unit { connector: id.connector.as_str().into(), task };
         let Some(standing) = self.standing().filter(|it| !it.units.contains(&unit)) else {
             return Ok(None);
         };
-        let exists = self.units().contains(&unit);
+        let count = self.worker().configs().task_count(&id.connector);
+        let exists = count.is_some_and(|count| (id.task as usize) < count);
         if exists
             && let Some(nodes) = &self.worker().settings().nodes
             && let Some(status) = self.worker().statuses().task(id)
@@ -191,7 +185,8 @@ impl Herder {
             return Ok(Some(Peer::last(PeerAddress::Node(route))));
         }
         if standing.is_leader {
-            return Ok(standing.owners.get(&unit).cloned().map(PeerAddress::Url).map(Peer::last));
+            let url = standing.owners.get(&unit);
+            return Ok(url.map(|url| Peer::last(PeerAddress::Url(url.to_string()))));
         }
         match self.leader_elsewhere().await? {
             None if exists => Err(ApiError::new(
@@ -227,7 +222,7 @@ impl Herder {
         (path, body): (String, Bytes),
     ) -> Result<(), ApiError> {
         let mut headers = HeaderMap::new();
-        let key = self.worker().configs().state().session_key;
+        let key = self.worker().configs().state().session_key.clone();
         if let Some(signature) = key.and_then(|key| key.sign(&body))
             && let Ok(signature) = HeaderValue::from_str(&signature)
         {
@@ -303,7 +298,7 @@ impl Herder {
         let Some(signature) = signature else {
             return Err(ApiError::bad("Internal request missing required signature"));
         };
-        let key = self.worker().configs().state().session_key;
+        let key = self.worker().configs().state().session_key.clone();
         if key.is_some_and(|key| key.verifies(body, signature)) {
             Ok(())
         } else {
@@ -317,7 +312,7 @@ impl Herder {
         let configs = self.worker().configs();
         let ttl = self.worker().settings().all.integer(&KEY_TTL).unwrap_or(i64::MAX);
         let now = self.worker().env().clock().wall_ms();
-        let key = configs.state().session_key;
+        let key = configs.state().session_key.clone();
         let is_good = key.is_some_and(|key| ttl == 0 || now - key.created_at < ttl);
         if is_leader && !is_good {
             let key = SessionKey::generate(self.worker().env());

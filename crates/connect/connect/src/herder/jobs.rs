@@ -12,7 +12,7 @@ use system_topics::jobs::SINK_GROUP_PREFIX;
 
 use super::Herder;
 use crate::api::{implied_operations, owner_of};
-use crate::store::{State, Status};
+use crate::store::{State, Status, tasks_of};
 
 impl Herder {
     /// The connectors that the REST API would show to the viewer.
@@ -130,7 +130,7 @@ impl Herder {
         if let Ok(running) = self.0.running.try_lock() {
             let mut sum = RecordCounts::default();
             let now_ms = self.worker().env().clock().wall_ms();
-            for (id, task) in running.tasks.iter().filter(|(id, _)| id.connector == name) {
+            for (id, task) in running.tasks.range(tasks_of(name)) {
                 here.insert(id.task, Arc::clone(&task.counts));
                 // A paused task does not read, so its stream cannot tell what waits.
                 if job.state != JobState::Paused

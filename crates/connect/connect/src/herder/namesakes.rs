@@ -44,7 +44,7 @@ impl Herder {
         let store = self.worker().offsets();
         // A group stores its connectors, so it knows that these offsets have none, even if an earlier
         // release has deleted it. A standalone worker gets its connectors anew at each start.
-        let is_orphaned = self.0.group.is_some() && store.connectors().contains(name);
+        let is_orphaned = self.0.group.is_some() && store.has_any(name);
         if !is_orphaned && store.record_part(&part_id(name)).is_none() {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! Makes what runs here equal to what is stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use connector::{Description, Settings};
@@ -9,9 +9,10 @@ use convert::names_class;
 use super::Herder;
 use crate::Properties;
 use crate::connector_settings::TASKS_MAX;
+use crate::group::MemberStatus;
 use crate::missing_class;
 use crate::owner::{OWNER, OWNER_ID};
-use crate::store::{ConfigState, State, Status, Target, TaskId};
+use crate::store::{ConfigState, State, Status, Target, TaskId, tasks_of};
 use crate::task::{Assignment, Command, RunningTask};
 
 /// What runs on this worker.
@@ -20,6 +21,26 @@ pub(super) struct Running {
     /// Settings and target with which each connector was started.
     pub(super) connectors: BTreeMap<String, (Arc<Properties>, Target)>,
     pub(super) tasks: BTreeMap<TaskId, RunningTask>,
+    /// The connectors that may differ from what `seen` asks for. Only they are looked at, so a change
+    /// costs the same among any number of others.
+    unsettled: BTreeSet<Arc<str>>,
+    seen: (Arc<ConfigState>, Arc<MemberStatus>),
+}
+
+impl Running {
+    /// Returns the connectors to look at, with those that have changed or moved since the last call.
+    fn catch_up(&mut self, state: &Arc<ConfigState>, standing: Arc<MemberStatus>) -> Vec<Arc<str>> {
+        let (seen_state, seen_standing) = &self.seen;
+        if seen_state.offset != state.offset {
+            self.unsettled.extend(state.differences(seen_state));
+        }
+        if *seen_standing != standing {
+            let moved = standing.units.symmetric_difference(&seen_standing.units);
+            self.unsettled.extend(moved.map(|unit| Arc::clone(&unit.connector)));
+        }
+        self.seen = (Arc::clone(state), standing);
+        self.unsettled.iter().cloned().collect()
+    }
 }
 
 /// Rounds after which the state is looked at again with the next change: each round stores tasks of
@@ -35,25 +56,32 @@ impl Herder {
         let mut running = self.0.running.lock().await;
         for _ in 0..ROUNDS_MAX {
             let state = self.worker().configs().state();
-            self.stop_what_changed(&mut running, &state).await;
-            let has_stored = self.start_connectors(&mut running, &state).await;
+            let names = running.catch_up(&state, self.standing().unwrap_or_default());
+            self.stop_what_changed(&mut running, &state, &names).await;
+            let has_stored = self.start_connectors(&mut running, &state, &names).await;
             if !has_stored {
-                self.start_tasks(&mut running, &state).await;
+                running.unsettled.clear();
+                self.start_tasks(&mut running, &state, &names);
                 return;
             }
         }
     }
 
-    async fn stop_what_changed(&self, running: &mut Running, state: &ConfigState) {
+    async fn stop_what_changed(
+        &self,
+        running: &mut Running,
+        state: &ConfigState,
+        names: &[Arc<str>],
+    ) {
         let stays = |id: &TaskId, task: &RunningTask| {
             let stored =
                 state.connector(&id.connector).and_then(|(_, c)| c.tasks.get(id.task as usize));
             self.runs(&id.connector, Some(id.task))
                 && stored.is_some_and(|stored| *stored == task.settings)
         };
-        let ending: Vec<TaskId> = running
-            .tasks
+        let ending: Vec<TaskId> = names
             .iter()
+            .flat_map(|name| running.tasks.range(tasks_of(name)))
             .filter(|(id, task)| !stays(id, task))
             .map(|(id, _)| id.clone())
             .collect();
@@ -71,19 +99,13 @@ impl Herder {
                 tracing::warn!("cannot remove the status of task {id}: {error}");
             }
         }
-        let ending: Vec<String> = running
-            .connectors
-            .keys()
-            .filter(|name| state.connector(name).is_none() || !self.runs(name, None))
-            .cloned()
-            .collect();
-        for name in ending {
-            running.connectors.remove(&name);
-            self.0.slots.forget(&name);
-            if state.connector(&name).is_some() {
+        for name in names {
+            let exists = state.connector(name).is_some();
+            if (exists && self.runs(name, None)) || running.connectors.remove(&**name).is_none() {
                 continue;
             }
-            if let Err(error) = self.worker().statuses().forget(&name).await {
+            self.0.slots.forget(name);
+            if !exists && let Err(error) = self.worker().statuses().forget(name).await {
                 tracing::warn!("cannot remove the status of connector {name}: {error}");
             }
         }
@@ -99,9 +121,16 @@ impl Herder {
     }
 
     /// Starts connectors that are new or have changed. Returns whether tasks were stored.
-    async fn start_connectors(&self, running: &mut Running, state: &ConfigState) -> bool {
+    async fn start_connectors(
+        &self,
+        running: &mut Running,
+        state: &ConfigState,
+        names: &[Arc<str>],
+    ) -> bool {
         let mut has_stored = false;
-        for (name, settings, connector) in state.connectors() {
+        for name in names {
+            let name = &**name;
+            let Some((settings, connector)) = state.connector(name) else { continue };
             let now = (Arc::clone(settings), connector.target);
             if running.connectors.get(name) == Some(&now) || !self.runs(name, None) {
                 continue;
@@ -162,15 +191,16 @@ impl Herder {
         Ok(tasks.collect())
     }
 
-    async fn start_tasks(&self, running: &mut Running, state: &ConfigState) {
-        for (name, _, connector) in state.connectors() {
+    fn start_tasks(&self, running: &mut Running, state: &ConfigState, names: &[Arc<str>]) {
+        for name in names {
+            let Some((_, connector)) = state.connector(name) else { continue };
             let command = match connector.target {
                 Target::Started => Command::Run,
                 Target::Paused => Command::Pause,
                 Target::Stopped => continue,
             };
             for (task, settings) in (0..).zip(&connector.tasks) {
-                let id = TaskId { connector: name.to_owned(), task };
+                let id = TaskId { connector: name.to_string(), task };
                 if !self.runs(name, Some(task)) {
                     continue;
                 }
@@ -185,7 +215,10 @@ impl Herder {
                     Assignment { id: id.clone(), settings, command, generation, ownership };
                 match RunningTask::start(self.worker(), assignment) {
                     Ok(task) => _ = running.tasks.insert(id, task),
-                    Err(error) => tracing::error!("cannot start a thread for task {id}: {error}"),
+                    Err(error) => {
+                        tracing::error!("cannot start a thread for task {id}: {error}");
+                        running.unsettled.insert(Arc::clone(name));
+                    }
                 }
             }
         }
@@ -197,6 +230,8 @@ impl Herder {
         if let Some(name) = connector {
             running.connectors.remove(name);
         }
+        let names = tasks.iter().map(|id| id.connector.as_str()).chain(connector);
+        running.unsettled.extend(names.map(Arc::from));
         let tasks = tasks.iter().filter_map(|id| running.tasks.remove_entry(id)).collect();
         self.stop_tasks(tasks).await;
     }

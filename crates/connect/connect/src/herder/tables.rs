@@ -30,7 +30,7 @@ impl Herder {
         let mut parts = self.worker().offsets().record_parts(name);
         // The lock is held while tasks start and stop.
         if let Ok(running) = self.0.running.try_lock() {
-            for (id, task) in running.tasks.iter().filter(|(id, _)| id.connector == name) {
+            for (id, task) in running.tasks.range(crate::store::tasks_of(name)) {
                 parts.extend(task.counts.record().map(|part| (id.task, part)));
             }
         }

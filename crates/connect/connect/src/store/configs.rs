@@ -18,7 +18,7 @@ use super::topic::Claim;
 use super::{Apply, Entry, Log};
 use crate::Properties;
 use crate::error::ApiError;
-use crate::group::SessionKey;
+use crate::group::{SessionKey, Unit, Units};
 use crate::java_order;
 
 /// What a connector is to do.
@@ -46,7 +46,7 @@ pub(crate) struct ConnectorState {
     deferred: BTreeMap<u32, Arc<Properties>>,
 }
 
-/// Everything that is stored, as of one offset.
+/// Everything that is stored, as of one offset. A copy shares the states of its connectors.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConfigState {
     /// The offset after the last record.
@@ -55,11 +55,23 @@ pub(crate) struct ConfigState {
     pub(crate) session_key: Option<SessionKey>,
     seal_key: Option<SealKey>,
     has_nodes_mark: bool,
-    /// Connectors that somebody wants restarted, since they were taken last.
+    all: BTreeMap<Arc<str>, Arc<ConnectorState>>,
+}
+
+/// What the records have said so far.
+#[derive(Default)]
+struct Table {
+    state: Arc<ConfigState>,
+    requests: Requests,
+}
+
+/// What all workers have been asked to do, since it was taken last.
+#[derive(Default)]
+struct Requests {
+    /// By connector.
     restarts: Vec<(String, Restart)>,
-    /// Levels that somebody wants for loggers of all workers, since they were taken last.
+    /// By logger.
     levels: Vec<(String, String)>,
-    all: BTreeMap<String, ConnectorState>,
 }
 
 impl ConfigState {
@@ -68,21 +80,51 @@ impl ConfigState {
         &self,
     ) -> impl Iterator<Item = (&str, &Arc<Properties>, &ConnectorState)> {
         let all = self.all.iter();
-        all.filter_map(|(name, state)| Some((name.as_str(), state.settings.as_ref()?, state)))
+        all.filter_map(|(name, state)| Some((&**name, state.settings.as_ref()?, &**state)))
+    }
+
+    /// Everything that workers have to run.
+    pub(crate) fn units(&self) -> Units {
+        let existing = self.all.iter().filter(|(_, state)| state.settings.is_some());
+        let units = existing.flat_map(|(name, state)| {
+            let tasks = i32::try_from(state.tasks.len()).unwrap_or(i32::MAX);
+            (Unit::CONNECTOR..tasks).map(|task| Unit { connector: Arc::clone(name), task })
+        });
+        units.collect()
+    }
+
+    /// The connectors of which the two states have stored something else, or only one anything.
+    pub(crate) fn differences(&self, other: &Self) -> Vec<Arc<str>> {
+        let mut names = Vec::new();
+        let mut others = other.all.iter().peekable();
+        for (name, state) in &self.all {
+            while let Some((only, _)) = others.next_if(|it| it.0 < name) {
+                names.push(Arc::clone(only));
+            }
+            if others.next_if(|it| it.0 == name).is_none_or(|it| it.1 != state) {
+                names.push(Arc::clone(name));
+            }
+        }
+        names.extend(others.map(|it| Arc::clone(it.0)));
+        names
+    }
+
+    fn edit(&mut self, name: &str) -> &mut ConnectorState {
+        Arc::make_mut(self.all.entry(name.into()).or_default())
     }
 
     pub(crate) fn connector(&self, name: &str) -> Option<(&Arc<Properties>, &ConnectorState)> {
         let state = self.all.get(name)?;
-        Some((state.settings.as_ref()?, state))
+        Some((state.settings.as_ref()?, &**state))
     }
 
-    fn apply(&mut self, entry: &Entry) {
+    fn apply(&mut self, entry: &Entry, requests: &mut Requests) {
         self.offset = entry.offset + 1;
         let Ok(key) = std::str::from_utf8(&entry.key) else { return };
         let value = entry.value.as_deref();
         let stored = || serde_json::from_slice::<Stored>(value?).ok();
         if let Some(name) = key.strip_prefix("connector-") {
-            let state = self.all.entry(name.to_owned()).or_default();
+            let state = self.edit(name);
             state.settings = stored().map(|it| Arc::new(it.properties));
             if state.settings.is_none() {
                 // Another one of this name still has to fence its tasks.
@@ -94,23 +136,23 @@ impl ConfigState {
             }
         } else if let Some(id) = key.strip_prefix("task-").and_then(task_of) {
             if let Some(stored) = stored() {
-                let state = self.all.entry(id.connector).or_default();
+                let state = self.edit(&id.connector);
                 state.deferred.insert(id.task, Arc::new(stored.properties));
             }
         } else if let Some(name) = key.strip_prefix("commit-") {
             let count = value.and_then(|value| serde_json::from_slice::<Commit>(value).ok());
             if let (Some(state), Some(Commit { tasks })) = (self.all.get_mut(name), count) {
-                state.commit(tasks);
+                Arc::make_mut(state).commit(tasks);
             }
         } else if let Some(name) = key.strip_prefix("tasks-fencing-") {
             let count = value.and_then(|value| serde_json::from_slice::<Fencing>(value).ok());
             if let Some(Fencing { tasks }) = count {
-                let state = self.all.entry(name.to_owned()).or_default();
+                let state = self.edit(name);
                 (state.fencing, state.needs_fencing) = (Some(tasks), false);
             }
         } else if let Some(name) = key.strip_prefix("logger-cluster-") {
             let level = value.and_then(|value| serde_json::from_slice::<Level>(value).ok());
-            self.levels.extend(level.map(|Level { level }| (name.to_owned(), level)));
+            requests.levels.extend(level.map(|Level { level }| (name.to_owned(), level)));
         } else if key == SEAL_KEY {
             self.seal_key = value.and_then(|value| serde_json::from_slice(value).ok());
         } else if key == NODES_MARK {
@@ -119,12 +161,12 @@ impl ConfigState {
             self.session_key = value.and_then(|value| serde_json::from_slice(value).ok());
         } else if let Some(name) = key.strip_prefix("restart-connector-") {
             let restart = value.and_then(|value| serde_json::from_slice(value).ok());
-            self.restarts.extend(restart.map(|restart| (name.to_owned(), restart)));
+            requests.restarts.extend(restart.map(|restart| (name.to_owned(), restart)));
         } else if let Some(name) = key.strip_prefix("target-state-") {
             let target = value.and_then(|value| serde_json::from_slice::<TargetState>(value).ok());
             if let Some(TargetState { state, newer }) = target {
                 // It can stand before the settings, for a connector that is created stopped.
-                self.all.entry(name.to_owned()).or_default().target = newer.unwrap_or(state);
+                self.edit(name).target = newer.unwrap_or(state);
             }
         }
     }
@@ -216,7 +258,7 @@ struct TargetState {
 /// The settings that all workers share.
 #[derive(Clone)]
 pub(crate) struct ConfigStore {
-    state: Arc<Mutex<ConfigState>>,
+    table: Arc<Mutex<Table>>,
     changed: watch::Receiver<()>,
     log: Arc<Log>,
     /// Held from reading what a user replaces until the replacement is applied.
@@ -229,30 +271,27 @@ impl ConfigStore {
     where
         F: Future<Output = Result<Log, ApiError>>,
     {
-        let state = Arc::new(Mutex::new(ConfigState::default()));
-        let applied = Arc::clone(&state);
+        let table = Arc::new(Mutex::new(Table::default()));
+        let applied = Arc::clone(&table);
         let (sender, changed) = watch::channel(());
         let log = open(Box::new(move |entry| {
-            applied.lock().apply(&entry);
+            let Table { state, requests } = &mut *applied.lock();
+            Arc::make_mut(state).apply(&entry, requests);
             sender.send_replace(());
         }))
         .await?;
         // What was asked for before this worker started is done, or nobody waits for it any more.
-        {
-            let mut state = state.lock();
-            state.restarts.clear();
-            state.levels.clear();
-        }
-        Ok(ConfigStore { state, changed, log: Arc::new(log), replacing: Arc::default() })
+        table.lock().requests = Requests::default();
+        Ok(ConfigStore { table, changed, log: Arc::new(log), replacing: Arc::default() })
     }
 
-    pub(crate) fn state(&self) -> ConfigState {
-        self.state.lock().clone()
+    pub(crate) fn state(&self) -> Arc<ConfigState> {
+        Arc::clone(&self.table.lock().state)
     }
 
     /// The number of a connector's tasks; `None` if it does not exist.
     pub(crate) fn task_count(&self, name: &str) -> Option<usize> {
-        self.state.lock().connector(name).map(|(_, connector)| connector.tasks.len())
+        self.state().connector(name).map(|(_, connector)| connector.tasks.len())
     }
 
     /// Hears of each change.
@@ -310,7 +349,7 @@ impl ConfigStore {
 
     /// Opens an earlier config of a connector, from the history.
     pub(crate) fn unseal(&self, name: &str, sealed: &str) -> Result<Properties, ApiError> {
-        let key = self.state.lock().seal_key.clone();
+        let key = self.state().seal_key.clone();
         key.and_then(|key| key.open(name, sealed))
             .ok_or_else(|| ApiError::bad("the sealed config is not one of this connector"))
     }
@@ -323,7 +362,7 @@ impl ConfigStore {
         random: &Random,
     ) -> Result<String, ApiError> {
         let _replacing = self.replacing.lock().await;
-        let known = self.state.lock().seal_key.clone();
+        let known = self.state().seal_key.clone();
         let key = known.clone().unwrap_or_else(|| SealKey::new(random));
         if known.is_none() {
             self.write_as_leader(vec![(SEAL_KEY.into(), Some(json(&key)))], Claim::Again).await?;
@@ -384,7 +423,7 @@ impl ConfigStore {
 
     /// Returns the restarts that were asked for since the last call.
     pub(crate) fn take_restarts(&self) -> Vec<(String, Restart)> {
-        std::mem::take(&mut self.state.lock().restarts)
+        std::mem::take(&mut self.table.lock().requests.restarts)
     }
 
     /// Tells all workers to restart a connector.
@@ -410,7 +449,7 @@ impl ConfigStore {
 
     /// Returns the levels of loggers that were asked for since the last call.
     pub(crate) fn take_levels(&self) -> Vec<(String, String)> {
-        std::mem::take(&mut self.state.lock().levels)
+        std::mem::take(&mut self.table.lock().requests.levels)
     }
 
     /// Tells all workers to change the level of a logger.
@@ -443,4 +482,30 @@ pub(crate) fn target_record(name: &str, target: Target) -> (Bytes, Option<Bytes>
     let state = if target == Target::Started { target } else { Target::Paused };
     let value = json(&TargetState { state, newer: Some(target) });
     (format!("target-state-{name}").into(), Some(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_states_differ_in_the_connectors_that_have_changed() {
+        let apply = |state: &mut ConfigState, (key, value): (Bytes, Option<Bytes>)| {
+            state.apply(&Entry { offset: 0, time_ms: None, key, value }, &mut Requests::default());
+        };
+        let mut before = ConfigState::default();
+        for name in ["a", "c", "d", "e", "g"] {
+            apply(&mut before, connector_record(name, Properties::new()));
+        }
+        let mut after = before.clone();
+        apply(&mut after, connector_record("b", Properties::new()));
+        apply(&mut after, target_record("d", Target::Paused));
+        apply(&mut after, connector_record("e", Properties::new()));
+        for record in [removal_records("a"), removal_records("g")].concat() {
+            apply(&mut after, record);
+        }
+        let expected = ["a", "b", "d", "g"].map(Arc::from);
+        assert_eq!(after.differences(&before), expected);
+        assert_eq!(before.differences(&after), expected);
+    }
 }

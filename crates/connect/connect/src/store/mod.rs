@@ -23,3 +23,9 @@ pub(crate) use statuses::{State, Status, StatusStore, WorkerKind};
 pub(crate) use topic::{Producers, create as create_topic};
 
 pub(crate) use connect_client::TaskId;
+
+/// The range of all tasks of a connector, in a map by task.
+pub(crate) fn tasks_of(connector: &str) -> std::ops::RangeInclusive<TaskId> {
+    let id = |task| TaskId { connector: connector.to_owned(), task };
+    id(0)..=id(u32::MAX)
+}

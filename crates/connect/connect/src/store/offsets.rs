@@ -18,13 +18,19 @@ const RECOVERY_SNAPSHOT_MAX_MS: i64 = 7 * 86_400_000;
 
 #[derive(Default)]
 struct Table {
-    /// By the bytes of their keys, which others may have written in another order.
-    offsets: HashMap<Bytes, Stored>,
+    /// By connector, and then by the bytes of their keys, which others may have written in another
+    /// order.
+    offsets: BTreeMap<String, HashMap<Bytes, Stored>>,
     records: Records,
 }
 
+impl Table {
+    fn of(&self, connector: &str) -> impl Iterator<Item = (&Bytes, &Stored)> + use<'_> {
+        self.offsets.get(connector).into_iter().flatten()
+    }
+}
+
 struct Stored {
-    connector: String,
     partition: JsonObject,
     offset: JsonObject,
     time_ms: Option<i64>,
@@ -72,14 +78,12 @@ impl OffsetStore {
 
     /// The names of the connectors with offsets, as far as this worker has read.
     pub(crate) fn connectors(&self) -> BTreeSet<String> {
-        let table = self.table.lock();
-        let mut names = BTreeSet::new();
-        for stored in table.offsets.values() {
-            if !names.contains(&stored.connector) {
-                names.insert(stored.connector.clone());
-            }
-        }
-        names
+        self.table.lock().offsets.keys().cloned().collect()
+    }
+
+    /// Whether a connector has offsets, as far as this worker has read.
+    pub(crate) fn has_any(&self, connector: &str) -> bool {
+        self.table.lock().offsets.contains_key(connector)
     }
 
     /// A task's part of its connector's record, as far as this worker has read.
@@ -111,7 +115,7 @@ impl OffsetStore {
     /// Whether the connector's newest offset is from before a recovery, or from the snapshot after it.
     pub(crate) fn is_recovering(&self, connector: &str, recovered_ms: i64) -> bool {
         let table = self.table.lock();
-        let own = table.offsets.values().filter(|stored| stored.connector == connector);
+        let own = table.of(connector).map(|(_, stored)| stored);
         own.max_by_key(|stored| stored.time_ms).is_some_and(|newest| {
             let is_unfinished =
                 newest.offset.get("snapshot_completed") == Some(&Value::Bool(false));
@@ -122,7 +126,7 @@ impl OffsetStore {
 
     fn known(&self, connector: &str) -> SourceOffsets {
         let table = self.table.lock();
-        let own = table.offsets.values().filter(|stored| stored.connector == connector);
+        let own = table.of(connector).map(|(_, stored)| stored);
         let own = own.map(|stored| (stored.partition.clone(), stored.offset.clone()));
         SourceOffsets::new(own.collect())
     }
@@ -152,8 +156,7 @@ impl OffsetStore {
     /// The key that the partition has already, or the one that Kafka Connect would give it.
     fn key(&self, connector: &str, partition: JsonObject) -> Bytes {
         let table = self.table.lock();
-        let mut known = table.offsets.iter();
-        let known = known.find(|(_, s)| s.connector == connector && s.partition == partition);
+        let known = table.of(connector).find(|(_, stored)| stored.partition == partition);
         match known {
             Some((key, _)) => key.clone(),
             None => {
@@ -173,10 +176,18 @@ fn apply(table: &mut Table, entry: Entry) {
     let offset = entry.value.and_then(|value| serde_json::from_slice(&value).ok());
     match offset {
         Some(offset) => {
-            let time_ms = entry.time_ms;
-            table.offsets.insert(entry.key, Stored { connector, partition, offset, time_ms });
+            // The key would keep the whole response in memory of which it is a part.
+            let key = Bytes::copy_from_slice(&entry.key);
+            let stored = Stored { partition, offset, time_ms: entry.time_ms };
+            table.offsets.entry(connector).or_default().insert(key, stored);
         }
-        None => _ = table.offsets.remove(&entry.key),
+        None => {
+            let Some(own) = table.offsets.get_mut(&connector) else { return };
+            own.remove(&entry.key);
+            if own.is_empty() {
+                table.offsets.remove(&connector);
+            }
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use connector::{JobRecord, JsonObject};
 use serde_json::json;
 
-use super::TaskId;
+use super::{TaskId, tasks_of};
 
 const CONNECTOR: &str = "ottla_record";
 const TASK: &str = "task";
@@ -41,9 +41,8 @@ impl Records {
 
     /// The parts of a connector's record by task, also of tasks that it no longer has.
     pub(super) fn parts(&self, connector: &str) -> BTreeMap<u32, JobRecord> {
-        let id = |task| TaskId { connector: connector.to_owned(), task };
         let mut parts = BTreeMap::new();
-        for (id, part) in self.0.range(id(0)..=id(u32::MAX)) {
+        for (id, part) in self.0.range(tasks_of(connector)) {
             parts.insert(id.task, part.clone());
         }
         parts

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::{Apply, Entry, Log, TaskId};
+use super::{Apply, Entry, Log, TaskId, tasks_of};
 use crate::error::ApiError;
 
 /// Precedes the connector's name in the key of its last verification.
@@ -127,7 +127,7 @@ impl StatusStore {
     /// The states of a connector's tasks, in order.
     pub(crate) fn tasks(&self, connector: &str) -> Vec<(u32, Status)> {
         let table = self.table.lock();
-        let tasks = table.tasks.iter().filter(|(id, _)| id.connector == connector);
+        let tasks = table.tasks.range(tasks_of(connector));
         tasks.map(|(id, status)| (id.task, status.clone())).collect()
     }
 

@@ -1,4 +1,4 @@
-//! Tasks of connectors, each on a thread of its own.
+//! Tasks of connectors.
 
 mod added;
 mod batch;
@@ -117,10 +117,11 @@ pub(crate) struct RunningTask {
 }
 
 impl RunningTask {
-    /// Starts a task on a thread of its own.
+    /// Starts a task on one of the worker's threads for tasks.
     pub(crate) fn start(worker: &Worker, assignment: Assignment) -> std::io::Result<Self> {
         let Assignment { id, settings, command, generation, ownership } = assignment;
-        let env = worker.env().separate_equal(&format!("connect {id}"))?;
+        let thread = worker.threads().choose(worker.env())?;
+        let env = Env::clone(&thread);
         let counts = Arc::new(Counts::default());
         let (sender, commands) = Commands::new(command);
         let copy = settings.get(crate::copy::COPY).cloned();
@@ -170,7 +171,7 @@ impl RunningTask {
             of_ended.disconnected();
             of_ended.waiting_since.store(0, Ordering::Relaxed);
             status.publish(state, trace).await;
-            drop(env);
+            drop(thread);
         });
         Ok(RunningTask {
             settings,
