@@ -52,6 +52,7 @@ pub use network::{
 };
 #[cfg(feature = "sim")]
 pub use network::{Sent, SimNetwork};
+pub use open_files::{DescriptorShares, FileCache, Priority, is_out_of_descriptors};
 pub use platform::SYSTEM_CA_FILE;
 pub use poll::{Wait, WaitError};
 pub use processes::Process;

@@ -55,8 +55,7 @@ async fn admit(
     {
         tracing::warn!(
             listener = %shared.listeners[listener], more,
-            "connection limit reached (max.connections or the open file limit); new connections \
-             wait until one closes"
+            "connection limit reached (max.connections); new connections wait until one closes"
         );
     }
     let arrived = shared.env.now();

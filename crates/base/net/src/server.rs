@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use env::{Env, Executor, ListenOptions, Network, Port, Task, watch};
+use env::{Env, Executor, ListenOptions, Network, Port, Priority, Task, watch};
 use sorting::SharedSort as _;
 use tokio::sync::Notify;
 
@@ -274,6 +274,7 @@ fn bind(env: &Env, threads: usize, spec: ListenerSpec) -> Result<Bound, StartErr
         both_loopbacks: spec.both_loopbacks,
         receive_buffer: spec.receive_buffer,
         send_buffer: spec.send_buffer,
+        priority: if spec.limits.protected { Priority::InterBroker } else { Priority::Kafka },
     };
     let mut address = spec.address;
     let mut ports = Vec::new();

@@ -1,7 +1,8 @@
 //! The file system of a node: its real disks, or a simulated one.
 //!
 //! All functions block. Slow ones (fsync, long reads of data that is not cached, removal of big
-//! files) belong on `Env::blocking`.
+//! files) belong on `Env::blocking`. In a server, none fails for lack of file descriptors: it frees
+//! some, and waits.
 
 mod cold;
 mod file;
@@ -16,6 +17,7 @@ mod temp_dir;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Weak;
 
 use cold::ColdCache;
 pub use cold::ColdReads;
@@ -26,6 +28,8 @@ pub(crate) use os_file::OsFile;
 #[cfg(feature = "sim")]
 pub use sim::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
 pub use temp_dir::TempDir;
+
+use crate::open_files::{self, DescriptorShares, FileCache};
 
 /// Opens, lists, renames and removes files. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -84,6 +88,25 @@ impl Files {
     /// good. Only for data that is deleted when the process exits.
     pub fn disable_sync() {
         os::disable_sync();
+    }
+
+    /// Returns how the process's limit of open files is divided. A simulation has no limit.
+    #[must_use]
+    pub fn descriptor_shares(&self) -> DescriptorShares {
+        match &self.0 {
+            Kind::Os => DescriptorShares::current(),
+            #[cfg(feature = "sim")]
+            Kind::Sim(_) => DescriptorShares::of(usize::MAX),
+        }
+    }
+
+    /// Has `cache` close files whenever the process runs out of descriptors.
+    pub fn register_cache(&self, cache: Weak<dyn FileCache>) {
+        match &self.0 {
+            Kind::Os => open_files::register_cache(cache),
+            #[cfg(feature = "sim")]
+            Kind::Sim(_) => {}
+        }
     }
 
     /// Opens a file.
@@ -261,7 +284,7 @@ impl Files {
     /// Not found, no permission, or an I/O error. A part of the content may be gone.
     pub fn remove_dir_all(&self, path: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
-            Kind::Os => std::fs::remove_dir_all(path),
+            Kind::Os => open_files::retrying(|| std::fs::remove_dir_all(path.as_ref())),
             #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.remove_dir_all(path.as_ref()),
         }

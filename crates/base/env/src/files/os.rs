@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::{ColdCache, DirEntry, Metadata, OpenOptions, OsFile, Space};
+use crate::open_files::retrying;
 use crate::platform;
 
 /// The kernel's limit on pieces per call (`IOV_MAX`).
@@ -33,6 +34,10 @@ pub(super) fn open(path: &Path, options: OpenOptions) -> io::Result<Arc<OsFile>>
 }
 
 pub(super) fn open_descriptor(path: &Path, options: OpenOptions) -> io::Result<std::fs::File> {
+    retrying(|| open_once(path, options))
+}
+
+fn open_once(path: &Path, options: OpenOptions) -> io::Result<std::fs::File> {
     let OpenOptions { write, create, create_new, truncate, private, direct, .. } = options;
     let mut opener = std::fs::OpenOptions::new();
     opener
@@ -79,7 +84,7 @@ pub(super) fn write_vectored_at(
 
 pub(super) fn read_dir(path: &Path) -> io::Result<Vec<DirEntry>> {
     let mut entries = Vec::new();
-    for entry in std::fs::read_dir(path)? {
+    for entry in retrying(|| std::fs::read_dir(path))? {
         let entry = entry?;
         let kind = entry.file_type()?;
         let is_dir = if kind.is_symlink() {
@@ -94,12 +99,12 @@ pub(super) fn read_dir(path: &Path) -> io::Result<Vec<DirEntry>> {
 }
 
 pub(super) fn sync_dir(path: &Path) -> io::Result<()> {
-    let dir = std::fs::File::open(path)?;
+    let dir = retrying(|| std::fs::File::open(path))?;
     sync(|| dir.sync_all())
 }
 
 pub(super) fn sync_file_system(path: &Path) -> io::Result<()> {
-    let dir = std::fs::File::open(path)?;
+    let dir = retrying(|| std::fs::File::open(path))?;
     sync(|| platform::files::sync_file_system(&dir))
 }
 

@@ -9,6 +9,7 @@ use super::os;
 #[cfg(feature = "sim")]
 use super::sim;
 use super::socket::Socket;
+use crate::open_files::Priority;
 use crate::platform::network::{ADDRESSES_COMMAND, port_owner_command};
 
 /// The options for binding a port.
@@ -26,6 +27,8 @@ pub struct ListenOptions {
     pub receive_buffer: Option<usize>,
     /// `SO_SNDBUF` of the connections; `None` keeps the system's default.
     pub send_buffer: Option<usize>,
+    /// Decides which port gives way when the process has no room for more connections.
+    pub priority: Priority,
 }
 
 impl Default for ListenOptions {
@@ -38,6 +41,7 @@ impl Default for ListenOptions {
             both_loopbacks: false,
             receive_buffer: None,
             send_buffer: None,
+            priority: Priority::Service,
         }
     }
 }
@@ -129,7 +133,9 @@ enum Kind {
 }
 
 impl Listener {
-    /// Returns the next connection and the address of the client.
+    /// Returns the next connection and the address of the client. All listeners of the process
+    /// share [a number of connections](crate::DescriptorShares::connections). Without room this
+    /// waits, or evicts a connection, whose next read then fails.
     ///
     /// # Errors
     /// No file descriptor or memory is left. The connection stays in the queue; the caller should

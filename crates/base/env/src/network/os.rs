@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -10,11 +11,12 @@ use rustix::io::Errno;
 use rustix::net::{SendAncillaryBuffer, send, sendmsg};
 use socket2::{Domain, Protocol, Type};
 use tokio::io::Interest;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::listen::ListenOptions;
 use super::socket::Socket;
 use crate::files::OsFile;
+use crate::open_files::{self, Priority, Slot};
 use crate::platform::network as platform;
 
 /// The kernel's limit on pieces per call (`IOV_MAX`).
@@ -28,6 +30,7 @@ pub(super) struct OsPort {
     socket: socket2::Socket,
     address: SocketAddr,
     backlog: u32,
+    priority: Priority,
     /// See [`ListenOptions::both_loopbacks`].
     ipv6: Option<socket2::Socket>,
 }
@@ -36,12 +39,18 @@ pub(super) struct OsPort {
 pub(super) struct OsListener {
     main: TcpListener,
     ipv6: Option<TcpListener>,
+    address: SocketAddr,
+    priority: Priority,
 }
+
+/// A connection's place in the budget of the listeners; `None` if this process has connected.
+pub(super) type Accepted = Option<Arc<Slot>>;
 
 pub(super) fn bind(address: SocketAddr, options: &ListenOptions) -> io::Result<OsPort> {
     if let Some(early) = super::early::socket_at(address) {
         let socket = early.try_clone()?;
-        return Ok(OsPort { socket, address, backlog: options.backlog, ipv6: None });
+        let ListenOptions { backlog, priority, .. } = *options;
+        return Ok(OsPort { socket, address, backlog, priority, ipv6: None });
     }
     let port = bind_exactly(address, options);
     match port.as_ref().err().and_then(|error| without_ipv6(address, error)) {
@@ -81,7 +90,7 @@ fn bind_exactly(address: SocketAddr, options: &ListenOptions) -> io::Result<OsPo
         let socket = is_free.and_then(|()| bound(other, options, options.reuse_port));
         ipv6 = on_ipv6_loopback(socket, address.port());
     }
-    Ok(OsPort { socket, address, backlog: options.backlog, ipv6 })
+    Ok(OsPort { socket, address, backlog: options.backlog, priority: options.priority, ipv6 })
 }
 
 /// Many hosts have no IPv6, so the server goes on without it.
@@ -134,14 +143,15 @@ impl OsPort {
     }
 
     pub(super) fn listen(self) -> io::Result<OsListener> {
-        let Self { socket, address, backlog, ipv6 } = self;
+        let Self { socket, address, backlog, priority, ipv6 } = self;
+        open_files::raise();
         let listen = |socket: socket2::Socket| {
             socket.listen(i32::try_from(backlog.max(1)).unwrap_or(i32::MAX))?;
             TcpListener::from_std(socket.into())
         };
         let main = listen(socket)?;
         let ipv6 = ipv6.and_then(|socket| on_ipv6_loopback(listen(socket), address.port()));
-        Ok(OsListener { main, ipv6 })
+        Ok(OsListener { main, ipv6, address, priority })
     }
 }
 
@@ -181,30 +191,25 @@ pub(super) fn bind_datagrams(
 pub(super) async fn accept(listener: &OsListener) -> io::Result<(Socket, SocketAddr)> {
     loop {
         match poll_fn(|cx| listener.poll_accept(cx)).await {
-            Ok((stream, peer)) => return Ok((Socket::os(stream, peer), peer)),
+            Ok((stream, peer)) => {
+                let slot = open_files::admit(listener.address, listener.priority, &stream).await;
+                return Ok((Socket::os(stream, peer, Some(slot)), peer));
+            }
             // The client closed the connection while it waited in the queue.
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
-            Err(error) => return Err(explained(error)),
+            Err(error) => return Err(open_files::relieved(error)),
         }
-    }
-}
-
-fn explained(error: io::Error) -> io::Error {
-    match error.raw_os_error().map(Errno::from_raw_os_error) {
-        Some(Errno::MFILE | Errno::NFILE) => {
-            let advice =
-                "raise the open file limit (`ulimit -n`, or LimitNOFILE for a systemd service)";
-            io::Error::new(error.kind(), format!("{error}; {advice}"))
-        }
-        _ => error,
     }
 }
 
 pub(super) async fn connect(address: SocketAddr) -> io::Result<Socket> {
-    let stream = TcpStream::connect(address).await?;
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
+    let socket = socket.map_err(open_files::relieved)?;
+    open_files::check_outgoing(&socket)?;
+    let stream = socket.connect(address).await?;
     stream.set_nodelay(true)?;
     let peer = stream.peer_addr()?;
-    Ok(Socket::os(stream, peer))
+    Ok(Socket::os(stream, peer, None))
 }
 
 /// Has the kernel probe whether the other host is there, and close the connection if it

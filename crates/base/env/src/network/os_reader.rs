@@ -14,6 +14,7 @@ use bytes::BytesMut;
 use tokio::io::AsyncReadExt;
 use tokio::net::tcp::OwnedReadHalf;
 
+use super::os::Accepted;
 use crate::platform::network::set_low_water_mark;
 
 /// A lower mark saves less than its system calls cost.
@@ -27,16 +28,25 @@ const BUFFER_PART: usize = 4;
 #[derive(Debug)]
 pub(super) struct OsReader {
     half: OwnedReadHalf,
+    slot: Accepted,
     is_mark_raised: bool,
 }
 
 impl OsReader {
-    pub(super) fn new(half: OwnedReadHalf) -> Self {
-        Self { half, is_mark_raised: false }
+    pub(super) fn new(half: OwnedReadHalf, slot: Accepted) -> Self {
+        Self { half, slot, is_mark_raised: false }
     }
 
     pub(super) fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.half.as_ref().poll_read_ready(cx)
+        match self.half.as_ref().poll_read_ready(cx) {
+            Poll::Pending => self.poll_evicted(cx).map(Err),
+            ready => ready,
+        }
+    }
+
+    /// Checked only if nothing has arrived, so an evicted connection loses no request that has.
+    fn poll_evicted(&self, cx: &Context<'_>) -> Poll<io::Error> {
+        self.slot.as_ref().map_or(Poll::Pending, |slot| slot.poll_evicted(cx))
     }
 
     pub(super) fn poll_read(
@@ -56,11 +66,17 @@ impl OsReader {
         // If a read does not fill the buffer, tokio knows that the socket is empty. This saves
         // another read to find out. The future holds no state between polls.
         let read = pin!(self.half.read_buf(buf)).poll(cx);
-        if read.is_pending() && missing >= MARK_MIN {
+        if read.is_ready() {
+            if let Some(slot) = &self.slot {
+                slot.note_traffic();
+            }
+            return read;
+        }
+        if missing >= MARK_MIN {
             // Without the mark the thread only wakes more often.
             self.is_mark_raised = self.raise_mark(missing).is_ok();
         }
-        read
+        self.poll_evicted(cx).map(Err)
     }
 
     fn raise_mark(&self, missing: usize) -> io::Result<()> {

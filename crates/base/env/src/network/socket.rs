@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
 
 use super::layer::Shared;
-use super::os;
+use super::os::{self, Accepted};
 use super::os_reader::OsReader;
 #[cfg(feature = "sim")]
 use super::sim::{SimReader, SimSocket, SimWriter};
@@ -29,14 +29,14 @@ pub struct Socket {
 
 #[derive(Debug)]
 enum Kind {
-    Os(TcpStream),
+    Os(TcpStream, Accepted),
     #[cfg(feature = "sim")]
     Sim(SimSocket),
 }
 
 impl Socket {
-    pub(super) fn os(stream: TcpStream, peer: SocketAddr) -> Self {
-        Self { kind: Kind::Os(stream), peer }
+    pub(super) fn os(stream: TcpStream, peer: SocketAddr, slot: Accepted) -> Self {
+        Self { kind: Kind::Os(stream, slot), peer }
     }
 
     #[cfg(feature = "sim")]
@@ -55,7 +55,7 @@ impl Socket {
     /// The connection is closed.
     pub fn local_address(&self) -> io::Result<SocketAddr> {
         match &self.kind {
-            Kind::Os(stream) => stream.local_addr(),
+            Kind::Os(stream, _) => stream.local_addr(),
             #[cfg(feature = "sim")]
             Kind::Sim(socket) => Ok(socket.local_address()),
         }
@@ -69,7 +69,7 @@ impl Socket {
     /// The connection is closed.
     pub fn give_up_after(&mut self, silence_max: Duration) -> io::Result<()> {
         match &mut self.kind {
-            Kind::Os(stream) => os::give_up_after(stream, silence_max),
+            Kind::Os(stream, _) => os::give_up_after(stream, silence_max),
             #[cfg(feature = "sim")]
             Kind::Sim(socket) => {
                 socket.give_up_after(silence_max);
@@ -83,10 +83,10 @@ impl Socket {
     #[must_use]
     pub fn split(self) -> (SocketReader, SocketWriter) {
         match self.kind {
-            Kind::Os(stream) => {
+            Kind::Os(stream, slot) => {
                 let (reader, writer) = stream.into_split();
-                let reader = OsReader::new(reader);
-                (SocketReader(ReaderKind::Os(reader)), SocketWriter(WriterKind::Os(writer)))
+                let reader = OsReader::new(reader, slot.clone());
+                (SocketReader(ReaderKind::Os(reader)), SocketWriter(WriterKind::Os(writer, slot)))
             }
             #[cfg(feature = "sim")]
             Kind::Sim(socket) => {
@@ -102,7 +102,7 @@ impl Socket {
     /// The thread's event queue returns an error.
     pub fn detach(self) -> io::Result<DetachedSocket> {
         let kind = match self.kind {
-            Kind::Os(stream) => DetachedKind::Os(stream.into_std()?),
+            Kind::Os(stream, slot) => DetachedKind::Os(stream.into_std()?, slot),
             #[cfg(feature = "sim")]
             Kind::Sim(socket) => DetachedKind::Sim(socket),
         };
@@ -119,7 +119,7 @@ pub struct DetachedSocket {
 
 #[derive(Debug)]
 enum DetachedKind {
-    Os(std::net::TcpStream),
+    Os(std::net::TcpStream, Accepted),
     #[cfg(feature = "sim")]
     Sim(SimSocket),
 }
@@ -131,7 +131,7 @@ impl DetachedSocket {
     /// The thread's event queue is full.
     pub fn attach(self) -> io::Result<Socket> {
         let kind = match self.kind {
-            DetachedKind::Os(stream) => Kind::Os(TcpStream::from_std(stream)?),
+            DetachedKind::Os(stream, slot) => Kind::Os(TcpStream::from_std(stream)?, slot),
             #[cfg(feature = "sim")]
             DetachedKind::Sim(socket) => Kind::Sim(socket),
         };
@@ -217,7 +217,7 @@ pub struct SocketWriter(WriterKind);
 
 #[derive(Debug)]
 enum WriterKind {
-    Os(OwnedWriteHalf),
+    Os(OwnedWriteHalf, Accepted),
     #[cfg(feature = "sim")]
     Sim(SimWriter),
     Layered(Shared),
@@ -240,7 +240,12 @@ impl SocketWriter {
         more: bool,
     ) -> Poll<io::Result<usize>> {
         match &mut self.0 {
-            WriterKind::Os(writer) => os::poll_send(writer.as_ref(), cx, pieces, more),
+            WriterKind::Os(writer, slot) => {
+                if let Some(slot) = slot {
+                    slot.note_traffic();
+                }
+                os::poll_send(writer.as_ref(), cx, pieces, more)
+            }
             #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => writer.poll_write_vectored(cx, pieces),
             WriterKind::Layered(shared) => shared.lock().poll_write(cx, pieces, more),
@@ -264,7 +269,7 @@ impl SocketWriter {
             return Poll::Ready(Ok(0));
         }
         match &mut self.0 {
-            WriterKind::Os(writer) => match OsFile::of(&*range.source) {
+            WriterKind::Os(writer, _) => match OsFile::of(&*range.source) {
                 Some(file) => match os::poll_send_file(writer.as_ref(), cx, file, offset, len) {
                     Poll::Ready(Ok(0)) => Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into())),
                     sent => sent,
@@ -315,7 +320,9 @@ impl SocketWriter {
     /// The connection is closed already.
     pub async fn shutdown(&mut self) -> io::Result<()> {
         match &mut self.0 {
-            WriterKind::Os(writer) => poll_fn(|cx| Pin::new(&mut *writer).poll_shutdown(cx)).await,
+            WriterKind::Os(writer, _) => {
+                poll_fn(|cx| Pin::new(&mut *writer).poll_shutdown(cx)).await
+            }
             #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => {
                 writer.shutdown();

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use arc_swap::{ArcSwapOption, Guard};
-use env::File;
+use env::{File, FileCache};
 use parking_lot::Mutex;
 
 use crate::SegmentFile;
@@ -105,16 +105,17 @@ impl OpenFiles {
         queue.push_back(Entry { owner, file });
     }
 
-    /// Closes the files that were not used since the last call.
-    pub(crate) fn close_unused(&self) {
+    /// An upper bound on the number of open files.
+    pub(crate) fn len(&self) -> usize {
+        self.queue.lock().len()
+    }
+}
+
+impl FileCache for OpenFiles {
+    fn close_unused(&self) {
         let mut queue = self.queue.lock();
         queue.retain(|entry| !entry.close_if_unused());
         let room = 2 * queue.len() + 16;
         queue.shrink_to(room);
-    }
-
-    /// An upper bound on the number of open files.
-    pub(crate) fn len(&self) -> usize {
-        self.queue.lock().len()
     }
 }

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use encryption::{Keyring, Wanted};
-use env::Env;
+use env::{Env, FileCache as _};
 use parking_lot::Mutex;
 use wire::Uuid;
 
@@ -126,6 +126,7 @@ impl LogDirs {
         keyring: Keyring,
     ) -> Result<Self, Error> {
         let open_files = Arc::new(OpenFiles::new(options.open_files_max));
+        env.files().register_cache(Arc::<OpenFiles>::downgrade(&open_files));
         options.dirs.iter().for_each(|dir| ballast::release_if_full(env.files(), dir));
         let Identity { cluster_id, is_new, dirs } = identity::establish(env, &options)?;
         let mut previous_broker_epoch = None;

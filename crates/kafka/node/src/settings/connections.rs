@@ -51,16 +51,14 @@ pub(crate) async fn limits(env: &Env, config: &ServerConfig) -> Limits {
             ),
         }
     }
-    // Without files for logs nothing can be written, whoever connects.
-    let room = open_files(env) / 2;
     let queued = usize::try_from(network.queued_max_request_bytes).ok().filter(|max| *max > 0);
     Limits {
         request_bytes_max: u32::try_from(network.socket_request_max_bytes).unwrap_or(0),
         requests_memory_bytes: queued
             .unwrap_or_else(|| env.memory_budget(defaults.requests_memory_bytes)),
         replies_memory_bytes: env.memory_budget(defaults.replies_memory_bytes),
-        connections_max: bound_of(Some(network.max_connections)).min(room),
-        strangers_max: defaults.strangers_max.min(room / 2),
+        connections_max: bound_of(Some(network.max_connections)),
+        strangers_max: defaults.strangers_max.min(open_files(env).connections / 2),
         connections_per_address_max: bound_of(Some(network.max_connections_per_ip)),
         connections_per_address_overrides: overrides,
         connection_creation_rate: rate(Some(network.max_connection_creation_rate)),

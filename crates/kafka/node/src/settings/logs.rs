@@ -25,7 +25,7 @@ pub(crate) fn log_dirs(
         cluster_id,
         // A file that is opened anew for each record costs as much as the record. The other half
         // is for connections.
-        open_files_max: open_files(env) / 2,
+        open_files_max: open_files(env).logs,
         min_free_bytes: u64::try_from(config.log_manager.dirs_min_free_bytes).ok(),
         recovery_threads_per_dir: usize::try_from(threads).unwrap_or(1),
     }

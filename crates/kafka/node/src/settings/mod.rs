@@ -28,8 +28,9 @@ const NEVER: Duration = Duration::from_secs(u32::MAX as u64);
 
 /// The files and connections that this process may have open. The limit is raised as far as the
 /// system allows, as Java does.
-fn open_files(env: &Env) -> usize {
-    usize::try_from(env.raise_open_files_limit()).unwrap_or(usize::MAX)
+fn open_files(env: &Env) -> env::DescriptorShares {
+    _ = env.raise_open_files_limit();
+    env.files().descriptor_shares()
 }
 
 /// A duration from a setting in ms; negative counts as none.

@@ -172,8 +172,10 @@ impl Cache {
         id: ChunkId,
         (bytes, depth): (u64, usize),
         limit: u64,
+        descriptors: usize,
         now: Instant,
     ) -> Result<Shared<Chunk>, Failure> {
+        let chunks_max = CHUNKS_MAX.min(descriptors);
         // Declared first, so that the files are closed after the lock is released.
         let mut evicted = Vec::new();
         let mut chunks = self.chunks.lock();
@@ -194,7 +196,7 @@ impl Cache {
         let (count, taken) = taken.fold((0, 0), |(count, sum), bytes| (count + 1, sum + bytes));
         let share = if depth > 1 { 2 } else { 1 };
         // A chunk that is larger than the cache is still served, alone.
-        if (taken + bytes > limit / share || count >= CHUNKS_MAX / share as usize)
+        if (taken + bytes > limit / share || count >= chunks_max / share as usize)
             && (count > 0 || depth > 1)
         {
             match place {
@@ -207,7 +209,7 @@ impl Cache {
         }
         queue.retain(|queued| queued.id != id);
         let mut total: u64 = chunks.values().map(|slot| slot.bytes).sum();
-        while total + bytes > limit || chunks.len() >= CHUNKS_MAX {
+        while total + bytes > limit || chunks.len() >= chunks_max {
             let evictable = chunks.iter().filter(|(_, slot)| is_evictable(slot));
             let oldest = evictable.min_by_key(|(_, slot)| slot.used).map(|(id, _)| *id);
             let Some(slot) = oldest.and_then(|id| chunks.remove(&id)) else { break };
@@ -408,7 +410,8 @@ impl Tiering {
         }
         let (id, bytes) = ((segment.id, number), index.chunks.bytes(number).len() as u64);
         let limit = self.config.load().remote_log.cache_bytes.unsigned_abs();
-        let cell = self.cache.reserve(id, (bytes, depth), limit, self.env.now())?;
+        let descriptors = self.env.files().descriptor_shares().remote_chunks;
+        let cell = self.cache.reserve(id, (bytes, depth), limit, descriptors, self.env.now())?;
         let fill = async || {
             let _permit = self.loads.downloads.acquire().await;
             let (bytes, batches) = self.download(segment, &index, number).await?;

@@ -1,12 +1,29 @@
 //! The limit of open files, which includes sockets.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::platform::process::OPEN_FILES_MAX;
 
+static IS_SERVER: AtomicBool = AtomicBool::new(false);
+
+/// Whether the process has [raised](raise) its limit, as servers do. An application that uses the
+/// client library has not, and its descriptors are not ours to divide.
+pub(super) fn is_server() -> bool {
+    IS_SERVER.load(Ordering::Relaxed)
+}
+
+/// Returns the limit in effect. It is not cached, since `prlimit` changes it from outside.
+pub(crate) fn current() -> usize {
+    let limit = getrlimit(Resource::Nofile).current;
+    limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+}
+
 /// Raises the soft limit as far as the system allows, and returns the limit in effect; `u64::MAX`
 /// means unlimited.
 pub(crate) fn raise() -> u64 {
+    IS_SERVER.store(true, Ordering::Relaxed);
     if let Some(limit) = raised(getrlimit(Resource::Nofile), OPEN_FILES_MAX) {
         // If the system refuses, the process continues with its present limit.
         _ = setrlimit(Resource::Nofile, limit);
