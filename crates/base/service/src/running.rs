@@ -77,10 +77,12 @@ impl Running {
         running
     }
 
-    /// Listens where each of `listeners` says, which are values of `setting`.
+    /// Listens where each of `listeners` says, which are values of `setting`. Requests reserve
+    /// their memory as `service`.
     pub async fn listen_at(
         &mut self,
         env: &Env,
+        service: budget::Service,
         (setting, listeners): (&str, &[String]),
         (hosts, origins): (&[String], &[String]),
         handler: &Arc<dyn Handler>,
@@ -99,6 +101,7 @@ impl Running {
                 tls,
                 streaming,
                 thread,
+                service: Some(service),
             };
             let listening = self.listen(env, address, &listen, options, handler).await;
             listening.map_err(|error| StartError::Unsupported(format!("{setting}: {error}")))?;

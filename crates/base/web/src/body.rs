@@ -39,7 +39,7 @@ impl From<BodyStream> for Body {
 /// connection and waits when the socket takes no more.
 pub struct BodyStream {
     source: Source,
-    held: Option<Box<dyn Send>>,
+    held: Vec<Box<dyn Send>>,
     abort: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
@@ -62,12 +62,12 @@ impl BodyStream {
     {
         let (sender, pieces) = mpsc::channel(1);
         let source = Source::Made { making: Some(Box::pin(make(sender))), pieces };
-        Self { source, held: None, abort: None }
+        Self { source, held: Vec::new(), abort: None }
     }
 
     /// A body whose pieces exist already. Each is one chunk, for clients that parse chunk by chunk.
     pub fn of(pieces: Vec<Bytes>) -> Self {
-        Self { source: Source::Ready(pieces.into_iter()), held: None, abort: None }
+        Self { source: Source::Ready(pieces.into_iter()), held: Vec::new(), abort: None }
     }
 
     /// Cuts the body off when `event` completes. The client then sees a failed transfer, and cannot
@@ -78,7 +78,7 @@ impl BodyStream {
 
     /// Keeps a value until the body is dropped.
     pub(crate) fn hold(&mut self, value: impl Send + 'static) {
-        self.held = Some(Box::new(value));
+        self.held.push(Box::new(value));
     }
 
     /// Whether the body has ended because it was cut off.

@@ -6,10 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use budget::{Cause, Exhausted};
+use bytes::Bytes;
 use hyper::body::{Body as _, Incoming};
 use hyper::{HeaderMap, Method};
 use tokio::sync::mpsc;
+
+use crate::memory::RequestMemory;
 
 /// A request.
 #[derive(Debug)]
@@ -32,13 +35,16 @@ impl Request {
 
     /// Whether the request arrived over HTTP/2.
     pub fn is_http2(&self) -> bool {
-        matches!(self.body.0, Source::Incoming { is_http2: true, .. })
+        matches!(self.body.source, Source::Incoming { is_http2: true, .. })
     }
 }
 
 /// The body of a request, which is read as it comes.
 #[derive(Debug)]
-pub struct RequestBody(Source);
+pub struct RequestBody {
+    source: Source,
+    memory: Option<RequestMemory>,
+}
 
 #[derive(Debug)]
 enum Source {
@@ -62,6 +68,8 @@ pub enum BodyError {
     TooSlow(Duration),
     #[error("the request body is incomplete: {0}")]
     Broken(String),
+    #[error(transparent)]
+    Memory(#[from] Exhausted),
 }
 
 impl BodyError {
@@ -71,25 +79,40 @@ impl BodyError {
             Self::TooLarge(_) => 413,
             Self::TooSlow(_) => 408,
             Self::Broken(_) => 400,
+            Self::Memory(error) if error.is_temporary() || error.cause() == Cause::Guard => 503,
+            Self::Memory(_) => 413,
         }
     }
 }
 
 /// How long a whole body may take.
 const BODY_TIMEOUT: Duration = Duration::from_mins(1);
+/// A body is reserved this many times: for itself, for what it is parsed into, and for the result.
+const BODY_COPIES: usize = 3;
 
 impl RequestBody {
     pub(crate) fn incoming(body: Incoming, active: Arc<AtomicBool>, is_http2: bool) -> Self {
-        Self(Source::Incoming { body, active, is_http2 })
+        Self { source: Source::Incoming { body, active, is_http2 }, memory: None }
     }
 
     pub(crate) fn upgraded(input: mpsc::Receiver<Bytes>) -> Self {
-        Self(Source::Upgraded(input))
+        Self { source: Source::Upgraded(input), memory: None }
+    }
+
+    /// Has [`read`](Self::read) reserve from `memory`.
+    #[must_use]
+    pub fn with_memory(self, memory: RequestMemory) -> Self {
+        Self { memory: Some(memory), ..self }
+    }
+
+    /// The request's memory, for a handler that needs more than [`read`](Self::read) reserves.
+    pub fn memory(&self) -> RequestMemory {
+        self.memory.clone().unwrap_or_default()
     }
 
     /// The next bytes of the body; none at its end.
     pub async fn next(&mut self) -> Option<Result<Bytes, BodyError>> {
-        match &mut self.0 {
+        match &mut self.source {
             Source::Full(bytes) if bytes.is_empty() => None,
             Source::Full(bytes) => Some(Ok(std::mem::take(bytes))),
             Source::Upgraded(input) => input.recv().await.map(Ok),
@@ -106,44 +129,104 @@ impl RequestBody {
         }
     }
 
-    /// The whole body, if it has at most `bytes_max`.
+    /// The whole body, if it has at most `bytes_max`. A few times its size stay reserved until the
+    /// request is answered.
     ///
     /// # Errors
-    /// It is longer, or takes too long, or its connection ends before it does.
+    /// It is longer, or takes too long, or its connection ends before it does, or there is no
+    /// memory for it.
     pub async fn read(mut self, bytes_max: usize) -> Result<Bytes, BodyError> {
-        if let Source::Incoming { body, .. } = &self.0
-            && body.size_hint().lower() > bytes_max as u64
-        {
+        let announced = match &self.source {
+            Source::Incoming { body, .. } => body.size_hint().lower(),
+            Source::Full(_) | Source::Upgraded(_) => 0,
+        };
+        let announced = usize::try_from(announced).unwrap_or(usize::MAX);
+        if announced > bytes_max {
             return Err(BodyError::TooLarge(bytes_max));
         }
-        let whole = async {
-            let mut bytes = match self.next().await.transpose()? {
-                None => return Ok(Bytes::new()),
-                Some(first) => first,
-            };
-            let mut more = BytesMut::new();
-            while let Some(next) = self.next().await.transpose()? {
-                if more.is_empty() {
-                    more.extend_from_slice(&bytes);
-                }
-                if more.len() + next.len() > bytes_max {
-                    return Err(BodyError::TooLarge(bytes_max));
-                }
-                more.extend_from_slice(&next);
-                bytes = Bytes::new();
+        let whole = tokio::time::timeout(BODY_TIMEOUT, self.collect(announced, bytes_max)).await;
+        whole.unwrap_or(Err(BodyError::TooSlow(BODY_TIMEOUT)))
+    }
+
+    async fn collect(&mut self, announced: usize, bytes_max: usize) -> Result<Bytes, BodyError> {
+        // A body that comes in one piece is not copied.
+        let mut first = Bytes::new();
+        let mut joined = Vec::new();
+        let mut len = 0;
+        while let Some(piece) = self.next().await.transpose()? {
+            len += piece.len();
+            if len > bytes_max {
+                return Err(BodyError::TooLarge(bytes_max));
             }
-            let whole = if more.is_empty() { bytes } else { more.freeze() };
-            if whole.len() > bytes_max { Err(BodyError::TooLarge(bytes_max)) } else { Ok(whole) }
-        };
-        match tokio::time::timeout(BODY_TIMEOUT, whole).await {
-            Ok(whole) => whole,
-            Err(_) => Err(BodyError::TooSlow(BODY_TIMEOUT)),
+            let expected = len.max(announced);
+            if let Some(memory) = self.memory.clone()
+                && let Err(error) = Box::pin(memory.reserve(expected * BODY_COPIES)).await
+            {
+                drop((first, joined));
+                memory.release_above(0);
+                self.discard(bytes_max - len).await;
+                return Err(error.into());
+            }
+            if len == piece.len() {
+                first = piece;
+            } else {
+                joined.reserve(expected - joined.len());
+                joined.extend_from_slice(&std::mem::take(&mut first));
+                joined.extend_from_slice(&piece);
+            }
+        }
+        Ok(if joined.is_empty() { first } else { joined.into() })
+    }
+
+    /// Reads on for up to `bytes`. Most clients read a response only once they have sent the whole
+    /// request, and would see a reset connection instead of the error.
+    async fn discard(&mut self, mut bytes: usize) {
+        while let Some(Ok(piece)) = self.next().await
+            && let Some(left) = bytes.checked_sub(piece.len())
+        {
+            bytes = left;
         }
     }
 }
 
 impl From<Bytes> for RequestBody {
     fn from(bytes: Bytes) -> Self {
-        Self(Source::Full(bytes))
+        Self { source: Source::Full(bytes), memory: None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use budget::{Pool, Service};
+    use env::Env;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    /// Returns a body of pieces of 1 MiB.
+    fn body(pool: &Pool, pieces: usize) -> RequestBody {
+        let (sender, input) = mpsc::channel(pieces);
+        for piece in 0..pieces {
+            sender.try_send(vec![piece as u8; MIB].into()).unwrap();
+        }
+        let memory = RequestMemory::new(&pool.account(Service::Rest, "test"));
+        RequestBody::upgraded(input).with_memory(memory)
+    }
+
+    #[test]
+    fn a_body_is_reserved_until_its_request_ends() {
+        Env::sim(1).block_on(async {
+            let pool = Pool::new(10 * MIB);
+            let first = body(&pool, 2);
+            let memory = first.memory();
+            let read = first.read(usize::MAX).await.unwrap();
+            assert_eq!(read, [vec![0_u8; MIB], vec![1; MIB]].concat());
+            assert_eq!(pool.reserved(), 6 * MIB);
+            assert_eq!(body(&pool, 2).read(usize::MAX).await.unwrap_err().status(), 503);
+            drop(memory);
+            assert_eq!(body(&pool, 3).read(usize::MAX).await.unwrap_err().status(), 413);
+            assert_eq!(pool.reserved(), 0);
+        });
     }
 }

@@ -22,6 +22,7 @@ use tokio::sync::Semaphore;
 use crate::body::Body;
 use crate::guard::Guard;
 use crate::http2;
+use crate::memory::RequestMemory;
 use crate::request::{Request, RequestBody};
 use crate::response::{Handler, Response};
 use crate::socket::Connection;
@@ -60,6 +61,8 @@ pub struct Options {
     pub streaming: bool,
     /// Where connections are served, if not on the thread that accepts them.
     pub thread: Option<Arc<LazyThread>>,
+    /// Gives each request an account of this service in the memory pool.
+    pub service: Option<budget::Service>,
 }
 
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
@@ -261,6 +264,24 @@ impl Conversation {
 }
 
 impl Server {
+    /// Runs the handler with the request's own account, until the memory guard stops that.
+    async fn handle(&self, mut request: Request, client: SocketAddr) -> Response {
+        let Some(service) = self.options.service else {
+            return self.handler.answer_from(client, request).await;
+        };
+        let account = self.env.memory_pool().account(service, "HTTP request");
+        let memory = RequestMemory::new(&account);
+        request.body = request.body.with_memory(memory.clone());
+        let answering = self.env.metered(&account, self.handler.answer_from(client, request));
+        let mut response = tokio::select! {
+            biased;
+            response = answering => response,
+            cause = account.stopped() => Response::error(503, &cause.to_string()),
+        };
+        memory.pass_to(&mut response.body);
+        response
+    }
+
     async fn answer(&self, request: Request, client: SocketAddr) -> hyper::Response<Body> {
         let is_logged = tracing::enabled!(target: "web::access", tracing::Level::DEBUG);
         let logged = is_logged
@@ -272,7 +293,7 @@ impl Server {
                 let is_let_in = response.status < 400;
                 (response, is_let_in)
             }
-            None => (self.handler.answer_from(client, request).await, true),
+            None => (self.handle(request, client).await, true),
         };
         response.remove_user();
         let Response { status, content_type, headers, body } = response;

@@ -40,7 +40,10 @@ pub(super) async fn start(
         running.use_tls(acceptor);
     }
     for url in urls {
-        match running.listen_at(env, (LISTENERS, &[url]), (&[], &[]), &api).await {
+        match running
+            .listen_at(env, budget::Service::Amqp, (LISTENERS, &[url]), (&[], &[]), &api)
+            .await
+        {
             Err(error) if is_automatic => {
                 tracing::warn!("the management API is not served: {error}")
             }

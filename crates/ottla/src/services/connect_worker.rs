@@ -190,7 +190,15 @@ async fn open(
     let handler: Arc<dyn web::Handler> =
         Arc::new(Attached { herder: herder.clone(), own, lookup, remotes, caller: None });
     let hosts: Vec<String> = host.into_iter().collect();
-    running.listen_at(env, ("listeners", &listeners), (&hosts, &origins), &handler).await?;
+    running
+        .listen_at(
+            env,
+            budget::Service::Connect,
+            ("listeners", &listeners),
+            (&hosts, &origins),
+            &handler,
+        )
+        .await?;
     Ok((herder, running))
 }
 

@@ -183,7 +183,15 @@ pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
         let console = Console::new(&env, settings);
         let mut running = Running::default();
         let handler: Arc<dyn Handler> = Arc::new(console.clone());
-        running.listen_at(&env, ("--listeners", &listeners), (&[], &[]), &handler).await?;
+        running
+            .listen_at(
+                &env,
+                budget::Service::Console,
+                ("--listeners", &listeners),
+                (&[], &[]),
+                &handler,
+            )
+            .await?;
         running.also(env.spawn("console watch", console.keep_watch()));
         Ok(running)
     })
@@ -271,7 +279,15 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     host.view.add_metrics(console.assistant_metrics());
     console.use_amqp(host.needed(&system_topics::AMQP).api.clone());
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
-    running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;
+    running
+        .listen_at(
+            &own,
+            budget::Service::Console,
+            (BESIDE_BROKER, listeners),
+            (&hosts, &[]),
+            &handler,
+        )
+        .await?;
     Box::pin(keep_watch(host, running, &own, console, page_servers)).await;
     Ok(())
 }

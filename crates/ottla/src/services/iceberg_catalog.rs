@@ -104,7 +104,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         let topics = NodeTopics { view, cluster: cluster.clone(), mirrors: Mutex::default() };
         Server::new(&cluster, warehouse, logins, Box::new(topics))
     }))));
-    running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await
+    running
+        .listen_at(env, budget::Service::Iceberg, (LISTENERS, listeners), (&[], &[]), &handler)
+        .await
 }
 
 struct LazyServer(LazyLock<Server, Box<dyn FnOnce() -> Server + Send>>);

@@ -91,7 +91,7 @@ fn serve(arguments: &RestArguments, listeners: &str) -> Result<(), StartError> {
         let mut running = Running::with_tls(tls_of(&statics));
         let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
         let listeners = ("listeners", &*config.listeners);
-        running.listen_at(&env, listeners, named, &handler).await?;
+        running.listen_at(&env, budget::Service::Rest, listeners, named, &handler).await?;
         Ok(running)
     })
 }
@@ -159,7 +159,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let access = access.await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);
-    running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await
+    running
+        .listen_at(&own, budget::Service::Rest, (BESIDE_BROKER, listeners), (&[], &[]), &handler)
+        .await
 }
 
 /// The registry of this node. The name in its certificate does not matter, since it is on this

@@ -93,7 +93,7 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
         let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
         let mut running = Running::with_tls(tls);
         let listeners = ("listeners", &*config.listeners);
-        running.listen_at(&env, listeners, named, &handler).await?;
+        running.listen_at(&env, budget::Service::Registry, listeners, named, &handler).await?;
         announce(&registry, &running);
         registry.open().await.map_err(StartError::Unsupported)?;
         Ok(running)
@@ -171,7 +171,15 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let recovery = RecoveryHold::new(host);
     registry.hold_exporters(recovery.is_set());
     let mut running = Running::in_node(host);
-    let listening = running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await;
+    let listening = running
+        .listen_at(
+            &own,
+            budget::Service::Registry,
+            (BESIDE_BROKER, listeners),
+            (&[], &[]),
+            &handler,
+        )
+        .await;
     let api: Arc<dyn Handler> = Arc::new(ForServices { registry: registry.clone(), has_tenants });
     let following = follow_topics(host.view.clone(), registry.clone(), recovery);
     let following = own.spawn("schemas", following);

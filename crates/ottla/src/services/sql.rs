@@ -261,7 +261,13 @@ impl Listen<'_> {
         let handler: Arc<dyn Handler> = Arc::new(server.clone());
         running.streaming = true;
         running
-            .listen_at(env, (self.setting, self.listeners), (&hosts, self.origins), &handler)
+            .listen_at(
+                env,
+                budget::Service::Sql,
+                (self.setting, self.listeners),
+                (&hosts, self.origins),
+                &handler,
+            )
             .await?;
         let Some(bound) = running.addresses.first().filter(|_| advertised.is_none()) else {
             return Ok(advertised);

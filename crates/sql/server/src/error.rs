@@ -196,7 +196,8 @@ impl From<sql_syntax::SyntaxError> for ApiError {
 impl From<web::BodyError> for ApiError {
     fn from(error: web::BodyError) -> Self {
         let code = match error {
-            web::BodyError::TooLarge(_) => Code::TooLarge,
+            web::BodyError::Memory(_) if error.status() == 503 => Code::NotReady,
+            web::BodyError::TooLarge(_) | web::BodyError::Memory(_) => Code::TooLarge,
             web::BodyError::TooSlow(_) => Code::RequestTimeout,
             web::BodyError::Broken(_) => Code::BadRequest,
         };

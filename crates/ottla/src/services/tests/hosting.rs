@@ -85,7 +85,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let Host { env, config, addresses, listeners, view, .. } = host;
     let count = Arc::new(AtomicU64::new(0));
     let handler: Arc<dyn Handler> = Arc::new(Counter(Arc::clone(&count)));
-    running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await?;
+    running
+        .listen_at(env, budget::Service::Rest, (LISTENERS, listeners), (&[], &[]), &handler)
+        .await?;
     let text = move || count.load(Ordering::Relaxed).to_string();
     let reported = text.clone();
     view.add_report(report::SERVICES, move |_| vec![("visits.count".to_owned(), reported())]);
