@@ -9,14 +9,13 @@ use records::{Codec, Compression};
 use wire::Str;
 
 use crate::settings::WorkerSettings;
+use crate::task::BATCH_BYTES_MAX;
 
 /// `batch.size` unless somebody sets it. A batch is sent as soon as one of those on their way is
 /// answered, so a large one only forms where many records wait.
 const BATCH_SIZE: usize = 128 << 10;
 /// The same for a database copy, whose records are mostly their schema: compressed, such a batch is small.
 const COPY_BATCH_SIZE: usize = 512 << 10;
-/// `max.poll.records` of a copy unless somebody sets it. Each poll costs round trips to the target.
-const COPY_POLL_RECORDS: usize = 2_048;
 /// `buffer.memory` unless somebody sets it or allows large records: room for more batches than are on
 /// their way at a time. What waits there only makes the worker larger.
 const BUFFER_MEMORY: usize = 8 << 20;
@@ -181,8 +180,6 @@ impl<'a> ClientSettings<'a> {
             ("read_committed", Isolation::ReadCommitted),
             ("read_uncommitted", Isolation::ReadUncommitted),
         ];
-        let poll_records =
-            if self.is_copy() { COPY_POLL_RECORDS } else { defaults.poll_records_max };
         Ok(ConsumerConfig {
             rack: self.get("client.rack").map(Str::copy_from),
             group_id: Some(Str::copy_from(
@@ -196,12 +193,14 @@ impl<'a> ClientSettings<'a> {
                 .ms("heartbeat.interval.ms", defaults.heartbeat_interval)?
                 .min(SINK_HEARTBEAT_INTERVAL_MAX),
             poll_interval_max: self.ms("max.poll.interval.ms", defaults.poll_interval_max)?,
-            poll_records_max: self.parsed("max.poll.records", poll_records)?.max(1),
+            // The task chooses the size of each poll within this limit.
+            poll_records_max: self.parsed("max.poll.records", usize::MAX)?.max(1),
+            poll_bytes_max: BATCH_BYTES_MAX,
             fetch_wait_max: self.ms("fetch.max.wait.ms", defaults.fetch_wait_max)?,
             fetch_bytes_min: self.parsed("fetch.min.bytes", defaults.fetch_bytes_min)?,
             fetch_bytes_max: self.parsed("fetch.max.bytes", defaults.fetch_bytes_max)?,
             partition_bytes_max: self
-                .parsed("max.partition.fetch.bytes", defaults.partition_bytes_max)?,
+                .parsed("max.partition.fetch.bytes", BATCH_BYTES_MAX as i32)?,
             may_create_topics: false,
             metadata_age_max: self.ms("metadata.max.age.ms", defaults.metadata_age_max)?,
             ..defaults

@@ -194,6 +194,12 @@ pub trait SourceTask: Send {
         false
     }
 
+    /// Gets the account for what the task reads ahead, once it has started. The runtime reserves
+    /// the records of a poll.
+    fn use_memory(&mut self, account: &budget::Account) {
+        let _ = account;
+    }
+
     /// For a source that can keep topics equal to tables. The caller has to run its steps.
     fn converge(&self) -> Option<Arc<dyn crate::converge::Converge>> {
         None
@@ -390,6 +396,12 @@ pub trait SinkTask: Send {
     async fn open(&mut self, partitions: &mut Assigned) -> Result<(), Error> {
         let _ = partitions;
         Ok(())
+    }
+
+    /// Gets the account for what the task keeps between two calls, once it has started. The runtime
+    /// reserves the records of a batch.
+    fn use_memory(&mut self, account: &budget::Account) {
+        let _ = account;
     }
 
     /// Takes records, in order within each partition. It may keep them until

@@ -2,6 +2,7 @@
 
 mod added;
 mod batch;
+mod batch_size;
 mod commands;
 mod counts;
 pub(crate) mod cuts;
@@ -14,6 +15,7 @@ mod keys;
 mod last_headers;
 mod leased;
 mod marks;
+mod memory;
 mod parking;
 mod permissions;
 mod pipeline;
@@ -42,6 +44,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use budget::{Account, Service};
 use client_core::{BoxFuture, Cluster, Consumer, Producer};
 use connector::{Error, Plugin, SettingError, Settings};
 use env::{Backoff, Env, Task, TaskError};
@@ -50,6 +53,7 @@ use system_topics::jobs::SINK_GROUP_PREFIX;
 use tokio::sync::watch;
 use wire::Str;
 
+pub(crate) use batch_size::BATCH_BYTES_MAX;
 pub(crate) use commands::Command;
 pub(crate) use counts::Counts;
 pub(crate) use errors::{Cause, Failure, Stage};
@@ -100,6 +104,7 @@ pub(crate) struct Assignment {
 /// What the parts of a running task share.
 struct Context {
     env: Env,
+    account: Account,
     worker: Worker,
     id: TaskId,
     status: Arc<TaskStatus>,
@@ -132,8 +137,10 @@ impl RunningTask {
             copy,
             Arc::clone(&counts),
         ));
+        let account = env.memory_pool().account(Service::Connect, &id.connector);
         let context = Context {
             env: env.clone(),
+            account: account.clone(),
             worker: worker.clone(),
             id: id.clone(),
             status: Arc::clone(&status),
@@ -143,6 +150,7 @@ impl RunningTask {
         let running = async move {
             let result = tokio::select! {
                 biased;
+                cause = context.account.stopped() => Err(Error::Failed(cause.to_string())),
                 error = context.owner_lost(&given) => Err(error.into()),
                 result = run_while_permitted(&context, commands, ownership, &given) => result,
                 never = Box::pin(context.keep_record()) => match never {},
@@ -150,6 +158,7 @@ impl RunningTask {
             context.try_to_save_record(false).await;
             result
         };
+        let running = env.metered(&account, Box::pin(running));
         let mut running = AbortOnDrop(env.spawn("connector task", running));
         let maintained = worker.env().spawn("connector status", Arc::clone(&status).maintain());
         let of_ended = Arc::clone(&counts);
@@ -361,6 +370,7 @@ async fn run(
                 transactions: None,
                 producer: Producer::new(&cluster, producer.clone()),
                 producer_config: producer,
+                memory: memory::SourceMemory::new(&context.account),
                 sent: Sent::default(),
                 committed: Sent::default(),
                 rejected: parking::source::RejectedRecords::default(),
@@ -379,10 +389,18 @@ async fn run(
             let cluster = Cluster::new(&context.env, config).counted(&context.counts.traffic);
             let group_id = group.group_id.clone().unwrap_or_default();
             Box::pin(upgrade::note_origin(context, commands.clone(), &cluster, &group_id)).await?;
+            let batch_size = batch_size::BatchSize::new(&context.account, group.poll_records_max);
             let mut consumer = Consumer::new(&cluster, group);
             subscribe(&mut consumer, &settings)?;
             let conversion = (pipeline, Arc::new(errors));
-            let run = SinkRun::new(context, commands, conversion, consumer, cluster.separate());
+            let run = SinkRun::new(
+                context,
+                commands,
+                conversion,
+                consumer,
+                cluster.separate(),
+                batch_size,
+            );
             run.run(sink.as_ref(), settings).await
         }
     }

@@ -12,6 +12,7 @@ use env::Instant;
 use wire::{Str, Uuid};
 
 use super::batch::Batch;
+use super::batch_size::BatchSize;
 use super::commands::{Command, Commands, stopped};
 use super::cuts::Gate;
 use super::errors::{Cause, ErrorPolicy, FailedRecord, Outage, Subject};
@@ -39,6 +40,7 @@ pub(super) struct SinkRun<'a> {
     pub(super) pipeline: Pipeline,
     pub(super) errors: Arc<ErrorPolicy>,
     pub(super) consumer: Consumer,
+    pub(super) batch_size: BatchSize,
     /// The offsets below which the sink has all records.
     pub(super) put: BTreeMap<TopicPartition, i64>,
     pub(super) cluster: Cluster,
@@ -67,6 +69,7 @@ impl<'a> SinkRun<'a> {
         (pipeline, errors): (Pipeline, Arc<ErrorPolicy>),
         consumer: Consumer,
         cluster: Cluster,
+        batch_size: BatchSize,
     ) -> Self {
         let (put, opened) = (BTreeMap::new(), BTreeMap::new());
         SinkRun {
@@ -75,6 +78,7 @@ impl<'a> SinkRun<'a> {
             pipeline,
             errors,
             consumer,
+            batch_size,
             put,
             cluster,
             opened,
@@ -145,7 +149,8 @@ impl<'a> SinkRun<'a> {
                 started = self.context.watch("starting", starting) => started,
             };
             match started {
-                Ok(task) => {
+                Ok(mut task) => {
+                    task.use_memory(&self.context.account);
                     self.restore_parked(settings);
                     return Ok(Some(task));
                 }
@@ -165,6 +170,7 @@ impl<'a> SinkRun<'a> {
             self.consumer.resume(at);
         }
         self.put.clear();
+        self.batch_size.reset();
         self.positions = Positions::default();
         self.lease = None;
         self.consumer.set_paused(false);
@@ -205,7 +211,8 @@ impl<'a> SinkRun<'a> {
             if task.wants_commit() && !Box::pin(self.commit_for_sink(task)).await? {
                 continue;
             }
-            let records = self.poll_to_cut(task).await?;
+            let Some(records) = self.poll_batch(task).await? else { continue };
+            let began = env.now();
             self.context.counts.polled(records.len(), env.clock().wall_ms());
             if self.inputs.is_copy && !records.is_empty() {
                 commit_due = commit_due.min(env.now() + COPY_COMMIT_DELAY);
@@ -224,6 +231,7 @@ impl<'a> SinkRun<'a> {
             if !self.put(task, batch, &mut commit_due).await? {
                 return Ok(());
             }
+            self.batch_size.end(env.now() - began);
             self.flush_at_cut(task, has_read).await?;
             if let Some(failure) = interruption {
                 let backoff = self.errors.retry(&failure, &mut self.outage, env.now())?;
@@ -384,8 +392,9 @@ impl<'a> SinkRun<'a> {
 
     /// Has the consumer return these records again.
     pub(super) fn rewind(&mut self, records: &[ConsumedRecord]) {
-        for record in records.iter().rev() {
-            self.consumer.seek(&(record.topic.clone(), record.partition), record.offset);
+        let runs = records.chunk_by(|a, b| a.partition == b.partition && a.topic == b.topic);
+        for first in runs.rev().filter_map(<[_]>::first) {
+            self.consumer.seek(&(first.topic.clone(), first.partition), first.offset);
         }
     }
 

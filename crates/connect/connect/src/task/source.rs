@@ -16,6 +16,7 @@ use super::errors::{Cause, ErrorPolicy, Failure, Stage, Subject};
 use super::guarantee::Guarantee;
 use super::handover::Handover;
 use super::marks::{Marked, Marks};
+use super::memory::SourceMemory;
 use super::parking::source::{RejectedRecords, is_counted};
 use super::pipeline::{Pipeline, Written};
 use super::sent::Sent;
@@ -66,6 +67,7 @@ pub(super) struct SourceRun<'a> {
     /// For a producer without transactions.
     pub(super) producer_config: ProducerConfig,
     pub(super) producer: Producer,
+    pub(super) memory: SourceMemory,
     pub(super) sent: Sent,
     /// The records of committed transactions that the source has not heard of yet.
     pub(super) committed: Sent,
@@ -97,6 +99,7 @@ impl SourceRun<'_> {
                     if env.now().duration_since(began) > RETRY_PAUSE_MAX {
                         backoff.reset();
                     }
+                    self.memory.release();
                     self.sent.clear();
                     self.committed.clear();
                     self.open_plain_producer();
@@ -132,6 +135,7 @@ impl SourceRun<'_> {
         let has_record = self.offsets.record_part(&self.context.id).is_some();
         let offsets = if has_record { offsets.without_warnings() } else { offsets };
         let Some(mut task) = self.start(source, settings, offsets).await? else { return Ok(()) };
+        task.use_memory(&self.context.account);
         let prefix = settings.given("topic.prefix").unwrap_or_default();
         *self.context.counts.capture.lock() =
             task.meter().and_then(|it| Capture::new(source.description().class, prefix, it));
@@ -198,6 +202,9 @@ impl SourceRun<'_> {
                 }
                 Command::Run => {}
             }
+            if !self.has_memory(task).await? {
+                continue;
+            }
             let asked = env.now();
             match self.poll(task, flush_due, recovery_due).await? {
                 Event::Command => {}
@@ -249,6 +256,7 @@ impl SourceRun<'_> {
             let now = env.now();
             let cut_due = self.cut_due();
             let commit_due = self.transactions.as_ref().and_then(|it| it.due(now));
+            let release_due = self.memory.release_due();
             let event = tokio::select! {
                 biased;
                 _ = self.commands.changed() => Event::Command,
@@ -260,6 +268,10 @@ impl SourceRun<'_> {
                 () = env.sleep_until(recovery_due), if context.is_waiting() => Event::Recovered,
                 () = env.sleep_until(cut_due.unwrap_or(now)), if cut_due.is_some() => Event::CutDue,
                 polled = &mut polling => Event::Polled(polled),
+                () = env.sleep_until(release_due.unwrap_or(now)), if release_due.is_some() => {
+                    self.memory.release();
+                    continue;
+                }
             };
             return Ok(event);
         }
@@ -275,6 +287,7 @@ impl SourceRun<'_> {
     /// Returns with the next command.
     async fn pause(&mut self, task: &mut dyn SourceTask) -> Result<(), Error> {
         self.settle(task).await?;
+        self.memory.release();
         self.cut_now().await;
         self.context.paused().await;
         if self.commands.changed().await == Command::Run {
@@ -314,6 +327,7 @@ impl SourceRun<'_> {
         Box::pin(self.check_offsets(task, &records)).await?;
         self.send(records).await?;
         self.collect(task).await?;
+        self.renew_memory();
         context.counts.active.record(self.sent.unacknowledged() as f64, now_ms);
         let now = context.env.now();
         let commit_due = self.transactions.as_ref().and_then(|it| it.due(now));
@@ -459,6 +473,7 @@ impl SourceRun<'_> {
                 other => break other?,
             }
         };
+        self.memory.count(&written);
         let record = ProducerRecord {
             topic,
             partition: record.partition,

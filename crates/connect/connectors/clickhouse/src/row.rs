@@ -1,5 +1,7 @@
 //! Turns records into rows, and rows into lines of JSONEachRow.
 
+use std::borrow::Cow;
+
 use connector::debezium::{Envelope, Operation, deletes_follow};
 use connector::{Data, Refused, Schema, SinkRecord, Value};
 use convert::JsonCodec;
@@ -17,14 +19,17 @@ pub(crate) const IS_DELETED: &str = "is_deleted";
 pub(crate) const SPARE_MARKER: &str = "_ottla_deleted";
 pub(crate) const MARKER_COMMENT: &str = "marks deleted rows";
 
+/// Enough for most lines, so that they need not grow.
+const LINE_BYTES_PER_COLUMN: usize = 32;
+
 const TOMBSTONE: &str = "the record is a tombstone, but the sink deletes only by change events, with \
     debeziumCDCEnabled=true; to keep deleted rows, set behavior.on.null.values=ignore";
 const TRUNCATE: &str = "the change event truncates a table, which only schema.evolution=full \
     applies; to keep its rows, set behavior.on.null.values=ignore";
 
 /// The fields of a record that are written.
-pub(crate) struct Row {
-    data: Data,
+pub(crate) struct Row<'r> {
+    data: Cow<'r, Data>,
     /// Set if the record is a change event.
     pub(crate) change: Option<Change>,
 }
@@ -57,31 +62,29 @@ fn is_blank(value: &Value, schema: Option<&Schema>) -> bool {
         }
 }
 
-impl Row {
+impl<'r> Row<'r> {
     /// Finds the row of a record; `None` if there is nothing to write.
     pub(crate) fn of(
         config: &Config,
-        record: &SinkRecord,
+        record: &'r SinkRecord,
         versions: &mut Versions,
     ) -> Result<Option<Self>, Refused> {
-        let parsed;
         let value = match &record.record.value.value {
             // The key suffices for a copy, and compaction may have left only the tombstone.
             _ if config.migrates && operation(record) == Some(Operation::Delete) => {
                 let change = Change { version: versions.of(record), is_deleted: true };
-                return Row::new(record.record.key.clone(), Some(change));
+                return Row::new(Cow::Borrowed(&record.record.key), Some(change));
             }
             // After a delete event, it has nothing more to say.
             Value::Null if config.changes || config.ignores_deletes => return Ok(None),
             Value::Null => return Err(Refused(TOMBSTONE.to_owned())),
             Value::String(text) if config.parses_json => {
-                parsed = JsonCodec::new(false).read(&text.to_string().into()).map_err(Refused)?;
-                &parsed
+                Cow::Owned(JsonCodec::new(false).read(&text.to_string().into()).map_err(Refused)?)
             }
-            _ => &record.record.value,
+            _ => Cow::Borrowed(&record.record.value),
         };
-        let Some(event) = Envelope::by_fields(value).filter(|_| config.changes) else {
-            return Row::new(value.clone(), None);
+        let Some(event) = config.changes.then(|| Envelope::by_fields(&value)).flatten() else {
+            return Row::new(value, None);
         };
         let (name, data, is_deleted) = match event.operation() {
             Some(Operation::Delete) => ("before", event.before(), true),
@@ -101,10 +104,10 @@ impl Row {
         };
         let data =
             data.ok_or_else(|| Refused(format!("the change event has no row in `{name}`")))?;
-        Row::new(data, Some(Change { version: versions.of(record), is_deleted }))
+        Row::new(Cow::Owned(data), Some(Change { version: versions.of(record), is_deleted }))
     }
 
-    fn new(data: Data, change: Option<Change>) -> Result<Option<Self>, Refused> {
+    fn new(data: Cow<'r, Data>, change: Option<Change>) -> Result<Option<Self>, Refused> {
         match data.value {
             Value::Struct(_) | Value::Map(_) => Ok(Some(Row { data, change })),
             _ => Err(Refused(
@@ -252,15 +255,15 @@ impl Row {
         }
         // A delete event may have only the key.
         let is_deleted = self.change.is_some_and(|change| change.is_deleted);
-        let mut out = vec![b'{'];
+        let mut out = Vec::with_capacity(LINE_BYTES_PER_COLUMN * members.len());
+        out.push(b'{');
         for (column, value, schema, rules) in members {
             let has_default = column.has_default || is_deleted || rules.fills_nulls;
             if value.is_null() && has_default && !column.column_type.accepts_null() {
                 continue;
             }
             out.extend_from_slice(if out.len() > 1 { b"," } else { b"" });
-            value::string(&mut out, column.name.as_bytes());
-            out.push(b':');
+            out.extend_from_slice(&column.label);
             write_value(&mut out, column, value, schema, config, rules)?;
         }
         out.extend_from_slice(b"}\n");

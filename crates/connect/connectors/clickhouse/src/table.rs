@@ -1,10 +1,11 @@
 //! Tables and their columns: reads them, caches them and adds columns.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use connector_io::Error as RemoteError;
 use env::{Env, Instant};
+use hashbrown::HashMap;
 
 use crate::column_type::{ColumnType, for_field};
 use crate::members::Member;
@@ -42,6 +43,8 @@ pub(crate) struct Column {
     pub(crate) is_key: bool,
     pub(crate) comment: String,
     lowercase: String,
+    /// What precedes its value in a line: the name as JSON, and a colon.
+    pub(crate) label: Vec<u8>,
 }
 
 /// One of the array columns `NAME.MEMBER` as which the server stores a `Nested` column.
@@ -76,6 +79,7 @@ impl Table {
         let columns = rows.iter().map(|row| Column {
             name: text(row, "name").to_owned(),
             lowercase: text(row, "name").to_lowercase(),
+            label: label(text(row, "name")),
             type_name: text(row, "type").to_owned(),
             column_type: ColumnType::parse(text(row, "type")),
             has_default: !text(row, "default_kind").is_empty(),
@@ -132,6 +136,13 @@ impl Table {
     }
 }
 
+fn label(name: &str) -> Vec<u8> {
+    let mut label = Vec::new();
+    crate::value::string(&mut label, name.as_bytes());
+    label.push(b':');
+    label
+}
+
 struct Cached {
     table: Arc<Table>,
     expires: Instant,
@@ -142,7 +153,7 @@ struct Cached {
 }
 
 impl Cached {
-    fn suffices_for(&self, row: &Row) -> bool {
+    fn suffices_for(&self, row: &Row<'_>) -> bool {
         let Cached { table, ignored, .. } = self;
         if !self.is_current {
             return table.exists() && row.unmatched(table).is_empty();
@@ -156,22 +167,24 @@ pub(crate) struct Tables {
     env: Env,
     config: Arc<Config>,
     cached: HashMap<TableName, Cached>,
+    /// When the current batch began. A table expires only between batches.
+    now: Instant,
 }
 
 impl Tables {
     pub(crate) fn new(env: &Env, config: Arc<Config>) -> Self {
-        Tables { env: env.clone(), config, cached: HashMap::new() }
+        Tables { env: env.clone(), config, cached: HashMap::new(), now: env.now() }
     }
 
     /// Reads all tables again on their next use.
     pub(crate) fn invalidate(&mut self) {
-        let now = self.env.now();
-        self.cached.values_mut().for_each(|cached| cached.expires = now);
+        self.cached.values_mut().for_each(|cached| cached.expires = self.now);
     }
 
     /// Before the new batch loses a field or a record, its table is read again: the missing column
     /// or table may have been created.
     pub(crate) fn begin_batch(&mut self) {
+        self.now = self.env.now();
         self.cached.values_mut().for_each(|cached| cached.is_current = false);
     }
 
@@ -180,10 +193,10 @@ impl Tables {
         &mut self,
         server: &mut Server,
         name: &TableName,
-        row: &Row,
+        row: &Row<'_>,
     ) -> Result<Arc<Table>, RemoteError> {
         if let Some(cached) = self.cached.get(name)
-            && self.env.now() < cached.expires
+            && self.now < cached.expires
             && cached.suffices_for(row)
         {
             return Ok(Arc::clone(&cached.table));
@@ -228,7 +241,7 @@ impl Tables {
         server: &mut Server,
         name: &TableName,
         table: &Table,
-        row: &Row,
+        row: &Row<'_>,
     ) -> Result<bool, RemoteError> {
         let mut missing = Vec::new();
         for (field, _, schema) in row.fields() {

@@ -188,27 +188,34 @@ impl Writer {
         let mut tables: BTreeMap<TableName, Vec<_>> = BTreeMap::new();
         let mut is_refreshed = false;
         self.tables.begin_batch();
-        for (at, record) in records.iter().enumerate() {
-            self.culprit = Some(Arc::clone(&record.origin.topic));
-            let row = match Row::of(&self.config, record, &mut self.versions) {
-                Ok(Some(row)) => row,
-                Ok(None) => continue,
-                Err(reason) => {
-                    self.report(record, reason).await?;
-                    continue;
+        let mut positions = 0..;
+        for run in records.chunk_by(has_same_table) {
+            self.culprit = Some(Arc::clone(&run[0].origin.topic));
+            let name = self.config.table(&run[0].record.topic);
+            let mut lines = Vec::with_capacity(run.len());
+            for (record, at) in run.iter().zip(&mut positions) {
+                let row = match Row::of(&self.config, record, &mut self.versions) {
+                    Ok(Some(row)) => row,
+                    Ok(None) => continue,
+                    Err(reason) => {
+                        self.report(record, reason).await?;
+                        continue;
+                    }
+                };
+                let mut line = self.line(&name, record, &row, rules).await?;
+                // A column may have been widened since the table was read.
+                if matches!(line, Some(Err(_))) && !std::mem::replace(&mut is_refreshed, true) {
+                    self.tables.invalidate();
+                    line = self.line(&name, record, &row, rules).await?;
                 }
-            };
-            let name = self.config.table(&record.record.topic);
-            let mut line = self.line(&name, record, &row, rules).await?;
-            // A column may have been widened since the table was read.
-            if matches!(line, Some(Err(_))) && !std::mem::replace(&mut is_refreshed, true) {
-                self.tables.invalidate();
-                line = self.line(&name, record, &row, rules).await?;
+                match line {
+                    Some(Ok(line)) => lines.push((at, line)),
+                    Some(Err(reason)) => self.report(record, reason).await?,
+                    None => {}
+                }
             }
-            match line {
-                Some(Ok(line)) => tables.entry(name).or_default().push((at, line)),
-                Some(Err(reason)) => self.report(record, reason).await?,
-                None => {}
+            if !lines.is_empty() {
+                tables.entry(name).or_default().append(&mut lines);
             }
         }
         Ok(tables
@@ -223,7 +230,7 @@ impl Writer {
         &mut self,
         name: &TableName,
         record: &SinkRecord,
-        row: &Row,
+        row: &Row<'_>,
         rules: ValueRules,
     ) -> Result<Option<Result<Vec<u8>, Refused>>, Error> {
         let table = self.tables.get(&mut self.server, name, row).await?;
@@ -350,6 +357,10 @@ impl Writer {
         }
         Ok(())
     }
+}
+
+fn has_same_table(one: &SinkRecord, other: &SinkRecord) -> bool {
+    one.origin.topic == other.origin.topic && one.record.topic == other.record.topic
 }
 
 #[cfg(test)]

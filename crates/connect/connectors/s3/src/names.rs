@@ -1,5 +1,8 @@
 //! Names of objects. The same records always get the same names.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
 use connector::{Refused, SinkRecord, Value, logical};
 use connector_io::IsoTime;
 use convert::DateFormat;
@@ -58,7 +61,7 @@ enum Segment {
 /// What tells the files that are open at the same time apart. Only the offset is still missing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Group {
-    name: String,
+    name: Arc<str>,
     /// Whether its objects hold only the keys and headers of tombstones.
     pub(crate) has_tombstones: bool,
 }
@@ -107,15 +110,15 @@ fn millis(number: i64, logical_type: &str) -> i64 {
 
 /// Finds a field of the value; `a.b` is one within another.
 fn field(record: &SinkRecord, path: &str) -> Result<(Value, Option<String>), Refused> {
-    let mut data = record.record.value.clone();
+    let mut data = Cow::Borrowed(&record.record.value);
     for name in path.split('.') {
         let (value, schema) = data.field(name).ok_or_else(|| {
             Refused(format!("the record value has no field {path}, which the partitioner needs"))
         })?;
-        data = connector::Data { value: value.clone(), schema: schema.cloned() };
+        data = Cow::Owned(connector::Data { value: value.clone(), schema: schema.cloned() });
     }
     let name = data.schema.as_ref().and_then(|schema| schema.name.as_deref()).map(str::to_owned);
-    Ok((data.value, name))
+    Ok((data.into_owned().value, name))
 }
 
 fn written(value: &Value) -> Option<String> {
@@ -151,7 +154,16 @@ impl Naming {
             }
             Naming::Template(template) => template.fill(record, now)?,
         };
-        Ok(Group { name, has_tombstones: tombstones.is_some() })
+        Ok(Group { name: name.into(), has_tombstones: tombstones.is_some() })
+    }
+
+    /// Whether all records of a partition that go to the same topic are in one group.
+    pub(crate) fn is_by_partition(&self) -> bool {
+        let varies = |it: &Segment| matches!(it, Segment::Key | Segment::Timestamp(_));
+        match self {
+            Naming::Folders { by, .. } => matches!(by, Partitioner::Partition),
+            Naming::Template(template) => !template.segments.iter().any(varies),
+        }
     }
 
     /// What all names begin with.

@@ -102,6 +102,10 @@ impl Object {
         self.unsent.len() + self.writer.ready()
     }
 
+    pub(crate) fn memory(&mut self) -> usize {
+        self.buffered() + self.writer.working_memory()
+    }
+
     fn take_from_writer(&mut self) {
         match self.writer.take() {
             taken if taken.is_empty() => {}

@@ -47,6 +47,10 @@ pub(crate) struct Partition {
     value_schema: Option<OptionalSchema>,
     key_schema: Option<OptionalSchema>,
     last_group: Option<Group>,
+    /// A topic and the group of its records, if no other part of a record decides that.
+    fixed_group: Option<(Arc<str>, Group)>,
+    /// Whether the open objects have to end because the memory pool has no room for them.
+    pub(crate) is_evicted: bool,
 }
 
 fn same(left: &OptionalSchema, right: &OptionalSchema) -> bool {
@@ -61,18 +65,38 @@ impl Partition {
     pub(crate) fn end(&mut self) {
         self.ended.extend(std::mem::take(&mut self.open).into_values().flatten());
         self.records = 0;
+        self.is_evicted = false;
         (self.began, self.last_group) = (None, None);
         (self.value_schema, self.key_schema) = (None, None);
     }
 
-    /// Returns whether the open objects have waited for as long as the schedule allows.
+    /// Finds the group of a record that is not a tombstone with a directory of its own.
+    pub(crate) fn group(
+        &mut self,
+        config: &Config,
+        record: &SinkRecord,
+        now: i64,
+    ) -> Result<Group, Refused> {
+        let topic = &record.record.topic;
+        if let Some((_, group)) = self.fixed_group.as_ref().filter(|it| it.0 == *topic) {
+            return Ok(group.clone());
+        }
+        let group = config.naming.group(record, now, None)?;
+        if config.naming.is_by_partition() {
+            self.fixed_group = Some((Arc::clone(topic), group.clone()));
+        }
+        Ok(group)
+    }
+
+    /// Returns whether the open objects have waited for as long as the schedule or the memory allows.
     pub(crate) fn is_due(&self, config: &Config, now: i64) -> bool {
         let schedule = self.began.zip(config.rotation.schedule);
-        schedule.is_some_and(|((_, taken), schedule)| now - taken >= schedule)
+        self.is_evicted || schedule.is_some_and(|((_, taken), schedule)| now - taken >= schedule)
     }
 
     /// Starts the wait of the open objects again.
     pub(crate) fn postpone(&mut self, now: i64) {
+        self.is_evicted = false;
         if let Some((_, taken)) = &mut self.began {
             *taken = now;
         }
@@ -207,6 +231,11 @@ impl Partition {
 
     fn buffered(&mut self) -> usize {
         self.open.values_mut().flatten().map(Object::buffered).sum()
+    }
+
+    /// The memory of the open objects.
+    pub(crate) fn memory(&mut self) -> usize {
+        self.open.values_mut().flatten().map(Object::memory).sum()
     }
 
     /// Sends what has ended, and parts of what is open.

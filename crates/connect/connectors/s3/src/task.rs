@@ -1,10 +1,11 @@
 //! A task: takes records into the objects of their partitions, and reports which offsets are safe.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use budget::{Account, Reservation};
 use connector::{
     Assigned, Distortion, Error, Errors, OffsetUse, Placeholders, Refused, SinkRecord, SinkTask,
     TopicPartition,
@@ -17,58 +18,91 @@ use crate::partition::Partition;
 use crate::settings::{Config, Nulls};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+/// Objects that take no more memory than this together never end for lack of it.
+const SMALL_BYTES: usize = 4 << 20;
 
 pub(crate) struct Task {
     env: Env,
     config: Config,
     errors: Arc<dyn Errors>,
     store: Bucket,
-    partitions: HashMap<TopicPartition, Partition>,
+    partitions: BTreeMap<TopicPartition, Partition>,
+    /// For the open objects.
+    reservation: Reservation,
 }
 
 impl Task {
     pub(crate) fn new(env: Env, config: Config, errors: Arc<dyn Errors>) -> Result<Self, Error> {
         let store = Bucket::new(&env, &config.location, REQUEST_TIMEOUT).map_err(Error::Failed)?;
-        Ok(Task { env, config, errors, store, partitions: HashMap::new() })
+        let reservation = Reservation::default();
+        Ok(Task { env, config, errors, store, partitions: BTreeMap::new(), reservation })
     }
 
-    /// Takes a record into an object. One that was taken before a failure is known by its offset.
-    async fn take(&mut self, record: &SinkRecord, now: i64) -> Result<(), Error> {
-        let Task { config, store, errors, partitions, .. } = self;
-        let partition =
-            partitions.entry(record.origin.clone()).or_insert_with(|| Partition::new(now));
-        if record.offset < partition.next {
-            return Ok(());
-        }
-        match group(config, record, now) {
-            Ok(None) => {}
-            Ok(Some(group)) => {
-                if partition.ends_before(config, record, &group, now) {
-                    partition.end();
-                    partition.settle(store, config).await?;
-                }
-                if let Some(field) = partition.lost_field(config, &record.record.value) {
-                    let topic = &record.record.topic;
-                    let text = format!(
-                        "records of topic {topic} lose their field {field}, because \
-                         schema.compatibility projects them to another version; set it to NONE"
-                    );
-                    errors.count(Distortion::Projection, &format!("{topic}:{field}"), &text);
-                }
-                match partition.stage(config, record, &group) {
-                    Ok(new) => partition.commit(config, (record, now), group, new)?,
-                    Err(reason) => errors.report(record, reason).await?,
-                }
+    /// Reserves the memory of the open objects. If the pool has none to spare, the largest end at the
+    /// next flush, which the task then asks for.
+    fn reserve(&mut self) {
+        let bytes: usize = self.partitions.values_mut().map(Partition::memory).sum();
+        let missing = bytes.saturating_sub(self.reservation.bytes());
+        let is_crowding = bytes > SMALL_BYTES
+            && (self.reservation.try_grow_spare(missing).is_err()
+                || self.reservation.account().should_release());
+        self.reservation.resize_anyway(bytes);
+        if is_crowding {
+            let open = self.partitions.values_mut().map(Partition::memory).filter(|it| *it > 0);
+            let average = bytes / open.count();
+            for partition in self.partitions.values_mut() {
+                partition.is_evicted = partition.memory() >= average.max(1);
             }
-            Err(reason) => errors.report(record, reason).await?,
         }
-        partition.next = record.offset + 1;
-        partition.advance(store, config).await
+    }
+
+    /// Takes records of one partition into objects. Those that were taken before a failure are known
+    /// by their offsets.
+    async fn take(&mut self, records: &[SinkRecord], now: i64) -> Result<(), Error> {
+        let Task { config, store, errors, partitions, .. } = self;
+        let Some(first) = records.first() else { return Ok(()) };
+        let partition =
+            partitions.entry(first.origin.clone()).or_insert_with(|| Partition::new(now));
+        for record in records {
+            if record.offset < partition.next {
+                continue;
+            }
+            match group(config, partition, record, now) {
+                Ok(None) => {}
+                Ok(Some(group)) => {
+                    if partition.ends_before(config, record, &group, now) {
+                        partition.end();
+                        partition.settle(store, config).await?;
+                    }
+                    if let Some(field) = partition.lost_field(config, &record.record.value) {
+                        let topic = &record.record.topic;
+                        let text = format!(
+                            "records of topic {topic} lose their field {field}, because \
+                         schema.compatibility projects them to another version; set it to NONE"
+                        );
+                        errors.count(Distortion::Projection, &format!("{topic}:{field}"), &text);
+                    }
+                    match partition.stage(config, record, &group) {
+                        Ok(new) => partition.commit(config, (record, now), group, new)?,
+                        Err(reason) => errors.report(record, reason).await?,
+                    }
+                }
+                Err(reason) => errors.report(record, reason).await?,
+            }
+            partition.next = record.offset + 1;
+            partition.advance(store, config).await?;
+        }
+        Ok(())
     }
 }
 
 /// Returns where a record goes; `None` if it is ignored.
-fn group(config: &Config, record: &SinkRecord, now: i64) -> Result<Option<Group>, Refused> {
+fn group(
+    config: &Config,
+    partition: &mut Partition,
+    record: &SinkRecord,
+    now: i64,
+) -> Result<Option<Group>, Refused> {
     match (record.record.value.value.is_null(), &config.nulls) {
         (true, Nulls::Ignore) => Ok(None),
         (true, Nulls::Refuse) => {
@@ -79,7 +113,7 @@ fn group(config: &Config, record: &SinkRecord, now: i64) -> Result<Option<Group>
         (true, Nulls::Separate(directory)) => {
             config.naming.group(record, now, Some(directory)).map(Some)
         }
-        _ => config.naming.group(record, now, None).map(Some),
+        _ => partition.group(config, record, now).map(Some),
     }
 }
 
@@ -101,14 +135,19 @@ impl SinkTask for Task {
         Ok(())
     }
 
+    fn use_memory(&mut self, account: &Account) {
+        self.reservation = account.reservation();
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
         let now = self.env.clock().wall_ms();
         for partition in self.partitions.values_mut() {
             partition.settle(&self.store, &self.config).await?;
         }
-        for record in records {
-            self.take(record, now).await?;
+        for run in records.chunk_by(|one, next| one.origin == next.origin) {
+            self.take(run, now).await?;
         }
+        self.reserve();
         Ok(())
     }
 

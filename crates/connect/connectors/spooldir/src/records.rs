@@ -20,6 +20,11 @@ pub(crate) const RECORD_BYTES_MAX: usize = 16 << 20;
 pub(crate) trait Records: Send {
     /// Returns the next one; `None` at the end. After an error the file is not read on.
     fn next(&mut self) -> Result<Option<Data>, String>;
+
+    /// Finds the faults that [`Records::next`] would, and returns false at the end.
+    fn check_next(&mut self) -> Result<bool, String> {
+        Ok(self.next()?.is_some())
+    }
 }
 
 /// Opens a file as the settings say.

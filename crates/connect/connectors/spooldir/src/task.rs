@@ -196,10 +196,17 @@ impl Task {
     /// Goes on with the first pass, and returns whether it has ended.
     fn check(&mut self) -> bool {
         let Some(mut file) = self.checking.take() else { return true };
+        let needs_values = !self.config.key_fields.is_empty()
+            || matches!(self.config.stamp, TimestampSource::Field(_));
         for _ in 0..CHECKED_PER_POLL {
-            let fault = match self.next_value(&mut *file) {
-                Ok(Some(_)) => continue,
-                Ok(None) => None,
+            let checked = if needs_values {
+                self.next_value(&mut *file).map(|value| value.is_some())
+            } else {
+                file.check_next().map_err(Refused)
+            };
+            let fault = match checked {
+                Ok(true) => continue,
+                Ok(false) => None,
                 Err(Refused(fault)) => Some(fault),
             };
             if let Some((input, _)) = &mut self.current {

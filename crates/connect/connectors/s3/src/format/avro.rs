@@ -88,6 +88,10 @@ impl Writer for File {
         self.output.output().len()
     }
 
+    fn working_memory(&self) -> usize {
+        self.output.working_memory()
+    }
+
     fn take(&mut self) -> Vec<u8> {
         std::mem::take(self.output.output())
     }

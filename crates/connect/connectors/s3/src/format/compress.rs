@@ -57,6 +57,15 @@ impl Compressor {
         }
     }
 
+    /// About the size of its window and tables.
+    pub(super) fn working_memory(&self) -> usize {
+        match self {
+            Compressor::None(_) | Compressor::Ended(_) => 0,
+            Compressor::Gzip(_) | Compressor::Snappy(_) => 256 << 10,
+            Compressor::Zstd(_) => 3 << 20,
+        }
+    }
+
     pub(super) fn output(&mut self) -> &mut Vec<u8> {
         match self {
             Compressor::None(output) | Compressor::Ended(output) => output,

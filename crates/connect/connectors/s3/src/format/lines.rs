@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
 use connector::{Data, Refused, SinkRecord, Value};
 use convert::Converter;
 
@@ -68,7 +69,7 @@ impl Layout {
 pub(super) struct Lines {
     layout: Arc<Layout>,
     json: Box<dyn Converter>,
-    staged: Vec<u8>,
+    staged: Bytes,
     output: Compressor,
     records: u64,
 }
@@ -85,16 +86,19 @@ impl Lines {
         Ok(Lines {
             layout: Arc::new(layout.clone()),
             json: converter("org.apache.kafka.connect.json.JsonConverter", &settings)?,
-            staged: Vec::new(),
+            staged: Bytes::new(),
             output: Compressor::new(compression).map_err(|error| error.to_string())?,
             records: 0,
         })
     }
 
-    fn json(&mut self, data: &Data) -> Result<String, Refused> {
+    fn json_bytes(&mut self, data: &Data) -> Result<Bytes, Refused> {
         let json = self.json.write("", data).map_err(|error| Refused(error.to_string()))?;
-        let Some(json) = json else { return Ok("null".to_owned()) };
-        String::from_utf8(json.to_vec()).map_err(|error| Refused(error.to_string()))
+        Ok(json.unwrap_or_else(|| Bytes::from_static(b"null")))
+    }
+
+    fn json(&mut self, data: &Data) -> Result<String, Refused> {
+        String::from_utf8(self.json_bytes(data)?.into()).map_err(|error| Refused(error.to_string()))
     }
 
     fn part(&mut self, record: &SinkRecord, field: Field) -> Result<String, Refused> {
@@ -117,28 +121,28 @@ impl Lines {
         })
     }
 
-    fn line(&mut self, record: &SinkRecord, data: &Data) -> Result<Vec<u8>, Refused> {
+    fn line(&mut self, record: &SinkRecord, data: &Data) -> Result<Bytes, Refused> {
         let layout = Arc::clone(&self.layout);
         match &*layout {
-            Layout::Json { parts: None, .. } => self.json(data).map(Into::into),
+            Layout::Json { parts: None, .. } => self.json_bytes(data),
             Layout::Json { parts: Some(parts), .. } => {
                 let mut written = Vec::new();
                 for field in parts {
                     written.push(format!("\"{}\":{}", field.name(), self.part(record, *field)?));
                 }
-                Ok(format!("{{{}}}", written.join(",")).into_bytes())
+                Ok(format!("{{{}}}", written.join(",")).into())
             }
             Layout::Bytes { separator, .. } => {
                 let mut line = bytes(&data.value)?;
                 line.extend_from_slice(separator.as_bytes());
-                Ok(line)
+                Ok(line.into())
             }
             Layout::Csv { parts, base64 } => {
                 let mut written = Vec::new();
                 for field in parts {
                     written.push(self.csv(record, *field, *base64)?);
                 }
-                Ok(written.join(",").into_bytes())
+                Ok(written.join(",").into())
             }
         }
     }
@@ -194,24 +198,30 @@ impl Writer for Lines {
     }
 
     fn commit(&mut self) -> Result<(), String> {
-        let mut line = std::mem::take(&mut self.staged);
+        let line = std::mem::take(&mut self.staged);
         let before: &[u8] = match (&*self.layout, self.records) {
             (Layout::Json { is_array: true, .. }, 0) => b"[\n",
             (Layout::Json { is_array: true, .. }, _) => b",\n",
             (Layout::Csv { .. }, 1..) => b"\n",
             _ => b"",
         };
-        if matches!(*self.layout, Layout::Json { is_array: false, .. }) {
-            line.push(b'\n');
+        let after: &[u8] = match *self.layout {
+            Layout::Json { is_array: false, .. } => b"\n",
+            _ => b"",
+        };
+        for part in [before, &line, after] {
+            self.output.write(part).map_err(|error| error.to_string())?;
         }
-        let written = self.output.write(before).and_then(|()| self.output.write(&line));
-        written.map_err(|error| error.to_string())?;
         self.records += 1;
         Ok(())
     }
 
     fn ready(&mut self) -> usize {
         self.output.output().len()
+    }
+
+    fn working_memory(&self) -> usize {
+        self.output.working_memory()
     }
 
     fn take(&mut self) -> Vec<u8> {

@@ -39,6 +39,9 @@ pub(crate) trait Writer: Send {
     /// How many bytes could be taken now.
     fn ready(&mut self) -> usize;
 
+    /// About how much memory it holds besides the bytes that are ready.
+    fn working_memory(&self) -> usize;
+
     /// Takes the bytes that are ready.
     fn take(&mut self) -> Vec<u8>;
 

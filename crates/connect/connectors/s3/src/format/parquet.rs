@@ -180,6 +180,11 @@ impl Writer for File {
         self.writer.ready()
     }
 
+    fn working_memory(&self) -> usize {
+        // Values are kept with their levels, in vectors that grow by doubling.
+        3 * self.bytes
+    }
+
     fn take(&mut self) -> Vec<u8> {
         self.writer.take()
     }

@@ -167,6 +167,17 @@ impl Csv {
 }
 
 impl Records for Csv {
+    fn check_next(&mut self) -> Result<bool, String> {
+        // Without a given schema all fields are text, so only the width of a row can be wrong.
+        let syntax = self.rows.syntax;
+        let splits_characters =
+            ![syntax.separator, syntax.quote, syntax.escape.unwrap_or(0)].is_ascii();
+        if self.config.schema.is_some() || self.columns.is_empty() || splits_characters {
+            return Ok(self.next()?.is_some());
+        }
+        Ok(self.read()? && self.check_width().map(|()| true)?)
+    }
+
     fn next(&mut self) -> Result<Option<Data>, String> {
         if !self.read()? {
             return Ok(None);

@@ -143,7 +143,12 @@ impl<R: BufRead> Rows<R> {
         while !self.peek()?.is_empty() {
             let piece = self.input.fill_buf().unwrap_or_default();
             let (mut taken, mut is_done) = (0, false);
-            while !is_done && let Some(&byte) = piece.get(taken) {
+            while !is_done {
+                let text = self.syntax.plain_text(state, &piece[taken..]);
+                row.bytes.extend_from_slice(text);
+                self.lines.after_cr &= text.is_empty();
+                taken += text.len();
+                let Some(&byte) = piece.get(taken) else { break };
                 taken += 1;
                 let line = self.lines.current;
                 if self.lines.count(byte) || state != State::Bare {
@@ -167,6 +172,23 @@ impl<R: BufRead> Rows<R> {
 }
 
 impl Syntax {
+    /// Returns the start of `rest` that only belongs to the current field, and needs no [step](Self::step).
+    fn plain_text(self, state: State, rest: &[u8]) -> &[u8] {
+        let separator = match state {
+            State::Bare => self.separator,
+            State::Quoted => self.quote,
+            _ => return &[],
+        };
+        let special = [separator, self.quote, self.escape.unwrap_or(self.quote), b'\r', b'\n'];
+        let is_special = |byte: &u8| special.iter().fold(false, |found, it| found | (it == byte));
+        // Without an early exit, the compiler compares a whole block at once.
+        let is_plain =
+            |block: &&[u8; 16]| !block.iter().fold(false, |found, it| found | is_special(it));
+        let skipped = 16 * rest.as_chunks().0.iter().take_while(is_plain).count();
+        let length = rest[skipped..].iter().position(is_special);
+        length.map_or(rest, |length| &rest[..skipped + length])
+    }
+
     /// Takes one byte, and returns whether it ends the row.
     fn step(self, state: &mut State, row: &mut Row, byte: u8, line: u64) -> Result<bool, RowError> {
         let is_escape = Some(byte) == self.escape && byte != self.quote;
@@ -245,6 +267,8 @@ mod tests {
             assert_eq!(read(line.repeat(2).as_bytes(), None, 3), Ok(vec![fields; 2]));
             let (noise, escape) = (text(12), (round % 2 == 0).then_some(b'\\'));
             assert_eq!(read(&noise, escape, 1), read(&noise, escape, 64));
+            let long = [text(2), vec![b'a'; round % 40], noise].concat();
+            assert_eq!(read(&long, escape, 1), read(&long, escape, 64));
         }
     }
 }
