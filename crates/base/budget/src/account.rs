@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::exhausted::Refusal;
 use crate::waiting::{Granted, Stopped};
-use crate::{Exhausted, Pool, Reservation, Service};
+use crate::{Exhausted, JobEvent, JobId, Pool, Reservation, Service};
 
 /// The memory of one query, job or request. Clones are the same account.
 #[derive(Clone)]
@@ -25,13 +25,14 @@ pub(crate) struct Ledger {
     id: u64,
     service: Service,
     name: Box<str>,
+    job: Option<JobId>,
     reserved: AtomicUsize,
     meter: Arc<Meter>,
     stop: OnceLock<Exhausted>,
     pub(crate) listeners: Mutex<Listeners>,
 }
 
-/// The tasks that wait for an account to be stopped.
+/// The tasks that wait for a change.
 #[derive(Default)]
 pub(crate) struct Listeners {
     pub(crate) wakers: BTreeMap<u64, Waker>,
@@ -48,30 +49,55 @@ struct Cap {
 /// The bytes that were allocated for an account and are not yet freed. Allocations can outlive their
 /// account, so they refer only to this.
 #[derive(Debug, Default)]
-pub struct Meter(AtomicUsize);
+pub struct Meter {
+    bytes: AtomicUsize,
+    threads: AtomicUsize,
+}
 
 impl Meter {
     pub fn add(&self, bytes: usize) {
-        self.0.fetch_add(bytes, Relaxed);
+        self.bytes.fetch_add(bytes, Relaxed);
     }
 
     pub fn remove(&self, bytes: usize) {
-        self.0.fetch_sub(bytes, Relaxed);
+        self.bytes.fetch_sub(bytes, Relaxed);
     }
 
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.0.load(Relaxed)
+        self.bytes.load(Relaxed)
+    }
+
+    /// Notes that a thread begins to work for the account.
+    pub fn enter(&self) {
+        self.threads.fetch_add(1, Relaxed);
+    }
+
+    pub fn leave(&self) {
+        self.threads.fetch_sub(1, Relaxed);
+    }
+
+    /// Returns whether a thread works for the account at this moment.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.threads.load(Relaxed) > 0
     }
 }
 
 impl Ledger {
-    pub(crate) fn new(pool: Pool, id: u64, service: Service, name: Box<str>) -> Self {
+    pub(crate) fn new(
+        pool: Pool,
+        id: u64,
+        service: Service,
+        name: Box<str>,
+        job: Option<JobId>,
+    ) -> Self {
         Self {
             pool,
             id,
             service,
             name,
+            job,
             reserved: AtomicUsize::new(0),
             meter: Arc::default(),
             stop: OnceLock::new(),
@@ -114,6 +140,18 @@ impl Account {
     #[must_use]
     pub fn name(&self) -> &str {
         &self.ledger.name
+    }
+
+    /// Returns the job that it was [opened](Pool::start_job) for.
+    #[must_use]
+    pub fn job(&self) -> Option<&JobId> {
+        self.ledger.job.as_ref()
+    }
+
+    /// Returns a number that no other account of the pool has had.
+    #[must_use]
+    pub fn id(&self) -> u64 {
+        self.ledger.id
     }
 
     /// Returns the bytes of all its reservations.
@@ -183,10 +221,22 @@ impl Account {
     }
 
     /// Tells the owner to end its work and free its memory. This is final: work that starts again
-    /// opens a new account.
+    /// opens a new account. If this is the account of a job, the job is held.
     pub fn stop(&self, cause: Exhausted) {
+        if self.check().is_err() {
+            return;
+        }
+        self.ledger.pool.lock().services[self.service() as usize].stops += 1;
+        let Some(job) = self.job() else { return self.end(cause) };
+        let reason = cause.to_string();
+        let hold = job.held(&reason);
+        // The hold comes first, since the owner may start the job again as soon as it is woken.
+        self.ledger.pool.report(JobEvent::Stopped { job: job.clone(), reason });
+        self.end(hold);
+    }
+
+    pub(crate) fn end(&self, cause: Exhausted) {
         if self.ledger.stop.set(cause).is_ok() {
-            self.ledger.pool.lock().services[self.service() as usize].stops += 1;
             let wakers = std::mem::take(&mut self.ledger.listeners.lock().wakers);
             wakers.into_values().for_each(Waker::wake);
         }

@@ -1,6 +1,7 @@
 //! Why an account gets no more memory.
 
 use std::fmt;
+use std::sync::Arc;
 
 use crate::{SETTING, Service};
 
@@ -18,7 +19,8 @@ pub enum Cause {
     Pool,
     /// The account has reached its [cap](crate::Account::capped).
     Cap,
-    /// The account was [stopped](crate::Account::stop). It never gets memory again.
+    /// The account was [stopped](crate::Account::stop). It never gets memory again. Or its job is
+    /// held.
     Guard,
 }
 
@@ -43,6 +45,8 @@ pub(crate) enum Refusal {
         allocated: usize,
         memory: usize,
     },
+    /// The whole message.
+    Held(Arc<str>),
 }
 
 impl Exhausted {
@@ -58,7 +62,7 @@ impl Exhausted {
         match self.0 {
             Refusal::Full { .. } | Refusal::TooLarge { .. } => Cause::Pool,
             Refusal::Cap { .. } => Cause::Cap,
-            Refusal::Guard { .. } => Cause::Guard,
+            Refusal::Guard { .. } | Refusal::Held(_) => Cause::Guard,
         }
     }
 
@@ -94,10 +98,11 @@ impl fmt::Display for Exhausted {
             Refusal::Guard { allocated, memory } => write!(
                 formatter,
                 "out of memory: the memory guard stopped it at {}, because the process was near \
-                 its limit of {}; make the work smaller, or give the process more memory",
+                 its limit of {}",
                 Size(allocated),
                 Size(memory)
             ),
+            Refusal::Held(ref text) => formatter.write_str(text),
         }
     }
 }

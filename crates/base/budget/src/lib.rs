@@ -9,10 +9,12 @@
 //! with equal parts, and a small account still finds room among large ones.
 //!
 //! Reservations are estimates. An account's [`Meter`] has what it has really allocated, and the
-//! memory guard of `env` [stops](Account::stop) the account that endangers the process.
+//! memory guard of `env` [stops](Account::stop) the account that endangers the process. If that is
+//! a [job's](Pool::start_job), the job is held until a user resumes it.
 
 mod account;
 mod exhausted;
+mod holds;
 mod pool;
 mod reservation;
 mod service;
@@ -22,6 +24,7 @@ mod waiting;
 
 pub use account::{Account, Meter};
 pub use exhausted::{Cause, Exhausted, Size};
+pub use holds::{JobEvent, JobId, Recorder};
 pub use pool::{Pool, ServiceUsage};
 pub use reservation::Reservation;
 pub use service::Service;

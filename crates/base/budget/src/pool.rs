@@ -9,7 +9,8 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::account::Ledger;
 use crate::exhausted::Refusal;
-use crate::{Account, Exhausted, Service};
+use crate::holds::Holds;
+use crate::{Account, Exhausted, JobId, Service};
 
 /// An account may hold this many times what stays free.
 const ACCOUNT_FACTOR: usize = 4;
@@ -47,6 +48,7 @@ pub(crate) struct State {
     pub(crate) accounts: BTreeMap<u64, Weak<Ledger>>,
     /// In the order of arrival. A waiter is removed when its memory is granted.
     pub(crate) waiters: BTreeMap<u64, Waiter>,
+    pub(crate) holds: Holds,
     last_id: u64,
 }
 
@@ -101,10 +103,14 @@ impl Pool {
     /// Opens an account. It is listed until its last clone and reservation are gone.
     #[must_use]
     pub fn account(&self, service: Service, name: &str) -> Account {
+        self.open(service, name, None)
+    }
+
+    pub(crate) fn open(&self, service: Service, name: &str, job: Option<JobId>) -> Account {
         let name = name.into();
         let mut state = self.lock();
         let id = state.next_id();
-        let ledger = Arc::new(Ledger::new(self.clone(), id, service, name));
+        let ledger = Arc::new(Ledger::new(self.clone(), id, service, name, job));
         state.accounts.insert(id, Arc::downgrade(&ledger));
         Account::of(ledger)
     }

@@ -32,6 +32,20 @@ impl Service {
         Self::Console,
     ];
 
+    /// Returns the service that runs the jobs of a kind, as their status names it.
+    #[must_use]
+    pub fn of_job_kind(kind: &str) -> Option<Self> {
+        Some(match kind {
+            "view" | "query" => Self::Sql,
+            "source" | "sink" => Self::Connect,
+            "table" => Self::Iceberg,
+            "backup" => Self::Backup,
+            "link" => Self::Mirror,
+            "push" => Self::Push,
+            _ => return None,
+        })
+    }
+
     /// Returns the name in metrics and reports.
     #[must_use]
     pub fn label(self) -> &'static str {

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
-use crate::{Account, Cause, Exhausted, Pool, Reservation, Service};
+use crate::{Account, Cause, Exhausted, JobEvent, JobId, Pool, Reservation, Service};
 
 #[derive(Default)]
 struct Wakes(AtomicUsize);
@@ -179,4 +179,44 @@ fn a_stop_wakes_and_fails_everything_of_the_account() {
     held.try_resize(0).unwrap();
     assert_eq!(held.try_grow(1), Err(cause));
     assert_eq!([pool.reserved(), pool.usage(Service::Sql).stops as usize], [0, 1]);
+}
+
+#[test]
+fn a_stopped_job_is_held_until_it_is_resumed() {
+    let pool = Pool::new(1_000);
+    let job = JobId::new(Service::Iceberg, None, "orders");
+    let account = pool.start_job(&job).unwrap();
+    account.stop(Exhausted::by_guard(300 << 20, 512 << 20));
+    let hold = pool.start_job(&job).unwrap_err();
+    assert_eq!(
+        hold.to_string(),
+        "the job is held: out of memory: the memory guard stopped it at 300 MiB, because the process \
+         was near its limit of 512 MiB; remove the cause, then run `ottla table resume orders`"
+    );
+    assert_eq!(account.check(), Err(hold));
+    pool.start_job(&JobId::new(Service::Iceberg, Some("acme"), "orders")).unwrap();
+    let mut resumed = pin!(pool.resumed(&job));
+    assert!(poll(resumed.as_mut()).is_none());
+    pool.resume_job(&job);
+    assert!(poll(resumed).is_some() && pool.start_job(&job).is_ok());
+    assert!(!pool.has_unsaved_events());
+}
+
+#[test]
+fn holds_of_the_cluster_stop_running_jobs_but_do_not_undo_newer_events() {
+    let pool = Pool::new(1_000);
+    let recorder = pool.recorder();
+    let [remote, resumed, stopped] = ["a", "b", "c"].map(|it| JobId::new(Service::Sql, None, it));
+    let running = pool.start_job(&remote).unwrap();
+    pool.resume_job(&resumed);
+    pool.start_job(&stopped).unwrap().stop(Exhausted::by_guard(1, 2));
+    recorder
+        .set_holds([&remote, &resumed].map(|job| (job.clone(), "it crashed".to_owned())).into());
+    assert_eq!(pool.held_jobs(), [remote, stopped]);
+    assert_eq!(running.check().unwrap_err().cause(), Cause::Guard);
+    recorder.note_saved();
+    assert!(pool.has_unsaved_events() && poll(pin!(recorder.wait())).is_some());
+    assert!(matches!(recorder.take()[..], [JobEvent::Resumed(_), JobEvent::Stopped { .. }]));
+    recorder.note_saved();
+    assert!(!pool.has_unsaved_events());
 }
