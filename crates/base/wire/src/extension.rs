@@ -15,7 +15,7 @@ use crate::generated::extensions::{
     RefetchRequest, RefetchResponse, Relay, ReplicaFeedRequest, ReplicaFeedResponse, ScramKeys,
     SearchRequest, SearchResponse, ServiceRequest, ServiceResponse, ShareHandoverRequest,
     ShareHandoverResponse, ShareLocks, StageBranchRequest, StageBranchResponse,
-    StoreOutcomeRequest, StoreOutcomeResponse, TrashedRecordsRequest, TrashedRecordsResponse,
+    StoreOutcomeRequest, StoreOutcomeResponse, SummaryRequest, SummaryResponse, TrashedRecordsRequest, TrashedRecordsResponse,
     TruncateRequest, TruncateResponse, UserAccessRequest, UserAccessResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
@@ -156,6 +156,8 @@ pub mod tag {
     pub const BARRIER: u32 = 10_157;
     /// A partition of ListOffsets: the offset and timestamp of the next record from some offsets.
     pub const NEXT_RECORDS: u32 = 10_159;
+    /// A partition of ListOffsets: the numbers and timestamps of the records in some ranges of offsets.
+    pub const SUMMARY: u32 = 10_161;
     /// DescribeCluster: lists or adopts the queues and AMQP routes that act for an owner. The crate
     /// `job-status` defines the JSON.
     pub const OWNED: u32 = 10_222;
@@ -350,6 +352,7 @@ requests! {
     CHECK_REMOTE_LOG CheckRemoteLogRequest -> CheckRemoteLogResponse;
     NEXT_RECORDS NextRecordsRequest -> NextRecordsResponse;
     SEARCH SearchRequest -> SearchResponse;
+    SUMMARY SummaryRequest -> SummaryResponse;
     DIGEST DigestRequest -> DigestResponse;
     REFETCH RefetchRequest -> RefetchResponse;
     SHARE_HANDOVER ShareHandoverRequest -> ShareHandoverResponse;

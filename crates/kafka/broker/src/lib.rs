@@ -49,6 +49,7 @@ mod schemas;
 mod service_registry;
 mod share;
 mod state;
+mod summaries;
 mod state_metrics;
 mod storage;
 mod streams_topics;

@@ -12,7 +12,8 @@
 //! The modules, each of which uses only those before it: `format` has the small text files, `dir` a
 //! log directory and the files open in it, `segment` the batches with their indexes, `log` the log
 //! operations and recovery, `compaction` the cleaner's work, [`search`] the search by key or
-//! header, `dirs` all directories of a node. `journal` lets the logs of a directory share a flush.
+//! header, [`summary`] the counts and timestamps of ranges, `dirs` all directories of a node.
+//! `journal` lets the logs of a directory share a flush.
 //! A roll, retention, compaction and a refill replace the immutable list of segments under the
 //! writer's lock, through its one owner, `log::layout`.
 //!
@@ -35,6 +36,7 @@ mod names;
 pub mod search;
 mod segment;
 mod settings;
+pub mod summary;
 
 pub use compaction::{
     CleanError, Cleanable, Cleaning, CleaningOptions, CleaningSummary, Erasure, ErasureStep, Pace,

@@ -1,9 +1,11 @@
-//! Runs the steps of [searches](log::search) on the blocking pool, a few at a time.
+//! Runs the steps of [searches](log::search) and [summaries](log::summary) on the blocking pool, a few
+//! at a time.
 
 use std::sync::Arc;
 
 use env::Env;
 use log::search::{Filters, Found, Query, SearchFigures, Step};
+use log::summary::{self, Span, Summaries, Summary, Wanted};
 use tokio::sync::Semaphore;
 
 use crate::partition::Partition;
@@ -11,6 +13,8 @@ use crate::replicas::Replicas;
 
 /// The memory for filters: about 85 million keys and headers.
 const FILTER_BYTES_MAX: usize = 128 << 20;
+/// The memory for summaries: about 16 GB of logs in their smallest spans.
+const SUMMARY_BYTES_MAX: usize = 16 << 20;
 /// One step runs at a time for each this many bytes of the node's memory, on at most half its cores.
 const MEMORY_PER_SEARCH: u64 = 8 << 30;
 const CONCURRENT_MAX: u64 = 4;
@@ -20,6 +24,7 @@ const CONCURRENT_MAX: u64 = 4;
 pub(crate) struct Searches {
     env: Env,
     filters: Filters,
+    summaries: Summaries,
     turns: Arc<Semaphore>,
 }
 
@@ -30,6 +35,7 @@ impl Searches {
         Self {
             env: env.clone(),
             filters: Filters::new(env.memory_budget(FILTER_BYTES_MAX)),
+            summaries: Summaries::new(env.memory_budget(SUMMARY_BYTES_MAX)),
             turns: Arc::new(Semaphore::new(concurrent)),
         }
     }
@@ -62,10 +68,45 @@ impl Partition {
             .view
             .with_reader(|reader| Ok(reader.search(query, &step, filters, &give_way)))
             .ok()?;
-        // A missing range, and a segment that was deleted meanwhile, look like a gap.
-        let is_whole = self.missing_offsets().iter().all(|range| range.end <= step.offset)
-            && self.local_log_start_offset() <= step.offset
-            && self.generation() == generation;
-        is_whole.then_some(found)
+        self.is_whole_from(step.offset, generation).then_some(found)
+    }
+
+    /// Runs a step of a summary, with this log's generation and last stable offset. If the step may
+    /// read, it needs a [turn](Replicas::search_turn) and blocks on disk I/O.
+    pub fn summarize(&self, wanted: &Wanted, step: summary::Step) -> Summary {
+        let state = self.lock();
+        let (generation, last_stable_offset) = (self.generation(), self.last_stable_offset());
+        drop(state);
+        let step = summary::Step { generation, last_stable_offset, ..step };
+        let unknown = |end: i64| Summary {
+            spans: vec![Span::unknown(step.offset, end)],
+            next_offset: end,
+            ..Summary::default()
+        };
+        let first_local = self.local_log_start_offset().max(self.log_start_offset());
+        if step.offset < first_local {
+            return unknown(first_local.min(step.end));
+        }
+        let Searches { env, summaries, .. } = &self.context.searches;
+        let give_way = || env.give_way();
+        let summary =
+            self.view.with_reader(|reader| Ok(reader.summarize(wanted, &step, summaries, &give_way)));
+        match summary {
+            Ok(summary) if self.is_whole_from(step.offset, generation) => summary,
+            Ok(Summary { bytes_read, work, .. }) => Summary { bytes_read, work, ..unknown(step.end) },
+            Err(_) => unknown(step.end),
+        }
+    }
+
+    /// See [`log::LogReader::newest_timestamp`].
+    pub fn newest_timestamp(&self) -> Option<i64> {
+        self.view.with_reader(|reader| Ok(reader.newest_timestamp())).ok().flatten()
+    }
+
+    /// A missing range, and a segment that was deleted meanwhile, look like a gap to a step.
+    fn is_whole_from(&self, offset: i64, generation: u64) -> bool {
+        self.missing_offsets().iter().all(|range| range.end <= offset)
+            && self.local_log_start_offset() <= offset
+            && self.generation() == generation
     }
 }

@@ -203,6 +203,8 @@ messages! {
     super::extensions::next_records_response::NextRecordsResponse,
     super::extensions::search_request::SearchRequest,
     super::extensions::search_response::SearchResponse,
+    super::extensions::summary_request::SummaryRequest,
+    super::extensions::summary_response::SummaryResponse,
     super::extensions::check_remote_log_request::CheckRemoteLogRequest,
     super::extensions::check_remote_log_response::CheckRemoteLogResponse,
     super::extensions::digest_request::DigestRequest,

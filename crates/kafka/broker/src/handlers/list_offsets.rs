@@ -20,6 +20,7 @@ use crate::error_map;
 use crate::next_records::NextRecords;
 use crate::once::{each_once, join_topics};
 use crate::request::Request;
+use crate::summaries::Summaries;
 
 /// `replica_id` of consumers.
 const CONSUMER: i32 = -1;
@@ -46,6 +47,7 @@ pub(crate) async fn handle(
     let topics = message.topics.into_iter().filter(|topic| !topic.partitions.is_empty());
     let (mut responses, mut searches) = (Vec::new(), Vec::new());
     let mut next_records = NextRecords::default();
+    let mut summaries = Summaries::default();
     for mut topic in topics {
         each_once(&mut topic.partitions, |partition| partition.partition_index);
         let is_visible = request.may(Operation::Describe, Resource::Topic(&topic.name));
@@ -60,6 +62,7 @@ pub(crate) async fn handle(
             if matches!(listed, Ok(Listed::Now(_))) {
                 let position = (responses.len(), partitions.len());
                 next_records.add(&request.broker, &topic.name, partition, position);
+                summaries.add(&request, &topic.name, partition, position);
             }
             partitions.push(match listed {
                 Ok(Listed::Now(found)) => lister.respond(index, found),
@@ -79,6 +82,9 @@ pub(crate) async fn handle(
     await_searches(&lister, message.timeout_ms, searches, &mut responses).await;
     if !next_records.is_empty() {
         Box::pin(next_records.respond(&request.broker, &mut responses)).await;
+    }
+    if !summaries.is_empty() {
+        Box::pin(summaries.respond(&request, &mut responses)).await;
     }
     let tags = message.unknown_tagged_fields.as_slice();
     if let Some(tag) = tags.iter().find(|it| it.0 == LAST_SERVED) {

@@ -17,6 +17,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use records::{BatchView, Decompressor};
+use replica::AbortedTransaction;
 
 use self::cache::{Entry, Lookup};
 pub use self::cache::{Filters, SearchFigures};
@@ -166,14 +167,7 @@ impl Search<'_> {
         if step.is_read_committed && chunk.matches.iter().any(|it| it.is_transactional()) {
             aborted = self.reader.aborted_transactions(found.next_offset, read)?;
         }
-        let is_aborted = |batch: &BatchView<'_>| {
-            batch.is_transactional()
-                && aborted.iter().any(|it| {
-                    it.producer_id == batch.producer_id()
-                        && (it.first_offset..=it.last_offset).contains(&batch.last_offset())
-                })
-        };
-        for batch in chunk.matches.iter().filter(|it| !is_aborted(it)) {
+        for batch in chunk.matches.iter().filter(|it| !is_aborted(it, &aborted)) {
             let is_exempt = step.at_least_one_batch && found.batches.is_empty();
             if !is_exempt && found.batches.len() + batch.size() > step.max_bytes {
                 found.is_full = true;
@@ -189,4 +183,12 @@ impl Search<'_> {
         found.next_offset = chunk.next_offset;
         Ok(())
     }
+}
+
+pub(crate) fn is_aborted(batch: &BatchView<'_>, aborted: &[AbortedTransaction]) -> bool {
+    batch.is_transactional()
+        && aborted.iter().any(|it| {
+            it.producer_id == batch.producer_id()
+                && (it.first_offset..=it.last_offset).contains(&batch.last_offset())
+        })
 }

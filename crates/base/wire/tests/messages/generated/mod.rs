@@ -7284,6 +7284,53 @@ impl Filled for extensions::search_response::SearchResponse {
     }
 }
 
+impl Filled for extensions::summary_request::SummaryRequest {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let topic_id = f.uuid("topic_id");
+        let min_timestamp = f.i64("min_timestamp");
+        let max_timestamp = f.i64("max_timestamp");
+        let or_untimed = f.bool("or_untimed");
+        let prefix_bytes = f.i8("prefix_bytes");
+        let ranges = f.structs::<extensions::summary_request::SummaryRange>("ranges", v);
+        let unknown_tagged_fields = f.tags();
+        Self { topic_id, min_timestamp, max_timestamp, or_untimed, prefix_bytes, ranges, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::summary_request::SummaryRange {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let unknown_tagged_fields = f.tags();
+        Self { start_offset, end_offset, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::summary_response::SummaryResponse {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let log_start_offset = f.i64("log_start_offset");
+        let newest_timestamp = f.i64("newest_timestamp");
+        let next_offset = f.i64("next_offset");
+        let spans = f.structs::<extensions::summary_response::SummarySpan>("spans", v);
+        let unknown_tagged_fields = f.tags();
+        Self { log_start_offset, newest_timestamp, next_offset, spans, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::summary_response::SummarySpan {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let value_count = f.i64("value_count");
+        let size_bytes = f.i64("size_bytes");
+        let min_timestamp = f.i64("min_timestamp");
+        let max_timestamp = f.i64("max_timestamp");
+        let value_prefix = f.bytes("value_prefix");
+        let unknown_tagged_fields = f.tags();
+        Self { start_offset, end_offset, value_count, size_bytes, min_timestamp, max_timestamp, value_prefix, unknown_tagged_fields }
+    }
+}
+
 impl Filled for extensions::check_remote_log_request::CheckRemoteLogRequest {
     fn fill(f: &mut Fill, _v: i16) -> Self {
         let check_id = f.uuid("check_id");
@@ -10345,6 +10392,8 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::next_records_response::NextRecordsResponse>(),
     Case::of::<extensions::search_request::SearchRequest>(),
     Case::of::<extensions::search_response::SearchResponse>(),
+    Case::of::<extensions::summary_request::SummaryRequest>(),
+    Case::of::<extensions::summary_response::SummaryResponse>(),
     Case::of::<extensions::check_remote_log_request::CheckRemoteLogRequest>(),
     Case::of::<extensions::check_remote_log_response::CheckRemoteLogResponse>(),
     Case::of::<extensions::digest_request::DigestRequest>(),
