@@ -115,7 +115,7 @@ def test_two_servers(directory: pathlib.Path, stack: contextlib.ExitStack) -> No
 
 
 def test_three_nodes(directory: pathlib.Path) -> None:
-    # Queries have low priority here, and on a busy host would exceed the default of 10 s.
+    # On a busy host, queries would exceed the default of 10 s.
     settings = {**GROUPS, **SETTINGS, "ksql.streams.transaction.timeout.ms": 30_000}
     cluster = LocalCluster(SqlNode, directory, 3, settings)
     kill_in_turn(cluster.nodes, cluster.bootstrap)

@@ -300,7 +300,7 @@ impl Env {
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn worker(&self, name: &str) -> io::Result<Worker> {
-        let thread = self.derive_thread(name, false)?;
+        let thread = self.derive_threads(&|| OsThreads::start_separate(name, false))?;
         let executor = Executor(match &*thread {
             Tasks::Os(thread) => Kind::Worker(thread.control().clone()),
             #[cfg(feature = "sim")]
@@ -318,7 +318,7 @@ impl Env {
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn separate(&self, name: &str) -> io::Result<Self> {
-        self.on_own_thread(name, false)
+        self.on_own_threads(&|| OsThreads::start_separate(name, false))
     }
 
     /// Does the same as [`separate`](Self::separate), but the thread has the priority of the one
@@ -327,7 +327,7 @@ impl Env {
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn separate_equal(&self, name: &str) -> io::Result<Self> {
-        self.on_own_thread(name, true)
+        self.on_own_threads(&|| OsThreads::start_separate(name, true))
     }
 
     /// Returns the same environment with a network that connects only to `hosts`. Errors name the
@@ -347,10 +347,10 @@ impl Env {
         }))
     }
 
-    fn derive_thread(&self, name: &str, is_urgent: bool) -> io::Result<Arc<Tasks>> {
+    fn derive_threads(&self, start: &dyn Fn() -> io::Result<OsThreads>) -> io::Result<Arc<Tasks>> {
         let tasks = Arc::new(match &*self.0.tasks {
             // A new thread inherits the priority of the one that starts it.
-            Tasks::Os(_) => Tasks::Os(OsThreads::start_separate(name, is_urgent)?),
+            Tasks::Os(_) => Tasks::Os(start()?),
             #[cfg(feature = "sim")]
             Tasks::Sim(process) => Tasks::Sim(Arc::clone(process)),
         });
@@ -360,7 +360,10 @@ impl Env {
         Ok(tasks)
     }
 
-    fn on_own_thread(&self, name: &str, is_urgent: bool) -> io::Result<Self> {
+    pub(crate) fn on_own_threads(
+        &self,
+        start: &dyn Fn() -> io::Result<OsThreads>,
+    ) -> io::Result<Self> {
         Ok(Self(Arc::new(Inner {
             started: self.0.started,
             clock: self.0.clock.clone(),
@@ -368,7 +371,7 @@ impl Env {
             files: self.0.files.clone(),
             network: self.0.network.clone(),
             memory: Arc::clone(&self.0.memory),
-            tasks: self.derive_thread(name, is_urgent)?,
+            tasks: self.derive_threads(start)?,
             derived: Arc::clone(&self.0.derived),
             broken: watch::Sender::new(None),
         })))

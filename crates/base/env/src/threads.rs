@@ -9,9 +9,9 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
-use crate::OsOptions;
 use crate::data_thread::{Queue, Runner, Watchdog};
 use crate::platform::scheduling;
+use crate::{Env, OsOptions};
 
 /// The control runtime with its pool for blocking work, and the data threads. Idle threads sleep in
 /// the kernel.
@@ -46,15 +46,34 @@ impl Owned {
     }
 }
 
+impl Env {
+    /// Does the same as [`separate`](Self::separate) with `count` threads, for long computations. They
+    /// let a thread that wakes run first, but keep their share of a processor: with a low priority,
+    /// any busy process would starve them.
+    ///
+    /// # Errors
+    /// A thread or an event queue cannot be created.
+    pub fn thread_pool(&self, name: &str, count: usize) -> io::Result<Self> {
+        let options = OsOptions { control_threads: count, ..OsOptions::default() };
+        self.on_own_threads(&|| {
+            OsThreads::start_pool(name, &options, scheduling::run_in_background)
+        })
+    }
+}
+
 impl OsThreads {
     pub(crate) fn start(options: &OsOptions) -> io::Result<Self> {
+        // A task starts a thread of the pool, perhaps just after a cold read.
+        Self::start_pool("control", options, || _ = scheduling::end_deferral())
+    }
+
+    fn start_pool(name: &str, options: &OsOptions, at_start: fn()) -> io::Result<Self> {
         let control = Builder::new_multi_thread()
             .enable_all()
             .worker_threads(options.control_threads.max(1))
             .max_blocking_threads(options.blocking_threads.max(1))
-            .thread_name("control")
-            // A task starts a thread of the pool, perhaps just after a cold read.
-            .on_thread_start(|| _ = scheduling::end_deferral())
+            .thread_name(name)
+            .on_thread_start(at_start)
             .build()?;
         Ok(Self { control: control.handle().clone(), owned: Mutex::new(Owned::new(Some(control))) })
     }

@@ -15,8 +15,9 @@ use crate::generated::extensions::{
     RefetchRequest, RefetchResponse, Relay, ReplicaFeedRequest, ReplicaFeedResponse, ScramKeys,
     SearchRequest, SearchResponse, ServiceRequest, ServiceResponse, ShareHandoverRequest,
     ShareHandoverResponse, ShareLocks, StageBranchRequest, StageBranchResponse,
-    StoreOutcomeRequest, StoreOutcomeResponse, SummaryRequest, SummaryResponse, TrashedRecordsRequest, TrashedRecordsResponse,
-    TruncateRequest, TruncateResponse, UserAccessRequest, UserAccessResponse,
+    StoreOutcomeRequest, StoreOutcomeResponse, SummaryRequest, SummaryResponse,
+    TrashedRecordsRequest, TrashedRecordsResponse, TruncateRequest, TruncateResponse,
+    UserAccessRequest, UserAccessResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 

@@ -1,10 +1,14 @@
 //! Fetches of record batches as the log has them. What a truncation or an error means is up to the
 //! caller: a backup reads the partition again, and a mirror stops.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
+use records::{BatchView, EndTxnMarker};
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
-use wire::messages::fetch_response::PartitionData;
+use wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::{CallFuture, Cluster, Error, check};
@@ -20,6 +24,50 @@ pub enum ReadError {
     OutOfRange,
     #[error(transparent)]
     Failed(Error),
+}
+
+/// A larger control batch is invalid.
+const MARKER_BYTES_MAX: usize = 1 << 20;
+
+/// Tells which batches of a partition in a response belong to aborted transactions.
+#[derive(Debug)]
+pub struct Aborted {
+    /// Those that have not begun. The one with the lowest first offset comes last.
+    transactions: Vec<AbortedTransaction>,
+    /// The producers whose batches are aborted up to their next marker.
+    producers: BTreeSet<i64>,
+}
+
+impl Aborted {
+    pub fn new(transactions: Option<Vec<AbortedTransaction>>) -> Self {
+        let mut transactions = transactions.unwrap_or_default();
+        transactions.sort_by_key(|transaction| Reverse(transaction.first_offset));
+        Self { transactions, producers: BTreeSet::new() }
+    }
+
+    /// Takes the next batch, and returns whether it has aborted records.
+    ///
+    /// # Errors
+    /// It is an invalid control batch.
+    pub fn pass(&mut self, batch: &BatchView<'_>) -> Result<bool, records::Error> {
+        // This must also happen before a marker: compaction may have removed all other records of the
+        // transaction, and its start must be processed before its end.
+        while let Some(begun) =
+            self.transactions.pop_if(|it| it.first_offset <= batch.last_offset())
+        {
+            self.producers.insert(begun.producer_id);
+        }
+        if !batch.is_control() {
+            return Ok(batch.is_transactional() && self.producers.contains(&batch.producer_id()));
+        }
+        let records = batch.records(MARKER_BYTES_MAX)?;
+        if let Some(record) = records.iter().next().transpose()?
+            && EndTxnMarker::read(&record)?.is_some_and(|marker| !marker.committed)
+        {
+            self.producers.remove(&batch.producer_id());
+        }
+        Ok(false)
+    }
 }
 
 /// Returns a request without partitions that ends as soon as there is a batch.

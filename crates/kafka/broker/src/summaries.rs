@@ -93,7 +93,11 @@ impl Summaries {
         self.partitions.is_empty()
     }
 
-    pub(crate) async fn respond(mut self, request: &Request, topics: &mut [ListOffsetsTopicResponse]) {
+    pub(crate) async fn respond(
+        mut self,
+        request: &Request,
+        topics: &mut [ListOffsetsTopicResponse],
+    ) {
         let broker = &request.broker;
         self = self.run(false, CACHED_WORK);
         if self.spans < SPANS_MAX && self.partitions.iter().any(|it| !it.ranges.is_empty()) {

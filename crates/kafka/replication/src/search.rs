@@ -89,11 +89,14 @@ impl Partition {
         }
         let Searches { env, summaries, .. } = &self.context.searches;
         let give_way = || env.give_way();
-        let summary =
-            self.view.with_reader(|reader| Ok(reader.summarize(wanted, &step, summaries, &give_way)));
+        let summary = self
+            .view
+            .with_reader(|reader| Ok(reader.summarize(wanted, &step, summaries, &give_way)));
         match summary {
             Ok(summary) if self.is_whole_from(step.offset, generation) => summary,
-            Ok(Summary { bytes_read, work, .. }) => Summary { bytes_read, work, ..unknown(step.end) },
+            Ok(Summary { bytes_read, work, .. }) => {
+                Summary { bytes_read, work, ..unknown(step.end) }
+            }
             Err(_) => unknown(step.end),
         }
     }

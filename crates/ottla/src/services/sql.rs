@@ -348,7 +348,7 @@ impl ClusterService for OwnServer {
     }
 }
 
-/// Starts the server of a node, on a thread of its own with low priority.
+/// Starts the server of a node, on a thread of its own.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config: node, listeners, .. } = host;
     let statics = node.static_config();
@@ -369,7 +369,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     }
     let access = Access::beside_broker(host, CLIENT_ID).await;
     let (client, logins) = clients(access.map_err(start_error)?.evicted_with(node));
-    let own = env.separate("sql").map_err(start_error)?;
+    let own = env.separate_equal("sql").map_err(start_error)?;
     let connect = match config.connect_url() {
         Some(url) => Some(endpoint(url, || own_connector(node, false))?),
         None => connect_here(host),

@@ -109,7 +109,7 @@ settings! {
     BACKOFF_MAX "ksql.query.retry.backoff.max.ms" "900000"
         "Upper bound of that delay.";
     THREADS "ksql.query.threads" "1"
-        "Threads that all queries share. The program sets one per core, with low priority in a broker.";
+        "Threads that all queries share. The program sets one per core. They give way to a broker.";
     SPILL_BYTES "ksql.query.transient.state.disk.max.bytes" "17179869184"
         "Temporary files of all ad hoc queries and subscriptions in standard SQL, per server. With \
          0, a query fails at its memory limit. Not in ksqlDB.";

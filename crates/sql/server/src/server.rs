@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client_core::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogins, Users};
-use env::{Env, OsOptions};
+use env::Env;
 use ottla_streams::LocalState;
 use system_topics::SQL_PREFIX;
 use tokio::sync::{Mutex, OnceCell, watch};
@@ -141,7 +141,7 @@ pub(crate) struct Workers {
 }
 
 impl SqlServer {
-    /// Requests must be served on `env`. The queries' threads inherit its priority.
+    /// Requests must be served on `env`.
     ///
     /// # Errors
     /// The settings of Schema Registry are invalid.
@@ -439,9 +439,7 @@ impl Server {
             let env = if self.env.is_sim() {
                 self.env.clone()
             } else {
-                let control_threads = self.config.threads;
-                let options = OsOptions { control_threads, ..OsOptions::default() };
-                Env::os(&options).map_err(ApiError::server)?
+                self.env.thread_pool("sql-query", self.config.threads).map_err(ApiError::server)?
             };
             let cluster = Cluster::new(&env, self.own.cluster.config().clone());
             let state = LocalState::on_disk(&env, &directory);

@@ -91,6 +91,8 @@ fn a_separate_part_gives_way_unless_it_is_an_equal_one() {
         let own = niceness();
         let (equal, low) = (env.separate_equal("equal").unwrap(), env.separate("low").unwrap());
         assert_eq!(equal.spawn("niceness", async move { niceness() }).await.unwrap(), own);
+        let pool = env.thread_pool("pool", 2).unwrap();
+        assert_eq!(pool.spawn("niceness", async move { niceness() }).await.unwrap(), own);
         let of_low = low.spawn("niceness", async move { niceness() }).await.unwrap();
         assert_eq!(of_low > own, own < 19 && !crate::platform::IS_PORTABLE, "{of_low}, {own}");
         assert_eq!(niceness(), own);

@@ -1,15 +1,16 @@
 //! Fetched records that the consumer has not returned yet.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
-use records::{BatchView, Compression, EndTxnMarker, Record, TimestampType, batches};
+use records::{BatchView, Compression, Record, TimestampType, batches};
 use wire::Str;
 use wire::messages::fetch_response::AbortedTransaction;
 
 use super::config::{ConsumerConfig, Isolation};
 use super::record::ConsumedRecord;
 use crate::error::Error;
+use crate::raw_fetch::Aborted;
 
 /// The error message of the Java client.
 const NO_COMPLETE_RECORD: &str = "Failed to make progress reading messages. Received a non-empty fetch \
@@ -19,10 +20,7 @@ const NO_COMPLETE_RECORD: &str = "Failed to make progress reading messages. Rece
 #[derive(Debug)]
 pub(crate) struct Fetched {
     bytes: Bytes,
-    /// The aborted transactions. The one with the highest first offset comes first.
-    aborted: Vec<AbortedTransaction>,
-    /// The producers whose records are skipped up to their next marker.
-    aborting: HashSet<i64>,
+    aborted: Aborted,
     ready: VecDeque<Record>,
     /// The timestamp type of the last batch that was read.
     timestamp_type: Option<TimestampType>,
@@ -43,12 +41,9 @@ impl Fetched {
         position: i64,
         aborted: Option<Vec<AbortedTransaction>>,
     ) -> Self {
-        let mut aborted = aborted.unwrap_or_default();
-        aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
         Self {
             bytes,
-            aborted,
-            aborting: HashSet::new(),
+            aborted: Aborted::new(aborted),
             ready: VecDeque::new(),
             timestamp_type: None,
             leader_epoch: records::NO_PARTITION_LEADER_EPOCH,
@@ -172,17 +167,8 @@ impl Fetched {
             batch.verify_crc()?;
         }
         let records = batch.records(config.decompressed_bytes_max)?;
-        self.begin_aborted(batch.last_offset());
-        if batch.is_control() {
-            // The records of an aborted transaction end at its marker.
-            if let Some(record) = records.iter().next().transpose()?
-                && EndTxnMarker::read(&record)?.is_some_and(|marker| !marker.committed)
-            {
-                self.aborting.remove(&batch.producer_id());
-            }
-            return Ok(());
-        }
-        if config.isolation == Isolation::ReadCommitted && self.is_aborted(batch) {
+        let is_aborted = self.aborted.pass(batch)?;
+        if batch.is_control() || is_aborted && config.isolation == Isolation::ReadCommitted {
             return Ok(());
         }
         // In this case the records share the memory of the response and are not copied.
@@ -197,27 +183,11 @@ impl Fetched {
         }
         Ok(())
     }
-
-    /// Adds the aborted transactions that begin at or before an offset. This must also happen
-    /// before a marker: compaction may have removed all other records of the transaction, and its
-    /// start must be processed before its end.
-    fn begin_aborted(&mut self, last_offset: i64) {
-        while let Some(last) = self.aborted.last()
-            && last.first_offset <= last_offset
-        {
-            self.aborting.insert(last.producer_id);
-            self.aborted.pop();
-        }
-    }
-
-    fn is_aborted(&self, batch: &BatchView<'_>) -> bool {
-        batch.is_transactional() && self.aborting.contains(&batch.producer_id())
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use records::{BatchBuilder, Producer};
+    use records::{BatchBuilder, EndTxnMarker, Producer};
 
     use super::*;
 

@@ -111,7 +111,8 @@ impl LogReader {
     ) -> Summary {
         let summary = Summary { next_offset: step.offset, ..Summary::default() };
         let decompressor = Decompressor::default();
-        let mut summarizer = Summarizer { reader: self, wanted, step, cache, decompressor, summary };
+        let mut summarizer =
+            Summarizer { reader: self, wanted, step, cache, decompressor, summary };
         while summarizer.goes_on().is_continue() && summarizer.advance(give_way).is_continue() {}
         summarizer.summary
     }

@@ -9,6 +9,8 @@ const PROMPT: Class = Class { policy: libc::SCHED_OTHER as u32, slice_nanos: 500
 /// Preempts no thread, and gives way to those that wake. Unlike a lower priority, it keeps the
 /// thread's share of the processor, and can be undone without privileges.
 const DEFERRED: Class = Class { policy: libc::SCHED_BATCH as u32, slice_nanos: 10_000_000 };
+/// The same for a thread's whole life. Its slice differs, so that [`end_deferral`] leaves it alone.
+const BACKGROUND: Class = Class { slice_nanos: 5_000_000, ..DEFERRED };
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Class {
@@ -25,6 +27,11 @@ pub(crate) fn lower_thread_priority() {
 /// A policy that the operator has chosen for the process stays.
 pub(crate) fn shorten_time_slice() {
     change_class(|class| class.policy == PROMPT.policy, PROMPT);
+}
+
+/// Lets other threads run first from now on. A policy that the operator has chosen stays.
+pub(crate) fn run_in_background() {
+    change_class(|class| class.policy == PROMPT.policy || class == DEFERRED, BACKGROUND);
 }
 
 /// Lets other threads run first, if this one has a short time slice. Returns whether it had.

@@ -5,6 +5,8 @@ pub(crate) fn lower_thread_priority() {}
 
 pub(crate) fn shorten_time_slice() {}
 
+pub(crate) fn run_in_background() {}
+
 pub(crate) fn defer_thread() -> bool {
     false
 }

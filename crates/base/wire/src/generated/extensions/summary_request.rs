@@ -35,7 +35,15 @@ impl SummaryRequest {
         let prefix_bytes = r.i8()?;
         let ranges = r.structs(true, 17, v, SummaryRange::decode)?;
         let unknown_tagged_fields = r.tagged_fields()?;
-        Ok(Self { topic_id, min_timestamp, max_timestamp, or_untimed, prefix_bytes, ranges, unknown_tagged_fields })
+        Ok(Self {
+            topic_id,
+            min_timestamp,
+            max_timestamp,
+            or_untimed,
+            prefix_bytes,
+            ranges,
+            unknown_tagged_fields,
+        })
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {

@@ -75,7 +75,16 @@ impl SummarySpan {
         let max_timestamp = r.i64()?;
         let value_prefix = r.bytes(true)?;
         let unknown_tagged_fields = r.tagged_fields()?;
-        Ok(Self { start_offset, end_offset, value_count, size_bytes, min_timestamp, max_timestamp, value_prefix, unknown_tagged_fields })
+        Ok(Self {
+            start_offset,
+            end_offset,
+            value_count,
+            size_bytes,
+            min_timestamp,
+            max_timestamp,
+            value_prefix,
+            unknown_tagged_fields,
+        })
     }
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {

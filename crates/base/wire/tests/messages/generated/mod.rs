@@ -7293,7 +7293,15 @@ impl Filled for extensions::summary_request::SummaryRequest {
         let prefix_bytes = f.i8("prefix_bytes");
         let ranges = f.structs::<extensions::summary_request::SummaryRange>("ranges", v);
         let unknown_tagged_fields = f.tags();
-        Self { topic_id, min_timestamp, max_timestamp, or_untimed, prefix_bytes, ranges, unknown_tagged_fields }
+        Self {
+            topic_id,
+            min_timestamp,
+            max_timestamp,
+            or_untimed,
+            prefix_bytes,
+            ranges,
+            unknown_tagged_fields,
+        }
     }
 }
 
@@ -7327,7 +7335,16 @@ impl Filled for extensions::summary_response::SummarySpan {
         let max_timestamp = f.i64("max_timestamp");
         let value_prefix = f.bytes("value_prefix");
         let unknown_tagged_fields = f.tags();
-        Self { start_offset, end_offset, value_count, size_bytes, min_timestamp, max_timestamp, value_prefix, unknown_tagged_fields }
+        Self {
+            start_offset,
+            end_offset,
+            value_count,
+            size_bytes,
+            min_timestamp,
+            max_timestamp,
+            value_prefix,
+            unknown_tagged_fields,
+        }
     }
 }
 
