@@ -413,6 +413,11 @@ pub trait SinkTask: Send {
     /// has failed.
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error>;
 
+    /// Whether it writes [`SinkRecord::rows`]. None of them has a placeholder for a TOAST value.
+    fn takes_rows(&self) -> bool {
+        false
+    }
+
     /// Makes records safe, and returns for each partition the offset from which a new task would
     /// have to read. `read` has the offsets below which all records were put. What is
     /// returned may be less, if records have to wait for others.

@@ -25,6 +25,7 @@ pub mod names;
 mod progress;
 mod record;
 pub mod reporter;
+mod rows;
 pub mod rule;
 mod schema;
 mod schema_map;
@@ -53,6 +54,7 @@ pub use progress::Progress;
 pub use record::{
     Data, Header, JsonObject, Original, Record, SinkRecord, SourceRecord, TopicId, TopicPartition,
 };
+pub use rows::{Row, SinkRow};
 pub use schema::{Field, Kind, Schema};
 pub use schema_map::SchemaMap;
 pub use setting::{Allowed, Default, Importance, Setting, SettingType, Width};

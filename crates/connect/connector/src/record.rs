@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::{Schema, Value};
+use crate::{Row, Schema, SinkRow, Value};
 
 /// An object of JSON, as Kafka Connect stores partitions and offsets of sources.
 pub type JsonObject = serde_json::Map<String, serde_json::Value>;
@@ -46,6 +46,8 @@ pub struct SourceRecord {
     pub source_offset: Arc<JsonObject>,
     /// When it happened at the source, in milliseconds since 1970; metrics tell the delay from it.
     pub happened_at: Option<i64>,
+    /// The change events that follow this one, with the same offset.
+    pub rows: Vec<Row>,
 }
 
 /// A partition of a topic. Those of a topic that was deleted and created again are other ones.
@@ -77,6 +79,8 @@ pub struct SinkRecord {
     pub offset: i64,
     /// What was read, for the dead letters.
     pub original: Original,
+    /// The change events that follow this one, for a sink that [takes them](crate::SinkTask::takes_rows).
+    pub rows: Vec<SinkRow>,
 }
 
 /// The bytes of a record as they are in its topic.
@@ -98,7 +102,13 @@ impl SourceRecord {
             headers: Vec::new(),
             timestamp: None,
         };
-        SourceRecord { record, source_partition, source_offset, happened_at: None }
+        SourceRecord {
+            record,
+            source_partition,
+            source_offset,
+            happened_at: None,
+            rows: Vec::new(),
+        }
     }
 
     /// Returns whether this is a [`SourceRecord::checkpoint`].

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use connector::{Compat, Data, Review, Setting, SettingError, Settings};
 
 use crate::{
-    avro, binary_data, bytes_and_text, cloud_events, json, json_schema, numbers, protobuf,
+    Template, avro, binary_data, bytes_and_text, cloud_events, json, json_schema, numbers, protobuf,
 };
 
 /// Turns the data of a key, a value or a header into bytes, and back.
@@ -35,6 +35,25 @@ pub trait Converter: Send {
     ) -> Result<Data, Error> {
         let _ = schema_header;
         self.read(topic, bytes)
+    }
+
+    /// Follows the [`Converter::write`] that has made `bytes` of `data`. Returns what writes the values
+    /// that differ only in the field at this index, if the format has that.
+    fn write_template(&mut self, data: &Data, bytes: &Bytes, field: usize) -> Option<Template> {
+        let _ = (data, bytes, field);
+        None
+    }
+
+    /// The same for reading, after the [`Converter::read`] that has made `data` of `bytes`.
+    fn read_template(
+        &mut self,
+        topic: &str,
+        data: &Data,
+        bytes: &Bytes,
+        field: usize,
+    ) -> Option<Template> {
+        let _ = (topic, data, bytes, field);
+        None
     }
 
     /// Takes the registry's response to a request of this converter.

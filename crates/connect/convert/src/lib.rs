@@ -29,7 +29,7 @@ mod transform;
 mod transforms;
 
 pub use allowance::Allowance;
-pub use avro::AvroEncoder;
+pub use avro::{AvroEncoder, Template};
 pub use converter::{
     CONVERTERS, Converter, ConverterPlugin, Error, MakeConverter, SchemaRequest, SchemaResponse,
     SchemaType, Side, names_class, registry_settings,

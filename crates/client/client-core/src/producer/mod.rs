@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use records::{Header, Record, layout};
+use records::{Header, layout};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use wire::Str;
 
@@ -40,7 +40,7 @@ use crate::error::Error;
 use crate::lease::Lease;
 use identity::Identities;
 use outbox::Outbox;
-use partition_queue::{Memory, RECORD_OVERHEAD_MAX};
+use partition_queue::{Memory, PartitionQueue, RECORD_OVERHEAD_MAX};
 use partitioner::Sticky;
 use queues::Queues;
 use stats::Stats;
@@ -115,6 +115,7 @@ impl Shared {
                 Err(Error::NoSuchPartition { topic: topic.name.to_string(), partition })
             }
             (Some(partition), _) => Ok(partition),
+            (None, Some(_)) if count == 1 => Ok(0),
             (None, Some(key)) => Ok(self.config.partitioner.partition_for_key(key, count) as i32),
             (None, None) => {
                 let random = self.cluster.env().random();
@@ -207,8 +208,51 @@ impl Producer {
         let queue = Queues::open(&self.shared, &topic.name, partition);
         let timestamp = record.timestamp.unwrap_or_else(|| env.clock().wall_ms());
         let ProducerRecord { key, value, headers, .. } = record;
-        let record = Record { offset: 0, timestamp, key, value, headers };
-        Ok(queue.push(&self.shared, &record, (size, memory)))
+        Ok(queue.push(&self.shared, size, memory, |batch| {
+            batch.push_parts(timestamp, key.as_deref(), value.as_deref(), &headers);
+        }))
+    }
+
+    /// Does what a [`send`](Self::send) of each key and value would, but looks the topic up and waits
+    /// for memory only once.
+    ///
+    /// # Errors
+    /// As `send`, or all of them together exceed `buffer.memory`. None is sent then.
+    pub async fn send_all(
+        &self,
+        topic: &Str,
+        timestamp: Option<i64>,
+        headers: &[Header],
+        records: &[[&[u8]; 2]],
+    ) -> Result<Vec<Delivery>, Error> {
+        let shared = &self.shared;
+        let config = &shared.config;
+        let topic = Box::pin(self.topic(topic, config.metadata_age_max)).await?;
+        let mut places = Vec::with_capacity(records.len());
+        let mut total = 0;
+        for &[key, value] in records {
+            let size = size_of(Some(key), Some(value), headers);
+            shared.check_size(size)?;
+            places.push((size, shared.partition(&topic, (None, Some(key)), size)?));
+            total += size;
+        }
+        if total > config.buffer_memory {
+            let allowed = config.buffer_memory;
+            return Err(Error::RecordTooLarge { size: total, allowed, setting: "buffer.memory" });
+        }
+        let mut memory = Box::pin(self.room(total, config.block_max)).await?;
+        let timestamp = timestamp.unwrap_or_else(|| shared.cluster.env().clock().wall_ms());
+        let mut deliveries = Vec::with_capacity(records.len());
+        let mut last: Option<Arc<PartitionQueue>> = None;
+        for (&[key, value], (size, partition)) in records.iter().zip(places) {
+            last.take_if(|queue| queue.partition != partition);
+            let queue = last.get_or_insert_with(|| Queues::open(shared, &topic.name, partition));
+            let permit = memory.split(size).ok_or(Error::Closed)?;
+            deliveries.push(queue.push(shared, size, permit, |batch| {
+                batch.push_parts(timestamp, Some(key), Some(value), headers);
+            }));
+        }
+        Ok(deliveries)
     }
 
     async fn room(&self, size: usize, timeout: Duration) -> Result<OwnedSemaphorePermit, Error> {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use env::Instant;
 use parking_lot::{Mutex, MutexGuard};
-use records::{BatchBuilder, Record};
+use records::BatchBuilder;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use wire::Str;
 
@@ -146,16 +146,17 @@ impl PartitionQueue {
         }
     }
 
-    /// Adds a record of at most `size` bytes, whose memory is reserved.
+    /// Lets `write` add a record of at most `size` bytes, whose memory is reserved.
     pub(super) fn push(
         &self,
         shared: &Shared,
-        record: &Record,
-        (size, permit): (usize, OwnedSemaphorePermit),
+        size: usize,
+        permit: OwnedSemaphorePermit,
+        write: impl FnOnce(&mut BatchBuilder),
     ) -> Delivery {
         self.append(shared, size, |batch, _| {
             let at = batch.builder.record_count();
-            batch.builder.push(record);
+            write(&mut batch.builder);
             match &mut batch.memory.permit {
                 Some(held) => held.merge(permit),
                 none => *none = Some(permit),

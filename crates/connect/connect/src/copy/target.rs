@@ -27,6 +27,7 @@ fn example(record: &Record) -> SinkRecord {
         record: record.clone(),
         offset: 0,
         original: Original::default(),
+        rows: Vec::new(),
     }
 }
 

@@ -342,6 +342,7 @@ fn record(task: &FileSourceTask, line: &str, position: u64) -> SourceRecord {
         source_partition: Arc::clone(&task.partition),
         source_offset: Arc::new(offset),
         happened_at: None,
+        rows: Vec::new(),
     }
 }
 

@@ -16,6 +16,13 @@ pub(super) struct Batch {
 }
 
 impl Batch {
+    pub(super) fn push(&mut self, record: SinkRecord) {
+        if let Some(last) = record.rows.last() {
+            self.has_read(&record.origin, last.offset);
+        }
+        self.records.push(record);
+    }
+
     pub(super) fn has_read(&mut self, origin: &TopicPartition, offset: i64) {
         match self.ends.get_mut(origin) {
             Some(end) => *end = offset + 1,

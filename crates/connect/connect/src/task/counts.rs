@@ -85,6 +85,11 @@ impl Counts {
         }
     }
 
+    /// Notes the rows of a record that went on.
+    pub(super) fn written_rows(&self, rows: usize) {
+        self.records_out.fetch_add(rows as u64, Ordering::Relaxed);
+    }
+
     pub(super) fn disconnected(&self) {
         *self.converge.lock() = None;
         if let Some(capture) = &*self.capture.lock() {

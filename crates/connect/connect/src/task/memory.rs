@@ -71,8 +71,12 @@ impl SourceMemory {
 
     pub(super) fn count(&mut self, written: &Written) {
         let parts = [&written.key, &written.value].into_iter().flatten();
-        self.polled_records += 1;
-        self.polled_bytes += parts.map(|part| part.len()).sum::<usize>();
+        self.count_all(1, parts.map(|part| part.len()).sum());
+    }
+
+    pub(super) fn count_all(&mut self, records: usize, bytes: usize) {
+        self.polled_records += records;
+        self.polled_bytes += bytes;
     }
 
     /// When an idle source gives its memory back.

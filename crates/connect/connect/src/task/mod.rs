@@ -25,6 +25,7 @@ mod recovered;
 mod replay;
 mod reporter;
 mod resync;
+mod rows;
 mod schema_ids;
 mod sent;
 mod sink;

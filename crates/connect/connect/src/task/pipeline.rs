@@ -35,8 +35,8 @@ const EVENT_TRANSFORMS: [&str; 4] = [
 /// All transforms and converters of a task.
 pub(crate) struct Pipeline {
     steps: Vec<Step>,
-    key: Conversion,
-    value: Conversion,
+    pub(super) key: Conversion,
+    pub(super) value: Conversion,
     header: Conversion,
     last: LastHeaders,
     /// Set once a transform has had no effect on a record that it is meant for.
@@ -64,6 +64,7 @@ pub(crate) struct Conversion {
     rules: HashMap<SchemaId, Arc<ParsedSchema>>,
     read_rules: SinkRules,
     versions: Option<SubjectVersions>,
+    is_copy: bool,
 }
 
 /// A record as a producer takes it.
@@ -106,6 +107,10 @@ impl Pipeline {
             }
             None => Ok(()),
         }
+    }
+
+    pub(super) fn has_transforms(&self) -> bool {
+        !self.steps.is_empty()
     }
 
     /// Applies the transforms; `None` if one of them drops the record.
@@ -355,6 +360,16 @@ impl Conversion {
         Err(self.failure(
             "the converter made too many Schema Registry requests for one record".to_owned(),
         ))
+    }
+
+    /// The converter itself, unless a schema has rules for writers.
+    pub(super) fn plain(&mut self) -> Option<&mut dyn Converter> {
+        if self.rules.is_empty() { Some(&mut *self.converter) } else { None }
+    }
+
+    /// Whether the values with the schema of one that was just read have no rules for readers.
+    pub(super) fn reads_as_stored(&self, topic: &str, value: &[u8]) -> bool {
+        self.read_rules.has_none(topic, value)
     }
 
     fn apply_rules(&self, bytes: Bytes) -> Result<Bytes, Failure> {

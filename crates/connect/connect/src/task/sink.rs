@@ -218,7 +218,7 @@ impl<'a> SinkRun<'a> {
                 commit_due = commit_due.min(env.now() + COPY_COMMIT_DELAY);
             }
             self.positions.note(&records);
-            let mut batch = self.convert(records).await?;
+            let mut batch = self.convert(records, task.takes_rows()).await?;
             super::distortions::screen(task, &*self.errors, &mut batch.records)?;
             if let Some(resync) = &mut self.resync {
                 resync.filter(&mut batch.records);
@@ -401,12 +401,13 @@ impl<'a> SinkRun<'a> {
     pub(super) async fn convert(
         &mut self,
         mut records: Vec<ConsumedRecord>,
+        takes_rows: bool,
     ) -> Result<Batch, Error> {
-        let converted = Vec::with_capacity(records.len());
+        let converted = Vec::with_capacity(if takes_rows { 0 } else { records.len() });
         let mut batch = Batch { records: converted, ends: BTreeMap::new(), interruption: None };
         let mut noted: Option<Arc<str>> = None;
-        for index in 0..records.len() {
-            let record = &mut records[index];
+        let mut index = 0;
+        while let Some(record) = records.get_mut(index) {
             let Some(origin) = self.opened.get(&(record.topic.clone(), record.partition)).cloned()
             else {
                 self.rewind(&records[index..]);
@@ -416,14 +417,7 @@ impl<'a> SinkRun<'a> {
                 self.context.uses(&origin.topic).await;
                 noted = Some(Arc::clone(&origin.topic));
             }
-            let before = batch.records.last().map(|it| &it.original);
-            let headers = record.headers.drain(..).enumerate();
-            let headers = headers.map(|(at, it)| (header_name(&it.key, before, at), it.value));
-            let original = Original {
-                key: record.key.take(),
-                value: record.value.take(),
-                headers: headers.collect(),
-            };
+            let original = take_original(record, batch.records.last().map(|it| &it.original));
             let place = (record.partition, record.timestamp);
             let found = self
                 .pipeline
@@ -438,27 +432,30 @@ impl<'a> SinkRun<'a> {
             batch.has_read(&origin, record.offset);
             match found {
                 Ok(Some(read)) => {
-                    batch.records.push(SinkRecord {
-                        record: read,
-                        origin,
-                        offset: record.offset,
-                        original,
-                    });
+                    let offset = record.offset;
+                    let mut first =
+                        SinkRecord { record: read, origin, offset, original, rows: Vec::new() };
+                    if takes_rows {
+                        let rows = self.pipeline.read_rows(&first, &mut records[index + 1..]);
+                        first.rows = rows.unwrap_or_default();
+                    }
+                    index += first.rows.len();
+                    batch.push(first);
                 }
                 Ok(None) => {}
                 Err(failure)
                     if failure.cause == Cause::Record && is_announced_delete(&original) => {}
                 Err(failure) => {
-                    let timestamp = Some(record.timestamp).filter(|timestamp| *timestamp >= 0);
                     let letter = FailedRecord {
                         origin: &origin,
                         offset: record.offset,
-                        timestamp,
+                        timestamp: Some(record.timestamp).filter(|timestamp| *timestamp >= 0),
                         original: &original,
                     };
                     self.errors.skip(&failure, Subject::Consumed(letter)).await?;
                 }
             }
+            index += 1;
         }
         self.report_pipeline();
         Ok(batch)
@@ -523,12 +520,19 @@ impl<'a> SinkRun<'a> {
         self.context.counts.call_times.record_ms(self.context.env.now() - began, now);
         for record in &records {
             self.context.counts.written(record.record.timestamp, || now);
+            self.context.counts.written_rows(record.rows.len());
         }
         // Others may have got a partition while the sink was away; they read it again.
         let is_ours = |at: &TopicPartition| self.opened.get(&by_name(at)) == Some(at);
         self.put.extend(ends.into_iter().filter(|(partition, _)| is_ours(partition)));
         Ok(true)
     }
+}
+
+fn take_original(record: &mut ConsumedRecord, before: Option<&Original>) -> Original {
+    let headers = record.headers.drain(..).enumerate();
+    let headers = headers.map(|(at, it)| (header_name(&it.key, before, at), it.value)).collect();
+    Original { key: record.key.take(), value: record.value.take(), headers }
 }
 
 /// Shares the name with the record `before`, which most often has it at the same place.

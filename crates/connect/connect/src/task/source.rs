@@ -321,7 +321,8 @@ impl SourceRun<'_> {
             context.goes_on().await;
         }
         let now_ms = context.env.clock().wall_ms();
-        context.counts.polled(records.iter().filter(|it| self.is_shown(it)).count(), now_ms);
+        let shown = records.iter().filter(|it| self.is_shown(it));
+        context.counts.polled(shown.map(SourceRecord::count).sum(), now_ms);
         context.counts.call_times.record_ms(poll_time, now_ms);
         context.counts.verification.versions.observe(&records);
         Box::pin(self.check_offsets(task, &records)).await?;
@@ -370,44 +371,55 @@ impl SourceRun<'_> {
             transactions.has_part = true;
         }
         for source_record in records {
-            if source_record.is_checkpoint() {
-                self.sent.push((source_record.source_partition, source_record.source_offset), None);
-                continue;
-            }
-            let is_shown = self.is_shown(&source_record);
-            let SourceRecord { mut record, source_partition, source_offset, happened_at } =
-                source_record;
-            self.note_record(&record).await?;
-            self.rejected.correct_counts(&mut record);
-            let marked = self.mark(&mut record);
-            let topic = Arc::clone(&record.topic);
-            let is_counted = self.rejected.is_enabled() && is_counted(&record);
-            let sending = match marked {
-                Marked::Event(header) => self.write(record, header).await?,
-                Marked::Boundary(written) => self.produce(&record, written).await?,
-                Marked::LeftOut => Sending::LeftOut,
+            let goes_on = if source_record.rows.is_empty() {
+                self.send_record(source_record).await?
+            } else {
+                Box::pin(self.send_rows(source_record)).await?
             };
-            let delivery = match sending {
-                Sending::Sent(delivery) => Some((topic, delivery)),
-                Sending::LeftOut => None,
-                Sending::Failed(failure) if self.rejected.park(&topic, &failure, is_counted) => {
-                    None
-                }
-                Sending::Failed(failure) => {
-                    self.errors.skip(&failure, Subject::Polled(&source_offset)).await?;
-                    None
-                }
-                Sending::Stopped => return Ok(()),
-            };
-            if is_shown {
-                self.context.counts.written(happened_at, || self.context.env.clock().wall_ms());
+            if !goes_on {
+                return Ok(());
             }
-            self.sent.push((source_partition, source_offset), delivery);
         }
         if let Some(transactions) = &mut self.transactions {
             transactions.has_part = false;
         }
         Ok(())
+    }
+
+    /// Sends a record that has no rows. Returns false if the task has to stop.
+    pub(super) async fn send_record(&mut self, source_record: SourceRecord) -> Result<bool, Error> {
+        if source_record.is_checkpoint() {
+            self.sent.push((source_record.source_partition, source_record.source_offset), None);
+            return Ok(true);
+        }
+        let is_shown = self.is_shown(&source_record);
+        let SourceRecord { mut record, source_partition, source_offset, happened_at, .. } =
+            source_record;
+        self.note_record(&record).await?;
+        self.rejected.correct_counts(&mut record);
+        let marked = self.mark(&mut record);
+        let topic = Arc::clone(&record.topic);
+        let is_counted = self.rejected.is_enabled() && is_counted(&record);
+        let sending = match marked {
+            Marked::Event(header) => self.write(record, header).await?,
+            Marked::Boundary(written) => self.produce(&record, written).await?,
+            Marked::LeftOut => Sending::LeftOut,
+        };
+        let delivery = match sending {
+            Sending::Sent(delivery) => Some((topic, delivery)),
+            Sending::LeftOut => None,
+            Sending::Failed(failure) if self.rejected.park(&topic, &failure, is_counted) => None,
+            Sending::Failed(failure) => {
+                self.errors.skip(&failure, Subject::Polled(&source_offset)).await?;
+                None
+            }
+            Sending::Stopped => return Ok(false),
+        };
+        if is_shown {
+            self.context.counts.written(happened_at, || self.context.env.clock().wall_ms());
+        }
+        self.sent.push((source_partition, source_offset), delivery);
+        Ok(true)
     }
 
     /// Transforms, converts and sends a record.

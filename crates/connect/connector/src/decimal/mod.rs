@@ -70,22 +70,28 @@ impl Decimal {
 
     /// All digits without an exponent, as `BigDecimal.toPlainString`.
     pub fn plain(&self) -> String {
-        let (sign, mut digits) = self.digits();
-        if self.scale <= 0 {
-            if digits != "0" {
-                digits.extend(std::iter::repeat_n('0', self.scale.unsigned_abs() as usize));
-            }
-            return format!("{sign}{digits}");
-        }
+        let (sign, mut text) = self.digits();
         let scale = self.scale.unsigned_abs() as usize;
-        let digits = format!("{}{digits}", "0".repeat((scale + 1).saturating_sub(digits.len())));
-        let (whole, fraction) = digits.split_at(digits.len() - scale);
-        format!("{sign}{whole}.{fraction}")
+        if self.scale > 0 {
+            if text.len() <= scale {
+                text.insert_str(0, &"0".repeat(scale + 1 - text.len()));
+            }
+            text.insert(text.len() - scale, '.');
+        } else if text != "0" {
+            text.extend(std::iter::repeat_n('0', scale));
+        }
+        text.insert_str(0, sign);
+        text
     }
 
     fn digits(&self) -> (&'static str, String) {
         let sign = if self.unscaled.sign() == Sign::Minus { "-" } else { "" };
-        (sign, self.unscaled.magnitude().to_string())
+        let magnitude = self.unscaled.magnitude();
+        let Ok(small) = u64::try_from(magnitude) else { return (sign, magnitude.to_string()) };
+        // With room for a sign and a point.
+        let mut digits = String::with_capacity(24);
+        crate::logical::time::push_digits(&mut digits, small, 1);
+        (sign, digits)
     }
 }
 

@@ -9,6 +9,18 @@ use crate::{Decimal, Kind, Schema, Value, logical};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fill(pub Value);
 
+impl Fill {
+    /// Returns the JSON form of a value.
+    pub fn text(value: &Value) -> String {
+        write(value).to_string()
+    }
+
+    /// Reads what [`Fill::text`] has written.
+    pub fn parse(text: &str) -> Option<Value> {
+        read(&serde_json::from_str(text).ok()?)
+    }
+}
+
 impl Serialize for Fill {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         write(&self.0).serialize(serializer)

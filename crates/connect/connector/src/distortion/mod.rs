@@ -7,7 +7,7 @@
 mod placeholder;
 mod table;
 
-pub use self::placeholder::{Placeholder, Placeholders, SUPERSEDED, unavailable_columns};
+pub use self::placeholder::{Placeholder, Placeholders, SUPERSEDED, is_in, unavailable_columns};
 pub use self::table::{Distortion, Rule};
 use crate::{Error, Refused, Setting, SettingError, Settings, Warnings};
 

@@ -92,8 +92,8 @@ fn columns(row: &Data) -> Vec<(&str, &Value)> {
     }
 }
 
-/// A transform may have nested the row.
-fn is_in(value: &Value) -> bool {
+/// Whether a row has the placeholder. A transform may have nested the row.
+pub fn is_in(value: &Value) -> bool {
     match value {
         Value::Struct(values) => values.iter().any(is_in),
         Value::Map(pairs) => is_unavailable(value) || pairs.iter().any(|(_, value)| is_in(value)),

@@ -76,36 +76,89 @@ fn digits(text: &mut &str, count: std::ops::RangeInclusive<usize>) -> Option<i12
     let length = text.bytes().take(*count.end()).take_while(u8::is_ascii_digit).count();
     let (number, rest) = text.split_at(length);
     *text = rest;
-    number.parse().ok().filter(|_| count.contains(&length))
+    let number = number.bytes().fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0'));
+    count.contains(&length).then_some(number.into())
 }
 
 fn sixtieth(text: &mut &str) -> Option<i128> {
     digits(text, 2..=2).filter(|number| *number < 60)
 }
 
-/// `2020-01-02`. The year before 1 is 0, and earlier ones have a sign.
-pub fn format_date(days: i64) -> String {
-    let (year, month, day) = calendar::date(days);
-    format!("{}{:04}-{month:02}-{day:02}", if year < 0 { "-" } else { "" }, year.unsigned_abs())
+/// Appends a number with at least `width` digits, up to 20. That takes a tenth of the time of `write!`.
+pub fn push_digits(out: &mut String, mut number: u64, width: usize) {
+    let mut digits = [b'0'; 20];
+    let mut start = digits.len();
+    while number > 0 {
+        start -= 1;
+        digits[start] += (number % 10) as u8;
+        number /= 10;
+    }
+    let start = start.min(digits.len().saturating_sub(width));
+    out.extend(digits[start..].iter().map(|digit| char::from(digit & 0x7f)));
 }
 
-/// `[-]HH:MM:SS`, with no, six or nine fractional digits.
-pub fn format_time(nanos: i128) -> String {
-    let (seconds, fraction) = (nanos.abs() / SECOND, nanos.abs() % SECOND);
-    let sign = if nanos < 0 { "-" } else { "" };
-    let (hour, minute, second) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
-    match fraction {
-        0 => format!("{sign}{hour:02}:{minute:02}:{second:02}"),
-        _ if fraction % MICROSECOND == 0 => {
-            format!("{sign}{hour:02}:{minute:02}:{second:02}.{:06}", fraction / MICROSECOND)
-        }
-        _ => format!("{sign}{hour:02}:{minute:02}:{second:02}.{fraction:09}"),
+/// Appends `2020-01-02`. The year before 1 is 0, and earlier ones have a sign.
+pub fn push_date(out: &mut String, days: i64) {
+    let (year, month, day) = calendar::date(days);
+    if year < 0 {
+        out.push('-');
     }
+    push_digits(out, year.unsigned_abs(), 4);
+    for part in [month, day] {
+        out.push('-');
+        push_digits(out, part.unsigned_abs(), 2);
+    }
+}
+
+/// Appends `HH:MM:SS`.
+pub fn push_seconds(out: &mut String, seconds: u64) {
+    push_digits(out, seconds / 3_600, 2);
+    for part in [seconds / 60 % 60, seconds % 60] {
+        out.push(':');
+        push_digits(out, part, 2);
+    }
+}
+
+/// Appends `[-]HH:MM:SS`, with no, six or nine fractional digits.
+pub fn push_time(out: &mut String, nanos: i128) {
+    if nanos < 0 {
+        out.push('-');
+    }
+    // Times have at most 64 bits of milliseconds.
+    let seconds = nanos.abs() / SECOND;
+    let fraction = (nanos.abs() - seconds * SECOND) as u64;
+    push_seconds(out, seconds as u64);
+    if fraction > 0 {
+        out.push('.');
+        if fraction.is_multiple_of(1_000) {
+            push_digits(out, fraction / 1_000, 6);
+        } else {
+            push_digits(out, fraction, 9);
+        }
+    }
+}
+
+/// As [`push_date`].
+pub fn format_date(days: i64) -> String {
+    let mut text = String::with_capacity(32);
+    push_date(&mut text, days);
+    text
+}
+
+/// As [`push_time`].
+pub fn format_time(nanos: i128) -> String {
+    let mut text = String::with_capacity(24);
+    push_time(&mut text, nanos);
+    text
 }
 
 /// Date and time with a space between them.
 pub fn format_timestamp(nanos: i128) -> String {
-    format!("{} {}", format_date(days(nanos)), format_time(nanos.rem_euclid(DAY)))
+    let days = days(nanos);
+    let mut text = format_date(days);
+    text.push(' ');
+    push_time(&mut text, nanos - i128::from(days) * DAY);
+    text
 }
 
 /// The day of a timestamp.

@@ -52,8 +52,16 @@ mod tests {
                 timestamp: Some(timestamp),
             };
             let origin = TopicPartition { topic: "t".into(), partition, topic_id: None };
-            times
-                .next(&SinkRecord { record, origin, offset: 0, original: Original::default() }, 100)
+            times.next(
+                &SinkRecord {
+                    record,
+                    origin,
+                    offset: 0,
+                    original: Original::default(),
+                    rows: Vec::new(),
+                },
+                100,
+            )
         };
         assert_eq!([next(0, 5), next(0, 5), next(0, 4)], [5_999, 6_000, 6_001]);
         assert_eq!([next(1, 1), next(0, 9)], [1_999, 9_000]);

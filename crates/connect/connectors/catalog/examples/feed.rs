@@ -151,5 +151,6 @@ fn record(converter: &mut dyn Converter, line: &Value) -> Done<SinkRecord> {
         origin: TopicPartition { topic, partition, topic_id: None },
         offset: line["offset"].as_i64().ok_or("no offset")?,
         original: Original::default(),
+        rows: Vec::new(),
     })
 }

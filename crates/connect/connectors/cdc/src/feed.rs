@@ -295,9 +295,13 @@ impl<P: SourcePosition> Feed<P> {
                 (Arc::clone(&self.partition), Arc::clone(&self.offset));
             let happened_at = Some(event.happened_at);
             records.push(match event.record {
-                Some(record) => {
-                    SourceRecord { record, source_partition, source_offset, happened_at }
-                }
+                Some(record) => SourceRecord {
+                    record,
+                    source_partition,
+                    source_offset,
+                    happened_at,
+                    rows: Vec::new(),
+                },
                 None => SourceRecord::checkpoint(source_partition, source_offset),
             });
         }

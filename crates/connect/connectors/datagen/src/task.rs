@@ -151,6 +151,7 @@ impl Task {
                 next.into_iter().map(|(name, it)| (name.to_owned(), it.into())).collect(),
             ),
             happened_at: None,
+            rows: Vec::new(),
         }
     }
 }

@@ -124,7 +124,13 @@ impl Task {
         let (source_partition, source_offset) = self.place(partition, offset);
         let topic = Arc::clone(&self.topic);
         let record = Record { topic, partition: None, key, value, headers, timestamp };
-        Ok(SourceRecord { record, source_partition, source_offset, happened_at: timestamp })
+        Ok(SourceRecord {
+            record,
+            source_partition,
+            source_offset,
+            happened_at: timestamp,
+            rows: Vec::new(),
+        })
     }
 
     fn place(

@@ -77,7 +77,7 @@ fn record(offset: i64, value: Data) -> SinkRecord {
     let origin = TopicPartition { topic: "t".into(), partition: 0, topic_id: None };
     let (topic, partition, headers) = ("t".into(), Some(0), Vec::new());
     let record = Record { topic, partition, key: Data::NULL, value, headers, timestamp: Some(1) };
-    SinkRecord { record, origin, offset, original: Original::default() }
+    SinkRecord { record, origin, offset, original: Original::default(), rows: Vec::new() }
 }
 
 #[test]

@@ -577,8 +577,13 @@ mod tests {
             headers: Vec::new(),
             timestamp: None,
         };
-        let record =
-            SinkRecord { record, origin, offset: 0, original: connector::Original::default() };
+        let record = SinkRecord {
+            record,
+            origin,
+            offset: 0,
+            original: connector::Original::default(),
+            rows: Vec::new(),
+        };
         Reader::new(Arc::new(config)).read(&record, 0)
     }
 

@@ -88,6 +88,7 @@ fn record(offset: i64, key: Data, value: Data) -> SinkRecord {
         origin: TopicPartition { topic: "orders".into(), partition: 0, topic_id: None },
         offset,
         original: Original::default(),
+        rows: Vec::new(),
     }
 }
 

@@ -103,7 +103,7 @@ fn internal_record(
         timestamp: Some(now_ms),
     };
     let (source_partition, source_offset) = (object(source_partition), source_offset(0));
-    SourceRecord { record, source_partition, source_offset, happened_at: None }
+    SourceRecord { record, source_partition, source_offset, happened_at: None, rows: Vec::new() }
 }
 
 pub(crate) fn object(value: serde_json::Value) -> Arc<JsonObject> {

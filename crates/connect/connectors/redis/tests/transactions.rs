@@ -153,6 +153,7 @@ fn record(offset: i64, key: Value, value: Value) -> SinkRecord {
         origin: place(),
         offset,
         original: Original::default(),
+        rows: Vec::new(),
     }
 }
 

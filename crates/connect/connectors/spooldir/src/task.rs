@@ -320,6 +320,7 @@ impl Task {
             source_partition: Arc::clone(&input.partition),
             source_offset: Arc::clone(&input.offset),
             happened_at: None,
+            rows: Vec::new(),
         }
     }
 

@@ -30,7 +30,16 @@ impl Row {
         };
         let SinkRecord { origin, offset, original, .. } = record;
         let (origin, original) = (origin.clone(), original.clone());
-        Row { record: SinkRecord { record: bare, origin, offset: *offset, original }, text }
+        Row {
+            record: SinkRecord {
+                record: bare,
+                origin,
+                offset: *offset,
+                original,
+                rows: Vec::new(),
+            },
+            text,
+        }
     }
 }
 

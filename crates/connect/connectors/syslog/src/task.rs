@@ -93,6 +93,7 @@ impl SourceTask for Task {
                 source_partition: Arc::clone(&self.partition),
                 source_offset: Arc::clone(&offset),
                 happened_at,
+                rows: Vec::new(),
             }
         });
         Ok(records.collect())

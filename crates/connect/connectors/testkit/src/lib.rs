@@ -197,5 +197,6 @@ pub fn record(topic: &str, offset: i64, value: &str) -> SinkRecord {
         origin: TopicPartition { topic, partition: 0, topic_id: None },
         offset,
         original: Original::default(),
+        rows: Vec::new(),
     }
 }

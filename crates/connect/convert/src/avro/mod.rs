@@ -3,9 +3,11 @@
 
 mod binary;
 mod latest;
+mod names;
 mod payload;
 mod read_schema;
 mod recursion;
+mod template;
 mod write_schema;
 
 use std::collections::HashMap;
@@ -22,6 +24,7 @@ use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, Sc
 use latest::Latest;
 pub(crate) use payload::payload;
 use read_schema::Node;
+pub use template::Template;
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "io.confluent.connect.avro.AvroConverter",
@@ -38,6 +41,7 @@ pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
         SCRUB,
         ENHANCED,
         LOGICAL_TYPES,
+        LOSSLESS,
     ],
     compat: crate::registry_compat::REGISTRY,
     make,
@@ -66,6 +70,13 @@ const LOGICAL_TYPES: Setting = Setting::boolean(
 )
 .default("false");
 
+const LOSSLESS: Setting = Setting::boolean(
+    "lossless",
+    "Whether any schema is written as valid Avro that this converter reads back unchanged. A name \
+     that Avro forbids is escaped, and properties keep the original and what else Avro cannot hold.",
+)
+.default("false");
+
 /// How schemas and data are written and read.
 #[derive(Clone, Copy, Debug)]
 struct Options {
@@ -73,6 +84,7 @@ struct Options {
     replace_null: bool,
     scrub: bool,
     enhanced: bool,
+    lossless: bool,
 }
 
 /// Encodes data with the Avro schema that follows from its own.
@@ -89,7 +101,13 @@ struct Derived {
 impl AvroEncoder {
     /// `meta_data` is `connect.meta.data`. An optional value that is null stays null.
     pub fn new(meta_data: bool) -> Self {
-        let options = Options { meta_data, replace_null: false, scrub: false, enhanced: false };
+        let options = Options {
+            meta_data,
+            replace_null: false,
+            scrub: false,
+            enhanced: false,
+            lossless: false,
+        };
         AvroEncoder { options, derived: Compiled::default() }
     }
 
@@ -133,10 +151,12 @@ struct AvroConverter {
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
     let uses_latest = settings.boolean(&LATEST)? && !settings.boolean(&REGISTER)?;
     let is_strict = settings.boolean(&STRICT)?;
+    let lossless = settings.boolean(&LOSSLESS)?;
     let options = Options {
-        meta_data: settings.boolean(&META_DATA)?,
+        lossless,
+        meta_data: settings.boolean(&META_DATA)? || lossless,
         replace_null: !settings.boolean(&IGNORE_DEFAULTS)?,
-        scrub: settings.boolean(&SCRUB)?,
+        scrub: settings.boolean(&SCRUB)? && !lossless,
         enhanced: settings.boolean(&ENHANCED)?,
     };
     Ok(Box::new(AvroConverter {
@@ -177,6 +197,22 @@ impl Converter for AvroConverter {
         let (node, frame) = self.registered.known(&self.known, topic, (bytes, header))?;
         let value = node.read(&bytes.slice_ref(frame.payload()))?;
         Ok(Data::new(Arc::clone(&node.schema), value))
+    }
+
+    fn write_template(&mut self, data: &Data, bytes: &Bytes, field: usize) -> Option<Template> {
+        let derived = self.encoder.derive(data).ok().flatten().filter(|_| self.latest.is_none())?;
+        Template::new(&derived.node, Some(self.encoder.options), &data.value, bytes, field)
+    }
+
+    fn read_template(
+        &mut self,
+        topic: &str,
+        data: &Data,
+        bytes: &Bytes,
+        field: usize,
+    ) -> Option<Template> {
+        let (node, _) = self.registered.known(&self.known, topic, (bytes, None)).ok()?;
+        Template::new(&node, None, &data.value, bytes, field)
     }
 
     fn learn(&mut self, response: SchemaResponse) -> Result<(), Error> {

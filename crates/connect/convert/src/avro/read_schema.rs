@@ -6,9 +6,11 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use connector::definition::Fill;
 use connector::{Field, Kind, Schema, Value, logical};
 use schema::json::{Dialect, Json, Value as JsonValue, read as read_json};
 
+use super::names::FIELD_NAME;
 use super::recursion::{Records, Recursion};
 use crate::{Error, table};
 
@@ -16,6 +18,8 @@ const DEFAULT_NAME: &str = "io.confluent.connect.avro.ConnectDefault";
 pub(super) const ENUM: &str = "io.confluent.connect.avro.Enum";
 pub(super) const UNION: &str = "io.confluent.connect.avro.Union";
 pub(super) const FIXED_SIZE: &str = "connect.fixed.size";
+/// The property with a default for which Avro has no notation, as a [`Fill`].
+pub(super) const DEFAULT: &str = "ottla.default";
 const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
 /// Each use of a named type is a copy, so a short schema can grow exponentially.
 const COPIED_MAX: usize = 1_000_000;
@@ -233,7 +237,8 @@ impl Names {
         let (mut fields, mut nodes) = (Vec::new(), Vec::new());
         for json in listed {
             let name = json
-                .get("name")
+                .get(FIELD_NAME)
+                .or_else(|| json.get("name"))
                 .and_then(Json::as_text)
                 .ok_or_else(|| wrong("a field has no name"))?;
             let mut node = self.inner(json, "type", &space)?;
@@ -395,7 +400,8 @@ fn with_details(mut node: Node, json: &Json) -> Result<Node, Error> {
             .ok_or_else(|| wrong("connect.parameters must have only string values"))?;
         schema.parameters.insert(name.clone(), value.to_owned());
     }
-    if let Some(default) = json.get("connect.default").and_then(|json| default_of(&node, json)) {
+    let default = json.get("connect.default").and_then(|json| default_of(&node, json));
+    if let Some(default) = default.or_else(|| Fill::parse(text(DEFAULT)?)) {
         Arc::make_mut(&mut node.schema).default = Some(default);
     }
     Ok(node)

@@ -125,8 +125,13 @@ fn names_enums_and_defaults_follow_the_settings() {
         (false, r#""name":"1 ä-b""#, &[2, b'Y', 0, 10][..]),
         (true, r#""name":"x1__C3_A4_b""#, &[2, 2]),
     ] {
-        let options =
-            Options { meta_data: true, replace_null: !is_on, scrub: is_on, enhanced: is_on };
+        let options = Options {
+            meta_data: true,
+            replace_null: !is_on,
+            scrub: is_on,
+            enhanced: is_on,
+            lossless: false,
+        };
         let written = write_schema::write(&node.schema, options).expect("a schema");
         assert!(written.contains(part), "{written}");
         assert_eq!(written.contains(r#"{"type":"enum","name":"Kind","symbols":["X","Y"]"#), is_on);
@@ -164,4 +169,91 @@ fn a_derived_union_takes_one_member_and_bytes_in_a_file_have_a_length() {
         assert_eq!(encode(union, Value::Struct(members)), bytes);
     }
     assert_eq!(encode(r#""bytes""#, byte()), Some(vec![2, 9]));
+}
+
+/// Has a converter write and read a value. Returns its schema's text, its bytes, and what was read.
+fn round_trip(converter: &mut dyn Converter, data: &Data) -> (String, Bytes, Data) {
+    let mut text = String::new();
+    let mut learn = |converter: &mut dyn Converter, error: Error| {
+        let Error::Missing(request) = error else { panic!("{error}") };
+        if let SchemaRequest::Id { schema, .. } = &*request {
+            text.clone_from(schema);
+        }
+        let response = SchemaResponse {
+            request: *request,
+            id: 7,
+            schema_type: SchemaType::Avro,
+            schema: text.clone(),
+            references: Vec::new(),
+        };
+        converter.learn(response).unwrap();
+    };
+    let missing = converter.write("t", data).unwrap_err();
+    learn(converter, missing);
+    let bytes = converter.write("t", data).unwrap().unwrap();
+    let missing = converter.read("t", Some(&bytes)).unwrap_err();
+    learn(converter, missing);
+    let read = converter.read("t", Some(&bytes)).unwrap();
+    (text, bytes, read)
+}
+
+#[test]
+fn a_lossless_schema_is_valid_and_comes_back_unchanged() {
+    let number = || Schema::new(Kind::Int32).optional();
+    let variable = |column: &str| {
+        Schema::of_fields([("scale", number())]).named("io.Variable").parameter("column", column)
+    };
+    let hundreds = Schema::new(Kind::Bytes).named(logical::DECIMAL).version(1);
+    let one = || Value::Array(vec![Value::Int32(1), Value::Null]);
+    let schema = Schema::of_fields([
+        ("a b", number()),
+        ("a_u0020b", number()),
+        ("1ä", Schema::new(Kind::Float64).optional().default_value(Value::Float64(f64::NAN))),
+        ("list", Schema::new(Kind::Array(number().into())).optional().default_value(one())),
+        ("x", variable("x").optional()),
+        ("y", variable("y").optional()),
+        ("hundreds", hundreds.parameter("scale", "-2").optional()),
+    ]);
+    let mut values = vec![Value::Null; 7];
+    values[0] = Value::Int32(5);
+    values[3] = one();
+    let data = Data::new(Arc::new(schema.named("my-shop.2024..Value")), Value::Struct(values));
+
+    let settings = Settings::from(BTreeMap::from([("lossless".to_owned(), "true".to_owned())]));
+    let (text, _, read) = round_trip(&mut *make(&settings, Side::Value).unwrap(), &data);
+    assert!(read.schema.unwrap().is_identical(data.schema.as_ref().unwrap()), "{text}");
+    assert_eq!(read.value, data.value);
+    for part in [
+        r#""namespace":"my_u002dshop._u0032024._""#,
+        r#""name":"a_u0020b_","type":["null","int"],"default":null,"ottla.name":"a b""#,
+        r#""name":"_u0031_u00e4""#,
+    ] {
+        assert!(text.contains(part), "{part} in {text}");
+    }
+    assert!(!text.contains("logicalType") && !text.contains("connect.default"), "{text}");
+}
+
+#[test]
+fn a_template_has_the_bytes_and_values_of_its_converter() {
+    let mut converter = converter();
+    let (_, bytes, read) = round_trip(&mut *converter, &order());
+    let writer = converter.write_template(&order(), &bytes, 2).unwrap();
+    let reader = converter.read_template("t", &read, &bytes, 2).unwrap();
+    let mut changed = |index: usize, value: &Value| {
+        let mut data = order();
+        let Value::Struct(fields) = &mut data.value else { panic!("an order is a struct") };
+        fields[index] = value.clone();
+        converter.write("t", &data).unwrap().unwrap()
+    };
+    for tags in [Value::Null, Value::Array(vec![Value::text("other")])] {
+        let mut written = Vec::new();
+        writer.write(&tags, &mut written).unwrap();
+        assert_eq!(written, changed(2, &tags));
+        assert_eq!(reader.read(&written.into()), Some(tags));
+    }
+    assert_eq!(reader.read(&changed(0, &Value::Int8(1))), None);
+    assert_eq!(reader.read(&changed(3, &Value::Int64(1))), None);
+    for end in 0..bytes.len() {
+        assert_eq!(reader.read(&bytes.slice(..end)), None);
+    }
 }

@@ -6,11 +6,13 @@ use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 use std::sync::{Arc, LazyLock};
 
+use connector::definition::Fill;
 use connector::{Kind, Schema, Value, logical};
 use schema::json::{write_f64, write_text};
 
 use super::Options;
-use super::read_schema::{ENUM, FIXED_SIZE, Form, Node, UNION, simple};
+use super::names::{self, FIELD_NAME};
+use super::read_schema::{DEFAULT, ENUM, FIXED_SIZE, Form, Node, UNION, simple};
 use crate::Error;
 use crate::text::plain;
 
@@ -110,7 +112,9 @@ fn is_map_key(key: &Schema) -> bool {
 
 /// The name of a record or an enum in Avro.
 pub(super) fn full_name(name: &str, options: Options) -> Cow<'_, str> {
-    if options.scrub {
+    if options.lossless {
+        name.split('.').map(names::escaped).collect::<Vec<_>>().join(".").into()
+    } else if options.scrub {
         name.split('.').map(scrubbed).collect::<Vec<_>>().join(".").into()
     } else {
         name.into()
@@ -131,6 +135,23 @@ pub(super) fn scrubbed(name: &str) -> String {
         }
     }
     out
+}
+
+/// Whether Avro has a notation for a default that all its parsers accept.
+fn has_notation(default: &Value) -> bool {
+    match default {
+        Value::Float32(number) => number.is_finite(),
+        Value::Float64(number) => number.is_finite(),
+        Value::Array(values) => values.is_empty(),
+        Value::Map(pairs) => pairs.is_empty(),
+        Value::Struct(_) => false,
+        _ => true,
+    }
+}
+
+/// Whether two schemas differ in no more than being optional.
+fn is_same_type(one: &Schema, other: &Schema) -> bool {
+    Schema { optional: other.optional, ..one.clone() }.is_identical(other)
 }
 
 struct Writer {
@@ -212,9 +233,9 @@ impl Writer {
             let _ = write!(self.out, ",\"namespace\":\"{NAMESPACE}\"");
         }
         self.out.push_str(",\"fields\":[");
-        self.field("key", key, NAMESPACE, level + 1)?;
+        self.field(["key"; 2], key, NAMESPACE, level + 1)?;
         self.out.push(',');
-        self.field("value", value, NAMESPACE, level + 1)?;
+        self.field(["value"; 2], value, NAMESPACE, level + 1)?;
         // Under another name, readers know an entry by this property.
         self.out.push_str(if number.is_empty() {
             "]}"
@@ -279,7 +300,12 @@ impl Writer {
         let own_space = wanted.rsplit_once('.').map_or("", |(own_space, _)| own_space);
         // Within a namespace, there is no way to refer to a type without one.
         let is_unreachable = own_space.is_empty() && !space.is_empty();
+        let is_lossless = self.options.lossless;
         let differs = |other: &Schema| {
+            // A reference has no properties, so a column would get those of an earlier one.
+            if is_lossless {
+                return is_unreachable || !is_same_type(other, schema);
+            }
             let is_record = matches!(schema.kind, Kind::Struct(_));
             is_unreachable
                 || other.kind != schema.kind
@@ -339,9 +365,11 @@ impl Writer {
         let full = self.name_or_default(schema.name.as_deref());
         let Some(own_space) = self.begin("record", &full, schema, space) else { return Ok(()) };
         self.out.push_str(",\"fields\":[");
+        let escaped = self.options.lossless.then(|| names::of_fields(schema.fields()));
         for (at, field) in schema.fields().iter().enumerate() {
             self.out.push_str(if at > 0 { "," } else { "" });
-            self.field(&field.name, &field.schema, own_space, level + 1)?;
+            let name = escaped.as_ref().map_or(&*field.name, |names| &*names[at]);
+            self.field([name, &field.name], &field.schema, own_space, level + 1)?;
         }
         self.out.push(']');
         self.end(schema, None)
@@ -349,7 +377,7 @@ impl Writer {
 
     fn field(
         &mut self,
-        name: &str,
+        [name, original]: [&str; 2],
         schema: &Schema,
         space: &str,
         level: usize,
@@ -362,6 +390,7 @@ impl Writer {
         self.out.push_str(",\"type\":");
         self.schema(schema, space, level)?;
         match &schema.default {
+            Some(default) if self.is_property(default) => {}
             Some(default) => {
                 self.out.push_str(",\"default\":");
                 self.default(schema, default)?;
@@ -369,13 +398,22 @@ impl Writer {
             None if schema.optional => self.out.push_str(",\"default\":null"),
             None => {}
         }
+        if name != original {
+            let _ = write!(self.out, ",\"{FIELD_NAME}\":");
+            write_text(&mut self.out, original);
+        }
         self.out.push('}');
         Ok(())
     }
 
+    /// Whether a default is only in the property [`DEFAULT`].
+    fn is_property(&self, default: &Value) -> bool {
+        self.options.lossless && !has_notation(default)
+    }
+
     /// Appends what Kafka Connect knows beyond Avro, and closes the schema.
     fn end(&mut self, schema: &Schema, connect_type: Option<&str>) -> Result<(), Error> {
-        let is_decimal = schema.is(logical::DECIMAL);
+        let mut is_decimal = schema.is(logical::DECIMAL);
         if is_decimal {
             let number = |name: &str, default: &str| -> Result<i32, Error> {
                 let text = schema.parameters.get(name).map_or(default, String::as_str);
@@ -386,7 +424,11 @@ impl Writer {
                 })
             };
             let (scale, precision) = (number("scale", "0")?, number(PRECISION, PRECISION_DEFAULT)?);
-            let _ = write!(self.out, ",\"scale\":{scale},\"precision\":{precision}");
+            // PostgreSQL has other scales too, and some parsers reject a schema with one.
+            is_decimal = !self.options.lossless || (0..=precision).contains(&scale);
+            if is_decimal {
+                let _ = write!(self.out, ",\"scale\":{scale},\"precision\":{precision}");
+            }
         }
         if self.options.meta_data {
             if let Some(doc) = &schema.doc {
@@ -405,9 +447,16 @@ impl Writer {
             if !schema.parameters.is_empty() {
                 self.out.push('}');
             }
-            if let Some(default) = &schema.default {
-                self.out.push_str(",\"connect.default\":");
-                self.default(schema, default)?;
+            match &schema.default {
+                Some(default) if self.is_property(default) => {
+                    let _ = write!(self.out, ",\"{DEFAULT}\":");
+                    write_text(&mut self.out, &Fill::text(default));
+                }
+                Some(default) => {
+                    self.out.push_str(",\"connect.default\":");
+                    self.default(schema, default)?;
+                }
+                None => {}
             }
             if let Some(name) = &schema.name {
                 self.out.push_str(",\"connect.name\":");
@@ -418,7 +467,7 @@ impl Writer {
             }
         }
         let logical_type = match schema.name.as_deref() {
-            Some(logical::DECIMAL) => Some("decimal"),
+            Some(logical::DECIMAL) if is_decimal => Some("decimal"),
             Some(logical::DATE) => Some("date"),
             Some(logical::TIME) => Some("time-millis"),
             Some(logical::TIMESTAMP) => Some("timestamp-millis"),

@@ -241,7 +241,7 @@ impl SinkRun<'_> {
                 records.retain(|it| !later.replaces(it.key.as_deref(), it.offset));
             });
         }
-        let mut converted = self.convert(records).await?;
+        let mut converted = self.convert(records, false).await?;
         if let Some(failure) = converted.interruption {
             return Err(retry(failure.message));
         }

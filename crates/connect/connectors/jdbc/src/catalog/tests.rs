@@ -85,7 +85,8 @@ fn count(key: KeyMode, mut change: impl FnMut(&mut Record, i64)) -> Counts {
         };
         change(&mut record, offset);
         let origin = TopicPartition { topic: "orders".into(), partition: 0, topic_id: None };
-        let record = SinkRecord { record, origin, offset, original: Original::default() };
+        let record =
+            SinkRecord { record, origin, offset, original: Original::default(), rows: Vec::new() };
         changes.push(reader.read(&record, 0).unwrap().unwrap());
     }
     let env = Env::sim(1);

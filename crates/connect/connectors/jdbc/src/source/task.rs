@@ -511,6 +511,7 @@ impl PolledTable {
             source_partition: Arc::clone(&self.partition),
             source_offset: self.offset(),
             happened_at: time.map(|micros| micros.div_euclid(1_000)),
+            rows: Vec::new(),
         }
     }
 }

@@ -181,6 +181,7 @@ impl Task {
                     source_partition: Arc::clone(&partition.source_partition),
                     source_offset: partition.source_offset(it.offset),
                     happened_at: timestamp,
+                    rows: Vec::new(),
                 }
             }));
         }

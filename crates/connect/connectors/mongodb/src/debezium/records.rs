@@ -194,6 +194,7 @@ impl Records {
             source_partition: self.partition(),
             source_offset: offset.into(),
             happened_at,
+            rows: Vec::new(),
         })
     }
 }
@@ -334,6 +335,7 @@ impl Format for Records {
             source_partition: self.partition(),
             source_offset: self.offset(position)?.into(),
             happened_at: None,
+            rows: Vec::new(),
         })
     }
 }

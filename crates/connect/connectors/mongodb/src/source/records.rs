@@ -166,6 +166,7 @@ impl Records {
             source_partition: self.partition(),
             source_offset: Arc::new(offset),
             happened_at: time.map(|at| i64::from(at.time) * 1_000),
+            rows: Vec::new(),
         }))
     }
 }
@@ -234,6 +235,7 @@ impl Format for Records {
             source_partition: self.partition(),
             source_offset: Arc::new(offset),
             happened_at: None,
+            rows: Vec::new(),
         })
     }
 }

@@ -151,6 +151,7 @@ mod tests {
             origin: TopicPartition { topic: "orders".into(), partition: 0, topic_id: None },
             offset,
             original: Original::default(),
+            rows: Vec::new(),
         }
     }
 

@@ -63,6 +63,7 @@ impl Task {
             record,
             source_partition: Arc::clone(&self.partition),
             source_offset: Arc::new(JsonObject::from_iter([(NUMBER.to_owned(), number.into())])),
+            rows: Vec::new(),
         }))
     }
 
