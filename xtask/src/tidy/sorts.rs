@@ -13,7 +13,7 @@ const CALLS: &[(&str, &str)] = &[
 /// Code that sorts for each record or request, or sorts long lists. It keeps the faster sort.
 const HOT: &[&str] = &[
     "crates/base/java-compat",
-    "crates/client/client-core/src/consumer/fetched.rs",
+    "crates/client/client-core/src/raw_fetch.rs",
     "crates/connect/connectors/datagen",
     "crates/connect/connectors/mongodb/src/json",
     "crates/connect/convert/src/avro/latest.rs",
