@@ -13,7 +13,7 @@ use crate::stored::{Config, Level, Metadata};
 /// A longer schema is cut off in the reasons.
 const SHOWN_SCHEMA_MAX: usize = 10 * 1024;
 
-/// Every reason why a schema must not follow `versions`, which are in order.
+/// Every reason why a schema must not follow the live ones of `versions`, which are in order.
 ///
 /// # Errors
 /// A version cannot be read, or to compare takes too long.
@@ -32,7 +32,8 @@ pub(crate) fn problems(
         group.and_then(|group| metadata?.properties.get(group).cloned())
     };
     let own_group = in_group(draft.metadata.as_ref());
-    let compared = versions.iter().rev().filter(|v| in_group(v.metadata.as_deref()) == own_group);
+    let live = versions.iter().rev().filter(|version| !version.is_deleted);
+    let compared = live.filter(|v| in_group(v.metadata.as_deref()) == own_group);
     let count = if level.is_transitive() { usize::MAX } else { 1 };
     for version in compared.take(count) {
         let mut reasons = if version.kind == draft.schema_type {

@@ -167,25 +167,36 @@ impl Draft {
         }
     }
 
-    /// Whether it means a stored version. It may have its references written out, and the version
-    /// in the metadata may be missing on one side.
+    /// Returns the first of `versions` that it means. It may have its references written out, and the
+    /// version in the metadata may be missing on one side.
     ///
     /// # Errors
-    /// The version cannot be read.
-    pub(crate) fn means(
+    /// A version cannot be read.
+    pub(crate) fn find_meant<'a>(
         &self,
         parsed: &Parsed,
         state: &State,
-        version: &Version,
-    ) -> Result<bool, Error> {
-        let is_written_out = self.references.is_empty() && !version.references.is_empty();
-        if version.kind != self.schema_type
-            || (!is_written_out && *self.references != *version.references)
-            || !self.has_contract_of(version)
-        {
-            return Ok(false);
+        versions: impl Iterator<Item = &'a Version>,
+    ) -> Result<Option<&'a Version>, Error> {
+        let fingerprint = parsed.fingerprint();
+        for version in versions {
+            let differs = version.fingerprint.get().is_some_and(|known| *known != fingerprint);
+            if differs || !self.has_references_of(version) || !self.has_contract_of(version) {
+                continue;
+            }
+            let stored = Parsed::stored(state, version)?;
+            version.fingerprint.get_or_init(|| stored.fingerprint());
+            if parsed.same_as(&stored) {
+                return Ok(Some(version));
+            }
         }
-        Ok(parsed.same_as(&Parsed::stored(state, version)?))
+        Ok(None)
+    }
+
+    fn has_references_of(&self, version: &Version) -> bool {
+        let is_written_out = self.references.is_empty();
+        version.kind == self.schema_type
+            && (is_written_out || *self.references == *version.references)
     }
 
     fn has_contract_of(&self, version: &Version) -> bool {

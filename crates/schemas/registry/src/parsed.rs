@@ -218,6 +218,15 @@ impl Parsed {
         })
     }
 
+    /// A hash that is equal for schemas that are the [same](Self::same_as).
+    pub(crate) fn fingerprint(&self) -> u64 {
+        match self {
+            Self::Avro(schema) => schema.fingerprint(),
+            Self::Json(schema) => schema.fingerprint(),
+            Self::Protobuf(schema) => schema.fingerprint(),
+        }
+    }
+
     /// Whether both say the same in the same words.
     pub(crate) fn same_as(&self, other: &Self) -> bool {
         match (self, other) {

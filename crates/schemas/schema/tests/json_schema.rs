@@ -48,6 +48,27 @@ fn changes_are_judged_by_the_rules_of_the_registry() {
 }
 
 #[test]
+fn a_one_of_with_thousands_of_parts_can_change() {
+    let one_of = |numbers: Vec<i32>, part: fn(i32) -> Value| {
+        let parts: Vec<Value> = numbers.into_iter().map(part).collect();
+        parse(&json!({"oneOf": parts}).to_string()).expect("a schema")
+    };
+    let reads = |new: &Schema, old: &Schema| {
+        new.cannot_read(old, Policy::Strict).expect("within bounds").is_empty()
+    };
+    let constant: fn(i32) -> Value = |n| json!({"const": n, "title": format!("code {n}")});
+    let typed: fn(i32) -> Value = |n| json!({"type": "string", "const": format!("c{n}")});
+    let event: fn(i32) -> Value = |n| json!({"properties": {"kind": {"const": n}}});
+    for part in [constant, typed, event] {
+        let old = one_of((0..2_000).collect(), part);
+        assert!(reads(&one_of((-1..2_001).collect(), part), &old));
+        assert!(!reads(&one_of((0..2_002).filter(|n| *n != 700).collect(), part), &old));
+    }
+    let reversed = one_of((0..2_001).rev().collect(), typed);
+    assert!(reads(&reversed, &one_of((0..2_000).collect(), typed)));
+}
+
+#[test]
 fn lenient_rules_let_properties_come_and_go() {
     let old = parse(r#"{"type":"object","properties":{"a":{"type":"string"}}}"#).expect("a schema");
     let new =

@@ -42,9 +42,7 @@ pub(super) fn with_subject(
     call: &Call,
 ) -> Result<Response, Error> {
     let subject = path_subject(call);
-    let live = state.versions(&subject).iter().filter(|version| !version.is_deleted);
-    let versions: Vec<Arc<Version>> = live.cloned().collect();
-    compare(state, settings, call, &subject, &versions)
+    compare(state, settings, call, &subject, state.versions(&subject))
 }
 
 fn compare(

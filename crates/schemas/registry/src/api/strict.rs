@@ -57,7 +57,7 @@ fn new_version_with_rules(
     let has_rules = draft.rule_set.is_some()
         || config.default_rule_set.is_some()
         || config.override_rule_set.is_some()
-        || state.versions(subject).iter().any(|it| it.rule_set.is_some());
+        || state.latest(subject).is_some_and(|it| it.rule_set.is_some());
     let is_import = state.mode_in_scope(Some(subject)).is_import();
     if !has_rules || is_import || config.validate_rules == Some(false) {
         return None;

@@ -1,5 +1,7 @@
 //! Subjects: lists, lookups, deletion.
 
+use std::sync::Arc;
+
 use web::Response;
 use web::url::Query;
 
@@ -80,12 +82,7 @@ fn find_as_it_is<'a>(
     if let Some(version) = versions.clone().find(|version| version.identity == identity) {
         return Ok(Some(version));
     }
-    for version in versions {
-        if draft.means(&parsed, state, version)? {
-            return Ok(Some(version));
-        }
-    }
-    Ok(None)
+    draft.find_meant(&parsed, state, versions.map(Arc::as_ref))
 }
 
 pub(super) fn delete(

@@ -45,21 +45,20 @@ pub(crate) fn register(
     check_mode(state, subject, draft.id)?;
     let config = state.config_in_scope(Some(subject), how.default_level);
     let all = state.versions(subject);
-    let live: Vec<Arc<Version>> =
-        all.iter().filter(|version| !version.is_deleted).cloned().collect();
+    let latest = state.latest(subject).map(Arc::as_ref);
     let next = all.last().map_or(1, |last| last.version.saturating_add(1));
     let is_checked = !mode.is_import() && config.validate_rules != Some(false);
     let own_rules = draft.rule_set.clone().filter(|_| is_checked);
     if !mode.is_import() {
         if draft.is_empty()
-            && let Some(latest) = live.last()
+            && let Some(latest) = latest
         {
             draft.schema = latest.schema.to_string();
             draft.schema_type = latest.kind;
             draft.references = latest.references.to_vec();
         }
-        draft.change_tags(live.last().map(Arc::as_ref))?;
-        draft.inherit(&config, live.last().map(Arc::as_ref), Some(next));
+        draft.change_tags(latest)?;
+        draft.inherit(&config, latest, Some(next));
     }
     let reading = Reading {
         normalize: how.normalize && !mode.is_import(),
@@ -71,15 +70,15 @@ pub(crate) fn register(
     let known = state.id_of(draft.identity(), context);
     let known = known.filter(|known| draft.id.is_none_or(|id| id == *known));
     if draft.version == 0
-        && let Some(version) = find_same(state, &live, (&draft, &parsed), known)?
+        && let Some(version) = find_same(state, all, (&draft, &parsed), known)?
     {
         return Ok(there(draft, version));
     }
     if let Some(rules) = own_rules {
-        rules.check_new_conditions(live.last().and_then(|it| it.rule_set.as_deref()))?;
+        rules.check_new_conditions(latest.and_then(|it| it.rule_set.as_deref()))?;
     }
     if !mode.is_import() && !how.force {
-        let reasons = compatibility::problems(state, &config, (&draft, &parsed), &live)?;
+        let reasons = compatibility::problems(state, &config, (&draft, &parsed), all)?;
         if !reasons.is_empty() {
             return Err(Error::Incompatible { subject: subject.to_owned(), reasons });
         }
@@ -102,20 +101,16 @@ pub(crate) fn register(
 /// The live version that a new schema already is; `known` is the id that its text has.
 fn find_same<'a>(
     state: &State,
-    live: &'a [Arc<Version>],
+    all: &'a [Arc<Version>],
     (draft, parsed): (&Draft, &Parsed),
     known: Option<i32>,
 ) -> Result<Option<&'a Version>, Error> {
-    if let Some(here) = live.iter().rev().find(|version| Some(version.id) == known) {
-        return Ok(Some(here));
+    let mut live = all.iter().rev().map(Arc::as_ref).filter(|version| !version.is_deleted);
+    if let Some(id) = known {
+        return Ok(live.find(|version| version.id == id));
     }
-    let id = known.or(draft.id);
-    for version in live.iter().rev().filter(|v| id.is_none_or(|id| id == v.id)) {
-        if draft.means(parsed, state, version)? {
-            return Ok(Some(version));
-        }
-    }
-    Ok(None)
+    let candidates = live.filter(|version| draft.id.is_none_or(|id| id == version.id));
+    draft.find_meant(parsed, state, candidates)
 }
 
 /// What a new version leaves in the topic.
@@ -126,6 +121,7 @@ fn records(state: &State, subject: &str, new: &SchemaValue, all: &[Arc<Version>]
         records.push(Record { key: Key::Context(context.to_owned()), value: Some(Value::Context) });
     }
     // A deleted version with the same id gives way, unless something still needs it.
+    let all = if new.id > state.id_max(context) { &[] } else { all };
     let replaced = all.iter().filter(|v| v.is_deleted && v.id == new.id && v.version < new.version);
     for old in replaced.filter(|old| state.referring(subject, old.version, Filter::All).is_empty())
     {

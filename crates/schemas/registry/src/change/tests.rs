@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::sync::Arc;
 
 use env::Random;
 
 use super::*;
-use crate::draft::Draft;
+use crate::draft::{Draft, Reading};
 use crate::error::Error;
-use crate::state::{Filter, State};
+use crate::state::{Filter, State, Version};
 use crate::stored::{Key, Level, Mode, Record, Reference, Value};
 use crate::subject::ALL_CONTEXTS;
 
@@ -117,4 +118,29 @@ fn a_compacted_topic_says_the_same() {
         }
     }
     assert!(changes > 1_000 && refusals > 100, "{changes} {refusals}");
+}
+
+#[test]
+fn a_search_reads_each_version_once() {
+    let draft = |doc: usize, properties: &str| Draft {
+        schema: format!(r#"{{"type":"record","name":"R","doc":"{doc}","fields":[],{properties}}}"#),
+        ..Draft::default()
+    };
+    let how = Registering { normalize: false, force: false, default_level: Level::Backward };
+    let mut state = State::default();
+    for doc in 0..20 {
+        let registered = register(&state, "a", draft(doc, r#""x":1,"y":2"#), how).unwrap();
+        for Record { key, value } in registered.records {
+            state.apply(key, value, 0);
+        }
+    }
+    // Another text, which only the parsed schemas show to be the same.
+    let again = register(&state, "a", draft(3, r#""y":2,"x":1"#), how).unwrap();
+    assert_eq!((again.value.version, again.records.len()), (4, 0));
+
+    let mut new = draft(20, r#""x":1"#);
+    let parsed = new.settle(&state, "a", Reading { normalize: false, is_new: true }).unwrap();
+    let unreadable = |it: &Arc<Version>| Version { schema: "{".into(), ..Version::clone(it) };
+    let versions: Vec<Version> = state.versions("a").iter().map(unreadable).collect();
+    assert!(new.find_meant(&parsed, &state, versions.iter()).unwrap().is_none());
 }

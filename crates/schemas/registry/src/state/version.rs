@@ -1,6 +1,6 @@
 //! One version of a subject.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use schema::Identity;
 
@@ -19,6 +19,9 @@ pub(crate) struct Version {
     pub(crate) rule_set: Option<Box<RuleSet>>,
     pub(crate) schema: Arc<str>,
     pub(crate) identity: Identity,
+    /// That of the parsed schema, from the first search that has read it. So a search reads each
+    /// version once, and a start none.
+    pub(crate) fingerprint: OnceLock<u64>,
     /// Deleted, but not for ever.
     pub(crate) is_deleted: bool,
     /// When it was written, in ms since 1970.
@@ -43,6 +46,7 @@ impl Version {
             rule_set: value.rule_set.map(Box::new),
             schema: text.unwrap_or_else(|| value.schema.into()),
             identity,
+            fingerprint: OnceLock::new(),
             is_deleted: value.deleted,
             timestamp,
         }

@@ -1,9 +1,10 @@
 //! Type equality, as Avro for Java and the registry define it.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::{Field, Kind, TypeId, Types};
-use crate::json::{Json, Number, Value};
+use crate::json::{Json, Number, Value, json_fingerprint, object_fingerprint};
 use crate::limits::MAX_NESTING;
 
 /// A type and the schema it is from.
@@ -19,6 +20,40 @@ pub(super) fn same(one: TypeRef<'_>, other: TypeRef<'_>) -> bool {
 pub(super) fn same_with_documentation(one: TypeRef<'_>, other: TypeRef<'_>) -> bool {
     Comparison { one: one.0, other: other.0, documentation: true, seen: HashSet::new() }
         .types(one.1, other.1, 0)
+}
+
+/// A hash that is equal for types that are the [`same_with_documentation`].
+pub(super) fn fingerprint(types: &Types, top: TypeId) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    let mut seen = HashSet::new();
+    let mut open = vec![top];
+    while let Some(next) = open.pop() {
+        let next = &types[next];
+        (next.kind.word(), object_fingerprint(&next.properties)).hash(&mut hasher);
+        if let Some(named) = next.kind.named() {
+            (named.name, named.doc).hash(&mut hasher);
+            if !seen.insert(named.name) {
+                continue;
+            }
+        }
+        match &next.kind {
+            Kind::Array(inner) | Kind::Map(inner) => open.push(*inner),
+            Kind::Union(branches) => open.extend(branches),
+            Kind::Enum(of) => (&of.symbols, &of.default).hash(&mut hasher),
+            Kind::Fixed(fixed) => fixed.size.hash(&mut hasher),
+            Kind::Record(record) => {
+                for field in &record.fields {
+                    let default = field.default.as_ref().map(json_fingerprint);
+                    let aliases: BTreeSet<_> = field.aliases.iter().collect();
+                    let properties = object_fingerprint(&field.properties);
+                    (&field.name, &field.doc, default, aliases, properties).hash(&mut hasher);
+                    open.push(field.kind);
+                }
+            }
+            _ => {}
+        }
+    }
+    hasher.finish()
 }
 
 struct Comparison<'a> {

@@ -100,4 +100,9 @@ impl Schema {
     pub fn equivalent(&self, other: &Schema) -> bool {
         equality::same_with_documentation((&self.types, self.top), (&other.types, other.top))
     }
+
+    /// A hash that is the same for [`equivalent`](Self::equivalent) schemas, within one process.
+    pub fn fingerprint(&self) -> u64 {
+        equality::fingerprint(&self.types, self.top)
+    }
 }

@@ -4,12 +4,14 @@
 //! exactly as it does.
 
 mod exact;
+mod fingerprint;
 mod number;
 mod read;
 mod write;
 
 use indexmap::IndexMap;
 
+pub(crate) use fingerprint::{fingerprint, json_fingerprint, object_fingerprint};
 pub use number::Number;
 pub use read::{Dialect, read, read_at_most};
 pub use write::{write_f32, write_f64, write_text};

@@ -73,6 +73,11 @@ impl Schema {
     pub fn equivalent(&self, other: &Schema) -> bool {
         self.canonical == other.canonical
     }
+
+    /// A hash that is the same for [`equivalent`](Self::equivalent) schemas, within one process.
+    pub fn fingerprint(&self) -> u64 {
+        crate::json::fingerprint(&self.canonical)
+    }
 }
 
 fn sorted(json: &Json) -> Json {

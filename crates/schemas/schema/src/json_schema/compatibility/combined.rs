@@ -1,8 +1,12 @@
 //! `allOf`, `anyOf` and `oneOf`: parts of one schema are matched with parts of the other.
 
-use super::{Comparison, Findings};
+use std::collections::HashMap;
+
+use super::matching::is_complete;
+use super::{Comparison, Findings, target};
 use crate::Error;
-use crate::json_schema::shape::{Combined, Rule};
+use crate::json::json_fingerprint;
+use crate::json_schema::shape::{Combined, Kind, Rule, ShapeId, Shapes};
 
 impl Comparison<'_> {
     pub(super) fn combined(
@@ -26,69 +30,35 @@ impl Comparison<'_> {
         } else if written.len() > read.len() && writer.rule != Rule::All {
             findings.add(self.policy, "SUM_TYPE_NARROWED", "");
         }
-        let mut fitting = Vec::with_capacity(written.len());
-        for written in written {
-            let mut places = Vec::new();
-            for (at, read) in read.iter().enumerate() {
-                if self.reads(*read, *written)? {
-                    places.push(at);
-                }
-            }
-            fitting.push(places);
-        }
-        if matches(&fitting, read.len()) < read.len().min(written.len()) {
+        self.step(read.len() + written.len())?;
+        let hints = self.same_constants(read, written);
+        let fits = |item: usize, slot: usize| self.reads(read[slot], written[item]);
+        if !is_complete(&hints, read.len(), fits)? {
             findings.add(self.policy, "COMBINED_TYPE_SUBSCHEMAS_CHANGED", "");
         }
         Ok(())
     }
-}
 
-/// The size of a maximum bipartite matching. `fitting` lists, for each item, which of the `count`
-/// slots it can take.
-fn matches(fitting: &[Vec<usize>], count: usize) -> usize {
-    let mut owners: Vec<Option<usize>> = vec![None; count];
-    let mut pairs = 0;
-    for start in 0..fitting.len() {
-        // Searches for an augmenting path to a free slot.
-        let mut came_from: Vec<Option<usize>> = vec![None; count];
-        let mut queue = vec![start];
-        let mut free = None;
-        while let (Some(thing), None) = (queue.pop(), free) {
-            for &place in &fitting[thing] {
-                if came_from[place].is_some() {
-                    continue;
-                }
-                came_from[place] = Some(thing);
-                match owners[place] {
-                    Some(owner) => queue.push(owner),
-                    None => {
-                        free = Some(place);
-                        break;
-                    }
-                }
-            }
-        }
-        pairs += usize::from(free.is_some());
-        while let Some(place) = free {
-            let thing = came_from[place];
-            // The item that moves here frees its old slot for its predecessor on the path.
-            free = owners.iter().position(|owner| *owner == thing && thing.is_some());
-            owners[place] = thing;
-        }
+    /// For each written part, the position of a read part that probably has the same constant.
+    fn same_constants(&self, read: &[ShapeId], written: &[ShapeId]) -> Vec<Option<usize>> {
+        let constants = read.iter().map(|part| constant(self.reader, *part));
+        let positions: HashMap<u64, usize> =
+            constants.enumerate().filter_map(|(at, constant)| Some((constant?, at))).collect();
+        let position = |part: &ShapeId| positions.get(&constant(self.writer, *part)?).copied();
+        written.iter().map(position).collect()
     }
-    pairs
 }
 
-#[cfg(test)]
-mod tests {
-    use super::matches;
-
-    #[test]
-    fn things_move_to_make_room() {
-        assert_eq!(matches(&[vec![0, 1], vec![0]], 2), 2);
-        assert_eq!(matches(&[vec![0], vec![0, 1], vec![1, 2]], 3), 3);
-        assert_eq!(matches(&[vec![0], vec![0], vec![0]], 3), 1);
-        assert_eq!(matches(&[vec![], vec![2]], 3), 1);
-        assert_eq!(matches(&[vec![0, 1], vec![0, 1], vec![0, 1]], 2), 2);
+/// The fingerprint of a shape's `const`, which may have a `type` beside it.
+fn constant(shapes: &Shapes, id: ShapeId) -> Option<u64> {
+    let own = |id: ShapeId| match &shapes[target(shapes, id)].kind {
+        Kind::Const(value) => Some(json_fingerprint(value)),
+        _ => None,
+    };
+    match &shapes[target(shapes, id)].kind {
+        Kind::Combined(all) if all.rule == Rule::All => {
+            all.parts.iter().copied().take(4).find_map(own)
+        }
+        _ => own(id),
     }
 }

@@ -2,6 +2,7 @@
 
 mod arrays;
 mod combined;
+mod matching;
 mod objects;
 mod values;
 mod words;
@@ -46,16 +47,15 @@ impl Schema {
                 steps,
             };
             let reasons = comparison.compare(self.top, writer.top)?;
-            let Comparison { known, refused: before, assumed, steps: so_far, .. } = comparison;
-            steps = so_far;
-            let now: HashMap<_, _> =
-                known.into_iter().filter(|(_, reasons)| !reasons.is_empty()).collect();
+            steps = comparison.steps;
+            refused = comparison.refused;
+            let before = refused.len();
+            refused.extend(comparison.known.into_iter().filter(|(_, reasons)| !reasons.is_empty()));
             // A recursive pair counts as compatible until a round proves otherwise; the rounds end
             // since each rejects more pairs than the one before.
-            if !assumed || now.len() == before.len() {
+            if !comparison.assumed || refused.len() == before {
                 return Ok(reasons.iter().map(words::in_words).collect());
             }
-            refused = now;
         }
     }
 }
@@ -77,7 +77,7 @@ struct Comparison<'a> {
     known: HashMap<Pair, Reasons>,
     /// Pairs that are being compared.
     open: HashSet<Pair>,
-    /// The incompatible pairs from an earlier round.
+    /// The incompatible pairs from earlier rounds.
     refused: HashMap<Pair, Reasons>,
     /// Whether a recursive pair was assumed to be compatible.
     assumed: bool,
