@@ -84,6 +84,16 @@ def iceberg(_: list[Server], quick: bool) -> Columns:
     return columns
 
 
+def loaders(_: list[Server], quick: bool) -> Columns:
+    """The script has its own virtual environment."""
+    with tempfile.NamedTemporaryFile() as file:
+        subprocess.run([sys.executable, str(nodes.ROOT / "bench" / "connector_costs.py"), "loaders",
+                        "--json", file.name, "--rows", "100000" if quick else "1000000"],
+                       check=True, stdout=subprocess.DEVNULL)
+        columns: Columns = json.load(file)
+    return columns
+
+
 PARTS = {
     "startup": Part(lambda _, quick: startup.measure(BROKERS, quick), 80),
     "real": Part(lambda _, quick: real_configuration.measure("all", quick), 360),
@@ -104,6 +114,7 @@ PARTS = {
     "replicas": generated(45, workloads.REPLICATED),
     "failover": Part(failover, 115),
     "iceberg": Part(iceberg, 120, program=programs.generator),
+    "loaders": Part(loaders, 90),
     "changes": Part(lambda _, quick: changes.measure(quick), 80),
     "amqp": Part(lambda _, quick: amqp_load.compare(1, quick), 60),
     "mirror": Part(lambda _, quick: mirroring.compare(quick), 50),
