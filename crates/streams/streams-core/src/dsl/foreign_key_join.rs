@@ -8,7 +8,7 @@ use super::options::Repartitioning;
 use super::repartition::Channel;
 use super::{Handle, KTable, Materialized, TableJoined, joiner};
 use crate::object::{AnySerde, Object};
-use crate::operators::foreign_key::{ForeignKeyJoin, Resolve, Respond};
+use crate::operators::foreign_key::{ForeignKeyJoin, Publish, Resolve, Respond};
 use crate::operators::sink::Partitioner;
 use crate::operators::subscription::{Response, ResponseSerde, Subscription, SubscriptionSerde};
 use crate::operators::{Joiner, KeySelector};
@@ -177,7 +177,7 @@ fn right_side(
     let ([a, b, c], view) = (std::array::from_fn(|_| join.clone()), graph.view(right));
     let receive = graph.processor(receive, &[subscriptions], move |w| a.wire(w).receive());
     let respond = graph.processor(respond, &[receive], move |w| Respond(b.wire(w), (view.open)()));
-    let publish = graph.processor(publish, &[right], move |w| c.wire(w).publish());
+    let publish = graph.processor(publish, &[right], move |w| Publish::new(c.wire(w)));
     graph.connect(receive, &[join.store]);
     graph.connect(respond, &view.stores);
     graph.connect(publish, &[join.store]);

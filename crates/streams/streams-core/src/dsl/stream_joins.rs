@@ -240,7 +240,7 @@ impl Handle {
             let side = move |_: &Wiring<'_>| Side {
                 join: join.clone(),
                 left: i == 0,
-                matches: Vec::new(),
+                unfinished: Default::default(),
             };
             let node = graph.processor(name, &[windowed[i]], side);
             graph.connect(node, &[stores[1 - i]]);

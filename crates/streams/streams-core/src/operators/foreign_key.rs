@@ -4,14 +4,16 @@
 //! The keys of the subscription store are the foreign key's length, that key, and the primary key.
 
 use std::sync::Arc;
+use std::task::Waker;
 
 use super::subscription::{Hash, Instruction, Response, Subscription, murmur3};
 use super::view::Lookup;
-use super::{Joiner, KeySelector, Lookups, Operator, Step, serialize_for, step};
+use super::{Joiner, KeySelector, Lookups, Operator, Step, Timing, serialize_for, step};
 use crate::error::Result;
 use crate::object::{AnySerde, Object};
 use crate::record::Message;
 use crate::store::{Cursor, DATA, Stored, concat};
+use crate::task::{Calls, Unfinished};
 use crate::topology::{StoreId, Wiring};
 use crate::{Context, Error, ErrorKind};
 
@@ -132,20 +134,56 @@ impl Wired {
         })
     }
 
-    /// Tells the subscribers about a change of the right table.
-    pub(crate) fn publish(self: Arc<Self>) -> Step {
-        step(move |change, cx| {
-            let Some(key) = change.key.as_ref().filter(|_| change.latest || !self.versioned) else {
-                return cx.drop_record();
-            };
-            let mut subscribers = Cursor::prefix(&self.prefix(key)?);
-            while let Some((_, stored)) = subscribers.next(cx.store(self.join.store))? {
-                let corrupt = || cx.store(self.join.store).descriptor.corrupt();
-                let subscription = Subscription::decode(stored.value()).ok_or_else(corrupt)?;
-                cx.forward(self.response(&subscription, change.value.clone(), &change)?)?;
-            }
-            Ok(())
-        })
+    /// Tells the next subscriber about a change. Returns false after the last.
+    fn notify(&self, work: &mut Notification, cx: &mut Context<'_>) -> Result<bool> {
+        let Notification { change, subscribers } = work;
+        let Some((_, stored)) = subscribers.next(cx.store(self.join.store))? else {
+            return Ok(false);
+        };
+        let corrupt = || cx.store(self.join.store).descriptor.corrupt();
+        let subscription = Subscription::decode(stored.value()).ok_or_else(corrupt)?;
+        cx.forward(self.response(&subscription, change.value.clone(), change)?).map(|()| true)
+    }
+}
+
+struct Notification {
+    change: Message,
+    subscribers: Cursor,
+}
+
+/// Tells the subscribers about the changes of the right table.
+pub(crate) struct Publish {
+    join: Arc<Wired>,
+    unfinished: Unfinished<Notification>,
+}
+
+impl Publish {
+    pub(crate) fn new(join: Arc<Wired>) -> Self {
+        Self { join, unfinished: Unfinished::default() }
+    }
+}
+
+impl Operator for Publish {
+    fn process(&mut self, change: Message, cx: &mut Context<'_>) -> Result<()> {
+        let Self { join, unfinished } = self;
+        let Some(key) = change.key.as_ref().filter(|_| change.latest || !join.versioned) else {
+            return cx.drop_record();
+        };
+        let subscribers = Cursor::prefix(&join.prefix(key)?);
+        unfinished.begin(Notification { change, subscribers }, &|it, cx| join.notify(it, cx), cx)
+    }
+
+    fn poll(&mut self, _: &Waker, cx: &mut Context<'_>) -> Result<()> {
+        let Self { join, unfinished } = self;
+        unfinished.resume(&|it, cx| join.notify(it, cx), cx)
+    }
+
+    fn report(&self, calls: &mut Calls) {
+        self.unfinished.report(calls);
+    }
+
+    fn timing(&self) -> Timing {
+        Timing::Immediate
     }
 }
 

@@ -66,6 +66,7 @@ impl Sink {
         };
         let key = serialize(&self.key, topic, message.key.as_ref(), key, "key")?;
         let value = serialize(&self.value, topic, message.value.as_ref(), value, "value")?;
+        cx.task.pieces.count(key, value);
         let partition = match (explicit, key) {
             (Some(partition), _) => Partitioning::Exact(partition),
             (None, Some(key)) => Partitioning::Hash(self.key.partition_key(key)),

@@ -4,6 +4,8 @@
 //! outer joins, unmatched records wait in a shared store until their window closes. Its keys are
 //! the timestamp, the side (1 is left) and the key; its values are lists of records.
 
+use std::task::Waker;
+
 use bytes::Bytes;
 
 use super::{JoinKind, Joiner, Operator, Step, Timing, serialize_for, step};
@@ -12,11 +14,14 @@ use crate::error::{Result, catch_panic};
 use crate::object::{AnySerde, Object};
 use crate::record::Message;
 use crate::store::{Cursor, DATA, Key, Stored, concat};
+use crate::task::{Calls, Unfinished};
 use crate::topology::{NodeId, StoreId};
 use crate::{Context, ErrorKind, JoinWindows};
 
 /// The first byte of a list in which each element has its own length.
 const VARIABLE_SIZE: u8 = 1;
+/// Of the matches of a record, the values beyond these are read again when their turn comes.
+const MATCHED_BYTES_MAX: usize = 1 << 20;
 
 /// Stores a record after the join has seen it, so that it does not match itself twice.
 pub(crate) fn remember(id: StoreId) -> Step {
@@ -71,7 +76,15 @@ impl Default for Unmatched {
 pub(crate) struct Side {
     pub join: StreamJoin,
     pub left: bool,
-    pub matches: Vec<(Bytes, Bytes)>,
+    pub unfinished: Unfinished<Matches>,
+}
+
+/// A record, and the entries of the other side that it has yet to be joined with.
+pub(crate) struct Matches {
+    record: Message,
+    entries: std::vec::IntoIter<(Bytes, Bytes)>,
+    /// The store of unmatched records and the key in it, if the other side has such records.
+    held: Option<(StoreId, Vec<u8>)>,
 }
 
 /// Without the timer, unmatched records are emitted exactly when Kafka Streams emits them.
@@ -98,6 +111,25 @@ impl StreamJoin {
         other: Option<&Object>,
     ) -> Option<Object> {
         if left { (self.joiner)(key, this, other) } else { (self.joiner)(key, other, this) }
+    }
+
+    /// Joins a record of a side with its next match. Returns false after the last.
+    fn emit_match(&self, left: bool, work: &mut Matches, cx: &mut Context<'_>) -> Result<bool> {
+        let Matches { record, entries, held } = work;
+        let Some((window, value)) = entries.next() else { return Ok(false) };
+        let store = cx.store(self.stores[usize::from(!left)]);
+        let stored = if value.is_empty() { store.get(&window)? } else { Some(Stored(value)) };
+        let Some(stored) = stored else { return Ok(true) };
+        let (at, matched) = (store.window_of(&window).start, store.decode(&stored)?);
+        if let Some((id, key)) = held {
+            let key = unmatched_key(at, !left, key);
+            if cx.store(*id).get(&key)?.is_some() {
+                cx.put(*id, &key, None)?;
+            }
+        }
+        let value = self.apply(left, record.key.as_ref(), record.value.as_ref(), matched.as_ref());
+        let result = record.derive(record.key.clone(), value).at(record.timestamp.max(at));
+        cx.forward(result).map(|()| true)
     }
 
     /// How far after a record of a side its match can be.
@@ -209,7 +241,7 @@ impl StreamJoin {
 
 impl Operator for Side {
     fn process(&mut self, record: Message, cx: &mut Context<'_>) -> Result<()> {
-        let Self { join, left, matches } = self;
+        let Self { join, left, unfinished } = self;
         let (left, timestamp) = (*left, record.timestamp);
         let (time, outer) = (cx.observe(join.shared, timestamp), join.kind.keeps(left));
         join.set_emit_timer(cx);
@@ -228,8 +260,8 @@ impl Operator for Side {
         let other = join.stores[usize::from(!left)];
         let range = (timestamp - join.reach(!left), timestamp.saturating_add(join.reach(left)));
         let key_bytes = cx.store(other).encode_key(&[], key.any())?;
-        matches.clear();
-        cx.store(other).fetch(&key_bytes, range, matches)?;
+        let mut matches = Vec::new();
+        cx.store(other).fetch_within(&key_bytes, range, MATCHED_BYTES_MAX, &mut matches)?;
         if matches.is_empty() && outer {
             // Kafka Streams ignores the grace period here, although a match can still arrive.
             let grace = if has_timer(cx) { join.windows.grace } else { 0 };
@@ -241,24 +273,25 @@ impl Operator for Side {
             let value = serialize_for(&join.values[usize::from(left)], topic, value)?;
             return join.hold(id, &key, &value, cx);
         }
+        if matches.is_empty() {
+            return Ok(());
+        }
         // Serdes may write a key differently for another topic.
-        let held = match join.unmatched.filter(|_| !matches.is_empty() && join.kind.keeps(!left)) {
+        let held = match join.unmatched.filter(|_| join.kind.keeps(!left)) {
             Some(id) => Some((id, serialize_for(&join.key, &cx.store(id).descriptor.topic, key)?)),
             None => None,
         };
-        for (window, stored) in matches.drain(..) {
-            let store = cx.store(other);
-            let (at, matched) = (store.window_of(&window).start, store.decode(&Stored(stored))?);
-            if let Some((id, key)) = &held {
-                let key = unmatched_key(at, !left, key);
-                if cx.store(*id).get(&key)?.is_some() {
-                    cx.put(*id, &key, None)?;
-                }
-            }
-            let value = join.apply(left, Some(key), Some(value), matched.as_ref());
-            cx.forward(record.derive(Some(key.clone()), value).at(timestamp.max(at)))?;
-        }
-        Ok(())
+        let work = Matches { record, entries: matches.into_iter(), held };
+        unfinished.begin(work, &|it, cx| join.emit_match(left, it, cx), cx)
+    }
+
+    fn poll(&mut self, _: &Waker, cx: &mut Context<'_>) -> Result<()> {
+        let Self { join, left, unfinished } = self;
+        unfinished.resume(&|it, cx| join.emit_match(*left, it, cx), cx)
+    }
+
+    fn report(&self, calls: &mut Calls) {
+        self.unfinished.report(calls);
     }
 
     fn init(&mut self, cx: &mut Context<'_>) -> Result<()> {

@@ -7,6 +7,8 @@ use crate::error::Result;
 
 const FIRST_CHUNK: usize = 8;
 const LARGEST_CHUNK: usize = 1024;
+/// A chunk is to have no more than this, judging by the entries before it.
+const CHUNK_BYTES: usize = 1 << 20;
 
 pub(crate) struct Cursor {
     from: Key,
@@ -42,7 +44,9 @@ impl Cursor {
             let (mut chunk, limit) = (Vec::new(), std::mem::take(&mut self.limit));
             store.scan((&self.from, &self.to), self.reverse, limit, &mut chunk)?;
             if let Some((last, _)) = chunk.get(limit - 1) {
-                self.limit = (limit * 4).min(LARGEST_CHUNK);
+                let bytes: usize = chunk.iter().map(|(key, value)| key.len() + value.len()).sum();
+                let fitting = CHUNK_BYTES / (bytes / limit + 1);
+                self.limit = (limit * 4).min(fitting).clamp(1, LARGEST_CHUNK);
                 if self.reverse {
                     self.to = Key::from(&last[..]);
                 } else {

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use super::{Key, PROGRESS_KEY, StateStore, StoreKind, Stored, concat};
+use super::{Cursor, Key, PROGRESS_KEY, StateStore, StoreKind, Stored, concat};
 use crate::Window;
 use crate::bytes_reader::{Reader, i64_at};
 use crate::error::Result;
@@ -157,7 +157,18 @@ impl StateStore {
     pub(crate) fn fetch(
         &mut self,
         key: &[u8],
+        times: (i64, i64),
+        out: &mut Vec<(Bytes, Bytes)>,
+    ) -> Result<()> {
+        self.fetch_within(key, times, usize::MAX, out)
+    }
+
+    /// As [`Self::fetch`], with empty values in place of those that would exceed `room` bytes.
+    pub(crate) fn fetch_within(
+        &mut self,
+        key: &[u8],
         (from, to): (i64, i64),
+        mut room: usize,
         out: &mut Vec<(Bytes, Bytes)>,
     ) -> Result<()> {
         let (from, to) = (from.max(self.live_from()), to.min(self.progress.observed));
@@ -170,7 +181,11 @@ impl StateStore {
             if !self.recent_keys.lacks(segment, key) {
                 let lower = self.segment_key(segment, key, from, &[]);
                 let upper = self.segment_key(segment, key, to, &[u8::MAX; 9]);
-                self.scan((&lower, &upper), false, usize::MAX, out)?;
+                let mut entries = Cursor::new(lower, upper, false);
+                while let Some((window, Stored(value))) = entries.next(self)? {
+                    room = room.saturating_sub(value.len());
+                    out.push((window, if room > 0 { value } else { Bytes::new() }));
+                }
             }
             let Some(next) = segment.checked_add(interval) else { break };
             segment = next;

@@ -30,6 +30,8 @@ pub(crate) struct Calls {
     /// Records whose results are not forwarded yet.
     pub pending: usize,
     pub is_full: bool,
+    /// Whether a join has further results of a record.
+    pub is_within_record: bool,
     /// The wall-clock time of the next timeout or retry.
     pub due: Option<i64>,
 }
@@ -74,9 +76,9 @@ impl Task {
         self.state.calls.pending > 0
     }
 
-    /// Whether asynchronous calls have to finish before the next record is processed.
+    /// Whether the next record has to wait, for asynchronous calls or for a commit.
     pub fn is_saturated(&self) -> bool {
-        self.state.calls.is_full
+        self.state.calls.is_full || self.state.pieces.is_input_paused
     }
 
     /// The wall-clock time at which an asynchronous call times out or is retried.

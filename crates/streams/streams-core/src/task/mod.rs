@@ -7,6 +7,7 @@ mod cut;
 mod emission;
 mod handlers;
 mod origin;
+mod pieces;
 mod punctuation;
 mod source_time;
 mod state;
@@ -23,6 +24,7 @@ pub use config::{
 pub use context::Context;
 pub use cut::CutEnd;
 pub(crate) use emission::Calls;
+pub(crate) use pieces::Unfinished;
 pub use punctuation::{PunctuationType, Schedule};
 use state::{Owned, Slot, State};
 
@@ -165,6 +167,7 @@ impl Task {
             failure: None,
             emit_timer: Default::default(),
             calls: Calls::default(),
+            pieces: Default::default(),
             sends_late_letters: false,
             has_late_letter: false,
             origin_topics: Vec::new(),
@@ -201,6 +204,7 @@ impl Task {
         self.state.record = RecordContext { timestamp, ..RecordContext::default() };
         (self.state.raw, self.state.has_late_letter) = (None, false);
         self.state.origin_bytes = 0;
+        self.state.pieces.begin_call();
         self.state.set_now(now, out);
         Ok(Context { task: &mut self.state, out, node: 0 })
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::emission::{Calls, EmitTimer};
+use super::pieces::Pieces;
 use super::punctuation::Schedules;
 use crate::error::{Result, catch_panic};
 use crate::operators::sink::unsent;
@@ -77,6 +78,7 @@ pub(crate) struct State {
     pub failure: Option<Error>,
     pub emit_timer: EmitTimer,
     pub calls: Calls,
+    pub pieces: Pieces,
     pub sends_late_letters: bool,
     /// Whether the current input record is in the dead letter topic for being late.
     pub has_late_letter: bool,

@@ -2,6 +2,7 @@
 
 mod behavior;
 mod oracle;
+mod pieces;
 mod processors;
 mod script;
 mod topologies;

@@ -30,6 +30,8 @@ use crate::{PartitionLag, TaskRole, placement};
 
 /// A task that has processed nothing for this long holds no other task of its thread back.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
+/// A turn ends once it has sent this much, since the producer cannot make a task wait.
+const TURN_BYTES_MAX: u64 = 4 << 20;
 
 /// Where an active task continues.
 pub(crate) struct Start {
@@ -105,6 +107,7 @@ impl ActiveTask {
             task.enable_origins();
         }
         task.enable_emit_timer();
+        task.enable_pieces();
         let least = start.inputs.iter().map(|input| &input.progress).min_by_key(|it| it.watermark);
         let (watermark, written) =
             least.map_or((-1, Vec::new()), |it| (it.watermark, it.written.clone()));
@@ -214,7 +217,7 @@ impl ActiveTask {
         self.inputs().filter(|input| input.is_caught_up).count()
     }
 
-    /// Processes at most `limit` records, and returns how many.
+    /// Processes at most `limit` records. Returns how many, or `limit` if their results were large.
     pub(crate) fn process(
         &mut self,
         limit: usize,
@@ -230,8 +233,9 @@ impl ActiveTask {
             self.needs_commit |= count > 0;
             return Ok(count);
         }
+        let sent_max = task.sent_bytes() + TURN_BYTES_MAX;
         for merge in &mut self.merges {
-            while count < limit {
+            while count < limit && task.sent_bytes() < sent_max {
                 for input in &mut merge.inputs {
                     self.needs_commit |= input.prepare(task, out)?;
                 }
@@ -250,14 +254,19 @@ impl ActiveTask {
                 }
                 count += 1;
             }
-            merge.follow_writers(task, clock, out)?;
+            if !task.is_within_record() {
+                merge.follow_writers(task, clock, out)?;
+            }
         }
         self.pace.count(count, self.watermark);
-        Ok(count)
+        Ok(if task.sent_bytes() < sent_max { count } else { limit })
     }
 
     /// Runs what is due by the wall clock.
     pub(crate) fn punctuate(&mut self, clock: Clock, output: &mut Output) -> Result<(), Error> {
+        if self.task.is_within_record() {
+            return Ok(());
+        }
         let proven = |due| self.merges.iter().map(Merge::idle_at).min()?.filter(|at| *at >= due);
         let idle_at = self.idle_deadline().and_then(proven);
         let out = &mut TaskOutput::new(output, &mut self.has_logged, &mut self.stamper);
@@ -358,14 +367,17 @@ impl ActiveTask {
     /// the stores.
     pub(crate) fn flush(&mut self, clock: Clock, output: &mut Output) -> Result<(), Error> {
         let out = &mut TaskOutput::new(output, &mut self.has_logged, &mut self.stamper);
+        let has_waited = self.task.has_calls() || self.task.is_saturated();
+        self.task.poll_calls(&self.waker, clock.wall_ms, out)?;
         if self.task.has_calls() {
-            self.task.poll_calls(&self.waker, clock.wall_ms, out)?;
-            // Records may wait for the room that this has made.
-            if !self.task.has_calls() {
-                self.waker.wake_by_ref();
-            }
+            return Ok(());
         }
-        if self.task.has_calls() { Ok(()) } else { self.task.flush(clock.wall_ms, out) }
+        self.task.flush(clock.wall_ms, out)?;
+        // Records may wait for the room that this has made.
+        if has_waited && !self.task.is_saturated() {
+            self.waker.wake_by_ref();
+        }
+        Ok(())
     }
 
     /// Has the producer write with the task's claim. Called once, after the first commit.

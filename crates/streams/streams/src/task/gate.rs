@@ -81,6 +81,7 @@ impl Gate {
     ) -> Result<usize, Error> {
         let mut count = 0;
         while count < count_max
+            && !task.is_saturated()
             && let Some(cut) =
                 self.cuts.next(self.begun.max(self.passed + 1), task.id(), &self.waker)
         {
@@ -90,6 +91,7 @@ impl Gate {
                 CutEnd { time: cut.time, previous: cut.previous, complete: cut.complete, tasks };
             let limits: Vec<_> = inputs.iter().map(|input| Limit::of(&cut, input)).collect();
             while count < count_max
+                && !task.is_saturated()
                 && let Some(index) = earliest(inputs, &limits)
             {
                 (self.begun, count) = (cut.time, count + 1);
@@ -103,7 +105,7 @@ impl Gate {
             });
             // The task does not know an added partition until it is started again.
             let own = counts.filter(|it| *it > i64::from(task.id().partition)).count();
-            if count == count_max || !is_fetched || own > inputs.len() {
+            if count == count_max || task.is_saturated() || !is_fetched || own > inputs.len() {
                 break;
             }
             if inputs.iter().all(|input| input.position() >= input.exact_from) {
