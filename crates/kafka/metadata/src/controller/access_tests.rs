@@ -223,3 +223,11 @@ fn what_a_node_of_apache_kafka_would_ignore_is_rejected() {
         assert_eq!(world.controller.image().check_disables("ann").is_err(), id == 1);
     }
 }
+
+#[test]
+fn the_name_of_an_acl_is_no_longer_than_apache_kafka_reads() {
+    let World { controller, mut random } = World::new(&[]);
+    let acls = [32_767, 32_768].map(|len| read("User:ann", &"n".repeat(len), ALLOW));
+    let results = controller.create_acls(&acls, &[], &mut random).expect("a decision").response;
+    assert!(results[0].is_ok() && results[1].is_err());
+}

@@ -22,6 +22,8 @@ const PATTERN_TYPES: std::ops::RangeInclusive<i8> = LITERAL..=PREFIXED;
 const OPERATIONS: std::ops::RangeInclusive<i8> = ALL..=TWO_PHASE_COMMIT;
 const PERMISSIONS: std::ops::RangeInclusive<i8> = DENY..=ALLOW;
 const CLUSTER_NAME: &str = "kafka-cluster";
+/// Apache Kafka reads no longer string, in a request or in the metadata log.
+const TEXT_BYTES_MAX: usize = i16::MAX as usize;
 
 /// A result for each ACL of the request.
 pub type CreateAclsResult = Vec<Result<()>>;
@@ -224,6 +226,12 @@ fn check(acl: &Acl) -> Result<()> {
     }
     if acl.resource_name.is_empty() {
         return Err(invalid("Invalid empty resource name"));
+    }
+    let texts = [&acl.resource_name, &acl.principal, &acl.host];
+    if texts.iter().any(|text| text.len() > TEXT_BYTES_MAX) {
+        return Err(invalid(format!(
+            "The resource name, principal and host of an ACL can have at most {TEXT_BYTES_MAX} bytes"
+        )));
     }
     if !RESOURCE_TYPES.contains(&acl.resource_type) {
         return Err(invalid(format!("Invalid resourceType {}", code(acl.resource_type))));

@@ -8,6 +8,7 @@ use metadata::Acl;
 use wire::acl::{ALL, ALLOW, PREFIXED};
 
 use crate::groups::Groups;
+use crate::prefix_tree::PrefixTree;
 use crate::principal::{InvalidPrincipal, Principal};
 use crate::resource::{Operation, Resource};
 use crate::rules::{AclRules, Rule, WILDCARD};
@@ -161,8 +162,9 @@ impl Authorizer {
         if decision.is_allowed() {
             return decision;
         }
-        let (mut allowing, mut denied, mut denied_prefixes) =
-            (Vec::new(), HashSet::new(), HashSet::new());
+        let mut allowing = Vec::new();
+        let mut denied = HashSet::new();
+        let mut denied_prefixes = PrefixTree::<()>::default();
         let client = rules.client(asked.principal, asked.groups, asked.host);
         for pattern in rules.of_type(asked.resource.type_code()) {
             for Rule { acl, .. } in pattern.of(&client) {
@@ -170,7 +172,7 @@ impl Authorizer {
                 match acl.permission_type {
                     _ if acl.operation != ALL && acl.operation != asked.operation.code() => {}
                     ALLOW => allowing.push(&**acl),
-                    _ if is_prefix => _ = denied_prefixes.insert(&*acl.resource_name),
+                    _ if is_prefix => _ = denied_prefixes.get_or_insert_default(&acl.resource_name),
                     _ if acl.resource_name == *WILDCARD => return Decision::Acl(acl),
                     _ => _ = denied.insert(&*acl.resource_name),
                 }
@@ -178,9 +180,8 @@ impl Authorizer {
         }
         let is_denied = |acl: &Acl| {
             let name = &*acl.resource_name;
-            let ends = name.char_indices().map(|(at, letter)| at + letter.len_utf8());
             acl.pattern_type != PREFIXED && denied.contains(name)
-                || ends.into_iter().any(|end| denied_prefixes.contains(&name[..end]))
+                || denied_prefixes.prefixes_of(name).next().is_some()
         };
         let found = allowing.into_iter().find(|acl| is_wildcard(acl) || !is_denied(acl));
         found.map_or(Decision::NotAllowed, Decision::Acl)

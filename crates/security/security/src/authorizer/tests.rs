@@ -60,6 +60,16 @@ fn check_with(
 use Operation::{Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
 use Resource::{AnyTopic, Group, Topic};
 
+/// Hashing each prefix of these names would take hours.
+#[test]
+fn the_work_is_linear_in_the_length_of_a_name() {
+    let name = "n".repeat(1 << 20);
+    let allow = format!("allow User:* * write topic {name}x");
+    let deny = format!("deny User:a * write topic {name}…");
+    let cases = [("a", Write, AnyTopic, false), ("b", Write, AnyTopic, true)];
+    check(&[&allow, &deny, "deny User:b * write topic other…"], &cases);
+}
+
 #[test]
 fn a_host_can_be_a_cidr_range() {
     check(
