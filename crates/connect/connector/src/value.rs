@@ -93,10 +93,6 @@ impl Value {
 /// Whether two texts spell the same finite number.
 fn has_value(one: &str, other: &str) -> bool {
     match (one.parse::<Decimal>(), other.parse::<Decimal>()) {
-        // A zero is decided first, because it may have any exponent, which is slow to scale.
-        (Ok(one), Ok(other)) if one.signum() == 0 || other.signum() == 0 => {
-            one.signum() == other.signum()
-        }
         (Ok(one), Ok(other)) => one.compare(&other).is_eq(),
         _ => false,
     }

@@ -53,6 +53,15 @@ impl Decimal {
         if self.scale == other.scale {
             return self.unscaled.cmp(&other.unscaled);
         }
+        let sign = self.signum();
+        if sign == 0 || sign != other.signum() {
+            return sign.cmp(&other.signum());
+        }
+        // Numbers that are far apart are not aligned, which would expand an exponent.
+        let gap = self.magnitude() - other.magnitude();
+        if gap.abs() > 1 {
+            return (gap * i64::from(sign)).cmp(&0);
+        }
         let (a, b, _) = self.aligned(other);
         a.cmp(&b)
     }
@@ -60,6 +69,9 @@ impl Decimal {
     /// Returns the number with the given scale, rounded if that drops digits.
     pub fn rounded(&self, scale: i32, rounding: Rounding) -> Decimal {
         let dropped = i64::from(self.scale) - i64::from(scale);
+        if self.signum() == 0 {
+            return Decimal::new(0, scale);
+        }
         if dropped <= 0 {
             return Decimal { unscaled: &self.unscaled * power_of_ten(-dropped), scale };
         }

@@ -18,6 +18,11 @@ pub struct Decimal {
 
 /// Digits beyond this are refused: PostgreSQL's largest number has 147,455.
 const DIGITS_MAX: usize = 150_000;
+/// The most zeros that an exponent is expanded into. The eight bytes of `1e149999` would otherwise
+/// take 150 kB and milliseconds. A double needs 324, and PostgreSQL's `numeric(p, s)` 2,000.
+const ZEROS_MAX: i64 = 2_500;
+/// The most zeros after the point that are printed: the places of PostgreSQL's smallest number.
+const LEADING_ZEROS_MAX: i64 = 16_383;
 
 impl Decimal {
     /// Reads the bytes of a value with the schema [`crate::logical::DECIMAL`]. `None` if the number
@@ -36,14 +41,18 @@ impl Decimal {
         self.scale
     }
 
-    /// The same number with another count of digits after the point; `None` if it would lose any.
+    /// The same number with another count of digits after the point; `None` if it would lose any,
+    /// or gain thousands.
     pub fn with_scale(&self, scale: i32) -> Option<Self> {
         let zeros = i64::from(scale) - i64::from(self.scale);
-        let power = u32::try_from(zeros.unsigned_abs()).ok()?;
-        if power as usize > DIGITS_MAX {
+        if self.signum() == 0 {
+            return Self::from_bytes(&[], scale);
+        }
+        // A number has fewer digits to lose than it has bits.
+        if zeros > ZEROS_MAX || (zeros < 0 && zeros.unsigned_abs() > self.unscaled.bits()) {
             return None;
         }
-        let factor = BigInt::from(10).pow(power);
+        let factor = BigInt::from(10).pow(u32::try_from(zeros.unsigned_abs()).ok()?);
         let unscaled = if zeros >= 0 {
             &self.unscaled * factor
         } else {
@@ -82,6 +91,25 @@ impl Decimal {
         }
         text.insert_str(0, sign);
         text
+    }
+
+    /// As [`plain`](Self::plain), but with an exponent in place of thousands of zeros. For numbers
+    /// from records, whose scale nothing has bounded.
+    pub fn plain_if_short(&self) -> String {
+        if self.has_huge_exponent() { self.to_string() } else { self.plain() }
+    }
+
+    /// Whether [`plain`](Self::plain) would add thousands of zeros. No database prints such a number.
+    pub fn has_huge_exponent(&self) -> bool {
+        let has_trailing_zeros = self.signum() != 0 && i64::from(self.scale) < -ZEROS_MAX;
+        has_trailing_zeros || self.magnitude() < -LEADING_ZEROS_MAX
+    }
+
+    /// The number of digits before the point, or minus the zeros after it. It may be one too
+    /// high, and means nothing for zero.
+    pub fn magnitude(&self) -> i64 {
+        let digits = (self.unscaled.bits() as f64 * std::f64::consts::LOG10_2).ceil();
+        digits as i64 - i64::from(self.scale)
     }
 
     fn digits(&self) -> (&'static str, String) {
@@ -173,6 +201,24 @@ mod tests {
         assert_eq!(number.with_scale(4).expect("more zeros").to_string(), "1.5000");
         assert_eq!(number.with_scale(1).expect("a zero less").to_string(), "1.5");
         assert_eq!(number.with_scale(0), None);
+    }
+
+    #[test]
+    fn a_huge_exponent_is_not_expanded() {
+        let number = |text: &str| text.parse::<Decimal>().expect(text);
+        for (text, short) in [("1e149999", "1E+149999"), ("-1e-149999", "-1E-149999")] {
+            assert_eq!(number(text).with_scale(2), None);
+            assert_eq!(number(text).plain_if_short(), short);
+        }
+        assert_eq!(number("0e149999").with_scale(2), Some(number("0.00")));
+        assert_eq!(number("1e308").with_scale(1_000).expect("a double").plain().len(), 1_310);
+        assert_eq!(number("5e-324").plain_if_short().len(), 326);
+        let ascending = ["-1e149999", "-1", "-1e-149999", "0e999", "1e-149999", "9", "1e149999"];
+        for (at, one) in ascending.iter().enumerate() {
+            for (other_at, other) in ascending.iter().enumerate() {
+                assert_eq!(number(one).compare(&number(other)), at.cmp(&other_at), "{one} {other}");
+            }
+        }
     }
 
     #[test]

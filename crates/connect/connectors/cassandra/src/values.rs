@@ -91,7 +91,7 @@ fn plain(value: &Value, schema: Option<&Schema>) -> Option<String> {
         Value::Bytes(bytes) if !is(schema, logical::DECIMAL) => {
             String::from_utf8(bytes.to_vec()).ok()
         }
-        _ => number(value, schema).map(|number| number.plain()),
+        _ => number(value, schema).map(|number| number.plain_if_short()),
     }
 }
 

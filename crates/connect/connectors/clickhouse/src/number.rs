@@ -3,6 +3,9 @@
 use connector::{Decimal, Rounding, Value};
 use connector_io::logical::Logical;
 
+/// No column has as many digits before the point: `UInt256` has 78.
+const WHOLE_DIGITS_MAX: i64 = 100;
+
 /// The literal for an integer column of so many bits.
 pub(crate) fn integer(
     value: &Value,
@@ -17,6 +20,9 @@ pub(crate) fn integer(
         }
         None => {
             let number = exact(value, logical)?;
+            if is_huge(&number) {
+                return Err(out_of_range(&number.to_string()));
+            }
             let whole = number.with_scale(0).ok_or_else(|| format!("{number}, not an integer"))?;
             let bytes = whole.to_bytes();
             // Two's complement has a zero byte before a large positive number.
@@ -39,6 +45,9 @@ pub(crate) fn decimal(
     rounds: bool,
 ) -> Result<String, String> {
     let number = exact(value, logical)?;
+    if is_huge(&number) {
+        return Err(out_of_range(&number.to_string()));
+    }
     // A double's digits beyond the fifteenth are the noise of binary arithmetic.
     let without_noise = || {
         let digits = format!("{:.14e}", value.as_double()?);
@@ -108,6 +117,11 @@ fn exact(value: &Value, logical: Option<&Logical>) -> Result<Decimal, String> {
         _ => value.as_integer().map(|number| number.to_string()),
     };
     text.and_then(|text| text.parse().ok()).ok_or_else(|| "not a finite number".to_owned())
+}
+
+/// Whether no integer or decimal column takes the number. Its exponent is not expanded.
+fn is_huge(number: &Decimal) -> bool {
+    number.signum() != 0 && number.magnitude() > WHOLE_DIGITS_MAX
 }
 
 fn out_of_range(number: &str) -> String {

@@ -15,6 +15,14 @@ fn named(name: &str, value: Value, column: &str) -> Result<String, String> {
 }
 
 #[test]
+fn a_huge_exponent_is_rejected_without_being_expanded() {
+    for column in ["Int32", "Decimal(76, 2)"] {
+        let error = named("", Value::number("1e149999"), column).unwrap_err();
+        assert!(error.contains("1E+149999, which is out of range"), "{error}");
+    }
+}
+
+#[test]
 fn numbers_fit_their_column_or_are_rejected() {
     for (value, column, expected) in [
         (Value::Int32(70_000), "Int16", None),

@@ -77,9 +77,8 @@ impl Cell {
             (Value::Float64(number), _) if is_storable(*number, config) => Cell::Float64(*number),
             (Value::Float32(_) | Value::Float64(_), _) => return not_finite(),
             (Value::Number(text), _) => {
-                let number =
-                    text.parse::<Decimal>().map_err(|_| "a number with too many digits")?;
-                Cell::Decimal(number.plain())
+                let number = text.parse::<Decimal>().ok();
+                number.as_ref().and_then(decimal).ok_or(TOO_MANY_DIGITS)?
             }
             // PostgreSQL would read backslashes as escapes.
             (Value::String(text), ColumnClass::Bytes) if is_postgres => {
@@ -166,7 +165,7 @@ fn of_logical(
         _ => {}
     }
     Ok(match (&logical, value) {
-        (Logical::Decimal(number), _) => Cell::Decimal(number.plain()),
+        (Logical::Decimal(number), _) => decimal(number).ok_or(TOO_MANY_DIGITS)?,
         (Logical::Date(days), _) => Cell::Date(*days),
         // With its offset, in case the column has a time zone.
         (Logical::Time(_), Value::String(text)) if dialect == Dialect::Postgres => {
@@ -313,6 +312,12 @@ fn hstore(pairs: std::collections::BTreeMap<String, Option<String>>) -> Cell {
         format!("{}=>{}", quoted(key), value.as_deref().map_or_else(|| "NULL".to_owned(), quoted))
     });
     Cell::Text(pairs.collect::<Vec<_>>().join(",").into())
+}
+
+const TOO_MANY_DIGITS: &str = "a number with too many digits";
+
+fn decimal(number: &Decimal) -> Option<Cell> {
+    (!number.has_huge_exponent()).then(|| Cell::Decimal(number.plain()))
 }
 
 #[cfg(test)]

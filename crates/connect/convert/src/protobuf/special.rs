@@ -64,7 +64,7 @@ impl Special {
                 let own_scale = i32::try_from(third).map_err(|_| wrong("decimal"))?;
                 let number = Decimal::from_bytes(unscaled, own_scale);
                 let number = number.ok_or_else(|| wrong("decimal"))?;
-                let Some(scale) = scale else { return Ok(Value::text(number.plain())) };
+                let Some(scale) = scale else { return Ok(Value::text(number.plain_if_short())) };
                 let fitting = number.with_scale(scale).ok_or_else(|| {
                     Error::Data(format!(
                         "{number} has more fractional digits than the scale of {scale} in the \

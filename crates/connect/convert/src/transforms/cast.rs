@@ -170,10 +170,7 @@ fn of_float(number: f64, kind: &Kind) -> Option<Value> {
 
 fn of_decimal(number: &Decimal, kind: &Kind) -> Option<Value> {
     let float = Some(number.to_f64()).filter(|it| it.is_finite())?;
-    // A tiny number may have an exponent that is slow to scale.
-    let whole =
-        if float.abs() < 0.5 { Some(0) } else { number.rounded(0, Rounding::Down).to_i64() };
-    of_number(whole, float, kind)
+    of_number(number.rounded(0, Rounding::Down).to_i64(), float, kind)
 }
 
 /// `whole` is the number without its fraction, if that has at most 64 bits.

@@ -151,7 +151,7 @@ pub(super) fn from_decimal(number: Decimal, ty: &Type) -> Result<Value> {
             };
             scaled.filter(|number| number.precision() <= u32::from(precision))
         }
-        _ => return parse(&number.plain(), ty),
+        _ => return parse(&number.plain_if_short(), ty),
     };
     exact.map(Value::decimal).ok_or_else(|| invalid(ty))
 }
