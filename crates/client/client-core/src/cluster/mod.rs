@@ -350,11 +350,10 @@ impl Cluster {
 
     /// Connects to the leader of partitions. A request is also abandoned if they all get other
     /// leaders.
-    pub(crate) fn leader(
-        &self,
-        id: i32,
-        partitions: Vec<TopicPartition>,
-    ) -> CallFuture<'_, Connection> {
+    ///
+    /// # Errors
+    /// The same as [`broker`](Self::broker).
+    pub fn leader(&self, id: i32, partitions: Vec<TopicPartition>) -> CallFuture<'_, Connection> {
         self.broker_as(id, Role::Leader(partitions))
     }
 

@@ -49,6 +49,11 @@ impl Search {
         self.request.terms.is_empty()
     }
 
+    /// Returns the tagged fields of a Fetch request without a session, unless it leaves out nothing.
+    pub fn tags(&self) -> Option<wire::TaggedFields> {
+        self.request.to_tags().ok().filter(|_| !self.is_empty())
+    }
+
     /// Returns the schema ID in a record's key, once, if that schema is why the record was sent.
     pub fn take_unknown_schema(&mut self, record: &ConsumedRecord) -> Option<i32> {
         let [0, a, b, c, d, ..] = *record.key.as_deref()? else { return None };
@@ -93,6 +98,6 @@ impl Consumer {
     /// Sends a search with the next fetches. Positions then move past the records that it excludes, and
     /// a poll returns as soon as one has moved. The consumer no longer detects log truncation.
     pub fn set_search(&mut self, search: &Search) {
-        self.fetches.search = search.request.to_tags().ok().filter(|_| !search.is_empty());
+        self.fetches.search = search.tags();
     }
 }
