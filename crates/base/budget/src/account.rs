@@ -215,6 +215,11 @@ impl Account {
         }
     }
 
+    #[must_use]
+    pub fn is_stopped(&self) -> bool {
+        self.ledger.stop.get().is_some()
+    }
+
     /// Waits until the account is stopped. Cancel-safe.
     pub async fn stopped(&self) -> Exhausted {
         Stopped::new(self).await
@@ -223,7 +228,7 @@ impl Account {
     /// Tells the owner to end its work and free its memory. This is final: work that starts again
     /// opens a new account. If this is the account of a job, the job is held.
     pub fn stop(&self, cause: Exhausted) {
-        if self.check().is_err() {
+        if self.is_stopped() {
             return;
         }
         self.ledger.pool.lock().services[self.service() as usize].stops += 1;

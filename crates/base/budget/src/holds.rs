@@ -137,6 +137,11 @@ impl Pool {
         self.lock().holds.is_unsaved
     }
 
+    /// Waits until the recorder has saved all events. Cancel-safe.
+    pub async fn saved(&self) {
+        self.until(|holds| !holds.is_unsaved).await;
+    }
+
     /// Collects the events from now on. A pool has one recorder at most.
     #[must_use]
     pub fn recorder(&self) -> Recorder {
@@ -199,8 +204,7 @@ impl Recorder {
 
     /// Says that the events that were taken would outlast the process.
     pub fn note_saved(&self) {
-        let holds = &mut self.0.lock().holds;
-        holds.is_unsaved = !holds.events.is_empty();
+        self.0.change_holds(|holds| holds.is_unsaved = !holds.events.is_empty());
     }
 
     /// Replaces the holds, given the reason of each, and stops the jobs among them that run here. The
@@ -224,9 +228,10 @@ impl Recorder {
 
 impl Drop for Recorder {
     fn drop(&mut self) {
-        let holds = &mut self.0.lock().holds;
-        holds.has_recorder = false;
-        holds.is_unsaved = false;
-        holds.events.clear();
+        self.0.change_holds(|holds| {
+            holds.has_recorder = false;
+            holds.is_unsaved = false;
+            holds.events.clear();
+        });
     }
 }

@@ -14,6 +14,7 @@
 
 mod account;
 mod exhausted;
+mod guard;
 mod holds;
 mod pool;
 mod reservation;
@@ -24,6 +25,7 @@ mod waiting;
 
 pub use account::{Account, Meter};
 pub use exhausted::{Cause, Exhausted, Size};
+pub use guard::Guard;
 pub use holds::{JobEvent, JobId, Recorder};
 pub use pool::{Pool, ServiceUsage};
 pub use reservation::Reservation;

@@ -401,7 +401,7 @@ impl Env {
         }
     }
 
-    pub(crate) fn node_memory(&self) -> &NodeMemory {
+    pub(crate) fn node_memory(&self) -> &Arc<NodeMemory> {
         &self.0.memory
     }
 

@@ -45,7 +45,7 @@ pub use files::{
 };
 #[cfg(feature = "sim")]
 pub use files::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
-pub use memory::Metered;
+pub use memory::{Allocator, Metered, enable_memory_guard};
 pub use network::{
     AllowedHosts, Datagrams, DetachedSocket, EarlyListener, Layer, ListenError, ListenOptions,
     Listener, Network, Port, Socket, SocketReader, SocketWriter, layered,

@@ -13,16 +13,33 @@ thread_local! {
 }
 
 /// Restores the account of the caller, also after a panic.
-struct Outer(*const Account);
+struct Scope<'a> {
+    account: &'a Account,
+    outer: *const Account,
+}
 
-impl Drop for Outer {
+impl Drop for Scope<'_> {
     fn drop(&mut self) {
-        CURRENT.set(self.0);
+        CURRENT.set(self.outer);
+        self.account.meter().leave();
     }
 }
 
+#[inline]
+pub(super) fn is_metered() -> bool {
+    !CURRENT.get().is_null()
+}
+
+/// Calls `read` with the account that this thread works for. It is async-signal-safe.
+#[allow(unsafe_code, reason = "a thread-local cannot hold a borrow")]
+pub(super) fn with_current<T>(read: impl FnOnce(&Account) -> T) -> Option<T> {
+    // SAFETY: The pointer is set only while a `Scope` further up this thread's stack borrows the account.
+    unsafe { CURRENT.get().as_ref() }.map(read)
+}
+
 pub(crate) fn charged_to<T>(account: &Account, work: impl FnOnce() -> T) -> T {
-    let _outer = Outer(CURRENT.replace(ptr::from_ref(account)));
+    account.meter().enter();
+    let _scope = Scope { account, outer: CURRENT.replace(ptr::from_ref(account)) };
     work()
 }
 

@@ -1,11 +1,20 @@
 //! How much memory this process may use, and who uses it.
 
+mod alarm;
+mod allocator;
+mod guard;
 mod metered;
+mod samples;
+#[cfg(test)]
+mod tests;
 
+use std::io;
 use std::sync::{LazyLock, OnceLock};
 
 use budget::{Account, Pool};
 
+pub use self::allocator::Allocator;
+pub use self::guard::enable_memory_guard;
 pub use self::metered::Metered;
 use crate::Env;
 
@@ -54,6 +63,26 @@ impl Env {
         })
     }
 
+    /// Has the memory guard watch this environment's pool: when the process is near its limit, it stops
+    /// the account that has grown most. It also reports a crash in a job to the pool. This does nothing
+    /// in a simulation, or without [`enable_memory_guard`].
+    ///
+    /// # Errors
+    /// The guard's thread cannot be created.
+    pub fn guard_memory(&self) -> io::Result<()> {
+        if self.is_sim() {
+            return Ok(());
+        }
+        guard::watch(self.node_memory(), usize::try_from(os()).unwrap_or(usize::MAX))
+    }
+
+    /// Returns an ID of the host's boot, and how many processes its kernel has killed for their memory
+    /// since. `None` if the system does not tell.
+    #[must_use]
+    pub fn oom_kills(&self) -> Option<(String, u64)> {
+        if self.is_sim() { None } else { crate::platform::memory::oom_kills() }
+    }
+
     /// Charges what `future` allocates to `account` until it is freed, on whatever thread. The memory
     /// guard picks its victim by these charges. Tasks that the future starts are not charged.
     pub fn metered<F: Future>(&self, account: &Account, future: F) -> Metered<F> {
@@ -75,20 +104,4 @@ fn os() -> u64 {
 
 fn scaled(full_bytes: usize, memory: u64) -> usize {
     (full_bytes as u128 * u128::from(memory.clamp(SCARCE, AMPLE)) / u128::from(AMPLE)) as usize
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{os, scaled};
-
-    #[test]
-    fn budgets_shrink_in_proportion() {
-        assert_eq!([u64::MAX, 2 << 30, 512 << 20, 0].map(|it| scaled(256, it)), [256, 256, 64, 16]);
-    }
-
-    #[test]
-    fn memory_is_told() {
-        assert!(os() > 1 << 20);
-        assert_eq!(crate::platform::memory::total(), Some(os()));
-    }
 }

@@ -10,11 +10,11 @@ mod portable;
 
 #[cfg(all(target_os = "linux", not(feature = "portable")))]
 pub(crate) use linux::{
-    cores, executable, files, memory, network, process, random, scheduling, usage,
+    cores, crashes, executable, files, gauge, memory, network, process, random, scheduling, usage,
 };
 #[cfg(any(not(target_os = "linux"), feature = "portable"))]
 pub(crate) use portable::{
-    cores, executable, files, memory, network, process, random, scheduling, usage,
+    cores, crashes, executable, files, gauge, memory, network, process, random, scheduling, usage,
 };
 
 /// The system's PEM bundle of public certificate authorities.

@@ -41,8 +41,15 @@ fn headroom(read: &dyn Fn(&str) -> String) -> Option<u64> {
     bounds.into_iter().min()
 }
 
+/// The counter includes the kills in control groups, and outlasts the group of a restarted container.
+pub(crate) fn oom_kills() -> Option<(String, u64)> {
+    let counters = cgroup::read("/proc/vmstat");
+    let count = counters.lines().find_map(|line| line.strip_prefix("oom_kill "))?.parse().ok()?;
+    Some((super::files::boot_id()?.trim().to_owned(), count))
+}
+
 /// Reads the line with this label, which is in KiB, and returns bytes.
-fn meminfo_bytes(meminfo: &str, label: &str) -> Option<u64> {
+pub(super) fn meminfo_bytes(meminfo: &str, label: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix(label))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     kib.checked_mul(1024)

@@ -2,8 +2,10 @@
 
 mod cgroup;
 pub(crate) mod cores;
+pub(crate) mod crashes;
 pub(crate) mod executable;
 pub(crate) mod files;
+pub(crate) mod gauge;
 pub(crate) mod memory;
 pub(crate) mod network;
 pub(crate) mod process;

@@ -10,3 +10,7 @@ pub(crate) fn total() -> Option<u64> {
 pub(crate) fn free() -> Option<u64> {
     Some(u64::MAX)
 }
+
+pub(crate) fn oom_kills() -> Option<(String, u64)> {
+    None
+}
