@@ -38,7 +38,7 @@ pub use hyper::header;
 pub use hyper::{HeaderMap, Method};
 pub use memory::RequestMemory;
 pub use proxy::Proxy;
-pub use request::{BodyError, Request, RequestBody};
+pub use request::{BodyError, Request, RequestBody, parsing_bytes};
 pub use response::{Answering, Handler, Response, ready};
 pub use route::{Lookup, Nodes, Route};
 pub use server::{Limits, Options, serve};

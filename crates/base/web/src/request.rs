@@ -89,6 +89,14 @@ impl BodyError {
 const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 /// A body is reserved this many times: for itself, for what it is parsed into, and for the result.
 const BODY_COPIES: usize = 3;
+/// What a value takes in a tree of JSON, with its share of the lists and maps.
+const BYTES_PER_VALUE: usize = 48;
+
+/// Estimates the memory for parsing a JSON text. `[0,0,0]` takes twenty times its size.
+pub fn parsing_bytes(json: &[u8]) -> usize {
+    let is_before_value = |byte: &&u8| matches!(**byte, b',' | b':' | b'[' | b'{');
+    json.len() * BODY_COPIES + json.iter().filter(is_before_value).count() * BYTES_PER_VALUE
+}
 
 impl RequestBody {
     pub(crate) fn incoming(body: Incoming, active: Arc<AtomicBool>, is_http2: bool) -> Self {
@@ -129,13 +137,26 @@ impl RequestBody {
         }
     }
 
-    /// The whole body, if it has at most `bytes_max`. A few times its size stay reserved until the
-    /// request is answered.
+    /// The whole body, if it has at most `bytes_max`. Memory to [parse it](parsing_bytes) stays
+    /// reserved until the request is answered.
+    ///
+    /// # Errors
+    /// As for [`read_flat`](Self::read_flat).
+    pub async fn read(self, bytes_max: usize) -> Result<Bytes, BodyError> {
+        let memory = self.memory.clone();
+        let body = self.read_flat(bytes_max).await?;
+        if let Some(memory) = memory {
+            Box::pin(memory.reserve(parsing_bytes(&body))).await?;
+        }
+        Ok(body)
+    }
+
+    /// The same for a handler that builds no tree of the body, and reserves only a few times its size.
     ///
     /// # Errors
     /// It is longer, or takes too long, or its connection ends before it does, or there is no
     /// memory for it.
-    pub async fn read(mut self, bytes_max: usize) -> Result<Bytes, BodyError> {
+    pub async fn read_flat(mut self, bytes_max: usize) -> Result<Bytes, BodyError> {
         let announced = match &self.source {
             Source::Incoming { body, .. } => body.size_hint().lower(),
             Source::Full(_) | Source::Upgraded(_) => 0,
@@ -227,6 +248,9 @@ mod tests {
             drop(memory);
             assert_eq!(body(&pool, 3).read(usize::MAX).await.unwrap_err().status(), 413);
             assert_eq!(pool.reserved(), 0);
+            let memory = RequestMemory::new(&pool.account(Service::Rest, "test"));
+            let list = RequestBody::from(Bytes::from("0,".repeat(MIB / 4))).with_memory(memory);
+            assert_eq!(list.read(usize::MAX).await.unwrap_err().status(), 413);
         });
     }
 }

@@ -166,19 +166,19 @@ impl PartitionQueue {
     }
 
     /// Lets `write` add a record of at most `size` bytes. Its whole batch counts as written memory.
-    pub(super) fn write(
+    pub(super) fn write<T>(
         &self,
         shared: &Shared,
         size: usize,
-        write: impl FnOnce(&mut BatchBuilder),
-    ) {
+        write: impl FnOnce(&mut Pending) -> T,
+    ) -> T {
         self.append(shared, size, |batch, batch_size| {
             if batch.memory.written == 0 {
                 batch.memory.written = size.max(batch_size);
                 shared.written.fetch_add(batch.memory.written, Ordering::AcqRel);
             }
-            write(&mut batch.builder);
-        });
+            write(batch)
+        })
     }
 
     /// Calls `add` with the last batch if it has room for `size` bytes, or else with a new one.

@@ -8,10 +8,10 @@ use std::sync::{Arc, OnceLock};
 use records::{Compression, Header, layout};
 use wire::Str;
 
-use super::partition_queue::{PartitionQueue, RECORD_OVERHEAD_MAX};
+use super::partition_queue::{PartitionQueue, Pending, RECORD_OVERHEAD_MAX};
 use super::queues::Queues;
 use super::topics::Topic;
-use super::{Producer, Shared, size_of, varint_size};
+use super::{Delivery, Producer, Shared, size_of, varint_size};
 use crate::CallFuture;
 use crate::error::Error;
 
@@ -64,11 +64,40 @@ impl TopicWriter {
         value: Option<&[u8]>,
         headers: &[Header],
     ) -> Result<(), Error> {
+        let push = |batch: &mut Pending| batch.builder.push_parts(timestamp, key, value, headers);
+        self.add(partition, key, size_of(key, value, headers), push)
+    }
+
+    /// Does the same as [`write`](Self::write), for a caller that needs each record's result. It can
+    /// bound the memory by the number of results that it has not waited for.
+    ///
+    /// # Errors
+    /// As for [`write`](Self::write).
+    pub fn send(
+        &self,
+        partition: Option<i32>,
+        timestamp: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+    ) -> Result<Delivery, Error> {
+        self.add(partition, key, size_of(key, value, &[]), |batch| {
+            let at = batch.builder.record_count();
+            batch.builder.push_parts(timestamp, key, value, &[]);
+            Delivery { result: Arc::clone(&batch.result.result), at }
+        })
+    }
+
+    fn add<T>(
+        &self,
+        partition: Option<i32>,
+        key: Option<&[u8]>,
+        size: usize,
+        push: impl FnOnce(&mut Pending) -> T,
+    ) -> Result<T, Error> {
         let shared = &self.shared;
         if shared.queues.is_closed() {
             return Err(Error::Closed);
         }
-        let size = size_of(key, value, headers);
         self.check_size(size)?;
         let partition = shared.partition(&self.topic, (partition, key), size)?;
         let queue = self.queues[partition as usize].get_or_init(|| {
@@ -76,8 +105,7 @@ impl TopicWriter {
             queue.limit_batches(self.message_bytes_max);
             queue
         });
-        queue.write(shared, size, |batch| batch.push_parts(timestamp, key, value, headers));
-        Ok(())
+        Ok(queue.write(shared, size, push))
     }
 
     /// Returns the offset of the last record that the partition's leader has acknowledged to this
