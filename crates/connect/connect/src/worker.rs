@@ -4,6 +4,7 @@ use std::future::ready;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use budget::{JobId, Service};
 use client_core::{Cluster, ProducerConfig};
 use connector::{Plugin, SettingError, Settings};
 use env::Env;
@@ -132,6 +133,12 @@ impl Worker {
 
     pub(crate) fn env(&self) -> &Env {
         &self.0.env
+    }
+
+    /// Names a connector in the memory pool.
+    pub(crate) fn job_id(&self, connector: &str) -> JobId {
+        let tenant = self.settings().tenancy.as_ref().map(|it| it.name.as_str());
+        JobId::new(Service::Connect, tenant, connector)
     }
 
     pub(crate) fn threads(&self) -> &TaskThreads {

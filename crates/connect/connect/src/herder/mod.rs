@@ -156,6 +156,7 @@ impl Herder {
             Box::pin(self.check_left_offsets(name, &settings)).await?;
         }
         self.store(name, settings, target).await?;
+        self.end_hold(name);
         // In a group its tasks are made later, perhaps by another worker.
         let of_group = self.0.group.is_some().then(|| self.info(name)).transpose()?;
         self.reconcile().await;
@@ -258,6 +259,7 @@ impl Herder {
         Box::pin(self.leave_slot(name, &settings)).await?;
         self.worker().configs().remove(name, self.worker().env().random()).await?;
         self.reconcile().await;
+        self.end_hold(name);
         if let Err(error) = self.forget_record(name).await {
             tracing::warn!("cannot remove the warnings of connector {name}: {error}");
         }
@@ -274,16 +276,25 @@ impl Herder {
             self.put_tasks(name, Vec::new()).await?;
         }
         self.worker().configs().put_target(name, target).await?;
+        if target == Target::Started {
+            self.end_hold(name);
+        }
         self.reconcile().await;
         Ok(())
     }
 
     pub(crate) async fn restart(&self, name: &str, restart: Restart) -> Result<(), ApiError> {
         self.existing(name)?;
+        self.end_hold(name);
         // All workers of a group read it, and restart what they run.
         self.worker().configs().put_restart(name, restart).await?;
         self.reconcile().await;
         Ok(())
+    }
+
+    /// Lets a connector run again that has endangered its node, as a user has now dealt with it.
+    fn end_hold(&self, name: &str) {
+        self.worker().env().memory_pool().resume_job(&self.worker().job_id(name));
     }
 
     /// Stops what is to start again.
@@ -310,6 +321,7 @@ impl Herder {
             return Err(ApiError::new(404, format!("Unknown task: {id}")));
         }
         self.stop_for_restart(None, std::slice::from_ref(id)).await;
+        self.end_hold(&id.connector);
         self.reconcile().await;
         Ok(())
     }

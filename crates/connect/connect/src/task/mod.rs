@@ -26,6 +26,7 @@ mod replay;
 mod reporter;
 mod resync;
 mod rows;
+mod running;
 mod schema_ids;
 mod sent;
 mod sink;
@@ -45,13 +46,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use budget::{Account, Service};
+use budget::Account;
 use client_core::{BoxFuture, Cluster, Consumer, Producer};
 use connector::{Error, Plugin, SettingError, Settings};
-use env::{Backoff, Env, Task, TaskError};
+use env::{Backoff, Env, Task};
 use java_compat::Regex;
 use system_topics::jobs::SINK_GROUP_PREFIX;
-use tokio::sync::watch;
 use wire::Str;
 
 pub(crate) use batch_size::BATCH_BYTES_MAX;
@@ -61,6 +61,7 @@ pub(crate) use errors::{Cause, Failure, Stage};
 pub(crate) use guarantee::check_guarantee;
 pub(crate) use inputs::REUSED_PREFIX;
 pub(crate) use pipeline::{Conversion, Pipeline};
+pub(crate) use running::{Assignment, RunningTask};
 pub(crate) use topics::NewTopics;
 pub(crate) use transaction::TransactionalId;
 
@@ -76,7 +77,7 @@ use commands::Commands;
 use errors::ErrorPolicy;
 use guarantee::Guarantee;
 use handover::Handover;
-use permissions::{report_suspension, run_while_permitted};
+use permissions::report_suspension;
 use sent::Sent;
 use sink::SinkRun;
 use source::SourceRun;
@@ -92,16 +93,6 @@ const STATUS_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 const SLOW_CALL: Duration = Duration::from_secs(60);
 const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What a task is made of.
-pub(crate) struct Assignment {
-    pub(crate) id: TaskId,
-    pub(crate) settings: Arc<Properties>,
-    pub(crate) command: Command,
-    /// The generation of the group that assigned it.
-    pub(crate) generation: i32,
-    pub(crate) ownership: Ownership,
-}
-
 /// What the parts of a running task share.
 struct Context {
     env: Env,
@@ -110,106 +101,6 @@ struct Context {
     id: TaskId,
     status: Arc<TaskStatus>,
     counts: Arc<Counts>,
-}
-
-/// A task that was started here. It stops when this is dropped.
-pub(crate) struct RunningTask {
-    pub(crate) settings: Arc<Properties>,
-    pub(crate) counts: Arc<Counts>,
-    command: watch::Sender<Command>,
-    done: Task<()>,
-    /// Also maintains the status of a task that has failed.
-    _status: AbortOnDrop<()>,
-}
-
-impl RunningTask {
-    /// Starts a task on one of the worker's threads for tasks.
-    pub(crate) fn start(worker: &Worker, assignment: Assignment) -> std::io::Result<Self> {
-        let Assignment { id, settings, command, generation, ownership } = assignment;
-        let thread = worker.threads().choose(worker.env())?;
-        let env = Env::clone(&thread);
-        let counts = Arc::new(Counts::default());
-        let (sender, commands) = Commands::new(command);
-        let copy = settings.get(crate::copy::COPY).cloned();
-        let status = Arc::new(TaskStatus::new(
-            worker.clone(),
-            id.clone(),
-            generation,
-            copy,
-            Arc::clone(&counts),
-        ));
-        let account = env.memory_pool().account(Service::Connect, &id.connector);
-        let context = Context {
-            env: env.clone(),
-            account: account.clone(),
-            worker: worker.clone(),
-            id: id.clone(),
-            status: Arc::clone(&status),
-            counts: Arc::clone(&counts),
-        };
-        let given = Arc::clone(&settings);
-        let running = async move {
-            let result = tokio::select! {
-                biased;
-                cause = context.account.stopped() => Err(Error::Failed(cause.to_string())),
-                error = context.owner_lost(&given) => Err(error.into()),
-                result = run_while_permitted(&context, commands, ownership, &given) => result,
-                never = Box::pin(context.keep_record()) => match never {},
-            };
-            context.try_to_save_record(false).await;
-            result
-        };
-        let running = env.metered(&account, Box::pin(running));
-        let mut running = AbortOnDrop(env.spawn("connector task", running));
-        let maintained = worker.env().spawn("connector status", Arc::clone(&status).maintain());
-        let of_ended = Arc::clone(&counts);
-        // It watches from outside, so that a task that panics is told of, too. It also holds the
-        // task's thread.
-        let done = worker.env().spawn("connector", async move {
-            let (state, trace) = match (&mut running.0).await {
-                Ok(Ok(())) => (State::Unassigned, None),
-                Ok(Err(error)) => (State::Failed, Some(of_ended.errors.trace(&error))),
-                Err(TaskError::Panicked { message, .. }) => {
-                    let text = format!("the connector panicked: {message}");
-                    (State::Failed, Some(text))
-                }
-                Err(TaskError::Aborted(_)) => (State::Unassigned, None),
-            };
-            if let Some(trace) = &trace {
-                tracing::error!("task {id} failed: {trace}");
-            }
-            of_ended.disconnected();
-            of_ended.waiting_since.store(0, Ordering::Relaxed);
-            status.publish(state, trace).await;
-            drop(thread);
-        });
-        Ok(RunningTask {
-            settings,
-            counts,
-            command: sender,
-            done,
-            _status: AbortOnDrop(maintained),
-        })
-    }
-
-    pub(crate) fn has_ended(&self) -> bool {
-        self.done.is_finished()
-    }
-
-    /// Tells the task what to do.
-    pub(crate) fn command(&self, command: Command) {
-        self.command.send_if_modified(|now| std::mem::replace(now, command) != command);
-    }
-
-    /// Stops the task, and waits until it has ended, or for at most `limit`.
-    pub(crate) async fn stop(self, limit: Duration) {
-        self.command(Command::Stop);
-        let RunningTask { mut done, .. } = self;
-        if tokio::time::timeout(limit, &mut done).await.is_err() {
-            tracing::warn!("a task did not stop within {} ms and was cancelled", limit.as_millis());
-            done.abort();
-        }
-    }
 }
 
 /// A task that ends, where it waits next, with whoever looks after it.
