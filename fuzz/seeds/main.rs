@@ -19,6 +19,7 @@ mod streams;
 mod telemetry;
 mod tier;
 mod topic;
+mod tunnel;
 mod txn;
 mod web;
 mod wire;
@@ -42,6 +43,7 @@ fn main() -> std::io::Result<()> {
     self::telemetry::write_corpus()?;
     self::tier::write_corpus()?;
     self::topic::write_corpus()?;
+    self::tunnel::write_corpus()?;
     self::txn::write_corpus()?;
     self::sql::write_corpus()?;
     self::streams::write_corpus()?;

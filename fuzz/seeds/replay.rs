@@ -50,6 +50,7 @@ mod targets {
     mod telemetry_otlp;
     mod tier_objects;
     mod topic_text;
+    mod tunnel_frames;
     mod txn_load;
     mod web_request;
     mod wire_request;

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Sleep;
 
-use crate::data_thread::{JobHandle, Queue};
 use crate::erased::{self, AnyFuture, AnyOutput, AnyWork, MainFuture, erase};
+use crate::executor::{Executor, Kind};
 use crate::memory::NodeMemory;
 use crate::open_files;
 use crate::processes::{self, Process};
@@ -330,6 +330,13 @@ impl Env {
         self.on_own_threads(&|| OsThreads::start_separate(name, true))
     }
 
+    /// Whether its tasks run on threads of their own, and not on the node's control runtime.
+    #[must_use]
+    pub fn is_separate(&self) -> bool {
+        let own = Arc::as_ptr(&self.0.tasks);
+        self.0.derived.lock().iter().any(|tasks| std::ptr::eq(tasks.as_ptr(), own))
+    }
+
     /// Returns the same environment with a network that connects only to `hosts`. Errors name the
     /// `setting` that lists them. This does not restrict a library that opens its own sockets.
     #[must_use]
@@ -516,11 +523,6 @@ impl Drop for PanicReporter {
     }
 }
 
-/// A data thread. If one of its tasks blocks, a spare thread runs the others. A task may also run on
-/// the thread of its group that wakes it. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct Executor(Kind);
-
 /// A thread for blocking work, from [`Env::worker`]. It ends when this is dropped.
 #[derive(Debug)]
 pub struct Worker {
@@ -538,52 +540,3 @@ impl Worker {
     }
 }
 
-#[derive(Clone, Debug)]
-enum Kind {
-    Data(Arc<Queue>),
-    Worker(Handle),
-    #[cfg(feature = "sim")]
-    Sim(Arc<SimProcess>),
-}
-
-impl Executor {
-    /// Returns how long this thread has been busy since its start. This is zero in a simulation,
-    /// where work takes no time.
-    #[must_use]
-    pub fn busy(&self) -> Duration {
-        self.queue().map_or(Duration::ZERO, |queue| queue.turns.busy())
-    }
-
-    /// Returns how often a spare thread has taken over.
-    #[must_use]
-    pub fn stalls(&self) -> u64 {
-        self.queue().map_or(0, |queue| queue.turns.stalls())
-    }
-
-    /// Returns for how long the oldest of the tasks that are stalled now has been so; zero if none is.
-    #[must_use]
-    pub fn stalled_for(&self) -> Duration {
-        self.queue().map_or(Duration::ZERO, |queue| queue.turns.stalled_for())
-    }
-
-    fn queue(&self) -> Option<&Queue> {
-        if let Kind::Data(queue) = &self.0 { Some(queue) } else { None }
-    }
-
-    /// Starts a task on this thread.
-    pub fn spawn<F>(&self, name: &'static str, future: F) -> Task<F::Output>
-    where
-        F: Future<Output: Send + 'static> + Send + 'static,
-    {
-        Task::new(name, self.spawn_erased(erase(future)))
-    }
-
-    fn spawn_erased(&self, future: AnyFuture) -> TaskHandle {
-        match &self.0 {
-            Kind::Data(queue) => TaskHandle::Job(JobHandle::spawn(queue, future)),
-            Kind::Worker(handle) => TaskHandle::Tokio(handle.spawn(future)),
-            #[cfg(feature = "sim")]
-            Kind::Sim(process) => TaskHandle::Tokio(process.spawn(future)),
-        }
-    }
-}

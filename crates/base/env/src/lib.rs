@@ -18,6 +18,7 @@ mod cores;
 mod data_thread;
 mod env;
 mod erased;
+mod executor;
 mod files;
 mod memory;
 mod network;
@@ -38,10 +39,11 @@ pub mod watch;
 pub use backoff::Backoff;
 pub use clock::{Clock, Instant};
 pub use cores::cores;
-pub use env::{Env, Executor, OsOptions, Worker};
+pub use env::{Env, OsOptions, Worker};
+pub use executor::Executor;
 pub use files::{
     ColdReads, DirEntry, File, FileLayer, FileLock, Files, LockError, Metadata, OpenOptions, Space,
-    TempDir,
+    TempDir, cold_reads_of_thread,
 };
 #[cfg(feature = "sim")]
 pub use files::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};

@@ -2,9 +2,11 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use env::{Listener, Socket};
+use pipe::Halves;
 
 use crate::admission::Refusal;
 use crate::connection::Served;
@@ -13,6 +15,7 @@ use crate::foreign::{Foreign, answer_http};
 use crate::handler::{Connection, Transfers};
 use crate::open_connections::{Registration, Shard};
 use crate::server::Shared;
+use crate::tunnel::serve_tunnel;
 use crate::unauthenticated::Slot;
 
 /// The backoff after `accept` fails.
@@ -71,7 +74,7 @@ async fn admit(
     };
     shared.close_excess();
     let target = shared.least_loaded(shard);
-    let registration = Registration::take(&target, shared.next_id(), listener, admitted);
+    let registration = Registration::take(&target, shared.next_id(), listener, Some(admitted));
     let (member, shared) = (Arc::clone(&registration.member), Arc::clone(shared));
     let task = if Arc::ptr_eq(&target, shard) {
         target.executor.spawn("connection", run(shared, registration, socket))
@@ -120,8 +123,16 @@ fn refuse(shared: &Arc<Shared>, shard: &Shard, listener: usize, socket: Socket, 
     }
 }
 
+/// Where a connection comes from.
+pub(crate) struct Origin {
+    pub(crate) peer: SocketAddr,
+    pub(crate) local: Option<SocketAddr>,
+    pub(crate) tls: Option<tls::Peer>,
+}
+
 async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
-    let (id, peer, local) = (registration.id, socket.peer_address(), socket.local_address().ok());
+    let peer = socket.peer_address();
+    let local = socket.local_address().ok();
     let name = Arc::clone(&shared.listeners[registration.member.listener]);
     let (halves, tls) = match &shared.tls[registration.member.listener] {
         None => (socket.split(), None),
@@ -132,27 +143,50 @@ async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
             }
         },
     };
-    let state = shared.handler.connected(peer, &name);
-    let (listener, requests) = (Arc::clone(&name), Arc::clone(&shared.requests));
-    let (deadlines, transfers) = (Arc::clone(&registration.shard.deadlines), Transfers::default());
-    let context = Arc::new(Connection {
-        id,
-        listener,
-        peer,
-        local,
-        state,
-        tls,
-        requests,
-        deadlines,
-        transfers,
-        member: Arc::clone(&registration.member),
-    });
-    let mut served = Served::new(halves, context, Arc::clone(&shared), registration);
-    let end = serve(&shared, &mut served).await;
+    let mut served = begin(&shared, registration, halves, Origin { peer, local, tls });
+    let end = match serve(&shared, &mut served).await {
+        End::Tunnel => Box::pin(serve_tunnel(&shared, &mut served)).await,
+        end => end,
+    };
     report(&shared, &served, &end);
     if let End::Foreign(Foreign::Http) = end {
         answer_http(&shared.env, &name, &mut served.reader, &mut served.writer).await;
     }
+}
+
+/// Serves a connection that has no socket of its own.
+pub(crate) async fn serve_halves(
+    shared: Arc<Shared>,
+    registration: Registration,
+    halves: Halves,
+    origin: Origin,
+) {
+    let mut served = begin(&shared, registration, halves, origin);
+    let end = serve(&shared, &mut served).await;
+    report(&shared, &served, &end);
+}
+
+fn begin(
+    shared: &Arc<Shared>,
+    registration: Registration,
+    halves: Halves,
+    Origin { peer, local, tls }: Origin,
+) -> Served {
+    let listener = Arc::clone(&shared.listeners[registration.member.listener]);
+    let context = Arc::new(Connection {
+        id: registration.id,
+        state: shared.handler.connected(peer, &listener),
+        listener,
+        peer,
+        local,
+        tls,
+        requests: Arc::clone(&shared.requests),
+        deadlines: Arc::clone(&registration.shard.deadlines),
+        transfers: Transfers::default(),
+        member: Arc::clone(&registration.member),
+        is_tunnel: AtomicBool::new(false),
+    });
+    Served::new(halves, context, Arc::clone(shared), registration)
 }
 
 /// Serves a connection until it closes or its client fails to authenticate in time.

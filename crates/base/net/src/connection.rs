@@ -463,6 +463,10 @@ impl Served {
             Outcome::Frame(frame) => {
                 self.counters().replies.add(1);
                 self.output.push(frame);
+                if self.context.is_tunnel.load(Ordering::Relaxed) {
+                    self.sealed = true;
+                    self.closing = Some(End::Tunnel);
+                }
             }
             Outcome::Nothing => {}
             Outcome::Last(frame, reason) => {

@@ -20,13 +20,15 @@ pub(crate) enum End {
     Foreign(Foreign),
     ByHandler(String),
     Panic(String),
+    /// The connection carries no more requests, but the channels of a tunnel.
+    Tunnel,
 }
 
 pub(crate) fn report(shared: &Shared, served: &Served, end: &End) {
     let counters = served.counters();
     let (listener, peer) = (&served.context.listener, served.context.peer);
     match end {
-        End::ByPeer => tracing::trace!(%listener, %peer, "closed by the client"),
+        End::ByPeer | End::Tunnel => tracing::trace!(%listener, %peer, "closed by the client"),
         End::Io(error) if served.context.tls.as_ref().is_some_and(|tls| !tls.is_known()) => {
             counters.handshakes_failed.add(1);
             let Some(more) = shared.gate.pass(shared.env.clock()) else { return };

@@ -58,6 +58,13 @@ pub trait Handler: Send + Sync + 'static {
     fn estimate(&self, _api_key: i16, _api_version: i16, _length: usize) -> usize {
         0
     }
+
+    /// Whether a small request of an API may be handled on the thread of a client in this process. That
+    /// thread may have a low priority, or stop. So the request must not wait for a disk, hold a lock for
+    /// more than microseconds, or hold one that other connections need while it waits.
+    fn is_brief(&self, _api_key: i16) -> bool {
+        false
+    }
 }
 
 /// A connection as its handler sees it.
@@ -73,6 +80,7 @@ pub struct Connection {
     pub(crate) deadlines: Arc<Deadlines>,
     pub(crate) transfers: Transfers,
     pub(crate) member: Arc<Member>,
+    pub(crate) is_tunnel: AtomicBool,
 }
 
 /// Thread time spent on socket I/O, measured from the first `take_transfer_time` on.
@@ -149,7 +157,15 @@ impl Connection {
         self.member.close();
     }
 
-    /// Whether the connection is encrypted.
+    /// Makes the connection a [tunnel](pipe::tunnel) after the next response. Returns whether it can be
+    /// one. Its channels escape the limits on connections, so the client must be trusted.
+    #[must_use]
+    pub fn become_tunnel(&self) -> bool {
+        self.is_tunnel.store(self.member.has_socket, Ordering::Relaxed);
+        self.member.has_socket
+    }
+
+    /// Whether the listener has TLS.
     #[must_use]
     pub fn has_tls(&self) -> bool {
         self.tls.is_some()

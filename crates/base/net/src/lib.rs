@@ -17,6 +17,7 @@ mod end;
 mod error;
 mod foreign;
 mod handler;
+mod in_process;
 mod input;
 mod limits;
 mod listener;
@@ -28,6 +29,7 @@ mod server;
 #[cfg(test)]
 mod tests;
 mod times;
+mod tunnel;
 mod turn;
 mod unauthenticated;
 mod unordered;

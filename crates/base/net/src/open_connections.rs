@@ -37,17 +37,22 @@ pub(crate) struct Registration {
     pub(crate) shard: Arc<Shard>,
     pub(crate) member: Arc<Member>,
     pub(crate) id: u64,
-    /// Taken out on drop.
+    /// `None` without a socket. Taken out on drop.
     admitted: Option<Admitted>,
 }
 
 impl Registration {
-    pub(crate) fn take(shard: &Arc<Shard>, id: u64, listener: usize, admitted: Admitted) -> Self {
-        let member = Arc::new(Member::new(listener));
+    pub(crate) fn take(
+        shard: &Arc<Shard>,
+        id: u64,
+        listener: usize,
+        admitted: Option<Admitted>,
+    ) -> Self {
+        let member = Arc::new(Member::new(listener, admitted.is_some()));
         shard.count.fetch_add(1, Ordering::Relaxed);
         shard.members().insert(id, Arc::clone(&member));
         shard.joined.notify_one();
-        Self { shard: Arc::clone(shard), member, id, admitted: Some(admitted) }
+        Self { shard: Arc::clone(shard), member, id, admitted }
     }
 
     pub(crate) fn counters(&self) -> &Counters {
@@ -68,6 +73,8 @@ impl Drop for Registration {
 #[derive(Debug)]
 pub(crate) struct Member {
     pub(crate) listener: usize,
+    /// False within the process, and in a tunnel.
+    pub(crate) has_socket: bool,
     /// Bytes sent and received.
     pub(crate) moved: Counter,
     /// A request is waiting, so the connection is silent because of the server.
@@ -106,12 +113,13 @@ const PRESSURE_PERIOD: Duration = Duration::from_secs(1);
 const PERIOD_MIN: Duration = Duration::from_millis(5);
 
 impl Member {
-    fn new(listener: usize) -> Self {
+    fn new(listener: usize, has_socket: bool) -> Self {
         let moved = Counter::new();
         // Connecting counts as activity.
         moved.add(1);
         Self {
             listener,
+            has_socket,
             moved,
             waiting: AtomicBool::new(false),
             is_polled: AtomicBool::new(false),

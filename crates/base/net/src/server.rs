@@ -6,11 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use env::{Env, Executor, ListenOptions, Network, Port, Priority, Task, watch};
+use parking_lot::Mutex;
+use pipe::in_process::{Published, publish};
 use sorting::SharedSort as _;
 use tokio::sync::Notify;
 
 use crate::accept::accept;
 use crate::admission::Admission;
+use crate::in_process::InProcessListener;
 use crate::log_gate::LogGate;
 use crate::memory::{ReplyMemory, RequestMemory};
 use crate::open_connections::Shard;
@@ -36,7 +39,7 @@ pub(crate) struct Shared {
     pub(crate) gate: LogGate,
     /// Each rejected connection that is still open holds a clone.
     pub(crate) refused: Arc<()>,
-    shards: Vec<Arc<Shard>>,
+    pub(crate) shards: Vec<Arc<Shard>>,
     next_id: AtomicU64,
 }
 
@@ -73,6 +76,7 @@ pub struct Server {
     accepts: watch::Sender<bool>,
     acceptors: Vec<Task<()>>,
     watchers: Vec<Task<()>>,
+    in_process: Mutex<Vec<Published>>,
 }
 
 /// Reads the counters of a server, also after it was closed. Cheap to clone.
@@ -185,6 +189,16 @@ impl Server {
         self.accepts.send_replace(true);
     }
 
+    /// Also accepts connections without a socket from the clients in this process, on all listeners.
+    pub fn accept_in_process(&self) {
+        let mut published = self.in_process.lock();
+        published.clear();
+        for (index, (_, address)) in self.addresses.iter().enumerate() {
+            let listener = Arc::new(InProcessListener::new(&self.shared, index));
+            published.push(publish(self.shared.env.network(), *address, listener));
+        }
+    }
+
     /// The listeners' names and bound addresses.
     #[must_use]
     pub fn addresses(&self) -> &[(String, SocketAddr)] {
@@ -236,6 +250,7 @@ impl Server {
 
     /// Stops accepting connections; existing ones stay open.
     pub fn stop_accepting(&self) {
+        self.in_process.lock().clear();
         for acceptor in &self.acceptors {
             acceptor.abort();
         }
@@ -325,7 +340,14 @@ impl BoundServer {
         let shared = Arc::new(self.shared(limits, handler));
         let (accepts, _) = watch::channel(false);
         let (acceptors, watchers) = (Vec::new(), Vec::new());
-        let mut server = Server { shared, addresses, accepts, acceptors, watchers };
+        let mut server = Server {
+            shared,
+            addresses,
+            accepts,
+            acceptors,
+            watchers,
+            in_process: Mutex::default(),
+        };
         for (index, bound) in self.listeners.into_iter().enumerate() {
             for (port, shard) in bound.ports.into_iter().zip(&server.shared.shards) {
                 let parts = (Arc::clone(&server.shared), Arc::clone(shard));
@@ -434,7 +456,8 @@ impl Shared {
             return;
         }
         let open = |shard: &Arc<Shard>| {
-            shard.select(|member| !self.admission.is_protected(member.listener))
+            shard
+                .select(|member| member.has_socket && !self.admission.is_protected(member.listener))
         };
         let mut open: Vec<_> = self.shards.iter().flat_map(open).collect();
         open.shared_sort_by_key(|member| std::cmp::Reverse(member.quiet()));

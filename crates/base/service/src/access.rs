@@ -300,18 +300,16 @@ impl<'a> Listeners<'a> {
     }
 
     /// A client of a listener. With TLS it uses the advertised name, since that is the one in
-    /// the certificate. Its connections to this broker go to the bound address in any case.
+    /// the certificate. Its connections to this broker stay in the process in any case.
     fn client(&self, listener: &str, client_id: &str) -> Result<ClientConfig, String> {
         let is_it = |name: &str| name.eq_ignore_ascii_case(listener);
         let bound = self.addresses.iter().find(|(name, _)| is_it(name));
         let (_, bound) = bound.ok_or_else(|| format!("the listener {listener} is not bound"))?;
         let endpoint = self.advertised.iter().find(|it| is_it(&it.listener));
-        let own_broker = endpoint.and_then(|it| {
+        let own_broker = endpoint.map(|it| {
             let port = if it.port == 0 { bound.port() } else { it.port };
-            Some(Arc::new(OwnBroker {
-                advertised: (it.host.clone()?, port),
-                bound: (bound.ip().to_string(), bound.port()),
-            }))
+            let advertised = (it.host.clone().unwrap_or_default(), port);
+            Arc::new(OwnBroker::new(advertised, (bound.ip().to_string(), bound.port())))
         });
         let address = if bound.ip().is_unspecified() {
             SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), bound.port())
@@ -322,7 +320,7 @@ impl<'a> Listeners<'a> {
         if let Some(own) = &own_broker
             && endpoint.is_some_and(|it| has_tls(it.protocol))
         {
-            config.bootstrap_servers = vec![own.advertised.clone()];
+            config.bootstrap_servers = vec![own.advertised().clone()];
         }
         if self.config.replication.replica_selector_class.as_ref().is_some_and(|it| !it.is_empty())
         {

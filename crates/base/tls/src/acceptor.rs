@@ -20,13 +20,31 @@ use crate::verifier::ClientVerifier;
 /// Makes the server's side of TLS on new connections.
 #[derive(Debug)]
 pub struct Acceptor {
-    files: Files,
+    pub(crate) files: Files,
     clock: Clock,
-    mapping: Arc<Mapping>,
-    current: ArcSwap<ServerConfig>,
+    pub(crate) mapping: Arc<Mapping>,
+    current: ArcSwap<Current>,
     tried: Mutex<Tried>,
     /// Apart from `tried`, which is locked while files are read.
     expiry: Mutex<Expiry>,
+}
+
+/// What new connections get.
+#[derive(Debug)]
+struct Current {
+    config: Arc<ServerConfig>,
+    asks_for_certificates: bool,
+}
+
+impl Current {
+    fn new(config: Arc<ServerConfig>, settings: &Settings) -> Arc<Self> {
+        Arc::new(Self { config, asks_for_certificates: client_auth(settings).is_some() })
+    }
+}
+
+/// `ssl.client.auth`, unless it is `none`.
+fn client_auth(settings: &Settings) -> Option<&str> {
+    settings.get("ssl.client.auth").filter(|mode| matches!(*mode, "required" | "requested"))
 }
 
 /// The settings, and what was there when they were last read.
@@ -72,9 +90,10 @@ impl Acceptor {
         let (config, chain) = read(&files, &settings)?;
         let clock = env.clock().clone();
         let expiry = Mutex::new(Expiry::of(&files, &settings, &chain));
+        let current = ArcSwap::new(Current::new(config, &settings));
         let mut tried = Tried { settings, fingerprint, chain, warned: None };
         tried.watch_validity(&clock);
-        let (current, tried) = (ArcSwap::new(config), Mutex::new(tried));
+        let tried = Mutex::new(tried);
         Ok(Self { files, clock, mapping: Arc::new(mapping), current, tried, expiry })
     }
 
@@ -104,12 +123,17 @@ impl Acceptor {
         tried.fingerprint = fingerprint;
         let (config, chain) = read(&self.files, &tried.settings)
             .inspect_err(|error| self.expiry.lock().reload_error = Some(error.to_string()))?;
-        self.current.store(config);
+        self.current.store(Current::new(config, &tried.settings));
         let expiry = Expiry::of(&self.files, &tried.settings, &chain);
         *self.expiry.lock() = expiry;
         tried.chain = chain;
         tried.watch_validity(&self.clock);
         Ok(true)
+    }
+
+    pub(crate) fn config_if_asking_for_certificates(&self) -> Option<Arc<ServerConfig>> {
+        let current = self.current.load();
+        current.asks_for_certificates.then(|| Arc::clone(&current.config))
     }
 
     /// Begins TLS on a connection. The handshake runs while the connection is read.
@@ -141,7 +165,7 @@ impl Acceptor {
         halves: (SocketReader, SocketWriter),
         protocols: &[&[u8]],
     ) -> io::Result<(SocketReader, SocketWriter, Peer)> {
-        let mut config = self.current.load_full();
+        let mut config = Arc::clone(&self.current.load().config);
         if !protocols.is_empty() {
             let protocols = protocols.iter().map(|protocol| protocol.to_vec());
             Arc::make_mut(&mut config).alpn_protocols = protocols.collect();
@@ -162,13 +186,13 @@ pub(crate) fn read(
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_protocol_versions(&settings.versions()?).map_err(unusable)?;
     settings.check_suites(own.key.algorithm())?;
-    let builder = match settings.get("ssl.client.auth") {
-        Some(mode @ ("required" | "requested")) => {
+    let builder = match client_auth(settings) {
+        Some(mode) => {
             let truststore = settings.truststore(files)?;
             let verifier = ClientVerifier::new(truststore, provider, mode == "required")?;
             builder.with_client_cert_verifier(Arc::new(verifier))
         }
-        _ => builder.with_no_client_auth(),
+        None => builder.with_no_client_auth(),
     };
     let chain = own.cert.clone();
     let config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));

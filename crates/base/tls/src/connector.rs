@@ -71,6 +71,17 @@ impl Connector {
         Ok(config)
     }
 
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    pub(crate) fn begin(&self, files: &Files, host: &str) -> io::Result<ClientConnection> {
+        let config = self.config(files);
+        let config = config.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        ClientConnection::new(config, name).map_err(io::Error::other)
+    }
+
     /// Puts TLS on a connection to a host.
     ///
     /// # Errors
@@ -94,11 +105,7 @@ impl Connector {
         halves: (SocketReader, SocketWriter),
         host: &str,
     ) -> io::Result<(SocketReader, SocketWriter)> {
-        let config = self.config(files);
-        let config = config.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connection = ClientConnection::new(config, name).map_err(io::Error::other)?;
-        let mut session = Session::new(connection.into(), halves, None);
+        let mut session = Session::new(self.begin(files, host)?.into(), halves, None);
         poll_fn(|cx| session.poll_handshake(cx)).await?;
         let (reader, writer, _) = session.split();
         Ok((reader, writer))

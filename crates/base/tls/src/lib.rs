@@ -11,6 +11,7 @@ mod expiry;
 mod export;
 mod host_name;
 mod identity;
+mod in_process;
 mod inspect;
 mod jks;
 mod mapping;

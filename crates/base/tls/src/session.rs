@@ -11,6 +11,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, BytesMut};
 use env::{Layer, SocketReader, SocketWriter};
 use parking_lot::{Mutex, MutexGuard};
+use rustls::pki_types::CertificateDer;
 use rustls::{Connection, InvalidMessage};
 
 use crate::certificate::Certificate;
@@ -63,6 +64,31 @@ struct Known {
 impl Peer {
     fn lock(&self) -> MutexGuard<'_, Known> {
         self.0.lock()
+    }
+
+    /// Records the end of a handshake. Only a server has a `mapping`, and names the other side.
+    pub(crate) fn note(
+        &self,
+        chain: Option<&[CertificateDer<'_>]>,
+        mapping: Option<&Mapping>,
+    ) -> io::Result<()> {
+        let mut name = None;
+        let mut not_before = None;
+        if let Some(mapping) = mapping
+            && let Some([certificate, ..]) = chain
+        {
+            let owner = subject(certificate);
+            let owner =
+                owner.ok_or_else(|| io::Error::other("the certificate's subject is invalid"))?;
+            let mapped = mapping.apply(&owner);
+            name = Some(mapped.ok_or_else(|| {
+                io::Error::other(format!("no rule of ssl.principal.mapping.rules matches {owner}"))
+            })?);
+            let parsed = Certificate::parse(certificate);
+            not_before = parsed.ok().map(|it| it.x509.validity().not_before.timestamp());
+        }
+        *self.lock() = Known { is_known: true, name, not_before };
+        Ok(())
     }
 
     /// Whether the handshake is complete.
@@ -215,23 +241,7 @@ impl Session {
         if self.tls.is_handshaking() || self.peer.is_known() {
             return Ok(());
         }
-        let mut name = None;
-        let mut not_before = None;
-        if let Some(mapping) = &self.mapping
-            && let Some([certificate, ..]) = self.tls.peer_certificates()
-        {
-            let owner = subject(certificate);
-            let owner =
-                owner.ok_or_else(|| io::Error::other("the certificate's subject is invalid"))?;
-            let mapped = mapping.apply(&owner);
-            name = Some(mapped.ok_or_else(|| {
-                io::Error::other(format!("no rule of ssl.principal.mapping.rules matches {owner}"))
-            })?);
-            let parsed = Certificate::parse(certificate);
-            not_before = parsed.ok().map(|it| it.x509.validity().not_before.timestamp());
-        }
-        *self.peer.lock() = Known { is_known: true, name, not_before };
-        Ok(())
+        self.peer.note(self.tls.peer_certificates(), self.mapping.as_deref())
     }
 }
 

@@ -9,7 +9,7 @@ use rustls::pki_types::ServerName;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ClientConnection, Connection, ServerConfig, ServerConnection};
 
-use crate::{Settings, acceptor, client_config, inspect, name, rejection};
+use crate::{Settings, acceptor, client_config, in_process, inspect, name};
 
 const STORES: &str = include_str!("../tests/fixtures/stores.txt");
 const CASES: &str = include_str!("../tests/fixtures/cases.txt");
@@ -63,16 +63,7 @@ fn connect(
 }
 
 fn send(from: &mut Connection, to: &mut Connection) -> Result<(), String> {
-    let mut bytes = Vec::new();
-    while from.wants_write() {
-        from.write_tls(&mut bytes).expect("memory");
-    }
-    let mut rest = &bytes[..];
-    while !rest.is_empty() {
-        to.read_tls(&mut rest).expect("memory");
-        to.process_new_packets().map_err(|error| rejection::explain(error).to_string())?;
-    }
-    Ok(())
+    in_process::transfer(from, to).map_err(|error| error.to_string())
 }
 
 fn handshake(

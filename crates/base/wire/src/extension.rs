@@ -116,6 +116,9 @@ pub mod tag {
     pub const DIGEST: u32 = 10_122;
     /// AlterReplicaLogDirs: replaces a part of a replica with the records of another.
     pub const REFETCH: u32 = 10_123;
+    /// ApiVersions, empty: a node asks to make the connection a tunnel for many connections. It is one
+    /// after a response that repeats the tag.
+    pub const TUNNEL: u32 = 10_124;
     /// ShareFetch on a multiplexed connection, empty: it starts after the session's waiting fetches,
     /// instead of interrupting them.
     pub const CHAINED_FETCH: u32 = 10_125;

@@ -31,6 +31,8 @@ const NONCE_BYTES: usize = 18;
 pub struct Security {
     tls: Option<Arc<Connector>>,
     proof: Option<Arc<SaslCredentials>>,
+    /// Whether `proof` is the login of the node that hosts the client.
+    is_of_node: bool,
     /// The impersonated user, with the address that ACLs see, unless that is the connection's.
     impersonated: Option<Arc<(Owner, Option<IpAddr>)>>,
     pub(crate) relay: Option<Arc<Relayed>>,
@@ -157,6 +159,24 @@ impl Security {
         Self { proof: Some(Arc::new(proof)), ..self }
     }
 
+    /// Marks the login as that of the node itself, which may open the node's tunnels.
+    #[must_use]
+    pub fn of_node(self) -> Self {
+        Self { is_of_node: true, ..self }
+    }
+
+    /// The settings of a tunnel for this client: its first login, if that is the node's or none. A
+    /// user's password is never tried twice, and never holds up the clients of others.
+    pub(crate) fn of_tunnel(&self) -> Option<Self> {
+        let first = self.relay.as_deref().map_or(self, |relayed| &relayed.login);
+        let plain = Self { impersonated: None, relay: None, ..first.clone() };
+        (first.is_of_node || !first.uses_sasl()).then_some(plain)
+    }
+
+    pub(crate) fn tls(&self) -> Option<&Connector> {
+        self.tls.as_deref()
+    }
+
     pub(crate) fn acting_as(self, user: Option<Owner>) -> Self {
         Self { impersonated: user.map(|user| Arc::new((user, None))), ..self }
     }
@@ -194,7 +214,8 @@ impl Security {
             }
             own => own.clone(),
         };
-        Ok(Self { tls, proof, ..self.clone() })
+        let is_of_node = self.is_of_node && line.is_none() && mechanism.is_none();
+        Ok(Self { tls, proof, is_of_node, ..self.clone() })
     }
 
     /// Connects, with TLS if it is configured.

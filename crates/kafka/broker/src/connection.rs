@@ -138,6 +138,10 @@ impl Handler for BrokerHandler {
         requests::request_estimate(api_key, length)
     }
 
+    fn is_brief(&self, api_key: i16) -> bool {
+        ApiKey::try_from(api_key).is_ok_and(dispatch::is_brief)
+    }
+
     fn disconnected(&self, connection: &Connection) {
         let state = connection.state::<ConnectionState>();
         if let Some(id) = state.and_then(|state| state.telemetry.client_instance()) {

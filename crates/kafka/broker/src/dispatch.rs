@@ -157,6 +157,35 @@ served! {
     }
 }
 
+/// The frequent APIs of services that keep the rules of [`net::Handler::is_brief`].
+pub(crate) fn is_brief(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::Produce
+            | ApiKey::Fetch
+            | ApiKey::ListOffsets
+            | ApiKey::Metadata
+            | ApiKey::OffsetCommit
+            | ApiKey::OffsetFetch
+            | ApiKey::FindCoordinator
+            | ApiKey::Heartbeat
+            | ApiKey::SaslHandshake
+            | ApiKey::ApiVersions
+            | ApiKey::AddPartitionsToTxn
+            | ApiKey::AddOffsetsToTxn
+            | ApiKey::EndTxn
+            | ApiKey::TxnOffsetCommit
+            | ApiKey::DescribeConfigs
+            | ApiKey::SaslAuthenticate
+            | ApiKey::DescribeCluster
+            | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::ShareGroupHeartbeat
+            | ApiKey::ShareFetch
+            | ApiKey::ShareAcknowledge
+            | ApiKey::StreamsGroupHeartbeat
+    )
+}
+
 /// Serves a request. The handler runs up to its first await either here or on the call's first
 /// poll, in the connection's request order, which keeps appends in order.
 pub(crate) fn serve(received: Received, request: Request) -> Call {

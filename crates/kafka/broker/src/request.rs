@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use metadata::Image;
 use net::Connection;
-use requests::RequestContext;
+use requests::{Operation, RequestContext, Resource};
 
 use crate::Broker;
 use crate::connection::ConnectionState;
@@ -60,6 +60,13 @@ impl Request {
             self.broker.shares.waiting.interrupt_unlimited(None);
         }
         true
+    }
+
+    /// Makes the connection a tunnel if its client is a node. Returns whether it will be one.
+    pub(crate) fn become_tunnel(&self) -> bool {
+        self.is_authenticated()
+            && self.may_unlogged(Operation::ClusterAction, Resource::Cluster)
+            && self.connection.become_tunnel()
     }
 
     pub(crate) fn is_multiplexed(&self) -> bool {

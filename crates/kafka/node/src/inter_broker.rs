@@ -53,8 +53,8 @@ fn own_broker(config: &ServerConfig) -> Option<OwnBroker> {
     let (listeners, name) = (&config.listeners, &config.listeners.inter_broker);
     let advertised = listeners.advertised.iter().find(|it| it.listener == *name)?;
     let bound = listeners.bound.iter().find(|it| it.listener == *name && it.port != 0)?;
-    Some(OwnBroker {
-        advertised: (advertised.host.clone()?, advertised.port),
-        bound: (bound.host.clone().unwrap_or_default(), bound.port),
-    })
+    Some(OwnBroker::new(
+        (advertised.host.clone()?, advertised.port),
+        (bound.host.clone().unwrap_or_default(), bound.port),
+    ))
 }

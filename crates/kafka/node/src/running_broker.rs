@@ -124,6 +124,7 @@ impl RunningBroker {
         lifecycle.until_unfenced(|reason| progress.explain(reason)).await?;
         broker.start_coordinators();
         server.accept();
+        server.accept_in_process();
         tasks.extend(look_after_directories(env, &broker, assignments));
         tasks.extend(tiering.map(|running| env.spawn("tiered storage", running)));
         tasks.push(env.spawn("heartbeats", lifecycle.run()));

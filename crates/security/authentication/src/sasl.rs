@@ -9,7 +9,9 @@ use crate::bearer::{self, BadToken, ClaimedGroups};
 use crate::jaas::{JaasError, LoginModule};
 use crate::kerberos::{KerberosContext, KerberosExchange, Next};
 use crate::plain;
-use crate::scram::{self, ClientExchange, ScramCredential, ScramHash, ServerExchange};
+use crate::scram::{
+    self, ClientExchange, SaltedPassword, ScramCredential, ScramHash, ServerExchange,
+};
 use crate::source::Source;
 
 /// A mechanism of Apache Kafka.
@@ -291,6 +293,7 @@ impl fmt::Debug for SaslServer {
 pub struct Login {
     mechanism: Mechanism,
     proof: Proof,
+    salted: SaltedPassword,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -332,18 +335,19 @@ impl Login {
         let is_token = module.option("tokenauth").is_some_and(|it| it.eq_ignore_ascii_case("true"));
         let proof =
             Proof::Password { user: option("username")?, password: option("password")?, is_token };
-        Ok(Self { mechanism, proof })
+        Ok(Self { mechanism, proof, salted: SaltedPassword::default() })
     }
 
     /// A user of PLAIN.
     pub fn plain(user: String, password: String) -> Self {
         let proof = Proof::Password { user, password, is_token: false };
-        Self { mechanism: Mechanism::Plain, proof }
+        Self { mechanism: Mechanism::Plain, proof, salted: SaltedPassword::default() }
     }
 
     /// Whom the token of an identity provider names.
     pub fn bearer(token: String, extensions: BTreeMap<String, String>) -> Self {
-        Self { mechanism: Mechanism::OAuthBearer, proof: Proof::Bearer { token, extensions } }
+        let proof = Proof::Bearer { token, extensions };
+        Self { mechanism: Mechanism::OAuthBearer, proof, salted: SaltedPassword::default() }
     }
 
     /// The mechanism of the login.
@@ -359,7 +363,8 @@ impl Login {
                 (SaslClient(Exchange::Bearer), bearer::first_message(token, extensions))
             }
             (Proof::Password { user, password, is_token }, Mechanism::Scram(hash)) => {
-                let (exchange, message) = ClientExchange::begin(hash, user, *is_token, nonce);
+                let (mut exchange, message) = ClientExchange::begin(hash, user, *is_token, nonce);
+                exchange.salted = self.salted.clone();
                 (SaslClient(Exchange::Scram { exchange, password }), message)
             }
             (Proof::Password { user, password, .. }, _) => {

@@ -1,6 +1,7 @@
 //! SCRAM with SHA-256 and SHA-512 (RFC 5802, 7677), both sides of it.
 
 use std::num::NonZeroU32;
+use std::sync::{Arc, OnceLock};
 
 use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine;
@@ -250,8 +251,34 @@ fn xor(one: &[u8], other: &[u8]) -> Option<Vec<u8>> {
     (one.len() == other.len()).then(|| one.iter().zip(other).map(|(a, b)| a ^ b).collect())
 }
 
+/// The hashed password of a client's first exchange. Later ones reuse it (RFC 5802), since hashing
+/// takes milliseconds and the rest of an exchange microseconds. Clones share it.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct SaltedPassword(Arc<OnceLock<Salted>>);
+
+#[derive(PartialEq, Eq)]
+struct Salted {
+    salt: Vec<u8>,
+    iterations: i32,
+    password: Vec<u8>,
+}
+
+impl SaltedPassword {
+    /// All calls must have the same `hash` and `password`.
+    fn get(&self, hash: ScramHash, password: &str, salt: &[u8], iterations: i32) -> Vec<u8> {
+        let known = self.0.get().filter(|it| it.salt == salt && it.iterations == iterations);
+        if let Some(known) = known {
+            return known.password.clone();
+        }
+        let password = hash.salted(password, salt, iterations);
+        _ = self.0.set(Salted { salt: salt.to_vec(), iterations, password: password.clone() });
+        password
+    }
+}
+
 /// The client's side of an exchange.
 pub(crate) struct ClientExchange {
+    pub(crate) salted: SaltedPassword,
     hash: ScramHash,
     nonce: String,
     bare: String,
@@ -272,7 +299,8 @@ impl ClientExchange {
         let extension = if is_token { ",tokenauth=true" } else { "" };
         let bare = format!("n={user},r={nonce}{extension}");
         let message = format!("n,,{bare}").into_bytes();
-        (Self { hash, nonce: nonce.to_owned(), bare, expected: None }, message)
+        let salted = SaltedPassword::default();
+        (Self { salted, hash, nonce: nonce.to_owned(), bare, expected: None }, message)
     }
 
     /// Takes a message of the server; returns the next one, or `None` when the server has proved
@@ -303,7 +331,7 @@ impl ClientExchange {
         if !(ITERATIONS_MIN..=ITERATIONS_ACCEPTED_MAX).contains(&iterations) {
             return Err(SaslError::untold("the server's SCRAM iteration count is out of range"));
         }
-        let salted = self.hash.salted(password, &salt, iterations);
+        let salted = self.salted.get(self.hash, password, &salt, iterations);
         let client_key = self.hash.hmac(&salted, &[b"Client Key"]);
         let stored_key = self.hash.hash(client_key.as_ref());
         let without_proof = format!("c=biws,r={nonce}");
@@ -395,6 +423,15 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_hashed_password_is_reused_only_for_its_salt_and_iterations() {
+        let (hash, salted) = (ScramHash::Sha256, SaltedPassword::default());
+        let first = salted.get(hash, "pass", b"salt", 1);
+        assert_eq!(salted.get(hash, "not hashed again", b"salt", 1), first);
+        assert_eq!(salted.get(hash, "pass", b"other", 1), hash.salted("pass", b"other", 1));
+        assert_eq!(salted.get(hash, "pass", b"salt", 2), hash.salted("pass", b"salt", 2));
     }
 
     #[test]

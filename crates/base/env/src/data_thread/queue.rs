@@ -24,7 +24,7 @@ thread_local! {
 }
 
 pub(crate) struct Queue {
-    pub(super) runtime: Handle,
+    pub(crate) runtime: Handle,
     pub(crate) turns: Turns,
     /// Threads that were started together may run each other's tasks.
     group: usize,

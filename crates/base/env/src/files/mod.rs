@@ -25,6 +25,7 @@ pub use file::{File, FileLayer};
 pub use lock::{FileLock, LockError};
 pub use options::OpenOptions;
 pub(crate) use os_file::OsFile;
+pub use os_file::cold_reads_of_thread;
 #[cfg(feature = "sim")]
 pub use sim::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
 pub use temp_dir::TempDir;

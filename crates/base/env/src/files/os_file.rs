@@ -1,5 +1,6 @@
 //! A real file. Its reads notice when they must wait for the disk.
 
+use std::cell::Cell;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -15,6 +16,16 @@ use crate::{data_thread, platform};
 const TAIL_BYTES: u64 = 4 << 20;
 /// One send moves no more than this, so only that much of a range is probed.
 const SEND_BYTES_MAX: u64 = 1 << 20;
+
+thread_local! {
+    static COLD_READS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns how many reads of this thread were found to miss the page cache.
+#[must_use]
+pub fn cold_reads_of_thread() -> u64 {
+    COLD_READS.get()
+}
 
 /// A real file that can be a part of a network frame.
 #[derive(Debug)]
@@ -171,6 +182,7 @@ impl OsFile {
         read: impl FnOnce() -> io::Result<usize>,
     ) -> io::Result<usize> {
         data_thread::hand_over();
+        COLD_READS.set(COLD_READS.get() + 1);
         let len = read()?;
         if let Some(drop_behind) = &self.drop_behind {
             drop_behind.after_read(&self.file, offset..offset + len as u64);

@@ -7,6 +7,7 @@ mod layer;
 mod listen;
 mod os;
 mod os_reader;
+mod shared;
 #[cfg(feature = "sim")]
 mod sim;
 mod socket;
@@ -21,13 +22,14 @@ pub use datagrams::Datagrams;
 pub use early::EarlyListener;
 pub use layer::{Layer, layered};
 pub use listen::{ListenError, ListenOptions, Listener, Port};
+use shared::SharedValues;
 #[cfg(feature = "sim")]
 pub use sim::{Sent, SimNetwork};
 pub use socket::{DetachedSocket, Socket, SocketReader, SocketWriter};
 
 /// The network of a node. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Network(Kind, Option<Arc<Restriction>>);
+pub struct Network(Kind, Option<Arc<Restriction>>, Arc<SharedValues>);
 
 #[derive(Clone, Debug)]
 enum Kind {
@@ -38,16 +40,32 @@ enum Kind {
 
 impl Network {
     pub(crate) fn os() -> Self {
-        Self(Kind::Os, None)
+        Self(Kind::Os, None, Arc::default())
     }
 
     #[cfg(feature = "sim")]
     pub(crate) fn sim(host: sim::SimHost) -> Self {
-        Self(Kind::Sim(host), None)
+        Self(Kind::Sim(host), None, Arc::default())
     }
 
     pub(crate) fn restricted(&self, hosts: AllowedHosts, setting: &'static str) -> Self {
-        Self(self.0.clone(), Some(Arc::new(Restriction::new(hosts, setting))))
+        Self(self.0.clone(), Some(Arc::new(Restriction::new(hosts, setting))), Arc::clone(&self.2))
+    }
+
+    /// Returns the node's one value of a type, which the first call creates.
+    #[must_use]
+    pub fn shared<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        self.2.get()
+    }
+
+    /// Lets a simulation count a write to a connection that has no socket.
+    #[cfg_attr(not(feature = "sim"), expect(unused_variables, reason = "only a simulation counts"))]
+    pub fn count_sent(&self, bytes: usize) {
+        match &self.0 {
+            Kind::Os => {}
+            #[cfg(feature = "sim")]
+            Kind::Sim(host) => host.count_sent(bytes),
+        }
     }
 
     /// Whether it connects only to the hosts of an allow list.

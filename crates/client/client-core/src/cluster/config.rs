@@ -31,7 +31,8 @@ pub struct ClientConfig {
     /// broker is fenced. They name it in their client id, or those of share groups in their member
     /// id; see [`node_of_member`].
     pub node_id: Option<i32>,
-    /// The broker in whose process the client runs, which it reaches at the bound address.
+    /// The broker in whose process the client runs, if any. The client then reaches that one without a
+    /// socket, and the others through the node's tunnels.
     pub own_broker: Option<Arc<OwnBroker>>,
 }
 

@@ -128,8 +128,7 @@ impl Servers {
     }
 
     pub(super) fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
-        let own = self.own_broker.as_deref().filter(|it| it.advertises(host, port));
-        self.dialing.open_counted(host, port, own, self.traffic.get())
+        self.dialing.open_counted(host, port, self.own_broker.as_deref(), self.traffic.get())
     }
 
     /// Deprioritizes a server temporarily. One that is cut off from the cluster still serves

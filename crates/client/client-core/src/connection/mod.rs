@@ -1,20 +1,22 @@
 //! One connection to a server. Requests are sent in order, and the responses arrive in the same
 //! order unless the connection is [`Multiplexed`].
 
+mod dialing;
+mod early_timer;
 mod multiplexed;
 mod pooled;
 mod transport;
+mod tunnels;
 
 use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Env, Executor, Instant, Task};
+use env::{Env, Instant, Task};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use wire::header::ResponseHeader;
@@ -23,26 +25,24 @@ use wire::{
     ApiKey, ApiRequest, Encode, ErrorCode, Message, Reader, Request, Response, Str, request_frame,
 };
 
+pub use dialing::Dialing;
 pub(crate) use multiplexed::Multiplexed;
 pub(crate) use transport::Outgoing;
 use transport::Transport;
 
 use crate::CallFuture;
 use crate::api_kind::is_change;
-use crate::cluster::{OwnBroker, Role, Watch};
+use crate::cluster::{Role, Watch};
 use crate::error::{Error, Failover};
 use crate::security::Security;
-use crate::traffic::Traffic;
 
-/// The maximum number of requests that wait to be written.
-const IN_FLIGHT_MAX: usize = 64;
 /// A connection whose lookups have had no response for this time is replaced if it is unused.
 const LOOKUP_SILENCE_MAX: Duration = Duration::from_secs(2);
-/// The fraction of a SASL session's lifetime in which new requests begin.
-const SESSION_USED: f64 = 0.8;
 /// The first request, when the supported versions are not known yet. Every server since 0.10
 /// responds to it in some version.
 const API_VERSIONS_FIRST: i16 = 4;
+/// The first version of ApiVersions with tagged fields.
+const API_VERSIONS_TAGGED: i16 = 3;
 
 /// A connection. Clones share it.
 #[derive(Debug, Clone)]
@@ -50,102 +50,6 @@ pub struct Connection {
     shared: Arc<Shared>,
     /// Ends the requests of this clone if the cluster replaces the broker.
     watch: Option<Watch>,
-}
-
-/// How connections are made.
-#[derive(Clone, Debug)]
-pub struct Dialing {
-    /// Network, clock and tasks.
-    pub env: Env,
-    /// The thread on which the connection lives. It must be the caller's. Without one it lives on
-    /// the control runtime.
-    pub thread: Option<Executor>,
-    /// The TLS and SASL settings.
-    pub security: Security,
-    /// `client.id`.
-    pub client_id: Str,
-    /// The timeout for connecting, and for each response.
-    pub timeout: Duration,
-    /// The connection fails, now or later, once the other host cannot be reached for so long.
-    pub silence_max: Option<Duration>,
-}
-
-impl Dialing {
-    /// Connects and requests the server's supported API versions.
-    ///
-    /// # Errors
-    /// The server cannot be reached, does not use Kafka's protocol, or rejects the authentication.
-    pub fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
-        self.open_counted(host, port, None, None)
-    }
-
-    pub(crate) fn open_counted<'a>(
-        &'a self,
-        host: &'a str,
-        port: u16,
-        own: Option<&'a OwnBroker>,
-        traffic: Option<&'a Arc<Traffic>>,
-    ) -> CallFuture<'a, Connection> {
-        Box::pin(async move {
-            let Self { env, thread, security, client_id, timeout, silence_max } = self;
-            let timeout = *timeout;
-            let address = format!("{host}:{port}");
-            let failed = |source: io::Error| Error::Connection {
-                address: address.clone(),
-                source: Arc::new(source),
-            };
-            let timed_out = || Error::TimedOut {
-                address: address.clone(),
-                timeout_ms: timeout.as_millis() as u64,
-            };
-            let unresolved =
-                |it: io::Error| Error::Unresolved { host: host.into(), port, source: it.into() };
-            let addresses = match own {
-                Some(own) => own.resolve(env).await.map_err(unresolved)?,
-                None => env.network().resolve(host, port).await.map_err(unresolved)?,
-            };
-            let opening = async {
-                let socket = connect(env, &addresses, *silence_max).await?;
-                security.open(env, socket, host).await
-            };
-            let halves = within(env, timeout, opening).await.ok_or_else(timed_out)?;
-            let halves = halves.map_err(failed)?;
-            let (requests, outgoing) = mpsc::channel(IN_FLIGHT_MAX);
-            let transport = Arc::new(Transport::new(env.now(), traffic.cloned()));
-            let running = Arc::clone(&transport).run(env.clock().clone(), halves, outgoing);
-            let task = match thread {
-                Some(thread) => thread.spawn("client connection", running),
-                None => env.spawn("client connection", running),
-            };
-            let mut shared = Shared {
-                env: env.clone(),
-                address,
-                client_id: client_id.clone(),
-                requests,
-                versions: HashMap::new(),
-                api_versions: ApiVersionsResponse::default(),
-                timeout,
-                transport,
-                ends: OnceLock::new(),
-                abandoned: OnceLock::new(),
-                task: AbortOnDrop(task),
-            };
-            shared.api_versions = shared.ask_versions().await?;
-            let keys = shared.api_versions.api_keys.iter();
-            shared.versions =
-                keys.map(|key| (key.api_key, (key.min_version, key.max_version))).collect();
-            let connection = Connection { shared: Arc::new(shared), watch: None };
-            let begun = security.begin(env, &connection).await;
-            if let Some(traffic) = traffic.filter(|_| security.uses_sasl()) {
-                traffic.login_ended(begun.as_ref().err());
-            }
-            if let Some(lifetime) = begun? {
-                // The margin lets the last requests get their responses before the session expires.
-                let _ = connection.shared.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
-            }
-            Ok(connection)
-        })
-    }
 }
 
 #[derive(Debug)]
@@ -162,7 +66,8 @@ struct Shared {
     ends: OnceLock<Instant>,
     /// The id of the broker, if the client has closed the connection because that was fenced.
     abandoned: OnceLock<i32>,
-    task: AbortOnDrop,
+    /// Runs the transport. `None` while a tunnel is negotiated, whose own task does that.
+    task: Option<AbortOnDrop>,
 }
 
 #[derive(Debug)]
@@ -347,6 +252,18 @@ impl Connection {
         Ok(Answer { connection: self.clone(), body, version, times, request: PhantomData })
     }
 
+    /// Sends an empty tagged field in ApiVersions, and returns whether the response repeats it.
+    async fn echoes(&self, tag: u32) -> Result<bool, Error> {
+        let version = self.version(ApiKey::ApiVersions, API_VERSIONS_TAGGED)?;
+        if version < API_VERSIONS_TAGGED {
+            return Ok(false);
+        }
+        let mut request = versions_request();
+        request.unknown_tagged_fields.push(tag, Bytes::new());
+        let response = self.call_version(&request, version, self.shared.timeout).await?;
+        Ok(response.unknown_tagged_fields.has(tag))
+    }
+
     /// Returns the finalized level of a feature, 0 if there is none.
     pub fn finalized(&self, feature: &str) -> i16 {
         let all = &self.shared.api_versions.finalized_features;
@@ -529,9 +446,15 @@ impl Shared {
     /// Abandons a request, and the connection with all its requests if the broker is fenced.
     fn abandon(&self, broker: i32, failover: Failover, is_in_doubt: bool) -> Error {
         if failover == Failover::Fenced && self.abandoned.set(broker).is_ok() {
-            self.task.0.abort();
+            self.close();
         }
         Error::Abandoned { address: self.address.clone(), broker, failover, is_in_doubt }
+    }
+
+    fn close(&self) {
+        if let Some(AbortOnDrop(task)) = &self.task {
+            task.abort();
+        }
     }
 
     fn closed(&self, is_in_doubt: bool) -> Error {
@@ -561,32 +484,6 @@ pub(crate) fn decode<T: Message>(api: ApiKey, version: i16, frame: Bytes) -> Res
     let message = T::decode(&mut reader, version)?;
     reader.finish()?;
     Ok(message)
-}
-
-async fn connect(
-    env: &Env,
-    addresses: &[SocketAddr],
-    silence_max: Option<Duration>,
-) -> io::Result<env::Socket> {
-    let mut last = io::Error::from(io::ErrorKind::NotFound);
-    for address in addresses {
-        let connecting = env.network().connect(*address);
-        let connected = match silence_max {
-            None => connecting.await,
-            Some(max) => match within(env, max, connecting).await {
-                Some(connected) => connected.and_then(|mut socket| {
-                    socket.give_up_after(max)?;
-                    Ok(socket)
-                }),
-                None => Err(io::ErrorKind::TimedOut.into()),
-            },
-        };
-        match connected {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last = error,
-        }
-    }
-    Err(last)
 }
 
 /// Returns the future's result, or `None` if it takes longer than `limit`.

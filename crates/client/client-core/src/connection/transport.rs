@@ -10,6 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 use wire::{ApiKey, Frame};
 
+use super::early_timer::EarlyTimer;
 use super::pooled::read_pooled;
 use crate::api_kind::is_lookup;
 use crate::buffer_pool::{BufferPool, POOLED_BYTES_MIN};
@@ -147,8 +148,9 @@ impl Transport {
     /// Runs until either side closes the connection.
     pub(super) async fn run(
         self: Arc<Self>,
-        clock: Clock,
-        (mut reader, mut writer): (SocketReader, SocketWriter),
+        clock: &Clock,
+        reader: &mut SocketReader,
+        writer: &mut SocketWriter,
         outgoing: mpsc::Receiver<Outgoing>,
     ) {
         let _open = self.traffic.clone().map(OpenConnection::new);
@@ -157,8 +159,8 @@ impl Transport {
         let mut outgoing = outgoing;
         tokio::select! {
             biased;
-            _ = self.write(&clock, &mut writer, &mut outgoing) => {}
-            () = self.read(&clock, &mut reader) => {}
+            _ = self.write(clock, writer, &mut outgoing) => {}
+            () = self.read(clock, reader) => {}
         }
     }
 
@@ -168,7 +170,9 @@ impl Transport {
         writer: &mut SocketWriter,
         outgoing: &mut mpsc::Receiver<Outgoing>,
     ) -> io::Result<()> {
+        let mut early_timer = EarlyTimer::default();
         while let Some(request) = outgoing.recv().await {
+            early_timer.note_request(clock.now());
             let mut bytes = self.register(clock, request)?;
             if !outgoing.is_empty() && self.in_flight().unordered.is_some() {
                 let mut joined = BytesMut::from(bytes);

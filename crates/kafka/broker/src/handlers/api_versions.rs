@@ -1,7 +1,7 @@
 //! ApiVersions: the APIs and features that this broker supports (kafka-apis 17–25).
 
 use requests::advertised;
-use wire::extension::tag::MULTIPLEX;
+use wire::extension::tag::{MULTIPLEX, TUNNEL};
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::{ApiKey, Bytes, ErrorCode, ErrorResponse};
 
@@ -40,6 +40,9 @@ pub(crate) async fn handle(request: Request, message: ApiVersionsRequest) -> Api
     }
     if message.unknown_tagged_fields.has(MULTIPLEX) && request.multiplex() {
         response.unknown_tagged_fields.push(MULTIPLEX, Bytes::new());
+    }
+    if message.unknown_tagged_fields.has(TUNNEL) && request.become_tunnel() {
+        response.unknown_tagged_fields.push(TUNNEL, Bytes::new());
     }
     response
 }

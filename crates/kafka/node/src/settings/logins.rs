@@ -18,7 +18,7 @@ pub fn to_controllers(config: &ServerConfig) -> Result<Security, StartError> {
 /// How this node connects to brokers.
 pub fn to_brokers(config: &ServerConfig) -> Result<Security, StartError> {
     let listener = &config.listeners.inter_broker;
-    security(config, listener, "sasl.mechanism.inter.broker.protocol")
+    security(config, listener, "sasl.mechanism.inter.broker.protocol").map(Security::of_node)
 }
 
 /// How nodes connect to each other through a listener. The line that names the users of a mechanism

@@ -195,6 +195,10 @@ impl Handler for WeakInjector {
         self.0.upgrade().is_some_and(|it| it.handler.is_known(connection))
     }
 
+    fn is_brief(&self, api_key: i16) -> bool {
+        self.0.upgrade().is_some_and(|it| it.handler.is_brief(api_key))
+    }
+
     fn estimate(&self, api_key: i16, api_version: i16, length: usize) -> usize {
         self.0.upgrade().map_or(0, |it| it.handler.estimate(api_key, api_version, length))
     }

@@ -273,6 +273,13 @@ impl SimHost {
         if is_own { self.address } else { address.ip() }
     }
 
+    pub(super) fn count_sent(&self, bytes: usize) {
+        let mut state = self.network.state();
+        let mut sent = state.sent.entry(self.address).or_default().lock();
+        sent.writes += 1;
+        sent.bytes += bytes as u64;
+    }
+
     pub(super) fn bind_datagrams(&self, address: SocketAddr) -> io::Result<SimDatagrams> {
         let mut state = self.network.state();
         let port = self.port(&mut state, address)?;
