@@ -17,7 +17,7 @@ from harness.worker import JSON, ConnectApi, start_broker, start_built_in
 
 #: Why a difference changes no data that the original delivers.
 HARMLESS = {
-    "only tunes": "batch.max.rows rabbitmq.prefetch.count read.timeout.ms rotate.schedule.interval.ms",
+    "only tunes": "rabbitmq.prefetch.count read.timeout.ms rotate.schedule.interval.ms",
     "retries an outage for ever, and a rejection never": "max.retries retry.on.status.codes",
     "is the same by another name": "topic.naming.strategy s3.credentials.provider.class http.proxy.port plugin.name "
                                    "csv.file.charset",

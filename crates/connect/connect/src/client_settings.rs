@@ -14,7 +14,7 @@ use crate::task::BATCH_BYTES_MAX;
 /// `batch.size` unless somebody sets it. A batch is sent as soon as one of those on their way is
 /// answered, so a large one only forms where many records wait.
 const BATCH_SIZE: usize = 128 << 10;
-/// The same for a database copy, whose records are mostly their schema: compressed, such a batch is small.
+/// The same for a database copy, whose records are much alike: compressed, such a batch is small.
 const COPY_BATCH_SIZE: usize = 512 << 10;
 /// `buffer.memory` unless somebody sets it or allows large records: room for more batches than are on
 /// their way at a time. What waits there only makes the worker larger.

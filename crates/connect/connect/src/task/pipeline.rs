@@ -336,6 +336,7 @@ impl Conversion {
             ids: SchemaIds::new(env),
             rules: HashMap::new(),
             read_rules: SinkRules::new(env),
+            is_copy: connector.given(crate::copy::COPY).is_some(),
             versions: SubjectVersions::for_connector(connector).filter(|_| side == Side::Value),
         })
     }
@@ -498,6 +499,8 @@ impl Conversion {
                     Some(404) if !is_unknown(&error) => Cause::Unavailable,
                     // The record has an unknown ID. A rejected schema is that of later records too.
                     Some(404 | 422) if is_by_id => Cause::Record,
+                    // A copy parks the table, and reads it again.
+                    Some(409) if self.is_copy => Cause::Record,
                     _ => Cause::Other,
                 };
                 let message = match written.filter(|_| error.status() == Some(409)) {
@@ -577,6 +580,7 @@ mod tests {
             ids: SchemaIds::new(env),
             rules: HashMap::new(),
             read_rules: SinkRules::new(env),
+            is_copy: false,
             versions: SubjectVersions::for_connector(settings),
         }
     }

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use env::Env;
-use schema_client::{Part, ReadError, ReadRules};
+use schema_client::{CachedRules, Part, ReadError, ReadRules, Records};
 
 use super::errors::Cause;
 use crate::registry::Registry;
@@ -31,6 +31,12 @@ impl SinkRules {
     pub(super) fn note_schema(&mut self, topic: &str) {
         self.is_decoding = true;
         self.known.forget_unknown_ids(topic);
+    }
+
+    /// Whether the cache says that the values with this one's schema have no rules.
+    pub(super) fn has_none(&self, topic: &str, value: &[u8]) -> bool {
+        let records = Records::like(topic, Part::Value, value, None);
+        matches!(self.known.cached(records, None), CachedRules::Current(None))
     }
 
     /// Returns what the converter reads in place of the stored bytes, if they differ.

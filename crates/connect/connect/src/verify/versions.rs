@@ -55,7 +55,13 @@ impl Versions {
     /// Takes the records of a poll, before they are written.
     pub(crate) fn observe(&self, records: &[SourceRecord]) {
         if let Some(watch) = &mut *self.0.lock() {
-            records.iter().for_each(|it| watch.observe(&it.record));
+            for polled in records {
+                if polled.rows.is_empty() || polled.record.topic != watch.topic {
+                    watch.observe(&polled.record);
+                } else {
+                    polled.clone().into_each().for_each(|it| watch.observe(&it.record));
+                }
+            }
         }
     }
 

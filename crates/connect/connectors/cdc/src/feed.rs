@@ -8,7 +8,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use connector::{CaptureMeter, Error, JsonObject, Record, SourceOffsets, SourceRecord, Warnings};
+use connector::{
+    CaptureMeter, Error, JsonObject, Record, Row, SourceOffsets, SourceRecord, Warnings,
+};
 use tokio::sync::mpsc;
 
 use crate::warning_log::{Halt, WarningLog};
@@ -24,6 +26,8 @@ pub(crate) trait SourcePosition: Clone + Send + Sync + 'static {
 pub(crate) struct Event<P> {
     /// `None` only stores the position.
     pub(crate) record: Option<Record>,
+    /// See [`SourceRecord::rows`].
+    pub(crate) rows: Vec<Row>,
     /// Where to go on after this record; `None` if more records of the same change follow.
     pub(crate) position: Option<P>,
     pub(crate) happened_at: i64,
@@ -37,6 +41,8 @@ pub(crate) struct Outbox<P> {
     pub(crate) meter: Arc<CaptureMeter>,
     chunks: mpsc::Sender<Chunk<P>>,
     chunk: Chunk<P>,
+    /// The rows that its records carry.
+    rows: usize,
     bytes: usize,
     limits: Limits,
     halt: Halt,
@@ -76,6 +82,7 @@ impl<P> Outbox<P> {
         let start = self.chunk.len();
         self.chunk.extend(records.into_iter().map(|record| Event {
             record: Some(record),
+            rows: Vec::new(),
             position: None,
             happened_at,
         }));
@@ -84,8 +91,32 @@ impl<P> Outbox<P> {
         {
             last.position = Some(position);
         }
-        self.bytes += bytes;
-        if self.chunk.len() >= self.limits.records || self.bytes >= self.limits.bytes {
+        self.flush_if_full(bytes).await;
+    }
+
+    /// Adds a change event with the rows of those that follow it.
+    pub(crate) async fn push_rows(
+        &mut self,
+        record: Record,
+        rows: Vec<Row>,
+        position: P,
+        happened_at: i64,
+        bytes: usize,
+    ) {
+        self.obey_halt().await;
+        self.rows += rows.len();
+        self.chunk.push(Event {
+            record: Some(record),
+            rows,
+            position: Some(position),
+            happened_at,
+        });
+        self.flush_if_full(bytes).await;
+    }
+
+    async fn flush_if_full(&mut self, added_bytes: usize) {
+        self.bytes += added_bytes;
+        if self.chunk.len() + self.rows >= self.limits.records || self.bytes >= self.limits.bytes {
             self.flush().await;
         }
     }
@@ -93,7 +124,12 @@ impl<P> Outbox<P> {
     /// Has a position stored without writing a record, after everything that was pushed.
     pub(crate) async fn checkpoint(&mut self, position: P) {
         self.obey_halt().await;
-        self.chunk.push(Event { record: None, position: Some(position), happened_at: 0 });
+        self.chunk.push(Event {
+            record: None,
+            rows: Vec::new(),
+            position: Some(position),
+            happened_at: 0,
+        });
         self.flush().await;
     }
 
@@ -129,6 +165,7 @@ impl<P> Outbox<P> {
     pub(crate) async fn flush(&mut self) {
         if !self.chunk.is_empty() {
             self.bytes = 0;
+            self.rows = 0;
             self.meter.enqueued(self.chunk.len());
             // Without a receiver the task is gone, and the reader with it.
             let _ = self.chunks.send(std::mem::take(&mut self.chunk)).await;
@@ -243,6 +280,7 @@ impl<P: SourcePosition> Feed<P> {
                 meter: Arc::clone(&self.meter),
                 chunks: sender,
                 chunk: Vec::new(),
+                rows: 0,
                 bytes: 0,
                 limits,
                 halt: Arc::clone(&self.halt),
@@ -300,7 +338,7 @@ impl<P: SourcePosition> Feed<P> {
                     source_partition,
                     source_offset,
                     happened_at,
-                    rows: Vec::new(),
+                    rows: event.rows,
                 },
                 None => SourceRecord::checkpoint(source_partition, source_offset),
             });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use bytes::Bytes;
+use connector::logical::time::{push_date, push_digits, push_seconds};
 use connector::{Kind, Schema, Setting, SettingError, Settings, Value, logical};
 
 use crate::settings as s;
@@ -152,25 +153,34 @@ impl TimePrecision {
 
 /// Writes a time of day; with `digits` of a second, or as many as it takes.
 pub(crate) fn iso_time(micros: i64, digits: Option<u32>) -> String {
-    let (seconds, fraction) = (micros / 1_000_000, micros % 1_000_000);
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    let mut text = format!("{hour:02}:{minute:02}:{second:02}");
-    let fraction = format!("{fraction:06}");
-    let fraction = match digits {
-        Some(digits) => &fraction[..(digits as usize).min(6)],
-        None => fraction.trim_end_matches('0'),
-    };
-    if !fraction.is_empty() {
-        text.push('.');
-        text.push_str(fraction);
-    }
+    let mut text = String::new();
+    push_iso_time(&mut text, micros, digits);
     text
+}
+
+fn push_iso_time(out: &mut String, micros: i64, digits: Option<u32>) {
+    if micros < 0 {
+        out.push('-');
+    }
+    let micros = micros.unsigned_abs();
+    push_seconds(out, micros / 1_000_000);
+    let point = out.len();
+    out.push('.');
+    push_digits(out, micros % 1_000_000, 6);
+    let kept = match digits {
+        Some(digits) => (digits as usize).min(6),
+        None => out[point + 1..].trim_end_matches('0').len(),
+    };
+    out.truncate(if kept == 0 { point } else { point + 1 + kept });
 }
 
 /// Writes microseconds since 1970 as date and time in UTC.
 pub(crate) fn iso_timestamp(micros: i64, digits: Option<u32>) -> String {
-    let date = iso_date(micros.div_euclid(DAY_MICROS));
-    format!("{date}T{}Z", iso_time(micros.rem_euclid(DAY_MICROS), digits))
+    let mut text = iso_date(micros.div_euclid(DAY_MICROS));
+    text.push('T');
+    push_iso_time(&mut text, micros.rem_euclid(DAY_MICROS), digits);
+    text.push('Z');
+    text
 }
 
 impl Binary {
@@ -241,12 +251,14 @@ pub(crate) fn zero(schema: &Schema) -> Value {
 
 /// Writes a date as ISO 8601 does; years beyond four digits have a sign.
 fn iso_date(days: i64) -> String {
-    let (year, month, day) = calendar::date(days);
-    match year {
-        0..=9999 => format!("{year:04}-{month:02}-{day:02}"),
-        10_000.. => format!("+{year}-{month:02}-{day:02}"),
-        _ => format!("-{:04}-{month:02}-{day:02}", -year),
+    const YEAR_10000: i64 = 2_932_897;
+    // With room for a time.
+    let mut text = String::with_capacity(32);
+    if days >= YEAR_10000 {
+        text.push('+');
     }
+    push_date(&mut text, days);
+    text
 }
 
 #[cfg(test)]
@@ -267,5 +279,7 @@ mod tests {
     fn years_beyond_four_digits_have_a_sign() {
         assert_eq!(iso_date(calendar::days(-43, 3, 15)), "-0043-03-15");
         assert_eq!(iso_date(calendar::days(20_000, 1, 1)), "+20000-01-01");
+        assert_eq!(iso_date(calendar::days(10_000, 1, 1)), "+10000-01-01");
+        assert_eq!(iso_date(calendar::days(9_999, 12, 31)), "9999-12-31");
     }
 }

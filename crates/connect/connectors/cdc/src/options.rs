@@ -7,6 +7,7 @@ use connector::{
     Data, Header, Kind, Policy, Schema, Setting, SettingError, Settings, Value, names,
 };
 use env::Env;
+use parking_lot::Mutex;
 
 use crate::columns::ColumnRules;
 use crate::converge::Convergence;
@@ -86,6 +87,8 @@ pub(crate) struct Options {
     pub(crate) is_copy: bool,
     /// Present for a copy whose first read of each table is a load, and whose failed tables are parked.
     pub(crate) load: Option<LoadLimits>,
+    /// The task's, from before its first poll.
+    pub(crate) account: Arc<Mutex<budget::Account>>,
     pub(crate) log: WarningLog,
     pub(crate) repairs: Arc<Repairs>,
     pub(crate) retries: Arc<Retries>,
@@ -169,6 +172,7 @@ impl Options {
             is_copy: settings.given("ottla.copy").is_some(),
             repairs: Arc::new(Repairs::default()),
             retries: Arc::default(),
+            account: Arc::default(),
             added: Arc::default(),
             unchecked: Arc::default(),
             declared: Declared::default(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use connector::debezium::DELETES_FOLLOW;
-use connector::{Data, Header, Kind, Record, Schema, Value};
+use connector::{Data, Header, Kind, Record, Row, Schema, Value};
 use env::Env;
 
 use crate::notifications::Notice;
@@ -138,6 +138,40 @@ impl Recorder {
             created.headers.extend(exact);
             out.push(created);
         }
+    }
+
+    /// Makes the change events of rows that a load has read. In a copy, an event carries the rows that
+    /// follow it, unless one of them needs a header of its own.
+    pub(crate) fn read(
+        &mut self,
+        table: &Table,
+        rows: impl Iterator<Item = RowValues>,
+        source: &Value,
+    ) -> Vec<(Record, Vec<Row>)> {
+        let mut events: Vec<(Record, Vec<Row>)> = Vec::new();
+        let mut records = Vec::with_capacity(1);
+        let mut has_carrier = false;
+        for mut row in rows {
+            let is_plain =
+                self.options.is_copy && table.key.is_some() && row.len() == table.width();
+            if let Some((_, carried)) = events.last_mut().filter(|_| has_carrier && is_plain) {
+                let key = Value::Struct(table.key_values(&row));
+                table.publish(&mut row);
+                carried.push(Row { key, after: Value::Struct(row) });
+                continue;
+            }
+            self.change(
+                table,
+                Operation::Read,
+                (None, Some(row)),
+                source.clone(),
+                "",
+                &mut records,
+            );
+            has_carrier = is_plain;
+            events.extend(records.drain(..).map(|record| (record, Vec::new())));
+        }
+        events
     }
 
     /// A truncation goes to one partition, so only its timestamp orders it among the changes in

@@ -268,7 +268,7 @@ pub(crate) const SIGNAL_TABLE: Setting = Setting::string(
 pub(crate) const CHUNK: Setting = Setting::int(
     "incremental.snapshot.chunk.size",
     "Number of rows in each chunk of an incremental snapshot, or of a table that is read again. A \
-     database copy takes 8192 if it is not set.",
+     database copy takes 32768 if it is not set.",
 )
 .default("1024")
 .between(1, 1_000_000)

@@ -113,6 +113,7 @@ impl Layout {
         {
             self.projection.apply(row);
             event.schema = Some(Arc::clone(&self.envelope));
+            record.rows.iter_mut().for_each(|it| self.projection.apply(&mut it.row.after));
         }
     }
 }

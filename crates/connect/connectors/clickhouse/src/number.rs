@@ -53,10 +53,13 @@ pub(crate) fn decimal(
         let digits = format!("{:.14e}", value.as_double()?);
         digits.parse::<Decimal>().ok()?.with_scale(scale.cast_signed())
     };
-    let number = match number.with_scale(scale.cast_signed()).or_else(without_noise) {
-        Some(scaled) => scaled,
-        None if rounds => number.rounded(scale.cast_signed(), Rounding::HalfUp),
-        None => {
+    let scaled = (number.scale() != scale.cast_signed())
+        .then(|| number.with_scale(scale.cast_signed()).or_else(without_noise));
+    let number = match scaled {
+        None => number,
+        Some(Some(scaled)) => scaled,
+        Some(None) if rounds => number.rounded(scale.cast_signed(), Rounding::HalfUp),
+        Some(None) => {
             let text = number.to_string();
             return Err(format!("{text:.100}, which has more than {scale} decimal places"));
         }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use connector::debezium::{Envelope, Operation, deletes_follow};
-use connector::{Data, Refused, Schema, SinkRecord, Value};
+use connector::{Data, Refused, Schema, SinkRecord, SinkRow, Value};
 use convert::JsonCodec;
 
 use crate::column_type::ColumnType;
@@ -105,6 +105,18 @@ impl<'r> Row<'r> {
         let data =
             data.ok_or_else(|| Refused(format!("the change event has no row in `{name}`")))?;
         Row::new(Cow::Owned(data), Some(Change { version: versions.of(record), is_deleted }))
+    }
+
+    /// Returns a row that the record of a change event carries.
+    pub(crate) fn carried(
+        record: &SinkRecord,
+        row: &SinkRow,
+        versions: &mut Versions,
+    ) -> Option<Self> {
+        let (_, schema) = record.record.value.field("after")?;
+        let data = Data { schema: schema.cloned(), value: row.row.after.clone() };
+        let version = versions.at(record, row.timestamp, row.offset);
+        Some(Row { data: Cow::Owned(data), change: Some(Change { version, is_deleted: false }) })
     }
 
     fn new(data: Cow<'r, Data>, change: Option<Change>) -> Result<Option<Self>, Refused> {

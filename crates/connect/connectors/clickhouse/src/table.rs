@@ -188,6 +188,11 @@ impl Tables {
         self.cached.values_mut().for_each(|cached| cached.is_current = false);
     }
 
+    /// Returns what [`Self::get`] has last returned.
+    pub(crate) fn last(&self, name: &TableName) -> Option<Arc<Table>> {
+        self.cached.get(name).map(|cached| Arc::clone(&cached.table))
+    }
+
     /// Returns a table, with the columns that a row needs if they may be added.
     pub(crate) async fn get(
         &mut self,

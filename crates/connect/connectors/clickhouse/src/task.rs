@@ -206,6 +206,10 @@ fn topic_id_key(place: &TopicPartition) -> String {
 
 #[async_trait]
 impl SinkTask for Task {
+    fn takes_rows(&self) -> bool {
+        self.config.migrates && !self.config.exactly_once
+    }
+
     fn offset_use(&self, _: &str) -> OffsetUse {
         if self.config.exactly_once { OffsetUse::Position } else { OffsetUse::None }
     }

@@ -98,11 +98,13 @@ pub(crate) fn write(
         return Err(too_precise(nanos));
     }
     let nanos = nanos.clamp(*range.start(), *range.end());
-    let date = time::format_date(time::days(nanos));
-    let text = match tick {
-        DAY => date,
-        _ => format!("{date}T{}Z", time::format_time(nanos.rem_euclid(DAY) / tick * tick)),
-    };
+    let days = time::days(nanos);
+    let mut text = time::format_date(days);
+    if tick != DAY {
+        text.push('T');
+        time::push_time(&mut text, (nanos - i128::from(days) * DAY) / tick * tick);
+        text.push('Z');
+    }
     string(out, text.as_bytes());
     Ok(())
 }

@@ -29,11 +29,16 @@ impl Versions {
     }
 
     pub(crate) fn of(&mut self, record: &SinkRecord) -> i64 {
+        self.at(record, record.record.timestamp, record.offset)
+    }
+
+    /// For a record, or for a row that it carries.
+    pub(crate) fn at(&mut self, record: &SinkRecord, timestamp: Option<i64>, offset: i64) -> i64 {
         let processed = || record.record.value.field("ts_ms")?.0.as_integer();
-        let time = record.record.timestamp.filter(|time| *time > 0).or_else(processed);
+        let time = timestamp.filter(|time| *time > 0).or_else(processed);
         let latest = self.latest.entry(record.origin.clone()).or_insert(TIMES.0);
         *latest = time.unwrap_or(0).clamp(*latest, TIMES.1);
-        (*latest << 20).saturating_add(record.offset)
+        (*latest << 20).saturating_add(offset)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::migration::{Plan, Replica};
 use crate::row::Row;
 use crate::server::{Server, literal};
 use crate::settings::Config;
-use crate::table::{TableName, Tables};
+use crate::table::{Table, TableName, Tables};
 use crate::value::ValueRules;
 use crate::version::Versions;
 
@@ -47,11 +47,17 @@ struct Batch {
     blocks: Vec<Block>,
 }
 
+struct Line {
+    /// The position of its record in the batch, and among those that it [stands for](SinkRecord::nth).
+    record: usize,
+    row: usize,
+    text: Vec<u8>,
+}
+
 /// The rows of one insert.
 struct Block {
     table: TableName,
-    /// Each with the position of its record in the batch.
-    lines: Vec<(usize, Vec<u8>)>,
+    lines: Vec<Line>,
     /// Where it starts among its table's lines, if it is part of a rejected block.
     start: Option<usize>,
 }
@@ -185,7 +191,7 @@ impl Writer {
 
     async fn blocks(&mut self, records: &[SinkRecord]) -> Result<Vec<Block>, Error> {
         let rules = self.rules().await?;
-        let mut tables: BTreeMap<TableName, Vec<_>> = BTreeMap::new();
+        let mut tables: BTreeMap<TableName, Vec<Line>> = BTreeMap::new();
         let mut is_refreshed = false;
         self.tables.begin_batch();
         let mut positions = 0..;
@@ -194,24 +200,19 @@ impl Writer {
             let name = self.config.table(&run[0].record.topic);
             let mut lines = Vec::with_capacity(run.len());
             for (record, at) in run.iter().zip(&mut positions) {
-                let row = match Row::of(&self.config, record, &mut self.versions) {
-                    Ok(Some(row)) => row,
-                    Ok(None) => continue,
-                    Err(reason) => {
-                        self.report(record, reason).await?;
-                        continue;
+                // The table that has taken an earlier row of this record.
+                let mut table: Option<Arc<Table>> = None;
+                for row in 0..record.count() {
+                    let mut text =
+                        table.as_deref().and_then(|it| self.carried_line(record, row, it, rules));
+                    if text.is_none() {
+                        text = self
+                            .own_line(&name, &record.nth(row), rules, &mut is_refreshed)
+                            .await?;
+                        let has_more = text.is_some() && row < record.rows.len();
+                        table = has_more.then(|| self.tables.last(&name)).flatten();
                     }
-                };
-                let mut line = self.line(&name, record, &row, rules).await?;
-                // A column may have been widened since the table was read.
-                if matches!(line, Some(Err(_))) && !std::mem::replace(&mut is_refreshed, true) {
-                    self.tables.invalidate();
-                    line = self.line(&name, record, &row, rules).await?;
-                }
-                match line {
-                    Some(Ok(line)) => lines.push((at, line)),
-                    Some(Err(reason)) => self.report(record, reason).await?,
-                    None => {}
+                    lines.extend(text.map(|text| Line { record: at, row, text }));
                 }
             }
             if !lines.is_empty() {
@@ -223,6 +224,43 @@ impl Writer {
             .rev()
             .map(|(table, lines)| Block { table, lines, start: None })
             .collect())
+    }
+
+    /// The line of a row that a record carries, if the table takes it as it is.
+    fn carried_line(
+        &mut self,
+        record: &SinkRecord,
+        row: usize,
+        table: &Table,
+        rules: ValueRules,
+    ) -> Option<Vec<u8>> {
+        let row = Row::carried(record, record.rows.get(row.checked_sub(1)?)?, &mut self.versions)?;
+        row.unmatched(table).is_empty().then(|| row.line(table, &self.config, rules).ok())?
+    }
+
+    /// `None` if the record has no row, or was reported.
+    async fn own_line(
+        &mut self,
+        name: &TableName,
+        record: &SinkRecord,
+        rules: ValueRules,
+        is_refreshed: &mut bool,
+    ) -> Result<Option<Vec<u8>>, Error> {
+        let row = match Row::of(&self.config, record, &mut self.versions) {
+            Ok(Some(row)) => row,
+            Ok(None) => return Ok(None),
+            Err(reason) => return self.report(record, reason).await.map(|()| None),
+        };
+        let mut line = self.line(name, record, &row, rules).await?;
+        // A column may have been widened since the table was read.
+        if matches!(line, Some(Err(_))) && !std::mem::replace(is_refreshed, true) {
+            self.tables.invalidate();
+            line = self.line(name, record, &row, rules).await?;
+        }
+        match line.transpose() {
+            Ok(line) => Ok(line),
+            Err(reason) => self.report(record, reason).await.map(|()| None),
+        }
     }
 
     /// `None` if the table does not exist, and the settings say to skip its records.
@@ -289,14 +327,15 @@ impl Writer {
     /// The halves are always the same, and so are their tokens.
     async fn send(&mut self, records: &[SinkRecord], batch: &mut Batch) -> Result<(), Error> {
         while let Some(block) = batch.blocks.last() {
-            self.culprit = block.lines.first().map(|it| Arc::clone(&records[it.0].origin.topic));
+            self.culprit =
+                block.lines.first().map(|it| Arc::clone(&records[it.record].origin.topic));
             let rejection = match self.insert_block(block, &batch.token).await {
                 Ok(()) => None,
                 Err(RemoteError::Rejected(reason)) => Some(reason),
                 Err(error) => return Err(self.failure(&block.table, error).await),
             };
-            if let (Some(reason), [(at, _)]) = (&rejection, &block.lines[..]) {
-                self.report(&records[*at], Refused(reason.clone())).await?;
+            if let (Some(reason), [line]) = (&rejection, &block.lines[..]) {
+                self.report(&records[line.record].nth(line.row), Refused(reason.clone())).await?;
             }
             let block = batch.blocks.pop().filter(|it| rejection.is_some() && it.lines.len() > 1);
             if let Some(Block { table, mut lines, start }) = block {
@@ -327,7 +366,7 @@ impl Writer {
         settings.retain(|(name, _)| !given.iter().any(|(own, _)| own == name));
         settings.extend(given.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         let statement = format!("INSERT INTO {} FORMAT JSONEachRow", block.table.quoted());
-        let lines: Vec<&[u8]> = block.lines.iter().map(|(_, line)| line.as_slice()).collect();
+        let lines: Vec<&[u8]> = block.lines.iter().map(|line| line.text.as_slice()).collect();
         self.server.run(&statement, &settings, Bytes::from(lines.concat())).await.map(drop)
     }
 

@@ -130,8 +130,9 @@ impl Cell {
 
 /// Whether a cell has one of MySQL's limits in place of an infinite value.
 pub(crate) fn replaces_infinity(cell: &Cell, value: &Value, schema: &Schema) -> bool {
-    let limits = [MYSQL_INSTANTS, MYSQL_TIMESTAMPS].into_iter().flat_map(<[i64; 2]>::from);
-    limits.map(|seconds| Cell::Timestamp(seconds * 1_000_000)).any(|limit| limit == *cell)
+    let Cell::Timestamp(micros) = cell else { return false };
+    let mut limits = [MYSQL_INSTANTS, MYSQL_TIMESTAMPS].into_iter().flat_map(<[i64; 2]>::from);
+    limits.any(|seconds| seconds * 1_000_000 == *micros)
         && matches!(Logical::decode(value, schema), Ok(Some(Logical::Infinity { .. })))
 }
 

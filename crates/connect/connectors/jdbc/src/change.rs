@@ -1,12 +1,13 @@
 //! What a record asks of a table.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use connector::debezium::{Envelope, Operation, is_unavailable};
 use connector::definition::{Definition, is_announcement};
 use connector::fidelity::{EXACT_VALUES, TYPE};
-use connector::{Data, Field, Kind, Refused, Schema, SchemaMap, SinkRecord, Value};
+use connector::{Data, Field, Kind, Refused, Schema, SchemaMap, SinkRecord, SinkRow, Value};
 
 use crate::cell::is_vector;
 use crate::deletes;
@@ -15,7 +16,7 @@ use crate::settings::{Config, Flavor, InsertMode, KeyMode};
 use crate::table::{Column, TableName};
 
 /// What a value asks for, the row, and Debezium's block about the source.
-type RequestedChange = (Action, Option<Data>, Option<Data>);
+type RequestedChange<'a> = (Action, Option<Cow<'a, Data>>, Option<Data>);
 
 /// One record's effect.
 #[derive(Clone, Debug)]
@@ -30,9 +31,16 @@ pub(crate) struct Change {
     pub(crate) is_new: bool,
     /// The record's place among those that were put together.
     pub(crate) record: usize,
+    /// Its place among those that this record [stands for](SinkRecord::nth).
+    pub(crate) row: usize,
 }
 
 impl Change {
+    /// Whether all that was found for this one's shape holds for the next change too.
+    pub(crate) fn is_like(&self, next: &Change) -> bool {
+        Arc::ptr_eq(&self.shape, &next.shape) && self.action == next.action
+    }
+
     /// Whether it only asks for the columns of its shape, and writes no row.
     pub(crate) fn is_announcement(&self) -> bool {
         self.action == Action::Write && self.values.is_empty()
@@ -69,6 +77,14 @@ enum Origin {
     Key(usize),
     Value(usize),
     Header(String),
+}
+
+/// What the values of a change are taken from, beside its record.
+#[derive(Clone, Copy)]
+struct Parts<'a> {
+    key: &'a Value,
+    row: Option<&'a Value>,
+    offset: i64,
 }
 
 /// Turns records into changes. It remembers the shapes of schemas, since most records share one.
@@ -152,6 +168,7 @@ impl Reader {
                     unchanged,
                     is_new: false,
                     record: at,
+                    row: 0,
                 }));
             }
         }
@@ -169,14 +186,60 @@ impl Reader {
         }
         let described = self.with_key_schema(record);
         let record = described.as_ref().unwrap_or(record);
-        let shape = self.shape(record, action, row.as_ref(), source.as_ref())?;
-        let count = match action {
+        let shape = self.shape(record, action, row.as_deref(), source.as_ref())?;
+        let is_new = matches!(operation, Some(Operation::Read | Operation::Create));
+        let change = Change {
+            shape,
+            action,
+            values: Vec::new(),
+            unchanged: Vec::new(),
+            is_new,
+            record: at,
+            row: 0,
+        };
+        let key = &record.record.key.value;
+        let parts = Parts { key, row: row.as_deref().map(|it| &it.value), offset: record.offset };
+        self.filled(change, record, parts).map(Some)
+    }
+
+    /// Reads a row that a record carries. `first` is an earlier change of that record.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub(crate) fn read_row(
+        &self,
+        first: &Change,
+        record: &SinkRecord,
+        SinkRow { row, offset, .. }: &SinkRow,
+    ) -> Result<Change, Refused> {
+        let shape = Arc::clone(&first.shape);
+        let change = Change { shape, values: Vec::new(), unchanged: Vec::new(), ..*first };
+        self.filled(change, record, Parts { key: &row.key, row: Some(&row.after), offset: *offset })
+    }
+
+    /// Gives a change its values.
+    fn filled(
+        &self,
+        mut change: Change,
+        record: &SinkRecord,
+        parts: Parts<'_>,
+    ) -> Result<Change, Refused> {
+        let shape = &change.shape;
+        let count = match change.action {
             Action::Write => shape.columns.len(),
             Action::Delete => shape.keys,
             Action::Truncate => 0,
         };
-        let mut values = self.values(&shape, count, record, row.as_ref());
-        if self.config.migrates && action == Action::Write {
+        let columns = shape.columns.iter().zip(&shape.origins).take(count);
+        let mut values = Vec::from_iter(columns.map(|(Column { schema, .. }, origin)| {
+            match (origin.value(record, parts), &schema.default) {
+                (Value::Null, Some(default)) if !schema.optional || self.config.null_as_default => {
+                    default.clone()
+                }
+                (value, _) => value,
+            }
+        }));
+        if self.config.migrates && change.action == Action::Write {
             shape.restore_exact(record, &mut values);
         }
         if let Some(at) = values.iter().take(shape.keys).position(Value::is_null) {
@@ -190,29 +253,9 @@ impl Reader {
             }
             value => is_unavailable(value),
         };
-        let unchanged = (shape.keys..count).filter(is_unchanged).collect();
-        let is_new = matches!(operation, Some(Operation::Read | Operation::Create));
-        Ok(Some(Change { shape, action, values, unchanged, is_new, record: at }))
-    }
-
-    /// Returns the values of the first `count` columns.
-    fn values(
-        &self,
-        shape: &Shape,
-        count: usize,
-        record: &SinkRecord,
-        row: Option<&Data>,
-    ) -> Vec<Value> {
-        let columns = shape.columns.iter().zip(&shape.origins).take(count);
-        let values = columns.map(|(Column { schema, .. }, origin)| {
-            match (origin.value(record, row), &schema.default) {
-                (Value::Null, Some(default)) if !schema.optional || self.config.null_as_default => {
-                    default.clone()
-                }
-                (value, _) => value,
-            }
-        });
-        values.collect()
+        change.unchanged = (shape.keys..count).filter(is_unchanged).collect();
+        change.values = values;
+        Ok(change)
     }
 
     /// `None` if the record's key has a schema, or is not used.
@@ -225,7 +268,7 @@ impl Reader {
     }
 
     /// Finds out what a value asks for.
-    fn action(&mut self, value: &Data) -> Result<Option<RequestedChange>, Refused> {
+    fn action<'a>(&mut self, value: &'a Data) -> Result<Option<RequestedChange<'a>>, Refused> {
         if value.value.is_null() {
             return Ok(Some((Action::Delete, None, None)));
         }
@@ -236,7 +279,7 @@ impl Reader {
             if matches!(value.value, Value::Map(_)) && !is_event {
                 return Ok(Some((
                     Action::Write,
-                    Some(self.schemaless.describe(&value.value)),
+                    Some(Cow::Owned(self.schemaless.describe(&value.value))),
                     None,
                 )));
             }
@@ -246,7 +289,7 @@ impl Reader {
         };
         if let (Kind::String, Some(row)) = (&schema.kind, &self.string_row) {
             let row = Data::new(Arc::clone(row), Value::Struct(vec![value.value.clone()]));
-            return Ok(Some((Action::Write, Some(row), None)));
+            return Ok(Some((Action::Write, Some(Cow::Owned(row)), None)));
         }
         if !matches!(schema.kind, Kind::Struct(_)) {
             return Err(Refused(
@@ -254,7 +297,7 @@ impl Reader {
             ));
         }
         let Some(event) = Envelope::by_schema(value) else {
-            return Ok(Some((Action::Write, Some(value.clone()), None)));
+            return Ok(Some((Action::Write, Some(Cow::Borrowed(value)), None)));
         };
         let source = if self.reads_source { event.source() } else { None };
         match event.operation() {
@@ -265,7 +308,7 @@ impl Reader {
                 Err(Refused("the change event has an unknown `op`".to_owned()))
             }
             _ => match event.after() {
-                Some(after) => Ok(Some((Action::Write, Some(after), source))),
+                Some(after) => Ok(Some((Action::Write, Some(Cow::Owned(after)), source))),
                 None => Err(Refused("the change event has no row in `after`".to_owned())),
             },
         }
@@ -542,17 +585,17 @@ impl Shape {
 }
 
 impl Origin {
-    fn value(&self, record: &SinkRecord, row: Option<&Data>) -> Value {
-        let part = |data: Option<&Data>, at: usize| match data.map(|data| &data.value) {
+    fn value(&self, record: &SinkRecord, Parts { key, row, offset }: Parts<'_>) -> Value {
+        let part = |value: Option<&Value>, at: usize| match value {
             Some(Value::Struct(values)) => values.get(at).cloned().unwrap_or(Value::Null),
             _ => Value::Null,
         };
         match self {
             Origin::Topic => Value::String(Arc::clone(&record.origin.topic)),
             Origin::Partition => Value::Int32(record.origin.partition),
-            Origin::Offset => Value::Int64(record.offset),
-            Origin::WholeKey => record.record.key.value.clone(),
-            Origin::Key(at) => part(Some(&record.record.key), *at),
+            Origin::Offset => Value::Int64(offset),
+            Origin::WholeKey => key.clone(),
+            Origin::Key(at) => part(Some(key), *at),
             Origin::Value(at) => part(row, *at),
             Origin::Header(name) => {
                 let found = record.record.headers.iter().find(|header| *header.name == **name);

@@ -1,10 +1,9 @@
 //! What every database has to do for a task.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector::Value;
+
 use connector_io::Error as RemoteError;
 use env::Env;
 
@@ -71,7 +70,8 @@ pub(crate) trait Database: Send {
     /// Writes rows.
     async fn write(&mut self, rows: &Rows<'_>) -> Result<(), RemoteError>;
 
-    /// Does the same for an upsert in a transaction, if the table is unlikely to have any of the keys.
+    /// Does the same in a transaction, for an insert, or for an upsert whose keys the table is unlikely to
+    /// have.
     async fn write_new(&mut self, rows: &Rows<'_>, _: &mut Support) -> Result<(), RemoteError> {
         self.write(rows).await
     }
@@ -212,25 +212,5 @@ impl Address {
             Address::Mysql(_) => Dialect::Mysql,
             Address::Sqlite(_) => Dialect::Sqlite,
         }
-    }
-}
-
-/// Of rows with the same key keeps the last, in the order of the last ones.
-pub(crate) fn last_of_each_key(rows: Vec<&[Value]>, keys: usize) -> Vec<&[Value]> {
-    if keys == 0 || rows.len() < 2 {
-        return rows;
-    }
-    let mut seen = HashSet::with_capacity(rows.len());
-    let mut kept: Vec<_> =
-        rows.into_iter().rev().filter(|row| seen.insert(key(&row[..keys]))).collect();
-    kept.reverse();
-    kept
-}
-
-/// A text that is the same for the same key alone.
-pub(crate) fn key(values: &[Value]) -> String {
-    match (values, values.first().and_then(Value::as_integer)) {
-        ([_], Some(number)) => number.to_string(),
-        _ => format!("{values:?}"),
     }
 }

@@ -86,7 +86,7 @@ impl Dialect {
     fn default_literal(self, cell: Cell) -> Option<String> {
         let text = match cell {
             Cell::Null => return None,
-            _ if self == Dialect::Postgres => crate::postgres::text(&cell)?,
+            _ if self == Dialect::Postgres => crate::postgres_text::text(&cell)?,
             Cell::Bytes(bytes) => {
                 return Some(format!("x'{}'", hex::encode(&bytes)));
             }

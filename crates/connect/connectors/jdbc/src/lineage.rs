@@ -237,7 +237,7 @@ fn fill(
     let invalid = |reason: &str| {
         RemoteError::Fatal(format!("the default of column {} has {reason}", column.name))
     };
-    match crate::postgres::text(&cell.map_err(|it| invalid(&it))?) {
+    match crate::postgres_text::text(&cell.map_err(|it| invalid(&it))?) {
         Some(text) if text.contains('\0') => Err(invalid("a NUL character")),
         text => Ok(text.map(|it| SQL.literal(&it))),
     }

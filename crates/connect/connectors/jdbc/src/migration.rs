@@ -32,6 +32,9 @@ pub(crate) fn created_type(column: &ExistingColumn) -> Option<&str> {
 pub(crate) fn stable_prefix(changes: &[Change]) -> usize {
     let mut seen: HashMap<&TableName, &Change> = HashMap::new();
     for (at, change) in changes.iter().enumerate() {
+        if changes[..at].last().is_some_and(|before| before.is_like(change)) {
+            continue;
+        }
         let earlier = seen.entry(&change.shape.table).or_insert(change);
         let (old, new) = (&earlier.shape, &change.shape);
         let fits = match (earlier.action, change.action) {
@@ -233,6 +236,7 @@ mod tests {
             unchanged: Vec::new(),
             is_new: false,
             record: 0,
+            row: 0,
         };
         for (of, expected) in [("bigint", false), ("uuid", true)] {
             let comment = Some(format!("{MARK}{of}"));

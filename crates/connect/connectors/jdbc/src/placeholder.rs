@@ -7,7 +7,7 @@ use connector::debezium::{self, Envelope};
 use connector::{Distortion, Errors, Refused, SinkRecord, Value};
 
 use crate::change::{Action, Change};
-use crate::database::key;
+use crate::row_key::key_text;
 use crate::settings::InsertMode;
 use crate::table::TableName;
 
@@ -38,7 +38,7 @@ impl IncompleteRows {
             self.errors.count(Distortion::ToastPlaceholder, &table.to_string(), &text);
             let keys = self.keys.entry(table.clone()).or_default();
             if keys.len() < INCOMPLETE_ROWS_MAX {
-                keys.insert(key(&change.values[..change.shape.keys]));
+                keys.insert(key_text(&change.values[..change.shape.keys]));
             }
         }
     }
@@ -51,7 +51,7 @@ impl IncompleteRows {
         if change.action == Action::Truncate {
             keys.clear();
         } else if shape.keys > 0 && keys.len() < INCOMPLETE_ROWS_MAX {
-            keys.remove(&key(&change.values[..shape.keys]));
+            keys.remove(&key_text(&change.values[..shape.keys]));
         }
         if keys.is_empty() {
             self.keys.remove(&shape.table);

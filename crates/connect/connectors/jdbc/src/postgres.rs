@@ -24,16 +24,17 @@ use tokio_postgres::{
 
 use crate::address::{Server, Tls};
 use crate::bulk;
-use crate::cell::Cell;
+
 use crate::channel_binding::AlreadySecure;
 use crate::column_class::ColumnClass;
 use crate::database::{CONNECT_TIMEOUT, Database, Operation, Rows};
 use crate::dialect::Dialect;
 use crate::known_types::KnownTypes;
+use crate::postgres_text::TextArray;
 use crate::precision::Precision;
 use crate::source::{ColumnFormat, PartSender, Query, ResultColumn};
 use crate::table::{ExistingColumn, TableName};
-use crate::written::{date, time, timestamp};
+
 use crate::zone::Zone;
 
 const SQL: Dialect = Dialect::Postgres;
@@ -320,9 +321,7 @@ pub(crate) fn classify(error: &Error) -> RemoteError {
 
 /// Returns the number of rows that were written.
 pub(crate) async fn execute(client: &Client, rows: &Rows<'_>) -> Result<u64, RemoteError> {
-    let columns: Vec<Vec<Option<String>>> = (0..rows.columns.len())
-        .map(|at| rows.cells.iter().map(|row| text(&row[at])).collect())
-        .collect();
+    let columns = Vec::from_iter((0..rows.columns.len()).map(|at| TextArray::new(rows.cells, at)));
     let values: Vec<(&(dyn ToSql + Sync), Type)> =
         columns.iter().map(|column| (column as &(dyn ToSql + Sync), Type::TEXT_ARRAY)).collect();
     let written = client.execute_typed(&statement(rows), &values).await;
@@ -370,38 +369,6 @@ fn statement(rows: &Rows<'_>) -> String {
             }
         }
     }
-}
-
-/// Writes a value as PostgreSQL reads it.
-pub(crate) fn text(cell: &Cell) -> Option<String> {
-    Some(match cell {
-        Cell::Null => return None,
-        Cell::Boolean(value) => value.to_string(),
-        Cell::Integer(value) => value.to_string(),
-        Cell::Unsigned(value) => value.to_string(),
-        Cell::Float32(value) => format!("{value:?}"),
-        Cell::Float64(value) => format!("{value:?}"),
-        Cell::Text(text) | Cell::Json(text) => text.to_string(),
-        Cell::Bytes(bytes) => format!("\\x{}", hex::encode(bytes)),
-        Cell::Decimal(text) => text.clone(),
-        Cell::Date(days) => date(*days),
-        Cell::Time(micros) => time(*micros),
-        Cell::Timestamp(micros) => timestamp(*micros),
-        Cell::Instant(micros) => match timestamp(*micros) {
-            text if text.ends_with(" BC") => text.replace(" BC", "+00 BC"),
-            text => format!("{text}+00"),
-        },
-        Cell::Array(cells) => {
-            let each = cells.iter().map(|cell| match (cell, text(cell)) {
-                (_, None) => "NULL".to_owned(),
-                (Cell::Array(_), Some(text)) => text,
-                (_, Some(text)) => {
-                    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
-                }
-            });
-            format!("{{{}}}", each.collect::<Vec<_>>().join(","))
-        }
-    })
 }
 
 #[async_trait]
@@ -546,6 +513,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::cell::Cell;
+    use crate::postgres_text::text;
 
     #[test]
     fn names_and_values_stay_what_they_are() {

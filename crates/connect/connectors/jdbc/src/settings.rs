@@ -122,16 +122,14 @@ const TRUNCATE: Setting = Setting::boolean(
 )
 .or_nothing()
 .group("Writes");
-const DBZ_BATCH: Setting = Setting::int("batch.size", "Maximum number of rows in a statement.")
-    .default("500")
-    .between(1, 10_000)
-    .group("Writes");
-/// `batch.size` of a database copy unless somebody sets it: a poll is one statement.
-const COPY_BATCH: usize = 10_000;
-const BATCH: Setting = Setting::int("batch.size", "Maximum number of rows in a statement.")
-    .default("3000")
-    .between(1, 10_000)
-    .group("Writes");
+const BATCH_TEXT: &str =
+    "Maximum number of rows in a statement. PostgreSQL takes 16000 if it is not set.";
+const DBZ_BATCH: Setting =
+    Setting::int("batch.size", BATCH_TEXT).default("500").between(1, 10_000).group("Writes");
+const BATCH: Setting =
+    Setting::int("batch.size", BATCH_TEXT).default("3000").between(1, 10_000).group("Writes");
+/// Its statements have one parameter for each column, so the largest poll can be one.
+const POSTGRES_BATCH: usize = 16_000;
 
 const DBZ_KEY_MODE: Setting = Setting::string(
     "primary.key.mode",
@@ -380,9 +378,9 @@ impl Config {
         };
         let has_old_zone =
             settings.given(DBZ_ZONE.name).is_none() && settings.given(OLD_ZONE.name).is_some();
+        let address = Address::read(settings, &URL, &DBZ_USER, &PASSWORD)?.for_sink();
         Ok(Config {
             flavor: Flavor::Debezium,
-            address: Address::read(settings, &URL, &DBZ_USER, &PASSWORD)?.for_sink(),
             insert: insert(settings, &INSERT_MODE)?,
             has_insert_mode: settings.given(INSERT_MODE.name).is_some(),
             delete: choice(settings, &DELETE)?,
@@ -398,10 +396,8 @@ impl Config {
             tables: if migrates { mapping(settings)? } else { Vec::new() },
             include: owned(settings.list(&INCLUDE)?),
             exclude: owned(settings.list(&EXCLUDE)?),
-            batch: match (settings.given("ottla.copy"), settings.given(DBZ_BATCH.name)) {
-                (Some(_), None) => COPY_BATCH,
-                _ => size(settings, &DBZ_BATCH)?,
-            },
+            batch: batch(settings, &DBZ_BATCH, &address)?,
+            address,
             keep_case: settings.boolean(&DBZ_QUOTE)?,
             zone: Zone::read(settings, if has_old_zone { &OLD_ZONE } else { &DBZ_ZONE })?,
             retries: RetryPolicy::read(settings, &DBZ_MAX_RETRIES, &DBZ_BACKOFF)?,
@@ -413,9 +409,9 @@ impl Config {
     }
 
     fn confluent(settings: &Settings) -> Result<Self, SettingError> {
+        let address = Address::read(settings, &URL, &USER, &PASSWORD)?.for_sink();
         Ok(Config {
             flavor: Flavor::Confluent,
-            address: Address::read(settings, &URL, &USER, &PASSWORD)?.for_sink(),
             insert: insert(settings, &AIVEN_INSERT_MODE)?,
             has_insert_mode: settings.given(INSERT_MODE.name).is_some(),
             delete: choice(settings, &DELETE)?,
@@ -431,7 +427,8 @@ impl Config {
             tables: mapping(settings)?,
             include: owned(settings.list(&WHITELIST)?),
             exclude: Vec::new(),
-            batch: size(settings, &BATCH)?,
+            batch: batch(settings, &BATCH, &address)?,
+            address,
             keep_case: settings.required(&QUOTE)?.eq_ignore_ascii_case("always")
                 && settings.boolean(&AIVEN_QUOTE)?,
             zone: Zone::read(settings, &ZONE)?,
@@ -505,7 +502,10 @@ fn key_mode(settings: &Settings, setting: &Setting) -> Result<KeyMode, SettingEr
     })
 }
 
-fn size(settings: &Settings, setting: &Setting) -> Result<usize, SettingError> {
+fn batch(settings: &Settings, setting: &Setting, address: &Address) -> Result<usize, SettingError> {
+    if matches!(address, Address::Postgres(_)) && settings.given(setting.name).is_none() {
+        return Ok(POSTGRES_BATCH);
+    }
     Ok(usize::try_from(settings.integer(setting)?).unwrap_or(1))
 }
 

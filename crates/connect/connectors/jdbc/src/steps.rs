@@ -1,12 +1,14 @@
 //! The order in which the changes of a batch become statements.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 use connector::Value;
 
 use crate::change::{Action, Change, Shape};
-use crate::database::{Operation, key, last_of_each_key};
+use crate::database::Operation;
+use crate::row_key::{RowKey, last_of_each_key};
 use crate::settings::InsertMode;
 use crate::table::TableName;
 
@@ -35,12 +37,12 @@ pub(crate) fn steps<'a>(
 ) -> Vec<Step<'a>> {
     let mut places: HashMap<&TableName, usize> = HashMap::new();
     let mut tables: Vec<Vec<&Change>> = Vec::new();
-    for &change in changes {
-        let place = *places.entry(&change.shape.table).or_insert_with(|| {
+    for alike in changes.chunk_by(|one, next| one.is_like(next)) {
+        let place = *places.entry(&alike[0].shape.table).or_insert_with(|| {
             tables.push(Vec::new());
             tables.len() - 1
         });
-        tables[place].push(change);
+        tables[place].extend_from_slice(alike);
     }
     let mut steps = Vec::new();
     for table in tables {
@@ -85,8 +87,9 @@ fn reduced<'a>(stage: &[&'a Change], steps: &mut Vec<Step<'a>>) {
         }
     }
     for run in runs {
-        let mut last: HashMap<String, &Change> = HashMap::with_capacity(run.len());
-        let mut order = Vec::with_capacity(run.len());
+        // The last change of each key, in the order of their first ones.
+        let mut last: Vec<&Change> = Vec::with_capacity(run.len());
+        let mut places: HashMap<RowKey<'_>, usize> = HashMap::with_capacity(run.len());
         let are_new = run.iter().all(|it| it.is_new);
         for change in run {
             if change.action == Action::Truncate {
@@ -99,17 +102,19 @@ fn reduced<'a>(stage: &[&'a Change], steps: &mut Vec<Step<'a>>) {
                 });
                 continue;
             }
-            let key = key(&change.values[..change.shape.keys]);
-            if last.insert(key.clone(), change).is_none() {
-                order.push(key);
+            match places.entry(RowKey(&change.values[..change.shape.keys])) {
+                Entry::Occupied(place) => last[*place.get()] = change,
+                Entry::Vacant(place) => {
+                    place.insert(last.len());
+                    last.push(change);
+                }
             }
         }
-        let final_ones = || order.iter().filter_map(|key| last.get(key).copied());
         for (action, verb) in
             [(Action::Delete, Operation::Delete), (Action::Write, Operation::Upsert)]
         {
             let rows: Vec<&Change> =
-                final_ones().filter(|change| change.action == action).collect();
+                last.iter().copied().filter(|change| change.action == action).collect();
             if let Some(&first) = rows.first() {
                 let shape = &*first.shape;
                 let rows = rows.iter().map(|change| change.values.as_slice()).collect();
@@ -170,6 +175,7 @@ mod tests {
             unchanged: Vec::new(),
             is_new: false,
             record: 0,
+            row: 0,
         }
     }
 

@@ -89,13 +89,36 @@ impl Task {
         Ok(())
     }
 
+    /// Turns records into changes, and reports those that cannot become a row.
+    async fn read(&mut self, records: &[SinkRecord]) -> Result<Vec<Change>, Error> {
+        let mut changes: Vec<Change> =
+            Vec::with_capacity(records.iter().map(SinkRecord::count).sum());
+        for (at, record) in records.iter().enumerate() {
+            for row in 0..record.count() {
+                let earlier = changes.last().filter(|it| it.record == at);
+                let read = match earlier {
+                    Some(earlier) => {
+                        self.reader.read_row(earlier, record, &record.rows[row - 1]).map(Some)
+                    }
+                    None => self.reader.read(&record.nth(row), at),
+                };
+                match read {
+                    Ok(change) => changes.extend(change.map(|change| Change { row, ..change })),
+                    Err(reason) => self.report(&record.nth(row), reason).await?,
+                }
+            }
+        }
+        Ok(changes)
+    }
+
     /// Returns how many changes the next transaction takes.
     fn next_run(&mut self, records: &[SinkRecord], changes: &[Change]) -> Result<usize, Error> {
         if !self.config.migrates {
             return Ok(changes.len());
         }
-        for change in changes {
-            let (table, origin) = (&change.shape.table, &records[change.record].origin);
+        for of_record in changes.chunk_by(|one, next| one.record == next.record) {
+            let table = &of_record[0].shape.table;
+            let origin = &records[of_record[0].record].origin;
             let topic =
                 self.topics.entry(table.clone()).or_insert_with(|| Arc::clone(&origin.topic));
             if origin.partition != 0 || *topic != origin.topic {
@@ -112,7 +135,13 @@ impl Task {
     /// Writes a batch. A failure may come from columns that changed since they were read, so only
     /// a second try with current ones blames a record or stops the task.
     async fn write(&mut self, records: &[SinkRecord], changes: &[Change]) -> Result<(), Failed> {
-        match self.transact(None, changes).await {
+        let support = self.bulk;
+        let mut written = self.transact(None, changes).await;
+        // To learn that the target lacks `COPY` is no outage, which would count as a retry.
+        if self.bulk != support && !self.holds_transactions {
+            written = Box::pin(self.transact(None, changes)).await;
+        }
+        match written {
             Err(Failed::Remote(RemoteError::Rejected(_) | RemoteError::Fatal(_))) => {
                 self.catalog.clear();
                 self.transact(Some(records), changes).await
@@ -200,10 +229,14 @@ impl Task {
         changes: &'c [Change],
     ) -> Result<Vec<Cow<'c, Change>>, Failed> {
         let mut kept = Vec::with_capacity(changes.len());
-        for change in changes {
-            if self.prepare(session, change).await? && !change.is_announcement() {
-                kept.push(self.catalog.restated(change));
+        for alike in changes.chunk_by(Change::is_like) {
+            if !self.prepare(session, &alike[0]).await? {
+                continue;
             }
+            let layout = self.catalog.layout(&alike[0].shape);
+            kept.extend(alike.iter().filter(|it| !it.is_announcement()).map(|change| {
+                layout.map_or(Cow::Borrowed(change), |layout| Cow::Owned(layout.apply(change)))
+            }));
         }
         Ok(kept)
     }
@@ -259,7 +292,8 @@ impl Task {
                 }
                 [only] => {
                     let refused = foreign_keys::explained(&self.config, refused);
-                    self.report(&records[only.record], explained(refused, &only.values)).await?
+                    let record = records[only.record].nth(only.row);
+                    self.report(&record, explained(refused, &only.values)).await?
                 }
                 _ => {
                     let (first, second) = part.split_at(part.len() / 2);
@@ -326,7 +360,9 @@ impl Task {
                 rest = later;
                 let (table, keys) = (&shape.table, shape.keys);
                 let rows = Rows { verb, table, columns: &columns, keys, kept, cells };
-                if are_new && verb == Operation::Upsert && config.is_copy {
+                if verb == Operation::Insert
+                    || (are_new && verb == Operation::Upsert && config.is_copy)
+                {
                     session.write_new(&rows, &mut self.bulk).await?;
                 } else {
                     session.write(&rows).await?;
@@ -409,9 +445,10 @@ async fn read_triggers<'a>(
         return Ok(HashMap::new());
     }
     let mut tables: Vec<&TableName> = Vec::new();
-    for change in changes {
-        if !tables.iter().rev().any(|it| **it == change.shape.table) {
-            tables.push(&change.shape.table);
+    for alike in changes.chunk_by(|one, next| one.is_like(next)) {
+        let table = &alike[0].shape.table;
+        if !tables.iter().rev().any(|it| *it == table) {
+            tables.push(table);
         }
     }
     triggers::ordinary(session, &tables).await
@@ -451,7 +488,11 @@ fn cells(
             Err(stop) => Err(RemoteError::Rejected(stop.to_string())),
         }
     });
-    cells.collect()
+    let mut all = Vec::with_capacity(order.len());
+    for cell in cells {
+        all.push(cell?);
+    }
+    Ok(all)
 }
 
 /// How many rows fit into the next statement.
@@ -492,6 +533,10 @@ impl SinkTask for Task {
         }
     }
 
+    fn takes_rows(&self) -> bool {
+        true
+    }
+
     fn hold_transactions(&mut self) -> bool {
         self.holds_transactions = self.config.address.dialect() == Dialect::Postgres;
         self.holds_transactions
@@ -515,13 +560,7 @@ impl SinkTask for Task {
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
-        let mut changes = Vec::with_capacity(records.len());
-        for (at, record) in records.iter().enumerate() {
-            match self.reader.read(record, at) {
-                Ok(change) => changes.extend(change),
-                Err(reason) => self.report(record, reason).await?,
-            }
-        }
+        let changes = self.read(records).await?;
         let is_undecided = self.config.delete.is_none() && self.errors.is_upgraded();
         if is_undecided && changes.iter().any(|it| it.action == Action::Delete) {
             return Err(Error::undecided_delete("delete.enabled=true", "delete.enabled=false"));

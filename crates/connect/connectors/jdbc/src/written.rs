@@ -1,12 +1,14 @@
 //! Dates and times as databases read them.
 
+use connector_io::logical::time::{format_date, format_time, push_time};
+
 const DAY: i64 = 86_400_000_000;
 
 /// A date; years before the first have `BC`, as PostgreSQL has them.
 pub(crate) fn date(days: i64) -> String {
     let (year, month, day) = calendar::date(days);
     match year {
-        1.. => format!("{year:04}-{month:02}-{day:02}"),
+        1.. => format_date(days),
         _ => format!("{:04}-{month:02}-{day:02} BC", 1 - year),
     }
 }
@@ -20,17 +22,16 @@ pub(crate) fn clock(micros: i64) -> (i64, u8, u8, u32) {
 
 /// A time of day.
 pub(crate) fn time(micros: i64) -> String {
-    connector_io::logical::time::format_time(i128::from(micros) * 1_000)
+    format_time(i128::from(micros) * 1_000)
 }
 
 /// A date with a time.
 pub(crate) fn timestamp(micros: i64) -> String {
-    let text = date(micros.div_euclid(DAY));
-    let time = time(micros.rem_euclid(DAY));
-    match text.strip_suffix(" BC") {
-        Some(date) => format!("{date} {time} BC"),
-        None => format!("{text} {time}"),
-    }
+    let mut text = date(micros.div_euclid(DAY));
+    let era = text.split_off(text.trim_end_matches(" BC").len());
+    text.push(' ');
+    push_time(&mut text, i128::from(micros.rem_euclid(DAY)) * 1_000);
+    text + &era
 }
 
 /// The days and the part of a day of a timestamp.

@@ -6,7 +6,7 @@ use crate::records::RowValues;
 use crate::table::Table;
 
 /// A chunk ends with the row that passes this size, whatever its limit of rows is.
-pub(crate) const CHUNK_BYTES_MAX: usize = 8 << 20;
+pub(crate) const CHUNK_BYTES_MAX: usize = 16 << 20;
 /// A range that is split off has about so many chunks.
 pub(crate) const CHUNKS_PER_RANGE: usize = 8;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use budget::Reservation;
 use connector::converge::{SnapshotTable, SweepProgress};
 use env::{Env, Instant};
 use serde_json::{Value as Json, json};
@@ -39,6 +40,8 @@ pub(super) struct Flight {
     /// Dropping it ends the query.
     receiver: oneshot::Receiver<Result<Chunk, ChunkError>>,
     pub(super) result: Option<Result<Chunk, ChunkError>>,
+    /// For the largest chunk, until its size is known.
+    memory: Reservation,
 }
 
 #[derive(Debug)]
@@ -76,12 +79,14 @@ impl Flight {
         reader: &Arc<dyn ChunkReader>,
         request: ChunkRequest,
         pause: Duration,
+        memory: Reservation,
     ) -> Self {
         let range = request.range.clone();
         let (mut sender, receiver) = oneshot::channel();
         let reader = Arc::clone(reader);
         let converge = Arc::clone(&options.converge);
         let clock = env.clone();
+        let account = options.account.lock().clone();
         // The stream runs only while the runtime takes records, and a lock must not wait for that.
         env.spawn("cdc chunk", async move {
             let read = async {
@@ -93,13 +98,13 @@ impl Flight {
             let result = tokio::select! {
                 biased;
                 () = sender.closed() => return,
-                result = read => result,
+                result = clock.metered(&account, read) => result,
             };
             // Without a receiver the load has ended.
             let _ = sender.send(result);
             converge.requested.notify_one();
         });
-        Flight { range, window: Window::default(), receiver, result: None }
+        Flight { range, window: Window::default(), receiver, result: None, memory }
     }
 
     /// Returns whether its chunk was read, and the stream has not caught up with it.
@@ -115,6 +120,9 @@ impl Flight {
                 Err(oneshot::error::TryRecvError::Empty) => None,
                 Err(closed) => Some(Err(ChunkError::Unavailable(closed.to_string()))),
             };
+            if let Some(Ok(chunk)) = &self.result {
+                self.memory.resize_anyway(chunk.rows.len() * chunk.row_bytes);
+            }
         }
         self.result.as_ref().is_some_and(|it| it.as_ref().map_or(true, |it| it.logged <= read))
     }

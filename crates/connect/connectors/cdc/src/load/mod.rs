@@ -29,7 +29,7 @@ use env::{Env, Instant};
 use serde_json::{Value as Json, json};
 use tokio::sync::oneshot;
 
-use self::chunk::{ChunkReader, ChunkRequest, LogMark};
+use self::chunk::{CHUNK_BYTES_MAX, ChunkReader, ChunkRequest, LogMark};
 use self::job::{Flight, Job, Stage};
 pub(crate) use self::signaled::{SignalChunks, SignalStep};
 pub(crate) use self::turn::{Turn, Unreadable};
@@ -44,7 +44,9 @@ use crate::{parking, settings as s};
 /// The key of a stored [`PendingTable`] that has how far its load is.
 pub(crate) const PROGRESS: &str = "load";
 const CONNECTIONS: usize = 4;
-const CHUNK_ROWS: usize = 8_192;
+const CHUNK_ROWS: usize = 32_768;
+/// While the memory pool has no room to spare, one chunk is read at a time, so many times smaller.
+const SHORTAGE_DIVISOR: usize = 16;
 /// How often the stream wakes up for pauses and deadlines while a table is loading.
 const TICK: Duration = Duration::from_millis(100);
 
@@ -257,9 +259,18 @@ impl Loads {
         let limits = LoadLimits::of(options);
         let now = env.now();
         let busy: usize = self.jobs.iter().map(|job| job.flights.len()).sum();
-        for _ in busy..limits.connections {
+        for flights in busy..limits.connections {
             let waiting = self.jobs.iter_mut().filter(|job| job.wants_chunk(now));
             let Some(job) = waiting.min_by_key(|job| job.last_turn) else { return };
+            // A wait for memory would hold up the stream, and with it the chunks that have some.
+            let mut memory = options.account.lock().reservation();
+            let mut limit = job.limit;
+            if memory.try_grow_spare(CHUNK_BYTES_MAX).is_err() {
+                if flights > 0 {
+                    return;
+                }
+                limit = limit.div_ceil(SHORTAGE_DIVISOR);
+            }
             self.turns += 1;
             job.last_turn = self.turns;
             // The open range comes first, since only it can be split.
@@ -270,14 +281,14 @@ impl Loads {
                 path: job.path.clone(),
                 generation: self.generation,
                 order: job.order.clone(),
-                limit: job.limit.min(limits.chunk_rows),
+                limit: limit.min(limits.chunk_rows),
                 splits: has_room && range.until.is_empty(),
                 range,
                 streamed: streamed.to_vec(),
                 horizon: job.horizon,
                 signal: None,
             };
-            job.flights.push(Flight::start(env, options, reader, request, Duration::ZERO));
+            job.flights.push(Flight::start(env, options, reader, request, Duration::ZERO, memory));
         }
     }
 

@@ -114,9 +114,10 @@ impl SignalChunks {
             }),
         };
         let pause = self.waiting_since.map_or(Duration::ZERO, |_| RETRY_PAUSE);
+        let memory = options.account.lock().reservation();
         self.open = Some(OpenChunk {
             path: job.path.clone(),
-            flight: Flight::start(env, options, reader, request, pause),
+            flight: Flight::start(env, options, reader, request, pause, memory),
             surrogate: job.surrogate_key.as_ref().map(|it| (it.clone(), Window::by_column(it))),
             is_truncated: false,
         });

@@ -14,7 +14,7 @@ use crate::converge::{self, GONE, NO_KEY, UNPUBLISHED};
 use crate::feed::Outbox;
 use crate::options::Options;
 use crate::parking;
-use crate::records::{Operation, Recorder};
+use crate::records::Recorder;
 use crate::table::Table;
 
 /// How often the progress is stored, which is about what a restart reads again.
@@ -28,7 +28,9 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub(super) const WAIT_WARNING: Duration = Duration::from_secs(5);
 /// Each takes up to 100 MB.
 const SWEEPS_MAX: usize = 4;
-const ROWS_PER_PUSH: usize = 128;
+/// The rows that go to the runtime together, unless they are large.
+const ROWS_PER_PUSH: usize = 1_024;
+const BYTES_PER_PUSH: usize = 1 << 20;
 pub(super) const HIDDEN: &str =
     "a committed transaction is not visible yet; check the synchronous standbys";
 pub(super) const OUTDATED: &str = "its columns or most of its rows change while a chunk is read";
@@ -359,22 +361,13 @@ pub(super) async fn write<P: Clone>(chunk: &Chunk, rows: Vec<Vec<Value>>, turn: 
     let source = (turn.source)(&chunk.table);
     let now_ms = turn.recorder.env.clock().wall_ms();
     let mut rows = rows.into_iter().peekable();
-    // Few large rows fill a batch.
-    let per_push = (CHUNK_BYTES_MAX / 16 / chunk.row_bytes.max(1)).clamp(1, ROWS_PER_PUSH);
+
+    let per_push = (BYTES_PER_PUSH / chunk.row_bytes.max(1)).clamp(1, ROWS_PER_PUSH);
     while rows.peek().is_some() {
-        let mut records = Vec::with_capacity(per_push);
-        for row in rows.by_ref().take(per_push) {
-            let rows = (None, Some(row));
-            turn.recorder.change(
-                &chunk.table,
-                Operation::Read,
-                rows,
-                source.clone(),
-                "",
-                &mut records,
-            );
+        let events = turn.recorder.read(&chunk.table, rows.by_ref().take(per_push), &source);
+        for (record, rows) in events {
+            let bytes = (1 + rows.len()) * chunk.row_bytes;
+            turn.out.push_rows(record, rows, turn.position.clone(), now_ms, bytes).await;
         }
-        let bytes = records.len() * chunk.row_bytes;
-        turn.out.push(records, turn.position.clone(), now_ms, bytes).await;
     }
 }

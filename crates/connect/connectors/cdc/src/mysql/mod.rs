@@ -219,6 +219,10 @@ impl SourceTask for Task {
         Some(self.1.converge.attach())
     }
 
+    fn use_memory(&mut self, account: &budget::Account) {
+        *self.1.account.lock() = account.clone();
+    }
+
     fn warnings(&self) -> Option<connector::Warnings> {
         Some(self.1.log.status())
     }

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use connector::Value;
 use env::Env;
 use parking_lot::Mutex;
 
 use super::capture::{Capture, CapturedTable};
 use super::catalog::{self, CatalogKey, Types};
 use super::config::Config;
-use super::connection::{Connection, Row};
+use super::connection::{Connection, Row, cells, read_row};
 use super::error::PgError;
 use super::position::read_lsn;
 use super::relation::{Describer, Mapped};
@@ -32,6 +33,8 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL l
     SET LOCAL statement_timeout = 0; SET LOCAL enable_sort = off; SET LOCAL jit = off";
 /// What is assumed of a page while the size of its rows is unknown, or large because of TOAST.
 const ROWS_PER_PAGE: usize = 64;
+/// So many pages fit into a chunk also if they are full of tiny rows.
+const PAGES_MAX: usize = 256;
 /// The pauses while streamed transactions are hidden double up to this one, and take about a second.
 const VISIBILITY_PAUSE_MAX: Duration = Duration::from_millis(512);
 
@@ -364,7 +367,14 @@ impl Scan<'_> {
             return Ok((fetched, Vec::new()));
         }
         let mut boundary = None;
-        if self.request.splits && !self.session.is_abandoned {
+        let splits = self.request.splits && !self.session.is_abandoned;
+
+        if splits
+            && self.has_integer_key()
+            && let Some(key) = extrapolated(&fetched.rows, &places)
+        {
+            boundary = Some(vec![key.to_string()]);
+        } else if splits {
             let rest = KeyRange { after: last.clone(), until: Vec::new() };
             let (rows, texts) = self.ordered(&rest);
             let offset = limit * CHUNKS_PER_RANGE - 2;
@@ -374,6 +384,14 @@ impl Scan<'_> {
                 row.map(|row| (0..row.len()).filter_map(|at| catalog::text(&row, at)).collect());
         }
         Ok((fetched, range.rest(last, boundary)))
+    }
+
+    /// Whether the key's columns are `integer` or `bigint`. A row also has dates as integers.
+    fn has_integer_key(&self) -> bool {
+        const INT8: u32 = 20;
+        const INT4: u32 = 23;
+        let columns = self.mapped.declared.iter().filter(|it| self.key.contains(&it.name));
+        columns.map(|it| it.type_oid).all(|oid| matches!(oid, INT4 | INT8))
     }
 
     /// Returns what follows `FROM` for the rows of a range, and its parameters.
@@ -399,7 +417,7 @@ impl Scan<'_> {
         let page = |key: &[String]| key.first().and_then(|it| it.parse::<u64>().ok());
         let first = page(&range.after).unwrap_or(0);
         let end = page(&range.until).unwrap_or(pages);
-        let count = (limit / ROWS_PER_PAGE).max(1) as u64;
+        let count = (limit / ROWS_PER_PAGE).clamp(1, PAGES_MAX) as u64;
         let next = end.min(first + count);
         let query = format!(
             "SELECT {} FROM {} WHERE {} AND ctid >= '({first},0)' AND ctid < '({next},0)'",
@@ -430,18 +448,36 @@ impl Scan<'_> {
     ) -> Result<Fetched, PgError> {
         let mut fetched = Fetched::default();
         self.session.connection.begin_query(query, texts).await?;
-        while let Some(row) = self.session.connection.next_row().await? {
-            fetched.bytes +=
-                row.iter().map(|it| it.as_ref().map_or(0, |it| it.len()) + 32).sum::<usize>();
-            fetched.rows.push(self.mapped.selected(&self.config.forms, &row)?);
-            fetched.last = row;
+        let mut last = None;
+        while let Some(row) = self.session.connection.next_data_row().await? {
+            fetched.bytes += row.len() + self.mapped.names.len() * size_of::<Value>();
+            fetched.rows.push(self.mapped.selected_cells(&self.config.forms, cells(&row))?);
+            last = Some(row);
             if fetched.bytes > bytes_max {
                 self.session.is_abandoned = true;
                 break;
             }
         }
+        fetched.last = last.map(read_row).transpose()?.unwrap_or_default();
         Ok(fetched)
     }
+}
+
+/// Returns where a range that follows these rows may end, if their key is one integer. Any such key
+/// gives the right rows, and a query for the best one would read the range's index a second time.
+fn extrapolated(rows: &[RowValues], key: &[usize]) -> Option<i64> {
+    let [place] = *key else { return None };
+    let first = rows.first()?.get(place)?.as_integer()?;
+    let last = rows.last()?.get(place)?;
+    let most = match last {
+        Value::Int32(_) => i32::MAX.into(),
+        Value::Int64(_) => i64::MAX,
+        _ => return None,
+    };
+    let last = last.as_integer()?;
+    let span = last.checked_sub(first)?.checked_add(1)?.checked_mul(CHUNKS_PER_RANGE as i64)?;
+    // The last chunk is then not full, which saves a query that finds no row.
+    last.checked_add(span - 1).filter(|end| *end > last && *end < most)
 }
 
 fn list(names: &[String]) -> String {

@@ -398,7 +398,12 @@ impl Connection {
 
     /// Waits for a row; `None` after the last one.
     pub(crate) async fn next_row(&mut self) -> Result<Option<Row>, PgError> {
-        self.next_result(b'D').await?.map(read_row).transpose()
+        self.next_data_row().await?.map(read_row).transpose()
+    }
+
+    /// The same, for [`cells`].
+    pub(super) async fn next_data_row(&mut self) -> Result<Option<Bytes>, PgError> {
+        self.next_result(b'D').await
     }
 
     /// Waits for a message with this tag; `None` when the server is ready for the next query.
@@ -500,17 +505,20 @@ fn take_u32(body: &mut Bytes) -> Result<u32, PgError> {
     body.try_get_u32().map_err(|_| PgError::malformed("message"))
 }
 
-pub(super) fn read_row(mut body: Bytes) -> Result<Row, PgError> {
-    let malformed = || PgError::malformed("row");
-    let count = body.try_get_u16().map_err(|_| malformed())?;
-    let mut row = Vec::with_capacity(count.into());
-    for _ in 0..count {
-        let length = body.try_get_i32().map_err(|_| malformed())?;
-        row.push(match usize::try_from(length) {
-            Err(_) => None,
-            Ok(length) if length <= body.len() => Some(body.split_to(length)),
-            Ok(_) => return Err(malformed()),
-        });
-    }
-    Ok(row)
+/// The values of a DataRow message. They end early if it is malformed.
+pub(super) fn cells(body: &[u8]) -> impl Iterator<Item = Option<&[u8]>> {
+    let mut rest = body.get(2..).unwrap_or_default();
+    std::iter::from_fn(move || {
+        let (length, values) = rest.split_first_chunk()?;
+        let length = usize::try_from(i32::from_be_bytes(*length)).ok();
+        let (value, later) = values.split_at_checked(length.unwrap_or(0))?;
+        rest = later;
+        Some(length.map(|_| value))
+    })
+}
+
+pub(super) fn read_row(body: Bytes) -> Result<Row, PgError> {
+    let row = Row::from_iter(cells(&body).map(|cell| cell.map(|it| body.slice_ref(it))));
+    let count = body.first_chunk().map(|count| usize::from(u16::from_be_bytes(*count)));
+    if count == Some(row.len()) { Ok(row) } else { Err(PgError::malformed("row")) }
 }

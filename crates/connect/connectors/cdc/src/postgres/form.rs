@@ -198,7 +198,7 @@ impl ColumnFormats {
     }
 
     /// Reads a value; `None` if the text is not of this form.
-    pub(crate) fn value(&self, form: &ColumnFormat, bytes: &Bytes) -> Option<Value> {
+    pub(crate) fn value(&self, form: &ColumnFormat, bytes: &[u8]) -> Option<Value> {
         let text = std::str::from_utf8(bytes).ok()?;
         let modes = &self.modes;
         Some(match form {
@@ -214,7 +214,7 @@ impl ColumnFormats {
             ColumnFormat::Float64 => Value::Float64(text.parse().ok()?),
             ColumnFormat::Text => Value::text(text),
             ColumnFormat::Bytes => modes.binary.value(text::bytea(text)?),
-            ColumnFormat::Unknown => modes.binary.value(bytes.clone()),
+            ColumnFormat::Unknown => modes.binary.value(Bytes::copy_from_slice(bytes)),
             ColumnFormat::Bit => Value::Boolean(text == "1"),
             ColumnFormat::Bits => Value::Bytes(text::bits(text)?),
             ColumnFormat::Decimal(scale) => decimal::value(modes.decimals, text, *scale)?,
@@ -269,7 +269,7 @@ impl ColumnFormats {
     fn elements(&self, form: &ColumnFormat, text: &str) -> Option<Value> {
         let elements = text::array(text)?.into_iter().map(|element| match element {
             None => Some(Value::Null),
-            Some(text) => self.value(form, &Bytes::from(text)),
+            Some(text) => self.value(form, text.as_bytes()),
         });
         elements.collect::<Option<_>>().map(Value::Array)
     }
@@ -447,7 +447,7 @@ mod tests {
         let settings = Settings::from_iter([("time.precision.mode", "nanoseconds")]);
         let forms = ColumnFormats::read(&settings, Arc::from(&b"?"[..])).unwrap();
         let form = ColumnFormat::Timestamp(6);
-        let value = |text: &'static str| forms.value(&form, &Bytes::from(text));
+        let value = |text: &'static str| forms.value(&form, text.as_bytes());
         assert_eq!(value("1970-01-01 00:00:01"), Some(Value::Int64(1_000_000_000)));
         for text in ["infinity", "-infinity", "9999-12-31 00:00:00", "1600-01-01 00:00:00"] {
             assert_eq!(value(text), None, "{text}");

@@ -201,6 +201,10 @@ impl SourceTask for Task {
         Some(self.config.options.converge.attach())
     }
 
+    fn use_memory(&mut self, account: &budget::Account) {
+        *self.config.options.account.lock() = account.clone();
+    }
+
     fn warnings(&self) -> Option<connector::Warnings> {
         Some(self.config.options.log.status())
     }

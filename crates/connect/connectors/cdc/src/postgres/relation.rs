@@ -335,6 +335,15 @@ impl Mapped {
         forms: &ColumnFormats,
         row: &[Option<Bytes>],
     ) -> Result<RowValues, PgError> {
+        self.selected_cells(forms, row.iter().map(Option::as_deref))
+    }
+
+    /// The same for a row that is still in its message.
+    pub(super) fn selected_cells<'a>(
+        &self,
+        forms: &ColumnFormats,
+        row: impl Iterator<Item = Option<&'a [u8]>>,
+    ) -> Result<RowValues, PgError> {
         let mut values = Vec::with_capacity(self.names.len());
         let mut texts = Vec::new();
         let forms_of = self.columns.iter().flatten();
@@ -416,7 +425,7 @@ impl Mapped {
         forms: &ColumnFormats,
         place: usize,
         form: &ColumnFormat,
-        text: &Bytes,
+        text: &[u8],
     ) -> Result<Value, PgError> {
         let Some(value) = forms.value(form, text) else {
             return self.unreadable(forms, place, form, text);
@@ -480,7 +489,7 @@ impl Mapped {
         forms: &ColumnFormats,
         place: usize,
         form: &ColumnFormat,
-        text: &Bytes,
+        text: &[u8],
     ) -> Result<Value, PgError> {
         let column = &self.names[place];
         let table = &self.table.name();

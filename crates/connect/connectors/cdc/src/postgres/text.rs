@@ -70,8 +70,36 @@ pub(super) fn zoned_time(text: &str) -> Option<i64> {
     Some((time(text)? - offset).rem_euclid(DAY))
 }
 
+/// Reads the form that nearly all timestamps have, `2020-01-02 04:05:06[.789][+00]`, by the places of
+/// its digits.
+fn usual_timestamp(text: &str) -> Option<i64> {
+    let text = text.strip_suffix("+00").unwrap_or(text).as_bytes();
+    let (head, fraction) = text.split_first_chunk::<19>()?;
+    let number = |digits: &[u8]| {
+        let push = |sum: i64, it: &u8| it.is_ascii_digit().then(|| sum * 10 + i64::from(it - b'0'));
+        digits.iter().try_fold(0, push)
+    };
+    let fraction = match fraction {
+        [] => 0,
+        [b'.', digits @ ..] if (1..=6).contains(&digits.len()) => {
+            number(digits)? * 10_i64.pow(6 - digits.len() as u32)
+        }
+        _ => return None,
+    };
+    let part = |at: usize, separator: u8, end: i64| {
+        number(&head[at..at + 2]).filter(|it| head[at - 1] == separator && *it < end)
+    };
+    let days = calendar::checked_days(number(&head[..4])?, part(5, b'-', 13)?, part(8, b'-', 32)?)?;
+    let seconds = part(11, b' ', 24)? * 3_600 + part(14, b':', 60)? * 60 + part(17, b':', 60)?;
+    Some(days * DAY + seconds * SECOND + fraction)
+}
+
 /// Reads a timestamp, with or without a zone, as microseconds since 1970.
 pub(super) fn timestamp(text: &str) -> Option<i64> {
+    usual_timestamp(text).or_else(|| any_timestamp(text))
+}
+
+fn any_timestamp(text: &str) -> Option<i64> {
     match text {
         "infinity" => return Some(TIMESTAMP_INFINITY),
         "-infinity" => return Some(TIMESTAMP_MINUS_INFINITY),
@@ -288,6 +316,19 @@ pub(super) fn hstore(text: &str) -> Option<Vec<(String, Option<String>)>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn both_readers_of_timestamps_agree() {
+        for day in ["0001-01-01", "1969-12-31", "2024-02-29", "9999-12-31"] {
+            for time in ["00:00:00", "23:59:59.999999", "04:05:06.7", "04:05:06.007+00"] {
+                let text = format!("{day} {time}");
+                assert_eq!(usual_timestamp(&text), Some(any_timestamp(&text).unwrap()), "{text}");
+            }
+        }
+        for other in ["2020-01-02 04:05:06+02", "0044-03-15 00:00:00 BC", "12020-01-02 04:05:06"] {
+            assert_eq!(usual_timestamp(other), None, "{other}");
+        }
+    }
 
     #[test]
     fn times_and_zones() {

@@ -1,6 +1,5 @@
 //! The target tables of a sink task: reads their columns, and creates what the settings allow.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -175,14 +174,11 @@ impl Catalog {
         Ok(true)
     }
 
-    /// Returns a prepared change under the names that its table has for its columns.
-    pub(crate) fn restated<'c>(&self, change: &'c Change) -> Cow<'c, Change> {
-        let known =
-            change.shape.definition.as_ref().and_then(|_| self.tables.get(&change.shape.table));
-        match known.and_then(|known| known.checked(&change.shape)) {
-            Some((_, Some(layout))) => Cow::Owned(layout.apply(change)),
-            _ => Cow::Borrowed(change),
-        }
+    /// Returns the names that the table of a prepared shape has for its columns, if they are others.
+    pub(crate) fn layout(&self, shape: &Arc<Shape>) -> Option<&Layout> {
+        shape.definition.as_ref()?;
+        let (_, layout) = self.tables.get(&shape.table)?.checked(shape)?;
+        layout.as_ref()
     }
 
     /// Adds a column, and returns all columns.

@@ -114,7 +114,9 @@ impl ColumnFormat {
             ColumnFormat::Float32 => Value::Float32(text.parse().ok()?),
             ColumnFormat::Float64 => Value::Float64(text.parse().ok()?),
             ColumnFormat::Number { scale: Some(scale), .. } => {
-                let number = text.parse::<Decimal>().ok()?.with_scale(scale)?;
+                let number = text.parse::<Decimal>().ok()?;
+                let number =
+                    if number.scale() == scale { number } else { number.with_scale(scale)? };
                 Value::Bytes(number.to_bytes().into())
             }
             ColumnFormat::Date => {

@@ -176,7 +176,7 @@ const TABLES_INTERVAL: Setting = Setting::long(
 .between(1, i32::MAX as i64)
 .group("Tables");
 const ROWS: Setting = Setting::int("batch.max.rows", "Maximum number of rows in a batch.")
-    .default("100")
+    .default("1000")
     .between(1, 100_000)
     .group("Rows");
 const CATALOG: Setting =

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use connector::Value;
 use serde_json::{Value as Json, json};
 
@@ -215,8 +214,7 @@ impl Describer<'_> {
                 let has_shape = matches!(form, crate::postgres::form::ColumnFormat::Array(_))
                     && exact::has_shape(text.as_bytes());
                 if text.len() <= FILL_BYTES_MAX && !is_lossy && !has_shape {
-                    *value =
-                        forms.value(&form, &Bytes::from(text.clone())).filter(|it| !it.is_null());
+                    *value = forms.value(&form, text.as_bytes()).filter(|it| !it.is_null());
                 }
             }
         }
