@@ -1,6 +1,7 @@
 //! What the handlers of the proxy receive.
 
-use web::api::CallError;
+use bytes::Bytes;
+use web::api::{CallError, Context as _};
 
 use crate::error::Error;
 use crate::proxy::Proxy;
@@ -33,6 +34,12 @@ impl From<CallError> for Error {
             error => Self::new(error.status().into(), error.to_string()),
         }
     }
+}
+
+/// Reads a body of which no tree is built.
+pub(crate) async fn read_flat(call: &mut Call) -> Result<Bytes, CallError> {
+    let body = std::mem::replace(&mut call.body, Bytes::new().into());
+    Ok(body.read_flat(Context::BODY_BYTES_MAX).await?)
 }
 
 /// Appends `count` path parameters that are the wildcard `-`.

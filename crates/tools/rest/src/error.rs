@@ -44,6 +44,13 @@ impl Error {
     }
 }
 
+impl From<budget::Exhausted> for Error {
+    fn from(error: budget::Exhausted) -> Self {
+        let error = web::BodyError::from(error);
+        Self::new(error.status().into(), error.to_string())
+    }
+}
+
 impl From<schema_client::Error> for Error {
     fn from(error: schema_client::Error) -> Self {
         Self::new(error.code, error.message)

@@ -35,6 +35,9 @@ struct Inner {
     id: u64,
 }
 
+/// A request of a hundred ordinary records is one batch, and its Produce request stays small enough
+/// to be served on the proxy's own thread.
+const BATCH_BYTES: usize = 60 << 10;
 /// How long a record may wait for its topic and for room.
 const BLOCK_MAX: Duration = Duration::from_secs(10);
 const DELIVERY_MAX: Duration = Duration::from_secs(30);
@@ -43,6 +46,7 @@ impl Proxy {
     pub fn new(cluster: &Cluster, settings: Settings) -> Self {
         let config = ProducerConfig {
             linger: Duration::ZERO,
+            batch_size: BATCH_BYTES,
             block_max: BLOCK_MAX,
             delivery_timeout: DELIVERY_MAX,
             ..ProducerConfig::default()

@@ -103,7 +103,7 @@ impl<C: Context> Call<C, RequestBody> {
     /// # Errors
     /// It cannot be read, is empty, or is not a `T`.
     pub async fn json<T: DeserializeOwned>(&mut self) -> Result<T, C::Error> {
-        Ok(parse(&self.bytes().await?)?)
+        Ok(parse_json(&self.bytes().await?)?)
     }
 }
 
@@ -113,11 +113,15 @@ impl<C: Context> Call<C, Bytes> {
     /// # Errors
     /// It is empty, or is not a `T`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, C::Error> {
-        Ok(parse(&self.body)?)
+        Ok(parse_json(&self.body)?)
     }
 }
 
-fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, CallError> {
+/// Parses a request body.
+///
+/// # Errors
+/// It is empty, or is not a `T`.
+pub fn parse_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, CallError> {
     if body.is_empty() {
         return Err(CallError::NoBody);
     }

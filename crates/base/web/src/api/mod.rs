@@ -7,7 +7,7 @@ use hyper::Method;
 
 use crate::audit;
 
-pub use call::{Action, Call, CallError, Context};
+pub use call::{Action, Call, CallError, Context, parse_json};
 pub use description::{About, describe};
 
 /// One operation.

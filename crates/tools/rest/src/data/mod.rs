@@ -2,34 +2,37 @@
 
 mod text;
 
+use std::borrow::Cow;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use client_core::ConsumedRecord;
 use schema_client::{Decoder, Format, Part, compact};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::error::Error;
 pub(crate) use text::Splitter;
 
-/// Makes bytes of JSON that needs no schema; `null` is no value.
-pub(crate) fn plain(format: Format, data: &RawValue) -> Result<Option<Bytes>, Error> {
-    let json = data.get();
-    if json == "null" {
-        return Ok(None);
-    }
-    let text = || {
-        serde_json::from_str::<String>(json)
-            .map_err(|_| Error::payload(format!("{} data must be a string", format.name())))
+/// A JSON string, which is copied only if it has escapes.
+#[derive(Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+/// Appends the bytes of valid JSON that needs no schema.
+pub(crate) fn write_plain(format: Format, json: &str, out: &mut Vec<u8>) -> Result<(), Error> {
+    let text = || match serde_json::from_str(json) {
+        Ok(Text(text)) => Ok(text),
+        Err(_) => Err(Error::payload(format!("{} data must be a string", format.name()))),
     };
-    Ok(Some(match format {
+    match format {
         Format::Binary => STANDARD
-            .decode(text()?)
-            .map_err(|error| Error::payload(format!("data is not valid base64: {error}")))?
-            .into(),
-        Format::Text => text()?.into(),
-        _ => compact(json).into(),
-    }))
+            .decode_vec(text()?.as_bytes(), out)
+            .map_err(|error| Error::payload(format!("data is not valid base64: {error}")))?,
+        Format::Text => out.extend_from_slice(text()?.as_bytes()),
+        _ => out.extend_from_slice(compact(json).as_bytes()),
+    }
+    Ok(())
 }
 
 /// Bytes of text, as headers have them.

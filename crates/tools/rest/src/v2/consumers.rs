@@ -333,22 +333,32 @@ pub(super) async fn records(call: Call) -> Result<Response, Error> {
         return Err(Error::new(40601, what));
     }
     let mut decoder = Decoder::new(call.proxy.registry(), Style::Standard).with_cached_rules();
-    let (mut shown, mut bytes) = (Vec::new(), 0);
+    let memory = call.body.memory();
+    let mut body = String::from("[");
+    let mut count = 0;
+    let mut bytes = 0;
     for record in instance.poll(&call.proxy, patience).await? {
         let size = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len);
         bytes += size(&record.key) + size(&record.value);
-        if bytes > bytes_max && !shown.is_empty() {
+        if bytes > bytes_max && count > 0 {
             break;
         }
-        match to_json(&mut decoder, format, record).await {
-            Ok(json) => shown.push(json),
+        let json = to_json(&mut decoder, format, record).await;
+        let json = json.map_err(|error| undecodable(record, &error)).and_then(|json| {
+            // The capacity of the body doubles.
+            memory.try_reserve((body.len() + json.len()).next_power_of_two())?;
+            Ok(json)
+        });
+        match json {
+            Ok(json) => body.extend([if count > 0 { "," } else { "" }, json.as_str()]),
             // The records before it are delivered; the next request gets the error.
-            Err(_) if !shown.is_empty() => break,
-            Err(error) => return Err(undecodable(record, &error)),
+            Err(_) if count > 0 => break,
+            Err(error) => return Err(error),
         }
+        count += 1;
     }
-    instance.delivered(shown.len());
-    let body = format!("[{}]", shown.join(","));
+    instance.delivered(count);
+    body.push(']');
     Ok(Response::new(200, media::media_type(format), body))
 }
 

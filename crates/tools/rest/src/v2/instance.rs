@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use budget::{Reservation, Service};
 use client_core::{
     ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition,
 };
@@ -49,6 +50,10 @@ pub(super) struct Instance {
     pub(super) topics: Topics,
     /// Records that were fetched and not yet delivered.
     rest: VecDeque<ConsumedRecord>,
+    /// For `rest` and the consumer's fetched batches.
+    buffers: Reservation,
+    /// Whether the last poll has found nothing.
+    is_caught_up: bool,
     /// The offsets after the records that were delivered, and those that the client sought.
     given: BTreeMap<TopicPartition, i64>,
     /// When offsets are committed by themselves.
@@ -94,6 +99,12 @@ const TUNING: &[&str] = &[
 ];
 /// The bit of Read in "authorized operations".
 const READ: i32 = 1 << 3;
+/// The size of a fetch, and of the records of one poll.
+const POLL_BYTES: usize = 1 << 20;
+const POLL_BYTES_MIN: usize = 64 << 10;
+const POLL_RECORDS: usize = 500;
+/// A consumer holds the records of a poll, the rest of their fetch, and the next fetch.
+const POLLS_HELD: usize = 3;
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 /// Memory of a compiled expression for names of topics.
 const PATTERN_BYTES_MAX: usize = 1 << 18;
@@ -158,7 +169,7 @@ impl Instance {
             offset_reset,
             // Only what was given out counts, and the consumer does not know of it.
             auto_commit_interval: None,
-            fetch_bytes_min: min_bytes,
+            fetch_bytes_min: min_bytes.min(POLL_BYTES as i32),
             ..ConsumerConfig::default()
         };
         let commits = new.auto_commit.as_ref().map_or(Ok(true), |value| {
@@ -168,6 +179,7 @@ impl Instance {
         let now = proxy.cluster().env().now();
         // A fetch that waits holds up everything behind it on its connection.
         let own = proxy.cluster().separate();
+        let account = own.env().memory_pool().account(Service::Rest, "consumer");
         Ok(Self {
             consumer: Consumer::new(&own, config),
             creator: proxy.id(),
@@ -175,6 +187,8 @@ impl Instance {
             patience: Duration::from_millis(u64::from(patience.unsigned_abs())),
             topics: Topics::None,
             rest: VecDeque::new(),
+            buffers: account.reservation(),
+            is_caught_up: false,
             given: BTreeMap::new(),
             commit_due: commits.then(|| now + COMMIT_INTERVAL),
         })
@@ -257,6 +271,9 @@ impl Instance {
         let is_paused = !self.rest.is_empty();
         self.consumer.set_paused(is_paused);
         let timeout = if is_paused { Duration::ZERO } else { patience.unwrap_or(self.patience) };
+        if !is_paused {
+            self.reserve_fetch()?;
+        }
         let fetched = self.consumer.poll(timeout).await?;
         // After a rebalance a partition is another member's, or is fetched again.
         let consumer = &self.consumer;
@@ -265,12 +282,28 @@ impl Instance {
             position.is_some_and(|position| position > record.offset)
         });
         self.rest.extend(fetched);
+        self.is_caught_up = self.rest.is_empty();
+        // A record or a decompressed batch can be larger than a poll.
+        let held: usize = self.rest.iter().map(ConsumedRecord::size).sum();
+        let granted =
+            if self.is_caught_up { POLLS_HELD * POLL_BYTES_MIN } else { self.buffers.bytes() };
+        self.buffers.resize_anyway(granted.max(2 * held));
         let own = self.consumer.assignment();
         self.given.retain(|at, _| own.contains(at));
         if proxy.id() != self.creator && !self.rest.is_empty() {
             check_read(proxy, &self.rest).await?;
         }
         Ok(&self.rest)
+    }
+
+    /// Sizes the next fetch by what the pool grants. A consumer that has caught up asks for little,
+    /// since it mostly waits.
+    fn reserve_fetch(&mut self) -> Result<(), Error> {
+        if self.is_caught_up || self.buffers.try_resize(POLLS_HELD * POLL_BYTES).is_err() {
+            self.buffers.try_resize(POLLS_HELD * POLL_BYTES_MIN)?;
+        }
+        self.consumer.limit_polls(POLL_RECORDS, self.buffers.bytes() / POLLS_HELD);
+        Ok(())
     }
 
     /// Moves past the first `count` records of the last poll.

@@ -64,6 +64,7 @@ struct NewData {
 /// A record on its way.
 pub(super) struct Sent {
     delivery: Delivery,
+    size: usize,
     timestamp: i64,
     key: Option<Serialized>,
     value: Option<Serialized>,
@@ -147,8 +148,11 @@ async fn made(
             return Err(Error::bad_request(what));
         }
         Some(format) if !format.has_schema() => {
-            let bytes = new.data.as_deref().map(|data| data::plain(format, data)).transpose()?;
-            (bytes.flatten(), format, None, None)
+            let write = |json: &RawValue| {
+                let mut bytes = Vec::with_capacity(json.get().len());
+                data::write_plain(format, json.get(), &mut bytes).map(|()| Bytes::from(bytes))
+            };
+            (new.data.as_deref().map(write).transpose()?, format, None, None)
         }
         // Without a type or a schema, as in Confluent's, the subject's latest schema applies.
         _ => {
@@ -190,11 +194,19 @@ pub(super) async fn send(proxy: &Proxy, topic: &Str, new: NewRecord) -> Result<S
         value,
         headers: headers.collect::<Result<_, Error>>()?,
     };
+    let len = |data: &Option<Bytes>| data.as_ref().map_or(0, Bytes::len);
+    let of_headers: usize = record.headers.iter().map(|it| it.key.len() + len(&it.value)).sum();
+    let size = len(&record.key) + len(&record.value) + of_headers;
     let delivery = proxy.producer().send(record).await?;
-    Ok(Sent { delivery, timestamp, key: made_key, value: made_value })
+    Ok(Sent { delivery, size, timestamp, key: made_key, value: made_value })
 }
 
 impl Sent {
+    /// The bytes of the record in its batch.
+    pub(super) fn size(&self) -> usize {
+        self.size
+    }
+
     /// Waits until the record is stored, and tells of it. `code` is that of an answer of its own.
     pub(super) async fn told<T>(
         self,
