@@ -11,7 +11,8 @@ use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use wire::{ErrorCode, Str, Uuid};
 
-use crate::{CallFuture, Cluster, Error, check};
+use crate::consumer::fetched::Fetched;
+use crate::{CallFuture, Cluster, ConsumerConfig, Error, Isolation, Record, check};
 
 /// Why a broker did not read a partition.
 #[derive(Debug, thiserror::Error)]
@@ -110,6 +111,55 @@ pub fn read(data: &PartitionData) -> Result<Bytes, ReadError> {
         }
         Ok(()) if data.diverging_epoch.epoch >= 0 => Err(ReadError::Diverged),
         Ok(()) => Ok(batches(data)),
+    }
+}
+
+/// The committed records of a partition in a response, some whole batches at a time.
+pub struct Committed {
+    fetched: Fetched,
+    topic: Str,
+    partition: i32,
+    config: ConsumerConfig,
+}
+
+/// The records of some batches.
+pub struct Chunk {
+    pub records: Vec<Record>,
+    /// The offset after the batches.
+    pub next_offset: i64,
+    /// Of the last batch.
+    pub leader_epoch: i32,
+    /// Whether compaction has removed records from the response up to here.
+    pub has_holes: bool,
+}
+
+impl Committed {
+    /// `fetch_offset` is that of the request, which must have been `read_committed`.
+    pub fn new(topic: &Str, fetch_offset: i64, data: PartitionData) -> Self {
+        let bytes = batches(&data);
+        Self {
+            fetched: Fetched::new(bytes, fetch_offset, data.aborted_transactions),
+            topic: topic.clone(),
+            partition: data.partition_index,
+            config: ConsumerConfig {
+                isolation: Isolation::ReadCommitted,
+                ..ConsumerConfig::default()
+            },
+        }
+    }
+
+    /// Returns `None` after the last batch.
+    ///
+    /// # Errors
+    /// A batch is corrupt.
+    pub fn next_chunk(&mut self) -> Result<Option<Chunk>, Error> {
+        if self.fetched.is_exhausted() {
+            return Ok(None);
+        }
+        let at = (&self.topic, self.partition);
+        let (records, next_offset) = self.fetched.take(at, &self.config)?;
+        let leader_epoch = self.fetched.leader_epoch();
+        Ok(Some(Chunk { records, next_offset, leader_epoch, has_holes: self.fetched.has_holes }))
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct Fetched {
     /// The next offset after the records that are ready.
     next_offset: i64,
     /// Whether compaction has removed records before or in a batch that was read.
-    pub(super) has_holes: bool,
+    pub(crate) has_holes: bool,
     /// For the result of a search: the offset after the batches that it has left out.
     searched_to: Option<i64>,
 }
@@ -61,7 +61,7 @@ impl Fetched {
     }
 
     /// Returns the leader epoch of the record before the position. A search does not tell it.
-    pub(super) fn leader_epoch(&self) -> i32 {
+    pub(crate) fn leader_epoch(&self) -> i32 {
         match self.searched_to {
             Some(_) => records::NO_PARTITION_LEADER_EPOCH,
             None => self.leader_epoch,
@@ -69,7 +69,7 @@ impl Fetched {
     }
 
     /// Returns whether all records have been returned.
-    pub(super) fn is_exhausted(&self) -> bool {
+    pub(crate) fn is_exhausted(&self) -> bool {
         self.ready.is_empty() && self.bytes.is_empty()
     }
 
@@ -105,7 +105,7 @@ impl Fetched {
 
     /// Returns whole batches until they have `max.poll.records` records, and the offset after them.
     /// The records before an invalid batch are returned first; the next call returns the error.
-    pub(super) fn take(
+    pub(crate) fn take(
         &mut self,
         at: (&Str, i32),
         config: &ConsumerConfig,

@@ -88,7 +88,7 @@ impl InFlightBatch {
         }
         if let Some(mut builder) = self.builder.take() {
             sequence.advance(self.count);
-            if shared.transaction.is_some() {
+            if shared.is_in_transaction() {
                 builder = builder.transactional();
             }
             self.batch = builder.producer(self.stamp).build();
@@ -140,7 +140,7 @@ impl InFlightBatch {
                 stamp.base_sequence = increment_sequence(stamp.base_sequence, first);
             }
             let mut builder = BatchBuilder::new(0).codec(shared.config.codec).producer(stamp);
-            if shared.transaction.is_some() {
+            if shared.is_in_transaction() {
                 builder = builder.transactional();
             }
             for offset in 0..count {

@@ -83,6 +83,11 @@ impl Shared {
         self.settled.notify_waiters();
     }
 
+    /// Whether the next batch is part of a transaction.
+    fn is_in_transaction(&self) -> bool {
+        self.transaction.as_ref().is_some_and(|transaction| !transaction.is_bypassed())
+    }
+
     fn failure(&self) -> MutexGuard<'_, Option<Error>> {
         self.failure.lock()
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -9,7 +10,7 @@ use wire::messages::{AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdReq
 use wire::{ApiKey, Str};
 
 use super::identity::Identity;
-use super::{Producer, Shared};
+use super::{Delivered, Producer, ProducerRecord, Shared};
 use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::connection::Connection;
@@ -42,6 +43,8 @@ pub(super) struct Transaction {
 struct State {
     identity: Option<Identity>,
     is_open: bool,
+    /// Set together with `is_open` during [`Producer::send_without_transaction`].
+    is_bypassed: bool,
     partitions: BTreeSet<(Str, i32)>,
     /// True if offsets of a group are part of the transaction.
     has_offsets: bool,
@@ -56,6 +59,10 @@ impl Transaction {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
+    }
+
+    pub(super) fn is_bypassed(&self) -> bool {
+        self.state().is_bypassed
     }
 
     /// Returns the producer id and epoch.
@@ -73,8 +80,9 @@ impl Transaction {
         &self,
         shared: &Shared,
         current: Option<Identity>,
+        timeout: Duration,
     ) -> Result<Identity, Error> {
-        let timeout = shared.config.transaction_timeout.as_millis();
+        let timeout = timeout.as_millis();
         let request = InitProducerIdRequest {
             transactional_id: Some(self.id.clone()),
             transaction_timeout_ms: i32::try_from(timeout).unwrap_or(i32::MAX),
@@ -109,32 +117,42 @@ impl Transaction {
         leader: &Connection,
     ) -> Result<(), Error> {
         let key = (topic.clone(), partition);
-        if self.state().partitions.contains(&key) {
+        if self.is_bypassed() || self.state().partitions.contains(&key) {
             return Ok(());
         }
         if !by_producing(leader) {
-            let identity = self.identity()?;
-            let topics = vec![AddPartitionsToTxnTopic {
-                name: topic.clone(),
-                partitions: vec![partition],
-                ..AddPartitionsToTxnTopic::default()
-            }];
-            let request = AddPartitionsToTxnRequest {
-                v3_and_below_transactional_id: self.id.clone(),
-                v3_and_below_producer_id: identity.id,
-                v3_and_below_producer_epoch: identity.epoch,
-                v3_and_below_topics: topics,
-                ..AddPartitionsToTxnRequest::default()
-            };
-            let coordinator = shared.cluster.transaction_coordinator(&self.id).await?;
-            let response = coordinator.begin(&request, ADD_OF_CLIENTS).await?.wait().await?;
-            check(response.error_code, None)?;
-            let results = response.results_by_topic_v3_and_below.into_iter();
-            for result in results.flat_map(|topic| topic.results_by_partition) {
-                check(result.partition_error_code, None)?;
-            }
+            self.add_partitions(shared, topic, vec![partition]).await?;
         }
         self.state().partitions.insert(key);
+        Ok(())
+    }
+
+    async fn add_partitions(
+        &self,
+        shared: &Shared,
+        topic: &Str,
+        partitions: Vec<i32>,
+    ) -> Result<(), Error> {
+        let identity = self.identity()?;
+        let topics = vec![AddPartitionsToTxnTopic {
+            name: topic.clone(),
+            partitions,
+            ..AddPartitionsToTxnTopic::default()
+        }];
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.id.clone(),
+            v3_and_below_producer_id: identity.id,
+            v3_and_below_producer_epoch: identity.epoch,
+            v3_and_below_topics: topics,
+            ..AddPartitionsToTxnRequest::default()
+        };
+        let coordinator = shared.cluster.transaction_coordinator(&self.id).await?;
+        let response = coordinator.begin(&request, ADD_OF_CLIENTS).await?.wait().await?;
+        check(response.error_code, None)?;
+        let results = response.results_by_topic_v3_and_below.into_iter();
+        for result in results.flat_map(|topic| topic.results_by_partition) {
+            check(result.partition_error_code, None)?;
+        }
         Ok(())
     }
 }
@@ -166,10 +184,61 @@ impl Producer {
     pub fn init_transactions(&self) -> CallFuture<'_, ()> {
         Box::pin(async move {
             let (transaction, shared) = (self.transaction()?, &self.shared);
-            let identity = transaction.new_identity(shared, None).await?;
+            let timeout = shared.config.transaction_timeout;
+            let identity = transaction.new_identity(shared, None, timeout).await?;
             *transaction.state() = State { identity: Some(identity), ..State::default() };
             *shared.failure() = None;
             Ok(())
+        })
+    }
+
+    /// Gives the next transactions another timeout. No transaction may be open.
+    ///
+    /// # Errors
+    /// The producer is [fenced](Error::is_fenced), or the brokers do not allow this timeout.
+    pub fn set_transaction_timeout(&self, timeout: Duration) -> CallFuture<'_, ()> {
+        Box::pin(async move {
+            let transaction = self.transaction()?;
+            let current = transaction.state().identity;
+            let identity = transaction.new_identity(&self.shared, current, timeout).await?;
+            transaction.state().identity = Some(identity);
+            Ok(())
+        })
+    }
+
+    /// Aborts an empty transaction in the first `count` partitions of a topic. Once its markers are
+    /// written, those partitions reject every batch of an earlier owner of the transactional id.
+    ///
+    /// # Errors
+    /// A transaction is open, or the coordinator rejects a request.
+    pub fn fence_partitions<'a>(&'a self, topic: &'a Str, count: i32) -> CallFuture<'a, ()> {
+        Box::pin(async move {
+            self.begin_transaction()?;
+            let transaction = self.transaction()?;
+            let add = || transaction.add_partitions(&self.shared, topic, (0..count).collect());
+            self.shared.cluster.retrying(add).await?;
+            transaction.state().partitions.extend((0..count).map(|index| (topic.clone(), index)));
+            self.end(transaction, false).await
+        })
+    }
+
+    /// Writes one record with the producer's id and epoch, but outside of a transaction, which saves
+    /// the coordinator's writes. Only [`fence_partitions`](Self::fence_partitions) keeps an earlier
+    /// owner from that. The partition must have the marker of the last transaction.
+    ///
+    /// # Errors
+    /// The record was not delivered, or not acknowledged. After an error, and after the call is
+    /// cancelled, the producer begins no further transaction.
+    pub fn send_without_transaction(&self, record: ProducerRecord) -> CallFuture<'_, Delivered> {
+        Box::pin(async move {
+            self.begin_transaction()?;
+            let transaction = self.transaction()?;
+            transaction.state().is_bypassed = true;
+            let delivery = self.send(record).await?;
+            let delivered = delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
+            let mut state = transaction.state();
+            *state = State { identity: state.identity, ..State::default() };
+            Ok(delivered)
         })
     }
 
@@ -254,7 +323,8 @@ impl Producer {
         // A batch that failed permanently leaves a gap in its sequence, which only a new epoch
         // ends. Before KIP-890, the end of a transaction brings none.
         if !is_empty && next == identity && transaction.state().failed.is_some() {
-            next = Some(transaction.new_identity(&self.shared, identity).await?);
+            let timeout = self.shared.config.transaction_timeout;
+            next = Some(transaction.new_identity(&self.shared, identity, timeout).await?);
         }
         *transaction.state() = State { identity: next, ..State::default() };
         *self.shared.failure() = None;

@@ -152,6 +152,11 @@ impl Producer {
         }
     }
 
+    /// Returns the memory of the batches that writers have filled and no broker has acknowledged.
+    pub fn buffered_bytes(&self) -> usize {
+        self.shared.written.load(Ordering::Relaxed)
+    }
+
     /// Does the same as [`flush`](Self::flush), and returns whether all records were delivered.
     ///
     /// # Errors
