@@ -181,8 +181,8 @@ impl KafkaStreams {
         closed.and(self.clean_up().await)
     }
 
-    /// Makes [`close`](Self::close) skip the first checkpoint of a store with a short changelog. In a
-    /// process with many applications, creating their files would take most of a shutdown.
+    /// Gives a small store with a short changelog no files, unless its memory is needed. In a process
+    /// with many applications, creating them would take longer than restoring the stores.
     #[doc(hidden)]
     pub fn skip_small_checkpoints(&self) {
         self.0.skips_small_checkpoints.store(true, Ordering::Relaxed);

@@ -52,7 +52,7 @@ impl GlobalThread {
             session: Arc::clone(session),
             consumer: Consumer::long_lived(&instance.cluster, instance.config.global_consumer()),
             tasks: Vec::new(),
-            account: instance.local.budget().account(),
+            account: instance.local.budget().account(&instance.config.account),
             checkpoint_due: None,
         };
         thread.catch_up().await.map_err(Fault::into_error)?;
@@ -179,12 +179,12 @@ impl GlobalThread {
             }
         }
         let used = self.tasks.iter().map(|global| global.stores.local[0].evictable_bytes()).sum();
-        if self.account.report(used) {
+        if self.account.report(used, 0) {
             for global in &mut self.tasks {
                 global.stores.local[0].checkpoint(instance.env()).await?;
                 global.stores.local[0].evict();
             }
-            self.account.report(0);
+            self.account.report(0, 0);
         } else if self.checkpoint_due.take_if(|due| *due <= now).is_some() {
             self.checkpoint().await?;
         }

@@ -47,6 +47,8 @@ pub use query::{
     HostInfo, KeyQueryMetadata, QueryError, StorePartition, StoreSnapshot, StreamsMetadata,
 };
 pub use state::LocalState;
+#[doc(hidden)]
+pub use state::{Cache, CacheCursor, Caches};
 pub use streams_core::*;
 
 // These shadow the runtime's internals in the glob above, which earlier releases have exported. A

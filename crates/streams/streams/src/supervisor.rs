@@ -111,9 +111,9 @@ async fn run_threads(session: Arc<Session>) {
         instance.lifecycle.set_running(0, true);
     } else {
         for index in 0..instance.config.threads {
-            let thread = StreamThread::new(Arc::clone(&session), index);
-            let (thread, instance) =
-                (env.spawn("stream thread", thread.run()), session.instance.clone());
+            let work = StreamThread::new(Arc::clone(&session), index).run();
+            let thread = env.spawn("stream thread", env.metered(&instance.config.account, work));
+            let instance = Arc::clone(&session.instance);
             // The others must stop at once if it panics.
             threads
                 .push(env.spawn("stream thread end", async move { join(&instance, thread).await }));

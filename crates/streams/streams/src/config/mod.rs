@@ -58,6 +58,7 @@ pub struct StreamsConfig {
     pub(crate) buffered_max: usize,
     pub(crate) cache_bytes: usize,
     pub(crate) memory_bytes: Option<usize>,
+    pub(crate) account: budget::Account,
     pub(crate) state_dir: PathBuf,
     pub(crate) replication_factor: Option<i16>,
     /// `None`: streams groups if the cluster has them.
@@ -105,6 +106,12 @@ impl StreamsConfig {
         self.cuts = cuts;
     }
 
+    /// Makes the threads run metered, and reserve their stores, caches and buffers from this account.
+    #[doc(hidden)]
+    pub fn reserve_from(&mut self, account: budget::Account) {
+        self.account = account;
+    }
+
     /// Has each commit wait until the warnings before it are stored.
     #[doc(hidden)]
     pub fn store_warnings(&mut self, store: std::sync::Arc<dyn crate::WarningStore>) {
@@ -140,6 +147,7 @@ impl StreamsConfig {
             buffered_max: 1_000,
             cache_bytes: 10 << 20,
             memory_bytes: None,
+            account: budget::Account::unlimited(),
             state_dir: std::env::temp_dir().join("kafka-streams"),
             replication_factor: None,
             group_protocol: None,

@@ -14,6 +14,13 @@ pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
 
 pub(super) type Entries<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), StreamsError>> + 'a>;
 
+/// Entries that no later write changes.
+pub(super) type FixedEntries =
+    Box<dyn Iterator<Item = Result<(Bytes, Bytes), StreamsError>> + Send>;
+
+/// The names of the tables of caches begin with this. They get only large batches.
+pub(super) const CACHE: &str = "#";
+
 /// The database that the applications of a process share. All calls may block.
 pub(super) trait Database: Send + Sync {
     /// Opens a table if it exists.
@@ -43,6 +50,14 @@ pub(super) trait Table: Send + Sync {
 
     /// Returns the entries from `from` up to but excluding `to`.
     fn scan(&self, from: &[u8], to: &[u8], reverse: bool) -> Entries<'_>;
+
+    /// Returns the present entries of a cache's table.
+    fn entries(&self) -> FixedEntries;
+
+    /// Deletes the files of a cache's table that compaction has replaced.
+    fn trim(&self) -> Result<(), StreamsError> {
+        Ok(())
+    }
 
     fn checkpoint(&self) -> Result<Option<Bytes>, StreamsError>;
 

@@ -124,10 +124,10 @@ impl Directory {
             // A crash while fjall creates a database leaves one that it cannot open.
             let new = self.path.join("db.new");
             self.remove_all(&new)?;
-            drop(Keyspaces::open(&new, &self.budget)?);
+            drop(Keyspaces::open(&self.files, &new, &self.budget)?);
             self.files.rename(&new, &path).map_err(|error| failed(&path, &error))?;
         }
-        let keyspaces = Keyspaces::open(&path, &self.budget)?;
+        let keyspaces = Keyspaces::open(&self.files, &path, &self.budget)?;
         for name in keyspaces.names().iter().filter(|name| name.starts_with(TEMPORARY)) {
             keyspaces.delete(name)?;
         }

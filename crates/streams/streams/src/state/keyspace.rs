@@ -9,18 +9,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
+use env::Files;
 use fjall::compaction::Leveled;
 use fjall::compaction::filter::{self, CompactionFilter, ItemAccessor, Verdict};
 use fjall::config::{
-    BloomConstructionPolicy, FilterPolicy, FilterPolicyEntry, PartitioningPolicy, PinningPolicy,
+    BlockSizePolicy, BloomConstructionPolicy, FilterPolicy, FilterPolicyEntry, PartitioningPolicy,
+    PinningPolicy, RestartIntervalPolicy,
 };
-use fjall::{AbstractTree, KeyspaceCreateOptions, PersistMode, Slice};
+use fjall::{AbstractTree, AnyTree, KeyspaceCreateOptions, PersistMode, SeqNo, Slice};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::budget::Budget;
-use super::database::{Batch, Entries, Table};
+use super::database::{Batch, CACHE, Entries, FixedEntries, Table};
 use crate::StreamsError;
 
 const DATA: u8 = 0;
@@ -31,7 +33,10 @@ const CHUNK_BYTES: usize = 16 << 10;
 const LEVEL_0_FILES_MAX: usize = 12;
 /// The smallest limit that fjall accepts.
 const JOURNAL_BYTES_MAX: u64 = 64 << 20;
-const OPEN_FILES_MAX: usize = 256;
+/// fjall accepts no limit below the first.
+const OPEN_FILES: std::ops::RangeInclusive<usize> = 10..=256;
+/// A cache is scanned more often than a store, so its blocks are larger.
+const CACHE_BLOCK_BYTES: u32 = 16 << 10;
 
 /// The keys below which each keyspace may drop entries.
 type Floors = Arc<Mutex<BTreeMap<String, Bytes>>>;
@@ -46,18 +51,26 @@ pub(super) struct Keyspaces {
 }
 
 impl Keyspaces {
-    pub(super) fn open(path: &Path, budget: &Arc<Budget>) -> Result<Self, StreamsError> {
+    pub(super) fn open(
+        files: &Files,
+        path: &Path,
+        budget: &Arc<Budget>,
+    ) -> Result<Self, StreamsError> {
         /// The first configuration has the block cache of the process.
         static FIRST: OnceLock<fjall::Config> = OnceLock::new();
         let first = FIRST.get_or_init(|| {
             fjall::Database::builder(path).cache_size(budget.block_cache_bytes()).into_config()
         });
+        budget.reserve_shared();
+        // A server has one database for stores, and one for caches.
+        let open_files = files.descriptor_shares().state_stores / 2;
+        let open_files = open_files.clamp(*OPEN_FILES.start(), *OPEN_FILES.end());
         let floors = Floors::default();
         let shared = Arc::clone(&floors);
         let mut config = fjall::Database::builder(path)
             .worker_threads(1)
             .max_journaling_size(JOURNAL_BYTES_MAX)
-            .max_cached_files(Some(OPEN_FILES_MAX))
+            .max_cached_files(Some(open_files))
             .with_compaction_filter_factories(Arc::new(move |name| {
                 Some(Arc::new(Expiry { name: name.to_owned(), floors: Arc::clone(&shared) }))
             }))
@@ -86,7 +99,14 @@ impl Keyspaces {
         // Partitioned, unpinned filters and indexes stay within the block cache at any size.
         let options = || {
             let bloom = FilterPolicyEntry::Bloom(BloomConstructionPolicy::BitsPerKey(10.0));
-            KeyspaceCreateOptions::default()
+            let mut options = KeyspaceCreateOptions::default();
+            if name.starts_with(CACHE) {
+                // A scan would have to allocate each key that shares a prefix with the one before.
+                options = options
+                    .data_block_restart_interval_policy(RestartIntervalPolicy::all(1))
+                    .data_block_size_policy(BlockSizePolicy::all(CACHE_BLOCK_BYTES));
+            }
+            options
                 .max_memtable_size(self.budget.memtable_bytes())
                 .filter_policy(FilterPolicy::all(bloom))
                 .filter_block_partitioning_policy(PartitioningPolicy::all(true))
@@ -220,6 +240,29 @@ impl Table for Keyspace {
         } else {
             Box::new(range.map(|guard| self.entry(guard)))
         }
+    }
+
+    fn entries(&self) -> FixedEntries {
+        let AnyTree::Standard(tree) = &self.keyspace.tree else {
+            return Box::new(std::iter::once(Err(self.all.error(fjall::Error::Unrecoverable))));
+        };
+        // The iterator keeps its files, and nothing is in a memtable. A snapshot would keep the files
+        // of all tables.
+        let path = Arc::clone(&self.all.path);
+        Box::new(tree.create_iter(SeqNo::MAX, None).map_while(move |entry| match entry {
+            Ok((key, value)) => {
+                let mut key = Bytes::from(key);
+                (key.try_get_u8().ok()? == DATA).then(|| Ok((key, Bytes::from(value))))
+            }
+            Err(error) => Some(Err(explain(&path, &error.into()))),
+        }))
+    }
+
+    fn trim(&self) -> Result<(), StreamsError> {
+        let mut versions = self.keyspace.tree.get_version_history_lock();
+        versions
+            .maintenance(self.keyspace.path(), SeqNo::MAX)
+            .map_err(|error| self.all.error(error))
     }
 
     fn checkpoint(&self) -> Result<Option<Bytes>, StreamsError> {

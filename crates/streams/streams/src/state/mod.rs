@@ -2,6 +2,7 @@
 
 mod budget;
 mod buffer;
+mod cache;
 mod checkpoint;
 mod contents;
 mod database;
@@ -23,7 +24,8 @@ use env::{Env, Files};
 use parking_lot::Mutex;
 use streams_core::TaskId;
 
-pub(crate) use budget::{Account, Budget};
+pub(crate) use self::budget::{Account, Budget};
+pub use cache::{Cache, CacheCursor, Caches};
 use database::Database;
 use directory::{Claim, Directory, TEMPORARY};
 use simulated::SimulatedDatabase;
@@ -59,7 +61,9 @@ impl LocalState {
     /// Keeps state below `directory`, which is not touched before an application starts. In a
     /// simulation this is [`simulated`](Self::simulated).
     pub fn on_disk(env: &Env, directory: &Path) -> Self {
-        Self::in_directory(env, directory, true)
+        let state = Self::in_directory(env, directory, true);
+        state.budget.join(env.memory_pool());
+        state
     }
 
     pub(crate) fn in_directory(env: &Env, directory: &Path, stays_open: bool) -> Self {
@@ -83,6 +87,14 @@ impl LocalState {
 
     pub(crate) fn budget(&self) -> &Arc<Budget> {
         &self.budget
+    }
+
+    /// Opens the caches of a state that no application uses. Blocks.
+    ///
+    /// # Errors
+    /// The directory cannot be used.
+    pub fn caches(&self, env: &Env) -> Result<Caches, StreamsError> {
+        Caches::open(env, self.claim("caches", false)?)
     }
 
     /// Takes an application's part of the state. Blocks.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::database::{Batch, Database, Entries, Table};
+use super::database::{Batch, Database, Entries, FixedEntries, Table};
 use crate::StreamsError;
 
 #[derive(Default)]
@@ -71,6 +71,10 @@ impl Table for SimulatedTable {
             found.reverse();
         }
         Box::new(found.into_iter())
+    }
+
+    fn entries(&self) -> FixedEntries {
+        Box::new(self.entries.lock().clone().into_iter().map(Ok))
     }
 
     fn checkpoint(&self) -> Result<Option<Bytes>, StreamsError> {

@@ -185,6 +185,10 @@ impl ActiveTask {
         self.inputs_mut().for_each(|input| input.assign(consumer));
     }
 
+    pub(crate) fn cache_bytes(&self) -> usize {
+        self.task.cache_bytes()
+    }
+
     pub(crate) fn set_cache_bytes(&mut self, bytes: usize) {
         self.task.set_cache_max_bytes(bytes);
     }

@@ -220,13 +220,8 @@ impl TaskStores {
 
     /// Writes the committed state to disk, unless it is about to be deleted.
     pub(crate) async fn checkpoint(&self) -> Result<(), StreamsError> {
-        self.checkpoint_if(|_, _| true).await
-    }
-
-    /// The same at a shutdown, which need not wait for the first checkpoint of a small store.
-    pub(crate) async fn checkpoint_to_close(&self) -> Result<(), StreamsError> {
         if !self.instance.skips_small_checkpoints.load(Ordering::Relaxed) {
-            return self.checkpoint().await;
+            return self.checkpoint_if(|_, _| true).await;
         }
         self.checkpoint_if(|store, local| store.changelog.is_none() || !local.is_small()).await
     }

@@ -67,7 +67,7 @@ impl StreamThread {
         }
         let requests = self.tasks.active.values_mut().map(|task| task.take_commit_request());
         let is_requested = requests.fold(false, |any, requested| any | requested);
-        let is_full = self.report_memory();
+        let is_full = self.report_memory()?;
         let checkpoints = is_due(&mut self.schedule.checkpoint);
         if is_due(&mut self.schedule.commit) || is_requested || is_full || checkpoints {
             Box::pin(self.commit()).await?;
@@ -219,8 +219,15 @@ impl StreamThread {
     }
 
     /// Tells whether the thread has to free its write buffers.
-    fn report_memory(&mut self) -> bool {
-        self.account.report(self.tasks.local_stores().map(|store| store.evictable_bytes()).sum())
+    fn report_memory(&mut self) -> Result<bool, Fault> {
+        let stores = || self.tasks.local_stores();
+        let evictable: usize = stores().map(|store| store.evictable_bytes()).sum();
+        let all: u64 = stores().map(|store| store.memory_bytes()).sum();
+        let kept = self.account.keep((all as usize).saturating_sub(evictable));
+        kept.map_err(|cause| streams_core::Error::new(streams_core::ErrorKind::Store, cause))?;
+        let cached: usize = self.tasks.active.values().map(ActiveTask::cache_bytes).sum();
+        let unsent = self.output.as_ref().map_or(0, |output| output.producer.buffered_bytes());
+        Ok(self.account.report(evictable, cached + unsent))
     }
 
     /// Moves the largest write buffers to disk, until three eighths of the memory are free. The
@@ -236,8 +243,7 @@ impl StreamThread {
             store.evict();
             used -= bytes;
         }
-        self.report_memory();
-        Ok(())
+        self.report_memory().map(drop)
     }
 
     async fn checkpoint(&mut self) -> Result<(), Fault> {

@@ -75,7 +75,7 @@ impl StreamThread {
             tasks: Tasks::new(&instance),
             output: None,
             schedule: Schedule::default(),
-            account: instance.local.budget().account(),
+            account: instance.local.budget().account(&instance.config.account),
             control: instance.lifecycle.subscribe(),
             layout_epoch: instance.lifecycle.control().layout_epoch,
             failing_since: None,
@@ -304,7 +304,7 @@ impl StreamThread {
         self.abandon();
         let mut result = Ok(());
         for stores in std::mem::take(&mut self.tasks.stopped).into_values() {
-            result = result.and(stores.checkpoint_to_close().await);
+            result = result.and(stores.checkpoint().await);
         }
         let farewell = async {
             if instance.is_transactional() && !is_clean {
