@@ -89,20 +89,20 @@ async fn faults(checks: &RecordChecks, rules: &SchemaRules, batch: &Bytes) -> Sc
         names: names(strategy),
         is_strict: rules.is_strict,
     };
-    let key = rules.key.as_ref().map(|strategy| expected(Part::Key, strategy));
-    let value = rules.value.as_ref().map(|strategy| expected(Part::Value, strategy));
+    let mut key = rules.key.as_ref().map(|it| checks.batch(expected(Part::Key, it)));
+    let mut value = rules.value.as_ref().map(|it| checks.batch(expected(Part::Value, it)));
     let mut faults = Vec::new();
     // A damaged batch is refused where it is validated.
     for batch in records::batches(batch).map_while(Result::ok) {
         let Ok(records) = batch.records(BATCH_BYTES_MAX) else { break };
         for (index, record) in (0..).zip(&records) {
             let Ok(record) = record else { break };
-            for (expected, bytes) in [(key, record.key), (value, record.value)] {
-                let Some(expected) = expected else { continue };
-                let wanted = expected.part.header().as_bytes();
+            for (checks, bytes) in [(&mut key, record.key), (&mut value, record.value)] {
+                let Some(checks) = checks else { continue };
+                let wanted = checks.part().header().as_bytes();
                 let header = record.headers().filter(|(name, _)| *name == wanted).last();
                 let header = header.and_then(|(_, value)| value);
-                let fault = checks.fault(expected, bytes, header).await;
+                let fault = checks.fault(bytes, header).await;
                 if let Some(what) = fault.map_err(|error| error.to_string())? {
                     faults.push((index, what));
                 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use env::{Env, Instant};
-use schema::framing::{Frame, Part};
+use schema::framing::{Frame, Part, SchemaId};
 
 use crate::cache::Cache;
 use crate::contract::Contract;
@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::registry::SchemaKey;
 use crate::rules::Coverage;
 use crate::server::SchemaRegistry;
-use crate::{ParsedSchema, Registry, RuleError, SubjectNames, subject};
+use crate::{Format, ParsedSchema, Registry, RuleError, SubjectNames, subject};
 
 /// What a topic requires of the keys or the values of its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,11 +50,84 @@ const NEGATIVE_TTL: Duration = Duration::from_secs(1);
 /// A batch pauses after conditions of this cost, so that its thread serves other connections too.
 const COST_PER_TURN: usize = 4 << 20;
 const PAUSE: Duration = Duration::from_millis(1);
+/// The schemas that a batch remembers.
+const ADMITTED_MAX: usize = 16;
 
 /// Why a record cannot be checked: the registry does not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct RegistryUnavailable(String);
+
+/// Checks the keys or the values of one batch. Its records name few schemas, so each is looked up once.
+pub struct BatchChecks<'a> {
+    checks: &'a RecordChecks,
+    expected: Expected<'a>,
+    admitted: Vec<Admitted>,
+}
+
+/// A schema that the topic may have.
+struct Admitted {
+    id: SchemaId,
+    /// With the subject that has it.
+    key: (SchemaKey, String),
+    /// The schema, if the subject depends on the Protobuf message that a record is.
+    naming: Option<Arc<ParsedSchema>>,
+    record_name: Option<String>,
+    /// Only for a strict topic.
+    contract: Option<Arc<Contract>>,
+}
+
+enum Admission {
+    Granted(Admitted),
+    Refused(String),
+}
+
+impl Admitted {
+    fn covers(&self, frame: &Frame<'_>) -> bool {
+        self.id == frame.id
+            && self.naming.as_ref().is_none_or(|it| it.record_name_of(frame) == self.record_name)
+    }
+}
+
+impl BatchChecks<'_> {
+    pub fn part(&self) -> Part {
+        self.expected.part
+    }
+
+    /// Says what is wrong with a key or a value; `None` if it is valid. `header` is the value of the
+    /// record's last header with the name [`Part::header`].
+    ///
+    /// # Errors
+    /// [`RegistryUnavailable`].
+    pub async fn fault(
+        &mut self,
+        bytes: Option<&[u8]>,
+        header: Option<&[u8]>,
+    ) -> Result<Option<String>, RegistryUnavailable> {
+        // A tombstone has no schema.
+        let Some(bytes) = bytes else { return Ok(None) };
+        let part = self.expected.part.name();
+        let Some(frame) = Frame::read(bytes, header) else {
+            return Ok(Some(format!("the {part} does not start with a schema ID")));
+        };
+        let at = match self.admitted.iter().position(|it| it.covers(&frame)) {
+            Some(at) => at,
+            None => match Box::pin(self.checks.admit(self.expected, &frame)).await? {
+                Admission::Refused(fault) => return Ok(Some(fault)),
+                Admission::Granted(admitted) => {
+                    self.admitted.truncate(ADMITTED_MAX - 1);
+                    self.admitted.push(admitted);
+                    self.admitted.len() - 1
+                }
+            },
+        };
+        let Admitted { id, key, contract: Some(contract), .. } = &mut self.admitted[at] else {
+            return Ok(None);
+        };
+        let fault = self.checks.payload_fault(key, contract, &frame).await?;
+        Ok(fault.map(|fault| format!("the {part} does not match schema {id}: {fault}")))
+    }
+}
 
 impl RecordChecks {
     pub fn new(env: &Env, server: SchemaRegistry) -> Self {
@@ -78,65 +151,62 @@ impl RecordChecks {
         self.0.unchecked.load(Ordering::Relaxed)
     }
 
-    /// Says what is wrong with a key or a value; `None` if it is valid. `header` is the value of the
-    /// record's last header with the name [`Part::header`].
-    ///
-    /// # Errors
-    /// [`RegistryUnavailable`].
-    pub async fn fault(
+    /// Begins to check the keys or the values of one batch.
+    pub fn batch<'a>(&'a self, expected: Expected<'a>) -> BatchChecks<'a> {
+        BatchChecks { checks: self, expected, admitted: Vec::new() }
+    }
+
+    /// Says whether the topic may have records with the schema that a frame names.
+    async fn admit(
         &self,
         expected: Expected<'_>,
-        bytes: Option<&[u8]>,
-        header: Option<&[u8]>,
-    ) -> Result<Option<String>, RegistryUnavailable> {
-        // A tombstone has no schema.
-        let Some(bytes) = bytes else { return Ok(None) };
+        frame: &Frame<'_>,
+    ) -> Result<Admission, RegistryUnavailable> {
         let Expected { topic, part, names, is_strict } = expected;
-        let Some(frame) = Frame::read(bytes, header) else {
-            return Ok(Some(format!("the {} does not start with a schema ID", part.name())));
-        };
         let id = frame.id;
         // The other strategies need the schema for its subject, so their IDs are those of the
         // default context.
         let key = (id, (names == SubjectNames::OfTopic).then(|| part.subject(topic)));
         let mut subjects = self.subjects(&key, key.1.as_deref()).await?;
         if subjects.is_empty() {
-            return Ok(Some(format!("schema {id} is not in Schema Registry")));
+            return Ok(Admission::Refused(format!("schema {id} is not in Schema Registry")));
         }
-        let mut record_name = None;
+        let mut naming = None;
         if names != SubjectNames::OfTopic {
-            record_name = self.schema(&key).await?.record_name_of(&frame);
+            naming = Some(self.schema(&key).await?);
         }
-        let subject = names.subject(topic, part, &record_name.unwrap_or_default());
+        let record_name = naming.as_ref().and_then(|schema| schema.record_name_of(frame));
+        let subject = names.subject(topic, part, record_name.as_deref().unwrap_or_default());
         if !subjects.contains(&subject) {
             subjects = self.subjects(&key, Some(&subject)).await?;
         }
         if !subjects.contains(&subject) {
-            return Ok(Some(format!("schema {id} is not registered under subject '{subject}'")));
+            let fault = format!("schema {id} is not registered under subject '{subject}'");
+            return Ok(Admission::Refused(fault));
         }
-        if !is_strict {
-            return Ok(None);
-        }
-        let fault = self.payload_fault(&(key, subject), &frame).await?;
-        Ok(fault.map(|fault| format!("the {} does not match schema {id}: {fault}", part.name())))
+        let key = (key, subject);
+        let contract =
+            if is_strict { Some(self.contract(&key, POSITIVE_TTL).await?) } else { None };
+        let naming = naming.filter(|schema| schema.format() == Format::Protobuf);
+        Ok(Admission::Granted(Admitted { id, key, naming, record_name, contract }))
     }
 
     async fn payload_fault(
         &self,
         key: &(SchemaKey, String),
+        contract: &mut Arc<Contract>,
         frame: &Frame<'_>,
     ) -> Result<Option<String>, RegistryUnavailable> {
-        let mut contract = self.contract(key, POSITIVE_TTL).await?;
         if let Err(fault) = contract.schema.check(frame) {
             return Ok(Some(fault));
         }
         let (mut verdict, cost) = contract.check(frame);
         // A new version may just have dropped the rule.
         if matches!(verdict, Err(RuleError::OfLatest(_) | RuleError::NotExecutable(_))) {
-            let recent = self.contract(key, NEGATIVE_TTL).await?;
-            if !Arc::ptr_eq(&recent, &contract) {
+            let recent = Box::pin(self.contract(key, NEGATIVE_TTL)).await?;
+            if !Arc::ptr_eq(&recent, contract) {
                 verdict = recent.check(frame).0;
-                contract = recent;
+                *contract = recent;
             }
         }
         if verdict.is_err() {

@@ -28,6 +28,14 @@ pub struct Decoder<'a> {
     failures: HashMap<Option<(SchemaId, String)>, (Error, Instant)>,
     /// Rules for readers that were fetched before are fetched again.
     since: Option<Instant>,
+    /// The schema of the last key and of the last value.
+    last: [Option<LastSchema>; 2],
+}
+
+struct LastSchema {
+    topic: String,
+    id: SchemaId,
+    schema: Arc<ParsedSchema>,
 }
 
 /// A key or a value as JSON.
@@ -55,7 +63,8 @@ pub fn frame<'a>(part: Part, bytes: &'a [u8], headers: &'a [Header]) -> Option<F
 
 impl<'a> Decoder<'a> {
     pub fn new(registry: &'a Registry, style: Style) -> Self {
-        Self { registry, style, failures: HashMap::new(), since: Some(registry.env().now()) }
+        let since = Some(registry.env().now());
+        Self { registry, style, failures: HashMap::new(), since, last: [None, None] }
     }
 
     /// For one of many short requests of a consumer: it gets a new rule as late as a job does.
@@ -97,7 +106,16 @@ impl<'a> Decoder<'a> {
         headers: &[Header],
     ) -> Result<Option<Decoded>, Error> {
         let Some(frame) = frame(part, bytes, headers) else { return Ok(None) };
-        let schema = self.schema(frame.id, part.subject(topic)).await?;
+        let schema = match &self.last[part as usize] {
+            Some(last) if last.id == frame.id && last.topic == topic => Arc::clone(&last.schema),
+            _ => {
+                let schema = Box::pin(self.schema(frame.id, part.subject(topic))).await?;
+                let topic = topic.to_owned();
+                let last = LastSchema { topic, id: frame.id, schema: Arc::clone(&schema) };
+                self.last[part as usize] = Some(last);
+                schema
+            }
+        };
         let changed = self.apply_rules(topic, part, bytes, headers).await?;
         let frame = changed.as_ref().and_then(|it| self::frame(part, it, headers)).unwrap_or(frame);
         let json = schema.decode(&frame, self.style).map_err(|what| {

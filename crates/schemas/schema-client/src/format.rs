@@ -38,19 +38,10 @@ impl Format {
 
 /// Leaves out the space between the parts of valid JSON.
 pub fn compact(json: &str) -> String {
-    let mut compact = String::with_capacity(json.len());
-    let (mut in_text, mut is_escaped) = (false, false);
-    for character in json.chars() {
-        match character {
-            _ if is_escaped => is_escaped = false,
-            '\\' if in_text => is_escaped = true,
-            '"' => in_text = !in_text,
-            ' ' | '\t' | '\n' | '\r' if !in_text => continue,
-            _ => {}
-        }
-        compact.push(character);
-    }
-    compact
+    let mut compact = Vec::with_capacity(json.len());
+    schema::json::compact_into(json, &mut compact);
+    // Only ASCII was left out.
+    String::from_utf8(compact).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ pub mod serdes;
 mod server;
 mod subject;
 
-pub use checks::{Expected, RecordChecks, RegistryUnavailable};
+pub use checks::{BatchChecks, Expected, RecordChecks, RegistryUnavailable};
 pub use client::{Client, NewSchema, RequestError, Schema, WriterId};
 pub use decoder::{Decoded, Decoder, frame, schema_header};
 pub use error::Error;

@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use env::Clock;
 use schema::framing::{self, Frame};
+use schema::json::{Reader, compact_into};
 use schema::{Checks, ReferencedSchema, Style, avro, json_schema, protobuf};
-use serde::de::IgnoredAny;
 
 use crate::client::Schema;
 use crate::error::Error;
 use crate::rules::{Coverage, Role, RuleError, Rules, Tally};
-use crate::{Format, UnappliedRule, compact};
+use crate::{Format, UnappliedRule};
 
 #[derive(Debug)]
 pub(crate) enum Language {
@@ -179,30 +179,61 @@ impl ParsedSchema {
         style: Style,
         message: Option<&str>,
     ) -> Result<Option<Bytes>, Error> {
+        let mut bytes = Vec::with_capacity(json.len() + 8);
+        Ok(self.encode_into(json, style, message, &mut bytes)?.then(|| bytes.into()))
+    }
+
+    /// As [`ParsedSchema::encode`], but appends to `out`. Returns false for `null`.
+    ///
+    /// # Errors
+    /// As [`ParsedSchema::encode`]. Nothing has been appended then.
+    pub fn encode_into(
+        &self,
+        json: &str,
+        style: Style,
+        message: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<bool, Error> {
         if json.trim_ascii() == "null" {
-            return Ok(None);
+            return Ok(false);
         }
+        let start = out.len();
+        let changed = self.append(json, style, message, out).and_then(|()| {
+            self.apply_rules(&out[start..]).map_err(|it| Error::payload(it.to_string()))
+        });
+        if let Some(changed) = changed.inspect_err(|_| out.truncate(start))? {
+            out.truncate(start);
+            out.extend(changed);
+        }
+        Ok(true)
+    }
+
+    fn append(
+        &self,
+        json: &str,
+        style: Style,
+        message: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Error> {
         let invalid = |error: schema::Error| Error::payload(format!("data: {error}"));
-        let mut bytes = Vec::new();
-        self.write_prefix(&mut bytes).map_err(|rule| Error::payload(rule.to_string()))?;
+        self.write_prefix(out).map_err(|rule| Error::payload(rule.to_string()))?;
         match self.without_messages(message)? {
             Language::Avro(schema) => {
                 let datum = schema.record_from_json(json, style).map_err(invalid)?;
                 let is_bytes = schema.is_bytes();
-                bytes.extend(if is_bytes { framing::without_avro_length(&datum) } else { &datum });
+                out.extend(if is_bytes { framing::without_avro_length(&datum) } else { &datum });
             }
             Language::Json(schema) => {
                 schema.check_record(json).map_err(invalid)?;
-                bytes.extend(compact(json).as_bytes());
+                compact_into(json, out);
             }
             Language::Protobuf(schema) => {
                 let (name, indexes) = named_message(schema, message)?;
-                framing::write_indexes(&mut bytes, &indexes);
-                bytes.extend(schema.record_from_json(&name, json, style).map_err(invalid)?);
+                framing::write_indexes(out, &indexes);
+                out.extend(schema.record_from_json(&name, json, style).map_err(invalid)?);
             }
         }
-        let changed = self.apply_rules(&bytes).map_err(|it| Error::payload(it.to_string()))?;
-        Ok(Some(changed.unwrap_or(bytes).into()))
+        Ok(())
     }
 
     /// All keys or values with this schema's ID that are decoded as one of these JSON texts, and
@@ -230,7 +261,10 @@ impl ParsedSchema {
     /// Says where a key or value violates the schema.
     pub(crate) fn check(&self, frame: &Frame<'_>) -> Result<(), String> {
         match &self.language {
-            Language::Avro(_) => self.decode(frame, Style::Standard).map(drop),
+            Language::Avro(schema) if schema.is_bytes() => Ok(()),
+            Language::Avro(schema) => {
+                schema.check_record(frame.payload()).map_err(|error| error.to_string())
+            }
             Language::Json(schema) => {
                 schema.check_record(utf8(frame)?).map_err(|error| error.to_string())
             }
@@ -250,8 +284,11 @@ impl ParsedSchema {
             Language::Avro(schema) => schema.record_to_json(frame.payload(), style),
             Language::Json(_) => {
                 let text = utf8(frame)?;
-                let parsed = serde_json::from_str::<IgnoredAny>(text);
-                parsed.map_err(|error| format!("invalid JSON: {error}"))?;
+                let mut reader = Reader::new(text);
+                reader.skip().and_then(|()| reader.finish()).map_err(|error| {
+                    let (line, column) = error.position(text);
+                    format!("invalid JSON: {} at line {line} column {column}", error.cause())
+                })?;
                 Ok(text.to_owned())
             }
             Language::Protobuf(schema) => {
@@ -264,7 +301,9 @@ impl ParsedSchema {
 }
 
 pub(crate) fn utf8<'a>(frame: &Frame<'a>) -> Result<&'a str, String> {
-    std::str::from_utf8(frame.payload()).map_err(|error| error.to_string())
+    // The fast check does not say where the bytes are invalid.
+    let slowly = || str::from_utf8(frame.payload()).map_err(|error| error.to_string());
+    schema::json::utf8(frame.payload()).map_or_else(slowly, Ok)
 }
 
 /// The full name and the bytes of the message in a key or value.

@@ -7,6 +7,8 @@ use crate::typed::Datum;
 
 /// The limit on the number of digits, and on the scale. Conversion takes quadratic time.
 const MAX_DIGITS: usize = 2_500;
+/// So many digits always fit into an `i64`.
+const SMALL_DIGITS_MAX: usize = 18;
 
 /// `unscaled` × 10^-`scale`.
 #[derive(PartialEq)]
@@ -23,7 +25,7 @@ impl Decimal {
     }
 
     /// Converts from a number, or a string that contains one.
-    pub(crate) fn from_datum(datum: &Datum) -> Option<Self> {
+    pub(crate) fn from_datum(datum: &Datum<'_>) -> Option<Self> {
         match datum {
             Datum::Number(Number::Int(value)) => {
                 Some(Decimal { unscaled: BigInt::from(*value), scale: 0 })
@@ -48,12 +50,20 @@ impl Decimal {
             return None;
         }
         let scale = i64::try_from(fraction.len()).ok()? - i64::from(exponent.parse::<i32>().ok()?);
-        let unscaled = format!("{whole}{fraction}").parse().ok()?;
+        let unscaled = if (1..=SMALL_DIGITS_MAX).contains(&digits.clone().count()) {
+            let magnitude = digits.fold(0_i64, |sum, digit| sum * 10 + i64::from(digit - b'0'));
+            BigInt::from(if whole.starts_with('-') { -magnitude } else { magnitude })
+        } else {
+            format!("{whole}{fraction}").parse().ok()?
+        };
         (scale.unsigned_abs() <= MAX_DIGITS as u64).then_some(Decimal { unscaled, scale })
     }
 
     /// The same number with another scale. `None` if that would round it.
     pub(crate) fn with_scale(&self, scale: i64) -> Option<Self> {
+        if scale == self.scale {
+            return Some(Decimal { unscaled: self.unscaled.clone(), scale });
+        }
         let places = u32::try_from(scale.abs_diff(self.scale)).ok();
         let factor = BigInt::from(10).pow(places.filter(|it| *it as usize <= 2 * MAX_DIGITS)?);
         if scale >= self.scale {
@@ -65,7 +75,13 @@ impl Decimal {
 
     /// The number of digits of the unscaled value.
     pub(crate) fn precision(&self) -> i64 {
-        i64::try_from(self.unscaled.magnitude().to_string().len()).unwrap_or(i64::MAX)
+        i64::try_from(self.digits().len()).unwrap_or(i64::MAX)
+    }
+
+    /// The digits of the unscaled value, without a sign.
+    fn digits(&self) -> String {
+        let magnitude = self.unscaled.magnitude();
+        u64::try_from(magnitude).map_or_else(|_| magnitude.to_string(), |it| it.to_string())
     }
 
     /// The unscaled value in as few bytes as possible, but at least `size`.
@@ -80,14 +96,18 @@ impl Decimal {
     /// A JSON number without an exponent.
     pub(crate) fn to_text(&self) -> String {
         let sign = if self.unscaled.sign() == Sign::Minus { "-" } else { "" };
-        let digits = self.unscaled.magnitude().to_string();
+        let digits = self.digits();
         let places = usize::try_from(self.scale.unsigned_abs()).unwrap_or_default();
         if self.scale <= 0 {
             let zeros = if digits == "0" { 0 } else { places };
             return format!("{sign}{digits}{}", "0".repeat(zeros));
         }
-        let digits = format!("{digits:0>width$}", width = places + 1);
+        let digits = if digits.len() > places {
+            digits
+        } else {
+            format!("{digits:0>width$}", width = places + 1)
+        };
         let (whole, fraction) = digits.split_at(digits.len() - places);
-        format!("{sign}{whole}.{fraction}")
+        [sign, whole, ".", fraction].concat()
     }
 }

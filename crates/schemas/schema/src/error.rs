@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use smallvec::SmallVec;
+
 /// Why a schema or a record is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -89,36 +91,49 @@ fn position(text: &str, offset: usize) -> (u32, u32) {
     (u32::try_from(line).unwrap_or(u32::MAX), u32::try_from(column).unwrap_or(u32::MAX))
 }
 
-/// The current location in a traversal of a schema or a record.
+/// The current location in a traversal of a schema or a record. It changes for every value of a
+/// record, so a usual one allocates nothing.
 #[derive(Debug, Default)]
 pub(crate) struct Path {
-    steps: Vec<Step>,
+    steps: SmallVec<Step, 8>,
+    /// The names of the steps, one after another.
+    names: SmallVec<u8, 128>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 enum Step {
-    Field(String),
+    /// With the length of its name.
+    Field(usize),
     Index(usize),
 }
 
 impl Path {
+    #[inline]
     pub(crate) fn enter(&mut self, field: &str) {
-        self.steps.push(Step::Field(field.to_owned()));
+        self.names.extend_from_slice_copy(field.as_bytes());
+        self.steps.push(Step::Field(field.len()));
     }
 
+    #[inline]
     pub(crate) fn enter_index(&mut self, index: usize) {
         self.steps.push(Step::Index(index));
     }
 
+    #[inline]
     pub(crate) fn leave(&mut self) {
-        self.steps.pop();
+        if let Some(Step::Field(length)) = self.steps.pop() {
+            self.names.truncate(self.names.len() - length);
+        }
     }
 
     /// Returns to an earlier depth after a step failed.
     pub(crate) fn truncate(&mut self, depth: usize) {
-        self.steps.truncate(depth);
+        while self.depth() > depth {
+            self.leave();
+        }
     }
 
+    #[inline]
     pub(crate) fn depth(&self) -> usize {
         self.steps.len()
     }
@@ -126,10 +141,14 @@ impl Path {
 
 impl fmt::Display for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut names = self.names.as_slice();
         for (at, step) in self.steps.iter().enumerate() {
-            match step {
-                Step::Field(name) if at == 0 => write!(f, "{name}")?,
-                Step::Field(name) => write!(f, ".{name}")?,
+            match *step {
+                Step::Field(length) => {
+                    let name = names.split_off(..length).unwrap_or_default();
+                    let dot = if at == 0 { "" } else { "." };
+                    write!(f, "{dot}{}", String::from_utf8_lossy(name))?;
+                }
                 Step::Index(index) => write!(f, "[{index}]")?,
             }
         }

@@ -4,27 +4,54 @@ const DAY: i64 = 86_400;
 /// The first second of the year 1 and the last one of 9999, since the Unix epoch.
 const SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
 const MAX_DURATION: i64 = 315_576_000_000;
+/// The length of the longest timestamp.
+const TIMESTAMP_BYTES: usize = 30;
 
 /// `2026-01-31T12:00:00.5Z`, with three, six or nine digits of a second if it has a fraction.
 pub(crate) fn timestamp(seconds: i64, nanoseconds: i64) -> Option<String> {
-    let (date, time) = (date(seconds.div_euclid(DAY))?, seconds.rem_euclid(DAY));
-    Some(format!("{date}T{}Z", time_of_day(time, nanoseconds)?))
+    let mut text = date(seconds.div_euclid(DAY))?;
+    text.push('T');
+    push_time_of_day(&mut text, seconds.rem_euclid(DAY), nanoseconds)?;
+    text.push('Z');
+    Some(text)
 }
 
 /// `2026-01-31` for days since 1970, in the years 1 to 9999.
 pub(crate) fn date(days: i64) -> Option<String> {
     SECONDS.contains(&days.checked_mul(DAY)?).then(|| {
         let (year, month, day) = calendar::date(days);
-        format!("{year:04}-{month:02}-{day:02}")
+        let mut text = String::with_capacity(TIMESTAMP_BYTES);
+        push_digits::<4>(&mut text, "", year);
+        push_digits::<2>(&mut text, "-", month);
+        push_digits::<2>(&mut text, "-", day);
+        text
     })
 }
 
 /// `12:00:00.500` for the time since midnight.
 pub(crate) fn time_of_day(seconds: i64, nanoseconds: i64) -> Option<String> {
+    let mut text = String::with_capacity(TIMESTAMP_BYTES);
+    push_time_of_day(&mut text, seconds, nanoseconds).map(|()| text)
+}
+
+fn push_time_of_day(text: &mut String, seconds: i64, nanoseconds: i64) -> Option<()> {
     ((0..DAY).contains(&seconds) && (0..1_000_000_000).contains(&nanoseconds)).then(|| {
-        let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-        format!("{hour:02}:{minute:02}:{second:02}{}", fraction(nanoseconds))
+        push_digits::<2>(text, "", seconds / 3600);
+        push_digits::<2>(text, ":", seconds / 60 % 60);
+        push_digits::<2>(text, ":", seconds % 60);
+        push_fraction(text, nanoseconds);
     })
+}
+
+/// Appends a separator, and the last `N` digits of a number that is not negative.
+fn push_digits<const N: usize>(text: &mut String, separator: &str, mut number: i64) {
+    let mut digits = [b'0'; N];
+    for digit in digits.iter_mut().rev() {
+        *digit += (number % 10) as u8;
+        number /= 10;
+    }
+    text.push_str(separator);
+    text.extend(digits.map(char::from));
 }
 
 pub(crate) fn duration(seconds: i64, nanoseconds: i64) -> Option<String> {
@@ -33,15 +60,18 @@ pub(crate) fn duration(seconds: i64, nanoseconds: i64) -> Option<String> {
         return None;
     }
     let sign = if seconds < 0 || nanoseconds < 0 { "-" } else { "" };
-    Some(format!("{sign}{}{}s", seconds.abs(), fraction(nanoseconds.abs())))
+    let mut text = format!("{sign}{}", seconds.abs());
+    push_fraction(&mut text, nanoseconds.abs());
+    text.push('s');
+    Some(text)
 }
 
-fn fraction(nanoseconds: i64) -> String {
+fn push_fraction(text: &mut String, nanoseconds: i64) {
     match nanoseconds {
-        0 => String::new(),
-        n if n % 1_000_000 == 0 => format!(".{:03}", n / 1_000_000),
-        n if n % 1_000 == 0 => format!(".{:06}", n / 1_000),
-        n => format!(".{n:09}"),
+        0 => {}
+        n if n % 1_000_000 == 0 => push_digits::<3>(text, ".", n / 1_000_000),
+        n if n % 1_000 == 0 => push_digits::<6>(text, ".", n / 1_000),
+        n => push_digits::<9>(text, ".", n),
     }
 }
 
@@ -87,11 +117,16 @@ pub(crate) fn groups<const N: usize>(
     separator: char,
     widths: [usize; N],
 ) -> Option<[i64; N]> {
-    let (mut parts, mut numbers) = (text.split(separator), [0; N]);
-    for (number, width) in numbers.iter_mut().zip(widths) {
-        *number = digits(parts.next().filter(|part| part.len() == width)?)?;
+    let (mut rest, mut numbers) = (text, [0; N]);
+    for (at, width) in widths.into_iter().enumerate() {
+        if at > 0 {
+            rest = rest.strip_prefix(separator)?;
+        }
+        let (group, after) = rest.split_at_checked(width)?;
+        numbers[at] = digits(group)?;
+        rest = after;
     }
-    parts.next().is_none().then_some(numbers)
+    rest.is_empty().then_some(numbers)
 }
 
 pub(crate) fn read_duration(text: &str) -> Option<(i64, i64)> {
@@ -107,7 +142,7 @@ fn read_fraction(text: &str) -> Option<i64> {
     match text.strip_prefix('.') {
         None => text.is_empty().then_some(0),
         Some(fraction) if fraction.len() > 9 => None,
-        Some(fraction) => digits(&format!("{fraction:0<9}")).filter(|_| !fraction.is_empty()),
+        Some(fraction) => Some(digits(fraction)? * 10_i64.pow(9 - fraction.len() as u32)),
     }
 }
 

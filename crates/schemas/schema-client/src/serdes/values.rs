@@ -16,7 +16,7 @@ pub(super) fn write<T: ::serde::Serialize + ?Sized>(
     out: &mut Vec<u8>,
 ) -> Result<(), SerdeError> {
     let datum = Datum::of(value).map_err(invalid)?;
-    if datum == Datum::Null {
+    if datum.is_null() {
         return Err(invalid("the value serializes as a null"));
     }
     let start = out.len();
@@ -37,7 +37,7 @@ pub(super) fn write<T: ::serde::Serialize + ?Sized>(
         Language::Json(schema) => {
             let json = serde_json::to_string(value).map_err(invalid)?;
             schema.check_record(&json).map_err(invalid)?;
-            out.extend(crate::compact(&json).as_bytes());
+            schema::json::compact_into(&json, out);
         }
         Language::Protobuf(schema) => {
             let (name, indexes) = named_message(schema, message).map_err(invalid)?;

@@ -79,6 +79,11 @@ impl<'a> Input<'a> {
 
     #[inline]
     pub fn long(&mut self) -> Result<i64, Malformed> {
+        // Most lengths, indexes and counts take one byte.
+        if let [byte @ 0..0x80, rest @ ..] = self.rest {
+            self.rest = rest;
+            return Ok(i64::from(byte >> 1) ^ -i64::from(byte & 1));
+        }
         let mut value = 0_u64;
         for (index, byte) in self.rest.iter().enumerate() {
             if index == 9 && *byte > 1 {

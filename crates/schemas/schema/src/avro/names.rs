@@ -45,6 +45,15 @@ impl Name {
         }
     }
 
+    /// Whether this is its [full](Self::full) name.
+    pub(super) fn is(&self, full: &str) -> bool {
+        let name = match &self.namespace {
+            Some(namespace) => full.strip_prefix(namespace).and_then(|it| it.strip_prefix('.')),
+            None => Some(full),
+        };
+        name == Some(self.name.as_str())
+    }
+
     /// The shortest text that means this name inside a namespace.
     pub(super) fn qualified(&self, inside: Option<&str>) -> String {
         let in_place = self.namespace.is_some() && self.namespace.as_deref() == inside;

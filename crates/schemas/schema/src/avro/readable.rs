@@ -140,7 +140,7 @@ impl Meaning {
     }
 
     /// The bytes for JSON; `size` is that of a fixed. `None` if it is not a value of the type.
-    pub(super) fn bytes_from_datum(self, datum: &Datum, size: usize) -> Option<Vec<u8>> {
+    pub(super) fn bytes_from_datum(self, datum: &Datum<'_>, size: usize) -> Option<Vec<u8>> {
         match self {
             Meaning::Decimal { precision, scale } => {
                 let decimal = Decimal::from_datum(datum)?.with_scale(scale)?;

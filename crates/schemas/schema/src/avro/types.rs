@@ -177,6 +177,11 @@ impl Kind {
         }
     }
 
+    /// Whether this is its [`branch_name`](Self::branch_name).
+    pub(crate) fn is_branch(&self, name: &str) -> bool {
+        self.named().map_or_else(|| self.word() == name, |named| named.name.is(name))
+    }
+
     /// The name that identifies a union branch, and its tag in Avro's JSON.
     pub(crate) fn branch_name(&self) -> String {
         self.named().map_or_else(|| self.word().to_owned(), |named| named.name.full())

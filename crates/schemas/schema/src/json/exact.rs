@@ -46,6 +46,10 @@ impl Number {
         if let (Number::Int(one), Number::Int(other)) = (self, other) {
             return one.cmp(other);
         }
+        // Rounding never reverses an order.
+        if let Some(order) = self.as_f64().partial_cmp(&other.as_f64()).filter(|it| it.is_ne()) {
+            return order;
+        }
         let (one, other) = (Exact::of(self), Exact::of(other));
         let size = |it: &Exact| (!it.digits.is_empty(), it.exponent);
         let by_size = size(&one).cmp(&size(&other)).then_with(|| one.digits.cmp(&other.digits));
@@ -69,6 +73,9 @@ impl Number {
 
     /// Whether this number is an integer multiple of `other`.
     pub fn is_multiple_of(&self, other: &Number) -> bool {
+        if let (Number::Int(value), Number::Int(divisor @ 1..)) = (self, other) {
+            return value % divisor == 0;
+        }
         let (value, divisor) = (Exact::of(self), Exact::of(other));
         let zeros = value.unit().checked_sub(divisor.unit()).and_then(|it| u64::try_from(it).ok());
         let (Some(zeros), Ok(divisor)) = (zeros, divisor.digits.parse::<BigUint>()) else {

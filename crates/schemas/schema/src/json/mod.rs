@@ -1,20 +1,37 @@
-//! JSON that keeps the order of fields and the source offset of every value.
+//! JSON, in three forms that one parser reads.
+//!
+//! | Form | For | Cost |
+//! |---|---|---|
+//! | [`Reader`] | Records, in the order of their text | No allocation |
+//! | [`View`] | Records whose values are looked at again, as by `anyOf` or an Avro union | An allocation for each container and fraction |
+//! | [`Json`] | Schemas: it is owned, and has the offset of each value | An allocation for each value |
 //!
 //! The registry stores schemas as Java's Jackson prints them, so numbers and strings are written
 //! exactly as it does.
 
 mod exact;
 mod fingerprint;
+mod members;
 mod number;
 mod read;
+mod reader;
+mod strings;
+mod syntax;
+mod view;
 mod write;
 
 use indexmap::IndexMap;
 
 pub(crate) use fingerprint::{fingerprint, json_fingerprint, object_fingerprint};
+pub use members::Members;
 pub use number::Number;
-pub use read::{Dialect, read, read_at_most};
-pub use write::{write_f32, write_f64, write_text};
+pub(crate) use read::{Build, whole};
+pub use read::{Dialect, read, read_at_most, view_at_most};
+pub use reader::{Kind, Reader};
+pub use strings::{compact_into, is_plain, utf8};
+pub use syntax::Syntax;
+pub use view::View;
+pub use write::{write_f32, write_f64, write_i64, write_text};
 
 /// A JSON value and its offset in the source.
 #[derive(Clone, Debug)]

@@ -1,9 +1,7 @@
 //! Numbers as Java keeps them: integers exactly, others as 64-bit floats or as decimals.
 
-use std::fmt::Write;
-
 use super::read::Dialect;
-use super::write::write_f64;
+use super::write::{write_f64, write_i64};
 
 /// A JSON number.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,7 +19,7 @@ pub enum Number {
 impl Number {
     /// Parses a JSON number; `None` if its exponent is beyond 32 bits.
     pub(super) fn of(text: &str, dialect: Dialect) -> Option<Self> {
-        if !text.contains(['.', 'e', 'E']) {
+        if !text.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E')) {
             return Some(text.parse().map_or_else(|_| Number::Big(text.into()), Number::Int));
         }
         match dialect {
@@ -30,6 +28,7 @@ impl Number {
                 Some(Number::Float(text.parse().unwrap_or(f64::NAN)))
             }
             Dialect::Verbatim => Some(Number::Decimal(text.into())),
+            Dialect::Plain if is_java_notation(text) => Some(Number::Decimal(text.into())),
             Dialect::Plain => Some(Number::Decimal(Decimal::of(text)?.to_string().into())),
         }
     }
@@ -52,14 +51,19 @@ impl Number {
 
     pub(super) fn write(&self, out: &mut String) {
         match self {
-            Number::Int(value) => {
-                // Writing to a string cannot fail.
-                let _ = write!(out, "{value}");
-            }
+            Number::Int(value) => write_i64(out, *value),
             Number::Big(digits) | Number::Decimal(digits) => out.push_str(digits),
             Number::Float(value) => write_f64(out, *value),
         }
     }
+}
+
+/// Whether `BigDecimal` surely prints a fraction as it is. It gives a tiny one an exponent, and a zero
+/// no sign.
+fn is_java_notation(text: &str) -> bool {
+    !text.starts_with("0.000000")
+        && !text.starts_with("-0.0")
+        && !text.bytes().any(|byte| matches!(byte, b'e' | b'E'))
 }
 
 impl std::fmt::Display for Number {
@@ -140,6 +144,7 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(Decimal::of(text).expect(text).to_string(), expected, "{text}");
+            assert_eq!(Number::of(text, Dialect::Plain), Some(Number::Decimal(expected.into())));
         }
     }
 

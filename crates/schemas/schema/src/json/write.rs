@@ -3,7 +3,7 @@
 
 use std::fmt::{self, Write};
 
-use super::{Json, Value};
+use super::{Json, Value, is_plain};
 
 impl fmt::Display for Json {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -22,37 +22,47 @@ impl Json {
             Value::Number(number) => number.write(out),
             Value::Text(text) => write_text(out, text),
             Value::Array(values) => {
-                out.push('[');
-                for (at, value) in values.iter().enumerate() {
-                    if at > 0 {
-                        out.push(',');
-                    }
-                    value.write(out);
-                }
-                out.push(']');
+                write_list(out, ['[', ']'], values.iter().map(|it| (None, it)), Json::write);
             }
             Value::Object(object) => {
-                out.push('{');
-                for (at, (name, value)) in object.iter().enumerate() {
-                    if at > 0 {
-                        out.push(',');
-                    }
-                    write_text(out, name);
-                    out.push(':');
-                    value.write(out);
-                }
-                out.push('}');
+                let members = object.iter().map(|(name, it)| (Some(name.as_str()), it));
+                write_list(out, ['{', '}'], members, Json::write);
             }
         }
     }
 }
 
+/// Appends an array, or with names an object.
+pub(super) fn write_list<'v, V: 'v>(
+    out: &mut String,
+    [opener, closer]: [char; 2],
+    items: impl Iterator<Item = (Option<&'v str>, &'v V)>,
+    write: fn(&V, &mut String),
+) {
+    out.push(opener);
+    for (at, (name, value)) in items.enumerate() {
+        if at > 0 {
+            out.push(',');
+        }
+        if let Some(name) = name {
+            write_text(out, name);
+            out.push(':');
+        }
+        write(value, out);
+    }
+    out.push(closer);
+}
+
+/// Appends an integer.
+#[inline]
+pub fn write_i64(out: &mut String, value: i64) {
+    out.push_str(value.format_into(&mut core::fmt::NumBuffer::new()));
+}
+
 /// Appends a string in quotes.
 pub fn write_text(out: &mut String, text: &str) {
     out.push('"');
-    // Scanning all bytes without an early exit is many times faster than byte by byte.
-    let is_special = |byte: u8| byte < 32 || byte == b'"' || byte == b'\\';
-    if !text.bytes().fold(false, |found, byte| found | is_special(byte)) {
+    if is_plain(text) {
         out.push_str(text);
         out.push('"');
         return;
@@ -84,6 +94,11 @@ pub fn write_text(out: &mut String, text: &str) {
 
 /// Appends a float as Java's `Double.toString` prints it; NaN and infinities are quoted.
 pub fn write_f64(out: &mut String, value: f64) {
+    // In this range, Java's notation is Rust's.
+    if value == 0.0 || (1e-3..1e7).contains(&value.abs()) {
+        _ = write!(out, "{value:?}");
+        return;
+    }
     let shortest = format!("{value:e}");
     // Java prints two digits at least, and chooses the best two where one would do.
     let two = format!("{value:.1e}");
@@ -93,6 +108,10 @@ pub fn write_f64(out: &mut String, value: f64) {
 
 /// Appends a float as Java's `Float.toString` prints it.
 pub fn write_f32(out: &mut String, value: f32) {
+    if value == 0.0 || (1e-3..1e7).contains(&value.abs()) {
+        _ = write!(out, "{value:?}");
+        return;
+    }
     let shortest = format!("{value:e}");
     let two = format!("{value:.1e}");
     let best = if shortest.len() < two.len() && two.parse() == Ok(value) { two } else { shortest };
@@ -128,4 +147,23 @@ fn write_float(out: &mut String, value: f64, scientific: &str) {
         }
         _ => write!(out, "{first}.{}E{exponent}", or_zero(rest)),
     };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn common_floats_are_written_by_the_general_rule() {
+        let edges = [0.0, -0.0, 1e-3, 0.002, 0.1, 1.0, 5e6, 9_999_999.5];
+        let others = (1..3_000).map(|it| f64::from(it).powf(2.7) / -997.0);
+        for value in edges.into_iter().chain(others) {
+            let (mut found, mut expected) = (String::new(), String::new());
+            write_f64(&mut found, value);
+            write_float(&mut expected, value, &format!("{value:e}"));
+            write_f32(&mut found, value as f32);
+            write_float(&mut expected, value, &format!("{:e}", value as f32));
+            assert_eq!(found, expected);
+        }
+    }
 }

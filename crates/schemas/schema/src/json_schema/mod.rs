@@ -13,7 +13,7 @@ mod shape;
 mod uri;
 mod validate;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use sorting::SharedSort as _;
 
@@ -34,6 +34,8 @@ pub struct Schema {
     shapes: Shapes,
     top: ShapeId,
     canonical: String,
+    /// Made for the first record, since a registry parses schemas without checking any.
+    compiled: Arc<OnceLock<Result<validate::Compiled, Error>>>,
 }
 
 impl Schema {
@@ -51,7 +53,13 @@ impl Schema {
         let canonical = json.to_string();
         let documents = Documents::new(json, references)?;
         let (shapes, top) = load::load(text, &documents, checks)?;
-        Ok(Schema { documents: Arc::new(documents), shapes, top, canonical })
+        Ok(Schema {
+            documents: Arc::new(documents),
+            shapes,
+            top,
+            canonical,
+            compiled: Arc::default(),
+        })
     }
 
     /// The text that a registry stores and returns.

@@ -9,7 +9,7 @@ use crate::json::Json;
 #[derive(Clone, Debug)]
 pub struct Part<'a> {
     schema: &'a Schema,
-    pub(super) found: Found<'a>,
+    found: Found<'a>,
 }
 
 impl Schema {

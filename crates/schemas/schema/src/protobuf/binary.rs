@@ -32,6 +32,7 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
+    #[inline]
     pub fn new(message: &'a [u8]) -> Self {
         Fields { rest: message }
     }
@@ -42,6 +43,7 @@ impl<'a> Fields<'a> {
         Some(*bytes)
     }
 
+    #[inline]
     fn field(&mut self) -> Option<(u32, Raw<'a>)> {
         let key = number(&mut self.rest)?;
         let field = u32::try_from(key >> 3).ok().filter(|&field| field > 0)?;
@@ -67,6 +69,7 @@ impl<'a> Fields<'a> {
         }
     }
 
+    #[inline]
     fn value(&mut self, key: u64) -> Option<Raw<'a>> {
         Some(match key & 7 {
             0 => Raw::Number(number(&mut self.rest)?),
@@ -87,6 +90,7 @@ impl<'a> Fields<'a> {
 impl<'a> Iterator for Fields<'a> {
     type Item = Option<(u32, Raw<'a>)>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.rest.is_empty() {
             return None;
@@ -100,6 +104,7 @@ impl<'a> Iterator for Fields<'a> {
 }
 
 /// Reads a varint of at most 64 bits.
+#[inline]
 pub fn number(bytes: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..70).step_by(7) {
@@ -118,6 +123,7 @@ pub fn number(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 /// Appends a varint.
+#[inline]
 pub fn write_number(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
@@ -127,6 +133,7 @@ pub fn write_number(out: &mut Vec<u8>, mut number: u64) {
 }
 
 /// Appends the key of a field, which precedes its value.
+#[inline]
 pub fn write_key(out: &mut Vec<u8>, field: u32, of: WireType) {
     write_number(out, u64::from(field) << 3 | of as u64);
 }

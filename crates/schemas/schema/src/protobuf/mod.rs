@@ -16,6 +16,8 @@ mod tags;
 mod types;
 mod well_known;
 
+use std::sync::Arc;
+
 use crate::limits::{MAX_SCHEMA_BYTES, check_references};
 use crate::{Checks, Error, ReferencedSchema, base64};
 
@@ -29,6 +31,7 @@ pub struct Schema {
     file: File,
     names: Names,
     canonical: String,
+    layouts: Arc<records::Known>,
 }
 
 impl Schema {
@@ -51,7 +54,7 @@ impl Schema {
             names::check(text, &file, &names)?;
         }
         let canonical = print::print(&file);
-        Ok(Schema { file, names, canonical })
+        Ok(Schema { file, names, canonical, layouts: Arc::default() })
     }
 
     /// The text that a registry stores and returns.
@@ -70,7 +73,7 @@ impl Schema {
         let mut names = self.names.clone();
         names.add(&file, None);
         let canonical = print::print(&file);
-        Ok(Schema { file, names, canonical })
+        Ok(Schema { file, names, canonical, layouts: Arc::default() })
     }
 
     /// The full name of the message at a path of message indexes, such as `[0, 1]` for the second

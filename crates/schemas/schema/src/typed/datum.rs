@@ -3,26 +3,24 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use indexmap::IndexMap;
-
-use crate::json::{self, Dialect, Json, Number, Value};
+use crate::json::{self, Build, Dialect, Json, Members, Number, Value, View};
 use crate::limits::MAX_RECORD_BYTES;
 use crate::{Error, base64};
 
-pub(crate) type Fields = IndexMap<String, Datum>;
+pub(crate) type Fields<'a> = Members<'a, Datum<'a>>;
 
-/// A value that a schema is to encode, from a Rust value or from JSON.
+/// A value that a schema is to encode, from a Rust value or from JSON, whose strings it borrows.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Datum {
+pub enum Datum<'a> {
     Null,
     Bool(bool),
     Number(Number),
-    Text(String),
+    Text(Cow<'a, str>),
     /// A variant without data.
     Symbol(&'static str),
     Bytes(Vec<u8>),
-    Array(Vec<Datum>),
-    Object(Box<Fields>, Origin),
+    Array(Vec<Datum<'a>>),
+    Object(Members<'a, Datum<'a>>, Origin),
 }
 
 /// What an object was in Rust, which chooses the branch of a union.
@@ -34,10 +32,28 @@ pub enum Origin {
     Variant,
 }
 
-impl Datum {
-    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
-        let what = "bytes of a record as JSON";
-        json::read_at_most(text, Dialect::Verbatim, MAX_RECORD_BYTES, what).map(Self::from)
+impl<'a> Datum<'a> {
+    pub(crate) fn parse(text: &'a str) -> Result<Self, Error> {
+        json::whole(text, Dialect::Verbatim, MAX_RECORD_BYTES, "bytes of a record as JSON")
+    }
+
+    pub(crate) fn into_owned(self) -> Datum<'static> {
+        match self {
+            Self::Null => Datum::Null,
+            Self::Bool(value) => Datum::Bool(value),
+            Self::Number(number) => Datum::Number(number),
+            Self::Text(text) => Datum::Text(Cow::Owned(text.into_owned())),
+            Self::Symbol(name) => Datum::Symbol(name),
+            Self::Bytes(bytes) => Datum::Bytes(bytes),
+            Self::Array(items) => Datum::Array(items.into_iter().map(Self::into_owned).collect()),
+            Self::Object(fields, origin) => {
+                Datum::Object(fields.into_owned(Self::into_owned), origin)
+            }
+        }
+    }
+
+    pub fn is_null(&self) -> bool {
+        matches!(self, Self::Null)
     }
 
     /// Whether it contains no NaN and no infinity, which JSON cannot express.
@@ -77,12 +93,12 @@ impl Datum {
         }
     }
 
-    pub(crate) fn as_object(&self) -> Option<&Fields> {
+    pub(crate) fn as_object(&self) -> Option<&Fields<'a>> {
         if let Self::Object(fields, _) = self { Some(fields) } else { None }
     }
 
-    pub(crate) fn as_variant(&self) -> Option<(&String, &Self)> {
-        if let Self::Object(fields, Origin::Variant) = self { fields.first() } else { None }
+    pub(crate) fn as_variant(&self) -> Option<(&str, &Self)> {
+        if let Self::Object(fields, Origin::Variant) = self { fields.iter().next() } else { None }
     }
 
     pub(crate) fn as_number(&self) -> Option<&Number> {
@@ -110,46 +126,71 @@ impl Datum {
         }
     }
 
-    fn to_json(&self) -> Json {
-        Json::from(match self {
-            Self::Null => Value::Null,
-            Self::Bool(value) => Value::Bool(*value),
-            Self::Number(number) => Value::Number(number.clone()),
-            Self::Text(text) => Value::Text(text.clone()),
-            Self::Symbol(name) => Value::Text((*name).to_owned()),
-            Self::Bytes(bytes) => Value::Text(base64::encode(bytes)),
-            Self::Array(items) => Value::Array(items.iter().map(Self::to_json).collect()),
-            Self::Object(fields, _) => {
-                let fields = fields.iter().map(|(name, value)| (name.clone(), value.to_json()));
-                Value::Object(Box::new(fields.collect()))
-            }
-        })
+    fn to_view(&self) -> View<'_> {
+        match self {
+            Self::Null => View::Null,
+            Self::Bool(value) => View::Bool(*value),
+            Self::Number(number) => View::Number(number.clone()),
+            Self::Text(text) => View::Text(Cow::Borrowed(text)),
+            Self::Symbol(name) => View::Text(Cow::Borrowed(name)),
+            Self::Bytes(bytes) => View::Text(base64::encode(bytes).into()),
+            Self::Array(items) => View::Array(items.iter().map(Self::to_view).collect()),
+            Self::Object(fields, _) => View::Object(
+                fields.iter().map(|(name, value)| (name.into(), value.to_view())).collect(),
+            ),
+        }
     }
 }
 
-impl From<Json> for Datum {
-    fn from(json: Json) -> Self {
-        match json.value {
+impl<'a> Build<'a> for Datum<'a> {
+    fn null() -> Self {
+        Self::Null
+    }
+
+    fn boolean(value: bool) -> Self {
+        Self::Bool(value)
+    }
+
+    fn number(number: Number) -> Self {
+        Self::Number(number)
+    }
+
+    fn text(text: Cow<'a, str>) -> Self {
+        Self::Text(text)
+    }
+
+    fn array(items: Vec<Self>) -> Self {
+        Self::Array(items)
+    }
+
+    fn object(members: Fields<'a>) -> Self {
+        Self::Object(members, Origin::Map)
+    }
+}
+
+impl<'a> From<&'a Json> for Datum<'a> {
+    fn from(json: &'a Json) -> Self {
+        match &json.value {
             Value::Null => Self::Null,
-            Value::Bool(value) => Self::Bool(value),
-            Value::Number(number) => Self::Number(number),
-            Value::Text(text) => Self::Text(text),
-            Value::Array(items) => Self::Array(items.into_iter().map(Self::from).collect()),
+            Value::Bool(value) => Self::Bool(*value),
+            Value::Number(number) => Self::Number(number.clone()),
+            Value::Text(text) => Self::Text(Cow::Borrowed(text)),
+            Value::Array(items) => Self::Array(items.iter().map(Self::from).collect()),
             Value::Object(fields) => {
-                fields.into_iter().map(|(name, it)| (name, it.into())).collect()
+                fields.iter().map(|(name, it)| (name.as_str().into(), Self::from(it))).collect()
             }
         }
     }
 }
 
-impl FromIterator<(String, Self)> for Datum {
-    fn from_iter<I: IntoIterator<Item = (String, Self)>>(fields: I) -> Self {
-        Self::Object(Box::new(fields.into_iter().collect()), Origin::Map)
+impl<'a> FromIterator<(Cow<'a, str>, Self)> for Datum<'a> {
+    fn from_iter<I: IntoIterator<Item = (Cow<'a, str>, Self)>>(fields: I) -> Self {
+        Self::Object(fields.into_iter().collect(), Origin::Map)
     }
 }
 
-impl fmt::Display for Datum {
+impl fmt::Display for Datum<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.to_json().fmt(f)
+        self.to_view().fmt(f)
     }
 }

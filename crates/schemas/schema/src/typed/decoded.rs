@@ -61,22 +61,24 @@ impl Decoded {
     }
 
     /// Converts the readable form of a logical or well-known type. `proto_name` maps its keys.
-    pub(crate) fn of(datum: Datum, proto_name: fn(&str) -> Option<String>) -> Self {
-        let field = |(key, value): (String, Datum)| DecodedField {
-            proto_name: proto_name(&key),
-            ..DecodedField::new(&key, Self::of(value, proto_name))
+    pub(crate) fn of(datum: Datum<'_>, proto_name: fn(&str) -> Option<String>) -> Self {
+        let field = |key: &str, value: Datum<'_>| DecodedField {
+            proto_name: proto_name(key),
+            ..DecodedField::new(key, Self::of(value, proto_name))
         };
         match datum {
             Datum::Null => Self::Null,
             Datum::Bool(value) => Self::Bool(value),
             Datum::Number(number) => Self::Decimal(number.to_string()),
-            Datum::Text(text) => Self::Text(text),
+            Datum::Text(text) => Self::Text(text.into_owned()),
             Datum::Symbol(name) => Self::Text(name.to_owned()),
             Datum::Bytes(bytes) => Self::Bytes(bytes),
             Datum::Array(items) => {
                 Self::Array(items.into_iter().map(|it| Self::of(it, proto_name)).collect())
             }
-            Datum::Object(fields, _) => Self::Object(fields.into_iter().map(field).collect()),
+            Datum::Object(fields, _) => {
+                Self::Object(fields.into_iter().map(|(key, value)| field(&key, value)).collect())
+            }
         }
     }
 
@@ -107,7 +109,7 @@ impl Decoded {
     }
 
     /// The value as readable JSON has it. An ambiguous branch keeps its name.
-    pub(super) fn into_datum(self) -> Datum {
+    pub(super) fn into_datum(self) -> Datum<'static> {
         match self {
             Self::Null => Datum::Null,
             Self::Bool(value) => Datum::Bool(value),
@@ -115,14 +117,14 @@ impl Decoded {
             Self::Float(value) => Datum::Number(Number::Float(widen(value))),
             Self::Double(value) => Datum::Number(Number::Float(value)),
             Self::Decimal(digits) => Datum::Number(Number::Decimal(digits.into())),
-            Self::Text(text) => Datum::Text(text),
+            Self::Text(text) => Datum::Text(text.into()),
             Self::Bytes(bytes) => Datum::Bytes(bytes),
             Self::Array(items) => Datum::Array(items.into_iter().map(Self::into_datum).collect()),
             Self::Object(fields) => {
-                fields.into_iter().map(|it| (it.key, it.value.into_datum())).collect()
+                fields.into_iter().map(|it| (it.key.into(), it.value.into_datum())).collect()
             }
             Self::Branch(it) if it.is_ambiguous => {
-                Datum::from_iter([(it.full_name, it.value.into_datum())])
+                Datum::from_iter([(it.full_name.into(), it.value.into_datum())])
             }
             Self::Branch(_) | Self::Either(_) => self.form(|_| false).into_datum(),
         }

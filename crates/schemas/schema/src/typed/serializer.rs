@@ -2,11 +2,13 @@
 
 use serde::ser::{self, Serialize};
 
-use super::{Datum, Fields, JSON_TEXT, Origin, invalid, widen};
+use super::{JSON_TEXT, Origin, invalid, widen};
 use crate::Error;
 use crate::json::Number;
 
 type Name = &'static str;
+type Datum = super::Datum<'static>;
+type Fields = super::Fields<'static>;
 type Result<T = Datum> = std::result::Result<T, Error>;
 
 impl Datum {
@@ -17,7 +19,7 @@ impl Datum {
 
     fn in_variant(self, variant: Option<Name>) -> Self {
         let Some(name) = variant else { return self };
-        Self::Object(Box::new(Fields::from([(name.to_owned(), self)])), Origin::Variant)
+        Self::Object(Fields::from_iter([(name.into(), self)]), Origin::Variant)
     }
 }
 
@@ -61,8 +63,8 @@ impl ser::Serializer for Serializer {
         serialize_u128(value: u128) => integer(value);
         serialize_f32(value: f32) => Datum::Number(Number::Float(widen(value)));
         serialize_f64(value: f64) => Datum::Number(Number::Float(value));
-        serialize_char(value: char) => Datum::Text(value.into());
-        serialize_str(value: &str) => Datum::Text(value.into());
+        serialize_char(value: char) => Datum::Text(value.to_string().into());
+        serialize_str(value: &str) => Datum::Text(value.to_owned().into());
         serialize_bytes(value: &[u8]) => Datum::Bytes(value.into());
         serialize_none() => Datum::Null;
         serialize_unit() => Datum::Null;
@@ -144,17 +146,17 @@ struct Object {
 
 impl Object {
     fn add(&mut self, name: Name, value: Datum) {
-        self.fields.insert(name.to_owned(), value);
+        self.fields.insert(name.into(), value);
     }
 
     fn finish(self) -> Result {
         if self.name.is_some_and(|name| name.starts_with(JSON_TEXT))
-            && let Some((_, Datum::Text(text))) = self.fields.first()
+            && let Some(Datum::Text(text)) = self.fields.values().next()
         {
-            return Datum::parse(text);
+            return super::Datum::parse(text).map(super::Datum::into_owned);
         }
         let origin = self.name.map_or(Origin::Map, Origin::Struct);
-        Ok(Datum::Object(Box::new(self.fields), origin).in_variant(self.variant))
+        Ok(Datum::Object(self.fields, origin).in_variant(self.variant))
     }
 }
 
@@ -190,7 +192,7 @@ impl ser::SerializeMap for Object {
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
         self.key = match Datum::of(key)? {
-            Datum::Text(text) => text,
+            Datum::Text(text) => text.into_owned(),
             Datum::Symbol(name) => name.to_owned(),
             key @ (Datum::Bool(_) | Datum::Number(_)) if key.is_finite() => key.to_string(),
             key => return Err(invalid(format!("the key of a map cannot be {}", key.kind()))),
@@ -199,7 +201,7 @@ impl ser::SerializeMap for Object {
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        self.fields.insert(std::mem::take(&mut self.key), Datum::of(value)?);
+        self.fields.insert(std::mem::take(&mut self.key).into(), Datum::of(value)?);
         Ok(())
     }
 

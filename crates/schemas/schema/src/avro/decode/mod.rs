@@ -2,19 +2,18 @@
 //! reader schema.
 
 mod defaults;
+mod skip;
 mod tree;
 mod typed;
 
 use std::collections::HashMap;
-
-use indexmap::IndexMap;
 
 use super::binary::{Input, Malformed};
 use super::compatibility::Comparison;
 use super::readable::Meaning;
 use super::{Enum, Field, Kind, Record, Schema, TypeId, Types};
 use crate::error::Path;
-use crate::json::{write_f32, write_f64, write_text};
+use crate::json::{Members, write_f32, write_f64, write_i64, write_text};
 use crate::limits::{MAX_RECORD_BYTES, MAX_RECORD_LEVELS};
 use crate::{Error, Style, base64};
 
@@ -45,7 +44,8 @@ impl Schema {
 
     fn translate(&self, reader: &Schema, record: &[u8], style: Style) -> Result<String, Error> {
         let mut translation = Translation::new(&self.types, &reader.types, record, style);
-        let mut out = String::new();
+        // Names and digits take a few times the room of the values.
+        let mut out = String::with_capacity(record.len().min(1 << 16) * 3);
         translation.value(self.top, reader.top, &mut out)?;
         translation.end().map(|()| out)
     }
@@ -57,12 +57,15 @@ struct Translation<'a> {
     bytes: Input<'a>,
     writer: &'a Types,
     reader: &'a Types,
-    comparison: Comparison<'a>,
+    /// Made when a writer's type is first compared with a reader's.
+    comparison: Option<Comparison<'a>>,
     /// Which branch of a reader's union takes a writer's type.
     branches: HashMap<(TypeId, TypeId), Option<usize>>,
     /// Defaults of the reader's fields as they are written, by the fields' addresses.
     defaults: HashMap<*const Field, String>,
     path: Path,
+    /// How many more values may be skipped. Those that take no bytes would have no other limit.
+    skips_left: usize,
 }
 
 impl<'a> Translation<'a> {
@@ -72,10 +75,11 @@ impl<'a> Translation<'a> {
             bytes: Input::new(record),
             writer,
             reader,
-            comparison: Comparison::new(reader, writer),
+            comparison: None,
             branches: HashMap::new(),
             defaults: HashMap::new(),
             path: Path::default(),
+            skips_left: record.len() + MAX_RECORD_BYTES / "null".len(),
         }
     }
 
@@ -103,32 +107,44 @@ impl<'a> Translation<'a> {
         take(&mut self.bytes).map_err(|error| self.error(error.to_string()))
     }
 
-    fn value(&mut self, writer: TypeId, reader: TypeId, out: &mut String) -> Result<(), Error> {
+    fn check_depth(&self) -> Result<(), Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
-            return Err(Error::TooLarge {
-                what: "levels of nesting in a record",
-                limit: MAX_RECORD_LEVELS,
-            });
+            let what = "levels of nesting in a record";
+            return Err(Error::TooLarge { what, limit: MAX_RECORD_LEVELS });
         }
+        Ok(())
+    }
+
+    fn value(&mut self, writer: TypeId, reader: TypeId, out: &mut String) -> Result<(), Error> {
+        self.check_depth()?;
         if out.len() > MAX_RECORD_BYTES {
-            let what = "bytes of a record as JSON";
-            return Err(Error::TooLarge { what, limit: MAX_RECORD_BYTES });
+            return Err(too_large());
         }
         let (written, read) = (&self.writer[writer].kind, &self.reader[reader].kind);
         match (written, read) {
             (Kind::Union(branches), _) => {
                 let index = self.take(|bytes| bytes.index(branches.len(), "union branches"))?;
-                let reader = if self.style == Style::Readable { branches[index] } else { reader };
-                self.value(branches[index], reader, out)
+                let branch = branches[index];
+                match self.style {
+                    Style::Readable => self.value(branch, branch, out),
+                    _ if std::ptr::eq(written, read) => self.tagged(branch, branch, out),
+                    _ => self.value(branch, reader, out),
+                }
             }
             (Kind::Int | Kind::Long | Kind::Bytes | Kind::Fixed(_), _)
                 if self.style == Style::Readable =>
             {
                 self.readable(writer, out)
             }
-            (_, Kind::Union(branches)) => self.branch(writer, reader, branches, out),
+            (_, Kind::Union(branches)) => {
+                let chosen = self.resolve(writer, reader, branches)?;
+                self.tagged(writer, branches[chosen], out)
+            }
             (Kind::Array(written), Kind::Array(read)) => self.array(*written, *read, out),
             (Kind::Map(written), Kind::Map(read)) => self.map(*written, *read, out),
+            (Kind::Record(written), Kind::Record(read)) if std::ptr::eq(written, read) => {
+                self.own_record(written, out)
+            }
             (Kind::Record(written), Kind::Record(read)) => self.record(written, read, out),
             (Kind::Enum(written), Kind::Enum(read)) => {
                 self.symbol(written, read).map(|symbol| write_text(out, symbol))
@@ -154,7 +170,7 @@ impl<'a> Translation<'a> {
                     self.take(if matches!(kind, Kind::Int) { Input::int } else { Input::long })?;
                 match meaning.and_then(|meaning| meaning.number_to_text(value)) {
                     Some(text) => write_text(out, &text),
-                    None => out.push_str(&value.to_string()),
+                    None => write_i64(out, value),
                 }
                 return Ok(());
             }
@@ -172,10 +188,8 @@ impl<'a> Translation<'a> {
             (Kind::Boolean, Kind::Boolean) => {
                 out.push_str(if self.take(Input::boolean)? { "true" } else { "false" });
             }
-            (Kind::Int, Kind::Int | Kind::Long) => {
-                out.push_str(&self.take(Input::int)?.to_string())
-            }
-            (Kind::Long, Kind::Long) => out.push_str(&self.take(Input::long)?.to_string()),
+            (Kind::Int, Kind::Int | Kind::Long) => write_i64(out, self.take(Input::int)?),
+            (Kind::Long, Kind::Long) => write_i64(out, self.take(Input::long)?),
             (Kind::Int | Kind::Long, Kind::Float | Kind::Double) => {
                 let value =
                     self.take(if matches!(written, Kind::Int) { Input::int } else { Input::long })?;
@@ -227,22 +241,19 @@ impl<'a> Translation<'a> {
         Ok(chosen)
     }
 
-    fn branch(
-        &mut self,
-        writer: TypeId,
-        reader: TypeId,
-        branches: &[TypeId],
-        out: &mut String,
-    ) -> Result<(), Error> {
-        let chosen = self.resolve(writer, reader, branches)?;
-        let kind = &self.reader[branches[chosen]].kind;
+    /// Writes a value as this branch of the reader's union.
+    fn tagged(&mut self, writer: TypeId, branch: TypeId, out: &mut String) -> Result<(), Error> {
+        let kind = &self.reader[branch].kind;
         if matches!(kind, Kind::Null) {
-            return self.value(writer, branches[chosen], out);
+            return self.value(writer, branch, out);
         }
         out.push('{');
-        write_text(out, &kind.branch_name());
+        match kind.named() {
+            Some(named) => write_text(out, &named.name.full()),
+            None => write_text(out, kind.word()),
+        }
         out.push(':');
-        self.value(writer, branches[chosen], out)?;
+        self.value(writer, branch, out)?;
         out.push('}');
         Ok(())
     }
@@ -254,8 +265,10 @@ impl<'a> Translation<'a> {
             let branch = &self.reader[branches[at]].kind;
             (branch.branch_name() != written.branch_name(), branch.word() != written.word())
         });
+        let comparison =
+            self.comparison.get_or_insert_with(|| Comparison::new(self.reader, self.writer));
         for at in candidates {
-            if self.comparison.reads(branches[at], writer)? {
+            if comparison.reads(branches[at], writer)? {
                 return Ok(Some(at));
             }
         }
@@ -265,7 +278,8 @@ impl<'a> Translation<'a> {
     fn symbol(&mut self, written: &'a Enum, read: &'a Enum) -> Result<&'a str, Error> {
         let index = self.take(|bytes| bytes.index(written.symbols.len(), "enum symbols"))?;
         let symbol = &written.symbols[index];
-        let known = read.positions.contains_key(symbol).then_some(symbol);
+        let is_known = std::ptr::eq(written, read) || read.positions.contains_key(symbol);
+        let known = is_known.then_some(symbol);
         let Some(symbol) = known.or(read.default.as_ref()) else {
             let name = read.name.full();
             return Err(self.error(format!("'{symbol}' is not a symbol of enum '{name}'")));
@@ -297,7 +311,7 @@ impl<'a> Translation<'a> {
     fn map(&mut self, written: TypeId, read: TypeId, out: &mut String) -> Result<(), Error> {
         out.push('{');
         let first = out.len();
-        let mut entries = IndexMap::new();
+        let mut entries = Members::default();
         let mut repeated = false;
         while let Some(count) = self.take(Input::block)? {
             for _ in 0..count {
@@ -311,13 +325,31 @@ impl<'a> Translation<'a> {
                 self.path.enter(key);
                 self.value(written, read, out)?;
                 self.path.leave();
-                repeated |= entries.insert(key, start..out.len()).is_some();
+                repeated |= entries.contains_key(key);
+                entries.insert(key.into(), start..out.len());
             }
         }
         if repeated {
-            let last: Vec<&str> = entries.into_values().map(|entry| &out[entry]).collect();
+            let last: Vec<&str> = entries.into_iter().map(|(_, entry)| &out[entry]).collect();
             let last = last.join(",");
             out.replace_range(first.., &last);
+        }
+        out.push('}');
+        Ok(())
+    }
+
+    /// A record that is read by the schema that wrote it.
+    fn own_record(&mut self, record: &Record, out: &mut String) -> Result<(), Error> {
+        out.push('{');
+        for (at, field) in record.fields.iter().enumerate() {
+            if at > 0 {
+                out.push(',');
+            }
+            write_text(out, &field.name);
+            out.push(':');
+            self.path.enter(&field.name);
+            self.value(field.kind, field.kind, out)?;
+            self.path.leave();
         }
         out.push('}');
         Ok(())
@@ -359,55 +391,10 @@ impl<'a> Translation<'a> {
         out.push('}');
         Ok(())
     }
+}
 
-    /// Skips a value that the reader schema lacks.
-    fn skip(&mut self, writer: TypeId) -> Result<(), Error> {
-        if self.path.depth() > MAX_RECORD_LEVELS {
-            return Err(Error::TooLarge {
-                what: "levels of nesting in a record",
-                limit: MAX_RECORD_LEVELS,
-            });
-        }
-        match &self.writer[writer].kind {
-            Kind::Null => {}
-            Kind::Boolean => drop(self.take(|bytes| bytes.fixed(1))?),
-            Kind::Int | Kind::Long | Kind::Enum(_) => drop(self.take(Input::long)?),
-            Kind::Float => drop(self.take(|bytes| bytes.fixed(4))?),
-            Kind::Double => drop(self.take(|bytes| bytes.fixed(8))?),
-            Kind::Bytes | Kind::String => drop(self.take(Input::bytes)?),
-            Kind::Fixed(fixed) => drop(self.take(|bytes| bytes.fixed(fixed.size))?),
-            Kind::Union(branches) => {
-                let index = self.take(|bytes| bytes.index(branches.len(), "union branches"))?;
-                self.skip(branches[index])?;
-            }
-            Kind::Record(record) => {
-                for field in &record.fields {
-                    self.path.enter(&field.name);
-                    self.skip(field.kind)?;
-                    self.path.leave();
-                }
-            }
-            Kind::Array(items) => self.skip_items(*items, false)?,
-            Kind::Map(values) => self.skip_items(*values, true)?,
-        }
-        Ok(())
-    }
-
-    fn skip_items(&mut self, items: TypeId, keys: bool) -> Result<(), Error> {
-        while let Some(count) = self.take(Input::block)? {
-            for at in 0..count {
-                let before = self.bytes.left();
-                if keys {
-                    self.take(Input::bytes)?;
-                }
-                self.path.enter_index(at);
-                self.skip(items)?;
-                self.path.leave();
-                self.take(|bytes| bytes.item_since(before))?;
-            }
-        }
-        Ok(())
-    }
+fn too_large() -> Error {
+    Error::TooLarge { what: "bytes of a record as JSON", limit: MAX_RECORD_BYTES }
 }
 
 /// Writes bytes as a string with one character per byte.

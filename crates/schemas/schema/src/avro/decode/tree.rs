@@ -123,7 +123,7 @@ impl Resolver<'_> {
         let bytes = match self.defaults.entry(std::ptr::from_ref(field)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => {
-                let default = self.input.default_of(field)?.clone();
+                let default = self.input.default_of(field)?;
                 let writer = Writer::new(self.input.reader, Form::Default);
                 unknown.insert(writer.finish(field.kind, &default.into())?)
             }

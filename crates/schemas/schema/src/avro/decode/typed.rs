@@ -137,7 +137,8 @@ impl Decoder<'_> {
         }
         let is_ambiguous = match value.untyped_text() {
             Some(text) => {
-                let copy = Writer::new(types, Form::Readable).finish(union, &Datum::Text(text));
+                let copy =
+                    Writer::new(types, Form::Readable).finish(union, &Datum::Text(text.into()));
                 copy.is_ok_and(|copy| Input::new(&copy).long() != Ok(at as i64))
             }
             None => others().any(|other| resembles(types, (kind, &value), other)),
@@ -195,7 +196,8 @@ impl Decoder<'_> {
     }
 
     fn default(&mut self, field: &Field) -> Result<Decoded, Error> {
-        let (types, default) = (self.input.reader, self.input.default_of(field)?.clone());
+        let types = self.input.reader;
+        let default = self.input.default_of(field)?;
         let bytes = Writer::new(types, Form::Default).finish(field.kind, &default.into())?;
         self.budget.spend(&self.input.path, bytes.len())?;
         let input = Translation::new(types, types, &bytes, Style::Standard);

@@ -19,15 +19,19 @@ impl Schema {
     /// left out.
     pub fn record_from_json(&self, text: &str, style: Style) -> Result<Vec<u8>, Error> {
         let form = if style == Style::Readable { Form::Readable } else { Form::Standard };
-        let writer =
-            Writer { steps_max: MAX_STEPS + 4 * text.len(), ..Writer::new(&self.types, form) };
-        writer.finish(self.top, &Datum::parse(text)?)
+        let datum = Datum::parse(text)?;
+        let mut writer = Writer::new(&self.types, form);
+        writer.steps_max = MAX_STEPS + 4 * text.len();
+        writer.out.reserve(text.len());
+        writer.finish(self.top, &datum)
     }
 
     /// The binary form of a Rust value. An ambiguous union branch is an error.
-    pub fn encode(&self, datum: &Datum) -> Result<Vec<u8>, Error> {
-        let writer = Writer::new(&self.types, Form::Readable);
-        Writer { is_typed: true, steps_max: MAX_RECORD_BYTES, ..writer }.finish(self.top, datum)
+    pub fn encode(&self, datum: &Datum<'_>) -> Result<Vec<u8>, Error> {
+        let mut writer = Writer::new(&self.types, Form::Readable);
+        writer.is_typed = true;
+        writer.steps_max = MAX_RECORD_BYTES;
+        writer.finish(self.top, datum)
     }
 }
 
@@ -58,7 +62,7 @@ impl<'a> Writer<'a> {
         Self { types, out, path, form, is_typed: false, steps: 0, steps_max: MAX_STEPS }
     }
 
-    pub(super) fn finish(mut self, id: TypeId, datum: &Datum) -> Result<Vec<u8>, Error> {
+    pub(super) fn finish(mut self, id: TypeId, datum: &Datum<'_>) -> Result<Vec<u8>, Error> {
         self.value(id, datum)?;
         Ok(self.out)
     }
@@ -67,7 +71,7 @@ impl<'a> Writer<'a> {
         Error::in_record(&self.path, what)
     }
 
-    fn mismatch(&self, expected: &str, found: &Datum) -> Error {
+    fn mismatch(&self, expected: &str, found: &Datum<'_>) -> Error {
         self.error(format!("expected {expected}, found {}", found.kind()))
     }
 
@@ -87,7 +91,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn value(&mut self, id: TypeId, datum: &Datum) -> Result<(), Error> {
+    fn value(&mut self, id: TypeId, datum: &Datum<'_>) -> Result<(), Error> {
         self.steps += 1;
         if self.steps > self.steps_max {
             return Err(Error::TooLarge { what: "steps for one record", limit: self.steps_max });
@@ -113,9 +117,9 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn primitive(&mut self, id: TypeId, datum: &Datum) -> Result<(), Error> {
+    fn primitive(&mut self, id: TypeId, datum: &Datum<'_>) -> Result<(), Error> {
         match &self.types[id].kind {
-            Kind::Null if *datum == Datum::Null => {}
+            Kind::Null if datum.is_null() => {}
             Kind::Null => return Err(self.mismatch("null", datum)),
             Kind::Boolean => {
                 let value = datum.as_bool().ok_or_else(|| self.mismatch("a boolean", datum))?;
@@ -169,7 +173,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn whole(&self, datum: &Datum, expected: &str) -> Result<i64, Error> {
+    fn whole(&self, datum: &Datum<'_>, expected: &str) -> Result<i64, Error> {
         match datum.as_number() {
             Some(Number::Int(value)) => Ok(*value),
             // Some languages write 1 as 1.0; up to 2^53 that is exact.
@@ -182,11 +186,12 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn float(&self, datum: &Datum) -> Result<f64, Error> {
+    fn float(&self, datum: &Datum<'_>) -> Result<f64, Error> {
         match (datum, datum.as_text()) {
             (Datum::Number(Number::Float(value)), _) => Ok(*value),
-            (Datum::Number(number), _) if number.as_f64().is_finite() => Ok(number.as_f64()),
-            (Datum::Number(_), _) => Err(self.error("the number is out of range for a double")),
+            (Datum::Number(number), _) => Some(number.as_f64())
+                .filter(|value| value.is_finite())
+                .ok_or_else(|| self.error("the number is out of range for a double")),
             (_, Some("NaN")) => Ok(f64::NAN),
             (_, Some("Infinity")) => Ok(f64::INFINITY),
             (_, Some("-Infinity")) => Ok(f64::NEG_INFINITY),
@@ -194,7 +199,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn bytes(&self, datum: &Datum) -> Result<Vec<u8>, Error> {
+    fn bytes(&self, datum: &Datum<'_>) -> Result<Vec<u8>, Error> {
         if self.is_typed
             && let Some(bytes) = datum.to_bytes()
         {
@@ -213,7 +218,7 @@ impl<'a> Writer<'a> {
         text.chars().map(byte).collect()
     }
 
-    fn symbol(&mut self, of: &Enum, datum: &Datum) -> Result<(), Error> {
+    fn symbol(&mut self, of: &Enum, datum: &Datum<'_>) -> Result<(), Error> {
         let text =
             datum.as_text().ok_or_else(|| self.mismatch("an enum symbol as a string", datum))?;
         let Some(&position) = of.positions.get(text) else {
@@ -224,7 +229,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn items(&mut self, items: TypeId, values: &[Datum]) -> Result<(), Error> {
+    fn items(&mut self, items: TypeId, values: &[Datum<'_>]) -> Result<(), Error> {
         if !values.is_empty() {
             self.length(values.len());
         }
@@ -237,12 +242,12 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn map(&mut self, values: TypeId, datum: &Datum) -> Result<(), Error> {
+    fn map(&mut self, values: TypeId, datum: &Datum<'_>) -> Result<(), Error> {
         let object = datum.as_object().ok_or_else(|| self.mismatch("an object", datum))?;
         if !object.is_empty() {
             self.length(object.len());
         }
-        for (key, value) in object {
+        for (key, value) in object.iter() {
             self.length(key.len());
             self.out.extend(key.as_bytes());
             self.path.enter(key);
@@ -253,12 +258,12 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn union(&mut self, branches: &[TypeId], datum: &Datum) -> Result<(), Error> {
+    fn union(&mut self, branches: &[TypeId], datum: &Datum<'_>) -> Result<(), Error> {
         let names = branches.iter().map(|branch| self.types[*branch].kind.branch_name());
         let tagged = datum.as_object().filter(|object| object.len() == 1);
-        let (name, value) = match (datum, tagged.and_then(|object| object.first())) {
+        let (name, value) = match (datum, tagged.and_then(|object| object.iter().next())) {
             (Datum::Null, _) => ("null", datum),
-            (_, Some((name, value))) => (name.as_str(), value),
+            (_, Some(member)) => member,
             _ => {
                 let names: Vec<_> = names.filter(|name| name != "null").collect();
                 let what = format!(
@@ -270,9 +275,9 @@ impl<'a> Writer<'a> {
                 return Err(self.error(what));
             }
         };
-        let names: Vec<_> = names.collect();
-        let Some(position) = names.iter().position(|candidate| candidate == name) else {
-            let names = names.join("', '");
+        let Some(position) = branches.iter().position(|id| self.types[*id].kind.is_branch(name))
+        else {
+            let names = names.collect::<Vec<_>>().join("', '");
             return Err(self.error(format!(
                 "'{name}' is not a branch of this union; expected one of '{names}'"
             )));
@@ -281,23 +286,31 @@ impl<'a> Writer<'a> {
         self.value(branches[position], value)
     }
 
-    fn record(&mut self, record: &Record, datum: &Datum) -> Result<(), Error> {
-        let name = record.name.full();
+    fn record(&mut self, record: &Record, datum: &Datum<'_>) -> Result<(), Error> {
         let Some(object) = datum.as_object() else {
-            return Err(self.mismatch(&format!("an object for record '{name}'"), datum));
+            let expected = format!("an object for record '{}'", record.name.full());
+            return Err(self.mismatch(&expected, datum));
         };
-        let unknown = object.keys().find(|field| !record.positions.contains_key(*field));
-        if let Some(unknown) = unknown.filter(|_| self.form != Form::Default) {
+        let is_unknown = |at: usize, name: &str| {
+            record.fields.get(at).is_none_or(|field| field.name != name)
+                && !record.positions.contains_key(name)
+        };
+        if self.form != Form::Default
+            && let Some((_, unknown)) =
+                object.keys().enumerate().find(|(at, name)| is_unknown(*at, name))
+        {
+            let name = record.name.full();
             return Err(self.error(format!("record '{name}' has no field '{unknown}'")));
         }
-        for field in &record.fields {
+        for (at, field) in record.fields.iter().enumerate() {
             let default = field.default.as_ref().filter(|_| self.form != Form::Standard);
             self.path.enter(&field.name);
-            match (object.get(&field.name), default) {
+            match (object.get_near(at, &field.name), default) {
                 (Some(value), _) => self.value(field.kind, value)?,
-                (None, Some(default)) => self.default(field.kind, &default.clone().into())?,
+                (None, Some(default)) => self.default(field.kind, &default.into())?,
                 (None, None) => {
                     self.path.leave();
+                    let name = record.name.full();
                     let what = format!("field '{}' of record '{name}' is missing", field.name);
                     return Err(self.error(what));
                 }

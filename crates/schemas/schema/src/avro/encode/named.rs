@@ -10,7 +10,7 @@ impl Writer<'_> {
     pub(super) fn named_branch(
         &mut self,
         branches: &[TypeId],
-        datum: &Datum,
+        datum: &Datum<'_>,
     ) -> Result<bool, Error> {
         let empty;
         let chosen = match (datum, datum.as_variant()) {
@@ -18,7 +18,7 @@ impl Writer<'_> {
             (Datum::Symbol(name), _) => {
                 empty = Datum::from_iter([]);
                 let at = self.position(branches, name);
-                at.filter(|at| self.has_fields(branches[*at], &Fields::new()))
+                at.filter(|at| self.has_fields(branches[*at], &Fields::default()))
                     .map(|at| (at, &empty))
             }
             (Datum::Object(fields, origin), _) => {
@@ -34,13 +34,13 @@ impl Writer<'_> {
     /// The branch with this full name, or the only one with this short name.
     fn position(&self, branches: &[TypeId], name: &str) -> Option<usize> {
         let kinds = || branches.iter().map(|id| &self.types[*id].kind);
-        kinds().position(|kind| kind.branch_name() == name).or_else(|| {
+        kinds().position(|kind| kind.is_branch(name)).or_else(|| {
             let mut found = kinds().enumerate().filter(|it| is_same_name(name, it.1.short_name()));
             found.next().filter(|_| found.next().is_none()).map(|(at, _)| at)
         })
     }
 
-    fn has_fields(&self, id: TypeId, fields: &Fields) -> bool {
+    fn has_fields(&self, id: TypeId, fields: &Fields<'_>) -> bool {
         matches!(&self.types[id].kind, Kind::Record(record)
             if record.fields.len() == fields.len()
                 && fields.keys().all(|name| record.positions.contains_key(name)))
@@ -51,8 +51,8 @@ impl Writer<'_> {
     fn record_branch(
         &mut self,
         branches: &[TypeId],
-        datum: &Datum,
-        fields: &Fields,
+        datum: &Datum<'_>,
+        fields: &Fields<'_>,
         origin: Origin,
     ) -> Result<Option<usize>, Error> {
         let is_record = |at: &usize| matches!(self.types[branches[*at]].kind, Kind::Record(_));

@@ -1,5 +1,7 @@
 //! What readable JSON leaves out or writes differently: union branches, defaults and logical types.
 
+use smallvec::SmallVec;
+
 use super::{Form, Writer};
 use crate::Error;
 use crate::avro::readable::Meaning;
@@ -10,7 +12,7 @@ use crate::typed::Datum;
 impl Writer<'_> {
     /// Writes a value of a logical type, and returns whether it did. The number behind a date or a
     /// time is accepted too, because values out of range are shown that way.
-    pub(super) fn logical(&mut self, id: TypeId, datum: &Datum) -> Result<bool, Error> {
+    pub(super) fn logical(&mut self, id: TypeId, datum: &Datum<'_>) -> Result<bool, Error> {
         let of = &self.types[id];
         let Some(meaning) = Meaning::of(of) else { return Ok(false) };
         let invalid = || {
@@ -41,7 +43,7 @@ impl Writer<'_> {
     }
 
     /// Writes the default of a field that the record leaves out.
-    pub(super) fn default(&mut self, id: TypeId, default: &Datum) -> Result<(), Error> {
+    pub(super) fn default(&mut self, id: TypeId, default: &Datum<'_>) -> Result<(), Error> {
         let form = std::mem::replace(&mut self.form, Form::Default);
         let written = self.value(id, default);
         self.form = form;
@@ -50,13 +52,13 @@ impl Writer<'_> {
 
     /// Writes a value with the branch that fits it best. Failing that, it may name its branch as in
     /// Avro's JSON encoding.
-    pub(super) fn untagged(&mut self, branches: &[TypeId], datum: &Datum) -> Result<(), Error> {
+    pub(super) fn untagged(&mut self, branches: &[TypeId], datum: &Datum<'_>) -> Result<(), Error> {
         if self.is_typed && self.form != Form::Default && self.named_branch(branches, datum)? {
             return Ok(());
         }
         let is_null = |at: &usize| matches!(self.types[branches[*at]].kind, Kind::Null);
-        let wants_null = *datum == Datum::Null;
-        let mut order: Vec<_> =
+        let wants_null = datum.is_null();
+        let mut order: SmallVec<usize, 4> =
             (0..branches.len()).filter(|at| is_null(at) == wants_null).collect();
         if self.form == Form::Readable {
             order.sort_by_key(|at| self.rank(branches[*at], datum));
@@ -74,7 +76,8 @@ impl Writer<'_> {
         }
         let names: Vec<_> = branches.iter().map(|id| self.types[*id].kind.branch_name()).collect();
         let wrapper = datum.as_object().filter(|object| object.len() == 1);
-        if wrapper.is_some_and(|object| object.keys().all(|name| names.contains(name))) {
+        if wrapper.is_some_and(|object| object.keys().all(|name| names.iter().any(|it| it == name)))
+        {
             return self.union(branches, datum);
         }
         match errors.pop() {
@@ -88,7 +91,7 @@ impl Writer<'_> {
     }
 
     /// Branches are tried in this order: the more specific and the more precise first.
-    fn rank(&self, id: TypeId, datum: &Datum) -> u8 {
+    fn rank(&self, id: TypeId, datum: &Datum<'_>) -> u8 {
         let of = &self.types[id];
         let has_meaning = Meaning::of(of).is_some();
         match (&of.kind, datum.as_number()) {

@@ -2,61 +2,62 @@
 
 use std::collections::HashSet;
 
-use super::{Checker, Seen, values};
-use crate::Error;
-use crate::json::{Json, Object};
-use crate::json_schema::documents::Found;
+use super::keywords::{ArrayKeywords, Contains, Dependency, Id, ObjectKeywords, Subschema};
+use super::{Checker, Seen, Verdict, values};
+use crate::error::Path;
+use crate::json::View;
 use crate::json_schema::draft::Draft;
 
-impl<'a> Checker<'a> {
+impl Checker<'_> {
     pub(super) fn items(
         &mut self,
-        found: &Found<'a>,
-        object: &'a Object,
-        items: &[Json],
+        draft: Draft,
+        array: &ArrayKeywords,
+        items: &[View<'_>],
         seen: &mut Seen,
-    ) -> Result<(), Error> {
-        self.count(object, ("minItems", "maxItems"), items.len(), "items")?;
-        if object.get("uniqueItems").and_then(Json::as_bool) == Some(true) {
+    ) -> Verdict {
+        self.count(array.count, items.len(), "items")?;
+        if array.is_unique {
             self.unique(items)?;
         }
-        let all = object.get("items");
-        let is_latest = found.draft == Draft::Draft2020;
-        let (first, others) = match all.filter(|all| all.as_array().is_some() && !is_latest) {
-            Some(first) => (Some(first), object.get("additionalItems")),
-            None => (object.get("prefixItems").filter(|_| is_latest), all),
-        };
-        let first = first.and_then(Json::as_array).unwrap_or_default();
         for (at, item) in items.iter().enumerate() {
-            let Some(schema) = first.get(at).or(others) else { break };
-            seen.items.insert(at);
-            self.path.enter_index(at);
-            self.check(&Self::inner(found, schema), item)?;
-            self.path.leave();
+            let Some(schema) = array.first.get(at).copied().or(array.others) else { break };
+            self.see(seen, at);
+            self.item(schema, at, item)?;
         }
-        if let Some(schema) = object.get("contains").filter(|_| found.draft > Draft::Four) {
-            self.contains(found, object, schema, items, seen)?;
+        if let Some(contains) = &array.contains {
+            self.contains(draft, contains, items, seen)?;
         }
-        let unevaluated = object.get("unevaluatedItems");
-        if let Some(schema) = unevaluated.filter(|_| found.draft >= Draft::Draft2019) {
+        if let Some(schema) = array.unevaluated {
             for (at, item) in items.iter().enumerate() {
-                if seen.items.insert(at) {
-                    self.path.enter_index(at);
-                    self.check(&Self::inner(found, schema), item)?;
-                    self.path.leave();
+                if seen.insert(at) {
+                    self.item(schema, at, item)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn unique(&self, items: &[Json]) -> Result<(), Error> {
+    fn see(&self, seen: &mut Seen, at: usize) {
+        if self.compiled.has_unevaluated {
+            seen.insert(at);
+        }
+    }
+
+    fn item(&mut self, schema: Id, at: usize, item: &View<'_>) -> Verdict {
+        self.track(|path| path.enter_index(at));
+        self.check(schema, item)?;
+        self.track(Path::leave);
+        Ok(())
+    }
+
+    fn unique(&self, items: &[View<'_>]) -> Verdict {
         let mut texts = HashSet::with_capacity(items.len());
         for (at, item) in items.iter().enumerate() {
             let mut text = String::new();
             values::write_canonical(item, &mut text);
             if !texts.insert(text) {
-                return Err(self.error(format!("item {at} is a duplicate")));
+                return Err(self.mismatch(|| format!("item {at} is a duplicate")));
             }
         }
         Ok(())
@@ -64,127 +65,100 @@ impl<'a> Checker<'a> {
 
     fn contains(
         &mut self,
-        found: &Found<'a>,
-        object: &'a Object,
-        schema: &'a Json,
-        items: &[Json],
+        draft: Draft,
+        contains: &Contains,
+        items: &[View<'_>],
         seen: &mut Seen,
-    ) -> Result<(), Error> {
+    ) -> Verdict {
         let mut fitting = 0;
         for (at, item) in items.iter().enumerate() {
-            if self.fits(&Self::inner(found, schema), item)?.is_some() {
+            if self.fits(contains.schema, item)?.is_some() {
                 fitting += 1;
-                if found.draft == Draft::Draft2020 {
-                    seen.items.insert(at);
+                if draft == Draft::Draft2020 {
+                    self.see(seen, at);
                 }
             }
         }
-        let has_limits = found.draft >= Draft::Draft2019;
-        if fitting == 0 && !(has_limits && object.contains_key("minContains")) {
-            return Err(self.error("no item matches the schema of \"contains\""));
+        if fitting == 0 && contains.needs_one {
+            return Err(self.mismatch(|| "no item matches the schema of \"contains\"".to_owned()));
         }
-        if has_limits {
-            self.count(
-                object,
-                ("minContains", "maxContains"),
-                fitting,
-                "items that match \"contains\"",
-            )?;
-        }
-        Ok(())
+        self.count(contains.count, fitting, "items that match \"contains\"")
     }
 
     pub(super) fn fields(
         &mut self,
-        found: &Found<'a>,
-        object: &'a Object,
-        value: &Json,
+        draft: Draft,
+        object: &ObjectKeywords,
+        value: &View<'_>,
         seen: &mut Seen,
-    ) -> Result<(), Error> {
+    ) -> Verdict {
         let Some(fields) = value.as_object() else { return Ok(()) };
-        self.count(object, ("minProperties", "maxProperties"), fields.len(), "fields")?;
-        self.required(object.get("required"), fields, "")?;
-        let part = |keyword: &str| object.get(keyword).and_then(Json::as_object);
-        let (properties, patterns) = (part("properties"), part("patternProperties"));
-        for (name, value) in fields {
-            self.path.enter(name);
-            let mut is_known = false;
-            if let Some(schema) = properties.and_then(|properties| properties.get(name)) {
-                is_known = true;
-                self.check(&Self::inner(found, schema), value)?;
-            }
-            for (pattern, schema) in patterns.into_iter().flatten() {
-                if self.finds(pattern, name)? {
-                    is_known = true;
-                    self.check(&Self::inner(found, schema), value)?;
-                }
-            }
-            if let Some(schema) = object.get("additionalProperties").filter(|_| !is_known) {
-                is_known = true;
-                if schema.as_bool() == Some(false) {
-                    return Err(self.error("the schema does not allow this field"));
-                }
-                self.check(&Self::inner(found, schema), value)?;
-            }
-            if let Some(schema) = object.get("propertyNames").filter(|_| found.draft > Draft::Four)
-            {
-                let name = crate::json::Value::Text(name.clone()).into();
-                self.check(&Self::inner(found, schema), &name)?;
-            }
-            if is_known && found.draft >= Draft::Draft2019 {
-                seen.properties.insert(name.clone());
-            }
-            self.path.leave();
+        self.count(object.count, fields.len(), "fields")?;
+        let mut required = object.required.iter();
+        if let Some((_, name)) = required.find(|(at, name)| fields.get_near(*at, name).is_none()) {
+            return Err(self.mismatch(|| format!("field '{name}' is missing")));
         }
-        self.dependencies(found, object, value, seen)?;
-        let unevaluated = object.get("unevaluatedProperties");
-        if let Some(schema) = unevaluated.filter(|_| found.draft >= Draft::Draft2019) {
-            for (name, value) in fields {
-                if seen.properties.insert(name.clone()) {
-                    self.path.enter(name);
-                    self.check(&Self::inner(found, schema), value)?;
-                    self.path.leave();
+        for (at, (name, value)) in fields.iter().enumerate() {
+            self.track(|path| path.enter(name));
+            if self.field(object, at, name, value)? && draft >= Draft::Draft2019 {
+                self.see(seen, at);
+            }
+            self.track(Path::leave);
+        }
+        for (name, dependency) in &object.dependencies {
+            match dependency {
+                _ if !fields.contains_key(name) => {}
+                Dependency::Schema(schema) => seen.extend(&self.check(*schema, value)?),
+                Dependency::Required(names) => {
+                    if let Some(missing) = names.iter().find(|it| !fields.contains_key(it)) {
+                        return Err(self.mismatch(|| {
+                            format!("field '{missing}' is missing, which '{name}' requires")
+                        }));
+                    }
+                }
+            }
+        }
+        if let Some(schema) = object.unevaluated {
+            for (at, (name, value)) in fields.iter().enumerate() {
+                if seen.insert(at) {
+                    self.track(|path| path.enter(name));
+                    self.check(schema, value)?;
+                    self.track(Path::leave);
                 }
             }
         }
         Ok(())
     }
 
-    fn required(&self, names: Option<&Json>, fields: &Object, why: &str) -> Result<(), Error> {
-        let names = names.and_then(Json::as_array).unwrap_or_default();
-        let mut names = names.iter().filter_map(Json::as_text);
-        match names.find(|name| !fields.contains_key(*name)) {
-            Some(name) => Err(self.error(format!("field '{name}' is missing{why}"))),
-            None => Ok(()),
-        }
-    }
-
-    fn dependencies(
+    /// Checks the member at a position, and returns whether a keyword has evaluated its value.
+    fn field(
         &mut self,
-        found: &Found<'a>,
-        object: &'a Object,
-        value: &Json,
-        seen: &mut Seen,
-    ) -> Result<(), Error> {
-        let Some(fields) = value.as_object() else { return Ok(()) };
-        for keyword in ["dependencies", "dependentRequired", "dependentSchemas"] {
-            let is_old = keyword == "dependencies";
-            if is_old == (found.draft >= Draft::Draft2019) {
-                continue;
-            }
-            for (name, schema) in
-                object.get(keyword).and_then(Json::as_object).into_iter().flatten()
-            {
-                if !fields.contains_key(name) {
-                    continue;
-                }
-                if schema.as_array().is_some() {
-                    self.required(Some(schema), fields, &format!(", which '{name}' requires"))?;
-                } else {
-                    seen.extend(self.check(&Self::inner(found, schema), value)?);
-                }
+        object: &ObjectKeywords,
+        at: usize,
+        name: &str,
+        value: &View<'_>,
+    ) -> Verdict<bool> {
+        let mut is_known = false;
+        if let Some(schema) = object.properties.get_near(at, name) {
+            is_known = true;
+            self.check(*schema, value)?;
+        }
+        for (pattern, schema) in &object.patterns {
+            if self.finds(pattern, name)? {
+                is_known = true;
+                self.check(*schema, value)?;
             }
         }
-        Ok(())
+        if let Some(schema) = object.additional.filter(|_| !is_known) {
+            is_known = true;
+            if matches!(self.compiled.all[schema], Subschema::Nothing) {
+                return Err(self.mismatch(|| "the schema does not allow this field".to_owned()));
+            }
+            self.check(schema, value)?;
+        }
+        if let Some(schema) = object.names {
+            self.check(schema, &View::Text(name.into()))?;
+        }
+        Ok(is_known)
     }
 }

@@ -1,23 +1,18 @@
 //! Reads and writes JSON records as [trees](crate::tree). Types and tags come from the subschemas
 //! that a value matches.
 
-use super::Checker;
+use super::keywords::{Id, Keywords, ROOT, Subschema};
+use super::{Checker, view};
 use crate::Error;
-use crate::error::Path;
-use crate::json::{self, Dialect, Json, Number, Object};
-use crate::json_schema::{Part, Schema};
-use crate::limits::MAX_RECORD_BYTES;
-use crate::tree::{Budget, Node, VALUE_COST, Value, inline_tags, misfit};
+use crate::json::{self, Json, Number, Object, View};
+use crate::json_schema::Schema;
+use crate::tree::{Budget, Node, VALUE_COST, Value, misfit};
 
 impl Schema {
     pub fn read_tree(&self, text: &str, budget: &Budget) -> Result<Node, Error> {
-        let what = "bytes of a record as JSON";
-        let json = json::read_at_most(text, Dialect::Plain, MAX_RECORD_BYTES, what)?;
+        let json = view(text)?;
         let mut tree = read(&json, "$", budget, 0)?;
-        let (documents, patterns) = (&*self.documents, &*self.shapes.patterns);
-        let (path, scope) = (Path::default(), Vec::new());
-        let mut checker = Checker { documents, path, patterns, scope, depth: 0, checks: 0 };
-        annotate(&mut checker, &self.part(), &json, &mut tree, budget)?;
+        annotate(&mut self.checker()?, ROOT, &json, &mut tree, budget)?;
         Ok(tree)
     }
 
@@ -29,22 +24,22 @@ impl Schema {
     }
 }
 
-fn read(json: &Json, path: &str, budget: &Budget, depth: usize) -> Result<Node, Error> {
+fn read(json: &View<'_>, path: &str, budget: &Budget, depth: usize) -> Result<Node, Error> {
     budget.enter(depth)?;
-    Ok(Node::from(match &json.value {
-        json::Value::Null => Value::Null,
-        json::Value::Bool(value) => Value::Bool(*value),
-        json::Value::Number(Number::Int(number)) => Value::Int(*number),
-        json::Value::Number(number) => Value::Exact(number.clone()),
-        json::Value::Text(text) => Value::Text(text.clone()),
-        json::Value::Array(values) => {
+    Ok(Node::from(match json {
+        View::Null => Value::Null,
+        View::Bool(value) => Value::Bool(*value),
+        View::Number(Number::Int(number)) => Value::Int(*number),
+        View::Number(number) => Value::Exact(number.clone()),
+        View::Text(text) => Value::Text(text.to_string()),
+        View::Array(values) => {
             let mut items = Vec::new();
             for value in values {
                 items.push(read(value, path, budget, depth + 1)?);
             }
             Value::List(items)
         }
-        json::Value::Object(object) => {
+        View::Object(object) => {
             let mut fields = Vec::new();
             for (name, value) in object.iter() {
                 let mut field = budget.field(path, name, Vec::new(), Value::Null.into())?;
@@ -56,45 +51,50 @@ fn read(json: &Json, path: &str, budget: &Budget, depth: usize) -> Result<Node, 
     }))
 }
 
-fn annotate<'a>(
-    checker: &mut Checker<'a>,
-    part: &Part<'a>,
-    json: &Json,
+fn annotate(
+    checker: &mut Checker<'_>,
+    id: Id,
+    json: &View<'_>,
     node: &mut Node,
     budget: &Budget,
 ) -> Result<(), Error> {
     budget.enter(checker.depth)?;
+    let compiled = checker.compiled;
+    let Subschema::Keywords(schema) = &compiled.all[id] else { return Ok(()) };
     checker.depth += 1;
-    let schema = part.json();
-    if let Some(target) = schema.get("$ref").and_then(|it| part.referred(it.as_text()?)) {
-        annotate(checker, &target, json, node, budget)?;
+    for target in schema.references.iter().filter(|it| it.is_plain).filter_map(|it| it.target) {
+        annotate(checker, target, json, node, budget)?;
     }
-    for keyword in ["allOf", "anyOf", "oneOf"] {
-        for branch in schema.get(keyword).and_then(Json::as_array).unwrap_or_default() {
-            let (branch, before) = (part.inside(branch), checker.checks);
-            let fits = keyword == "allOf" || checker.fits(&branch.found, json)?.is_some();
+    if let Some(combined) = &schema.combined {
+        for branch in &combined.all_of {
+            annotate(checker, *branch, json, node, budget)?;
+        }
+        for branch in combined.any_of.iter().chain(&combined.one_of).flatten() {
+            let before = checker.checks;
+            let fits = checker.fits(*branch, json)?.is_some();
             budget.spend((checker.checks - before) * VALUE_COST)?;
             if fits {
-                annotate(checker, &branch, json, node, budget)?;
+                annotate(checker, *branch, json, node, budget)?;
             }
         }
     }
-    match (&mut node.value, &json.value) {
-        (Value::Record(fields), json::Value::Object(object)) => {
+    match (&mut node.value, json) {
+        (Value::Record(fields), View::Object(object)) => {
             budget.spend(fields.len() * VALUE_COST)?;
             for (field, value) in fields.iter_mut().zip(object.values()) {
-                let property = schema.get("properties").and_then(|all| all.get(&field.name));
-                let Some(property) = property else { continue };
-                let tags = property.as_object().map(inline_tags).unwrap_or_default();
-                budget.spend_on_tags(&tags)?;
-                field.tags.extend(tags);
-                annotate(checker, &part.inside(property), value, &mut field.node, budget)?;
+                let property = schema.object.as_ref().and_then(|it| it.properties.get(&field.name));
+                let Some(&property) = property else { continue };
+                if let Subschema::Keywords(keywords) = &compiled.all[property] {
+                    budget.spend_on_tags(&keywords.tags)?;
+                    field.tags.extend_from_slice(&keywords.tags);
+                }
+                annotate(checker, property, value, &mut field.node, budget)?;
             }
         }
-        (Value::List(items), json::Value::Array(values)) => {
-            if let Some(of_items) = schema.get("items").map(|it| part.inside(it)) {
+        (Value::List(items), View::Array(values)) => {
+            if let Some(of_items) = schema.array.as_ref().and_then(|it| it.items) {
                 for (item, value) in items.iter_mut().zip(values) {
-                    annotate(checker, &of_items, value, item, budget)?;
+                    annotate(checker, of_items, value, item, budget)?;
                 }
             }
         }
@@ -104,13 +104,9 @@ fn annotate<'a>(
     Ok(())
 }
 
-fn primitive(schema: &Json, value: &Value) -> Option<&'static str> {
-    if schema.get("enum").is_some() || schema.get("const").is_some() {
-        return None;
-    }
-    let types = schema.get("type")?;
-    let types = types.as_array().unwrap_or_else(|| std::slice::from_ref(types));
-    types.iter().find_map(|name| match (name.as_text()?, value) {
+fn primitive(schema: &Keywords, value: &Value) -> Option<&'static str> {
+    let types = schema.types.as_ref().filter(|_| !schema.is_enumerated)?;
+    types.words.iter().find_map(|name| match (name.as_str(), value) {
         ("string", Value::Text(_)) => Some("STRING"),
         ("boolean", Value::Bool(_)) => Some("BOOLEAN"),
         ("integer", Value::Int(_)) => Some("INT"),

@@ -1,122 +1,95 @@
 //! Keywords for single values: types, enums, numbers, strings.
 
-use std::cmp::Ordering;
-
 use super::formats::has_format;
-use super::{Checker, MAX_CHECKS};
-use crate::Error;
-use crate::json::{Json, Number, Object, Value, write_text};
-use crate::json_schema::documents::Found;
+use super::keywords::{self, Bounds, Keywords, Limit, NumberKeywords, TextKeywords};
+use super::{Checker, MAX_CHECKS, Verdict};
+use crate::json::{Number, View, write_text};
 use crate::json_schema::draft::Draft;
 
-impl<'a> Checker<'a> {
-    pub(super) fn value(
-        &mut self,
-        found: &Found<'a>,
-        object: &'a Object,
-        value: &Json,
-    ) -> Result<(), Error> {
-        if let Some(types) = object.get("type") {
-            let words = types.as_array().unwrap_or_else(|| std::slice::from_ref(types));
-            if !words
-                .iter()
-                .filter_map(Json::as_text)
-                .any(|word| is_of_type(value, word, found.draft))
-            {
-                let words: Vec<_> = words.iter().filter_map(Json::as_text).collect();
-                let found = value.kind();
-                return Err(self.error(format!("expected {}, found {found}", words.join(" or "))));
+impl Checker<'_> {
+    pub(super) fn value(&mut self, keywords: &Keywords, value: &View<'_>) -> Verdict {
+        if let Some(types) = &keywords.types
+            && !is_of_type(value, types.bits, keywords.draft)
+        {
+            return Err(self.mismatch(|| {
+                format!("expected {}, found {}", types.words.join(" or "), value.kind())
+            }));
+        }
+        if let Some(values) = &keywords.allowed {
+            self.checks += values.len();
+            if !values.iter().any(|allowed| same(allowed, value)) {
+                return Err(self.mismatch(|| {
+                    let first: Vec<_> = values.iter().take(5).map(View::to_string).collect();
+                    let more = if values.len() > 5 { ", …" } else { "" };
+                    format!("expected one of {}{more}", first.join(", "))
+                }));
             }
         }
-        let allowed = object.get("enum").and_then(Json::as_array);
-        self.checks += allowed.map_or(0, <[Json]>::len);
-        if let Some(values) = allowed
-            && !values.iter().any(|allowed| same(allowed, value))
-        {
-            let first: Vec<_> = values.iter().take(5).map(Json::to_string).collect();
-            let more = if values.len() > 5 { ", …" } else { "" };
-            return Err(self.error(format!("expected one of {}{more}", first.join(", "))));
-        }
-        if let Some(constant) = object.get("const").filter(|_| found.draft > Draft::Four)
+        if let Some(constant) = &keywords.constant
             && !same(constant, value)
         {
-            return Err(self.error(format!("expected {constant}")));
+            return Err(self.mismatch(|| format!("expected {constant}")));
         }
-        match &value.value {
-            Value::Number(number) => self.number(found.draft, object, number),
-            Value::Text(text) => self.text(found.draft, object, text),
+        match (value, &keywords.number, &keywords.text) {
+            (View::Number(number), Some(of_numbers), _) => self.number(of_numbers, number),
+            (View::Text(text), _, Some(of_texts)) => self.text(keywords.draft, of_texts, text),
             _ => Ok(()),
         }
     }
 
-    fn number(&mut self, draft: Draft, object: &Object, number: &Number) -> Result<(), Error> {
-        let limit = |keyword: &str| object.get(keyword).and_then(Json::as_number);
-        let is_set = |keyword: &str| object.get(keyword).and_then(Json::as_bool) == Some(true);
-        for (keyword, exclusive, outside, word) in [
-            ("minimum", "exclusiveMinimum", Ordering::Less, "greater"),
-            ("maximum", "exclusiveMaximum", Ordering::Greater, "less"),
-        ] {
-            // In draft 4 the exclusive keyword is a flag for the other one.
-            let limits = [
-                (limit(keyword), draft == Draft::Four && is_set(exclusive)),
-                (limit(exclusive).filter(|_| draft > Draft::Four), true),
-            ];
-            for (limit, is_exclusive) in limits {
-                let Some(limit) = limit else { continue };
-                let order = number.compare(limit);
-                if order == outside || (is_exclusive && order.is_eq()) {
-                    let equal = if is_exclusive { "" } else { " or equal to" };
-                    return Err(
-                        self.error(format!("{} is not {word} than{equal} {limit}", short(number)))
-                    );
-                }
+    fn number(&mut self, keywords: &NumberKeywords, number: &Number) -> Verdict {
+        for Limit { value: limit, outside, is_exclusive } in &keywords.limits {
+            let order = number.compare(limit);
+            if order == *outside || (*is_exclusive && order.is_eq()) {
+                let word = if outside.is_lt() { "greater" } else { "less" };
+                let equal = if *is_exclusive { "" } else { " or equal to" };
+                return Err(self
+                    .mismatch(|| format!("{} is not {word} than{equal} {limit}", short(number))));
             }
         }
-        let Some(divisor) = limit("multipleOf") else { return Ok(()) };
+        let Some((divisor, digits)) = &keywords.divisor else { return Ok(()) };
         // Division takes time for each pair of digits.
-        let digits = divisor.to_string().len();
-        self.checks += digits.saturating_mul(digits + number.to_string().len()) / 4;
-        self.check_steps()?;
+        self.count_steps(digits.saturating_mul(digits + number.to_string().len()) / 4)?;
         if !number.is_multiple_of(divisor) {
-            return Err(self.error(format!("{} is not a multiple of {divisor}", short(number))));
+            return Err(
+                self.mismatch(|| format!("{} is not a multiple of {divisor}", short(number)))
+            );
         }
         Ok(())
     }
 
-    fn text(&mut self, draft: Draft, object: &Object, text: &str) -> Result<(), Error> {
-        let length = text.chars().count();
-        self.count(object, ("minLength", "maxLength"), length, "characters")?;
-        if let Some(pattern) = object.get("pattern").and_then(Json::as_text)
+    fn text(&mut self, draft: Draft, keywords: &TextKeywords, text: &str) -> Verdict {
+        if keywords.length != Bounds::default() {
+            self.count(keywords.length, text.chars().count(), "characters")?;
+        }
+        if let Some(pattern) = &keywords.pattern
             && !self.finds(pattern, text)?
         {
-            return Err(self.error(format!("the string does not match the pattern '{pattern}'")));
+            return Err(
+                self.mismatch(|| format!("the string does not match the pattern '{pattern}'"))
+            );
         }
-        let Some(format) = object.get("format").and_then(Json::as_text) else { return Ok(()) };
+        let Some(format) = &keywords.format else { return Ok(()) };
         // Compiling a regular expression costs as much as many other checks.
         self.checks += if format == "regex" { MAX_CHECKS / 1_000 } else { text.len() / 16 };
         if !has_format(text, format, draft) {
-            return Err(self.error(format!("the string does not have the format '{format}'")));
+            return Err(self.mismatch(|| format!("the string does not have the format '{format}'")));
         }
         Ok(())
     }
 
     /// Checks a count against its minimum and maximum.
-    pub(super) fn count(
-        &self,
-        object: &Object,
-        (least, most): (&str, &str),
-        count: usize,
-        things: &str,
-    ) -> Result<(), Error> {
-        let limit = |keyword: &str| Some(object.get(keyword)?.as_number()?.as_f64());
+    pub(super) fn count(&self, bounds: Bounds, count: usize, things: &str) -> Verdict {
         // No count is so large that a float would round it.
         #[allow(clippy::cast_precision_loss)]
         let exact = count as f64;
-        if let Some(least) = limit(least).filter(|least| exact < *least) {
-            return Err(self.error(format!("found {count} {things}, at least {least} required")));
+        if let Some(least) = bounds.least.filter(|least| exact < *least) {
+            return Err(
+                self.mismatch(|| format!("found {count} {things}, at least {least} required"))
+            );
         }
-        if let Some(most) = limit(most).filter(|most| exact > *most) {
-            return Err(self.error(format!("found {count} {things}, at most {most} allowed")));
+        if let Some(most) = bounds.most.filter(|most| exact > *most) {
+            return Err(self.mismatch(|| format!("found {count} {things}, at most {most} allowed")));
         }
         Ok(())
     }
@@ -127,50 +100,55 @@ fn short(number: &Number) -> String {
     Some(number.to_string()).filter(|text| text.len() <= 60).unwrap_or_else(|| "the number".into())
 }
 
-fn is_of_type(value: &Json, word: &str, draft: Draft) -> bool {
-    match (&value.value, word) {
-        (Value::Null, "null")
-        | (Value::Bool(_), "boolean")
-        | (Value::Text(_), "string")
-        | (Value::Number(_), "number")
-        | (Value::Array(_), "array")
-        | (Value::Object(_), "object") => true,
-        // For draft 4 a number with a decimal point is not an integer, whatever follows the point.
-        (Value::Number(number), "integer") if draft == Draft::Four => {
-            matches!(number, Number::Int(_) | Number::Big(_))
+fn is_of_type(value: &View<'_>, bits: u8, draft: Draft) -> bool {
+    let allows = |bit: u8| bits & bit != 0;
+    match value {
+        View::Null => allows(keywords::NULL),
+        View::Bool(_) => allows(keywords::BOOLEAN),
+        View::Text(_) => allows(keywords::STRING),
+        View::Array(_) => allows(keywords::ARRAY),
+        View::Object(_) => allows(keywords::OBJECT),
+        View::Number(Number::Int(_) | Number::Big(_)) => {
+            allows(keywords::NUMBER | keywords::INTEGER)
         }
-        (Value::Number(number), "integer") => number.is_whole(),
-        _ => false,
+        // For draft 4 a number with a decimal point is not an integer, whatever follows the point.
+        View::Number(number) => {
+            allows(keywords::NUMBER)
+                || (allows(keywords::INTEGER) && draft > Draft::Four && number.is_whole())
+        }
     }
 }
 
 /// Whether two values are equal for JSON Schema: 1 and 1.0 are, the order of fields does not count.
-fn same(one: &Json, other: &Json) -> bool {
-    match (&one.value, &other.value) {
-        (Value::Number(one), Value::Number(other)) => one.compare(other).is_eq(),
-        (Value::Array(one), Value::Array(other)) => {
+fn same(one: &View<'_>, other: &View<'_>) -> bool {
+    match (one, other) {
+        (View::Null, View::Null) => true,
+        (View::Bool(one), View::Bool(other)) => one == other,
+        (View::Text(one), View::Text(other)) => one == other,
+        (View::Number(one), View::Number(other)) => one.compare(other).is_eq(),
+        (View::Array(one), View::Array(other)) => {
             one.len() == other.len() && one.iter().zip(other).all(|(one, other)| same(one, other))
         }
-        (Value::Object(one), Value::Object(other)) => {
+        (View::Object(one), View::Object(other)) => {
             one.len() == other.len()
                 && one
                     .iter()
                     .all(|(name, value)| other.get(name).is_some_and(|other| same(value, other)))
         }
-        (one, other) => one == other,
+        _ => false,
     }
 }
 
 /// Appends a text that two values share if and only if they are the [`same`].
-pub(super) fn write_canonical(json: &Json, out: &mut String) {
-    match &json.value {
-        Value::Number(number) => out.push_str(&number.canonical()),
-        Value::Array(items) => {
+pub(super) fn write_canonical(json: &View<'_>, out: &mut String) {
+    match json {
+        View::Number(number) => out.push_str(&number.canonical()),
+        View::Array(items) => {
             out.push('[');
             items.iter().for_each(|item| write_canonical(item, out));
             out.push(']');
         }
-        Value::Object(object) => {
+        View::Object(object) => {
             let mut fields: Vec<_> = object.iter().collect();
             fields.sort_unstable_by_key(|(name, _)| *name);
             out.push('{');

@@ -52,15 +52,14 @@ pub(super) fn to_json(
     Ok(())
 }
 
-pub(super) fn from_datum(writer: &mut Writer<'_>, datum: &Datum) -> Result<Vec<u8>, Error> {
+pub(super) fn from_datum(writer: &mut Writer<'_>, datum: &Datum<'_>) -> Result<Vec<u8>, Error> {
     let not_any = || writer.error("expected an object with \"@type\" for google.protobuf.Any");
-    let mut fields = datum.as_object().ok_or_else(not_any)?.clone();
+    let fields = datum.as_object().ok_or_else(not_any)?;
     if fields.is_empty() {
         return Ok(Vec::new());
     }
     let url = datum.get("@type").and_then(Datum::as_text).ok_or_else(not_any)?;
-    fields.shift_remove("@type");
-    let only = |name: &str| datum.get(name).filter(|_| fields.len() == 1);
+    let only = |name: &str| datum.get(name).filter(|_| fields.len() == 2);
     let (name, raw, wrapped) = (type_name(url), only("@value"), only("value"));
     writer.path.enter("value");
     let packed = if let Some(raw) = raw {
@@ -75,7 +74,8 @@ pub(super) fn from_datum(writer: &mut Writer<'_>, datum: &Datum) -> Result<Vec<u
         let wrapped = wrapped.ok_or_else(what)?;
         writer.message(name, wrapped)?
     } else {
-        writer.message(name, &Datum::from_iter(fields))?
+        let others = fields.clone().into_iter().filter(|(name, _)| name != "@type");
+        writer.message(name, &Datum::from_iter(others))?
     };
     writer.path.leave();
     let mut out = Vec::new();

@@ -1,17 +1,20 @@
 //! Writes messages in their binary form.
 
 use std::borrow::Cow;
-use std::collections::HashSet;
 
 use super::layout::{Form, Layout, Layouts, Slot, Type};
 use super::scalars::{self, wire_type};
 use super::special;
 use crate::error::Path;
+use crate::json::Members;
 use crate::limits::MAX_RECORD_LEVELS;
 use crate::protobuf::binary::{WireType, write_bytes, write_group, write_key, write_number};
 use crate::protobuf::elements::Enum;
 use crate::typed::{Datum, Fields, is_same_name};
 use crate::{Error, Style};
+
+/// The room that a field gets at first.
+const FIELD_BYTES: usize = 16;
 
 pub(super) struct Writer<'a> {
     pub(super) layouts: Layouts<'a>,
@@ -26,7 +29,7 @@ impl Writer<'_> {
         Error::in_record(&self.path, what)
     }
 
-    pub(super) fn message(&mut self, name: &str, datum: &Datum) -> Result<Vec<u8>, Error> {
+    pub(super) fn message(&mut self, name: &str, datum: &Datum<'_>) -> Result<Vec<u8>, Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
             return Err(Error::TooLarge {
                 what: "levels of nesting in a record",
@@ -45,13 +48,11 @@ impl Writer<'_> {
         if let Some(unknown) = object.keys().find(|name| !layout.names.contains(*name)) {
             return Err(self.error(format!("message '{name}' has no field '{unknown}'")));
         }
-        let mut out = Vec::new();
-        let mut oneofs = HashSet::new();
-        for slot in &layout.slots {
-            // The name in the schema may be that of another field in JSON.
-            let own_name = Some(&slot.name).filter(|name| !layout.json_names.contains(*name));
-            let by_own_name = own_name.and_then(|name| object.get(name));
-            let value = object.get(&slot.json_name);
+        let mut out = Vec::with_capacity(object.len() * FIELD_BYTES);
+        let mut oneofs: Members<'_, ()> = Members::default();
+        for (at, slot) in layout.slots.iter().enumerate() {
+            let by_own_name = slot.has_two_names.then(|| object.get_near(at, &slot.name)).flatten();
+            let value = object.get_near(at, &slot.json_name);
             if value.is_some() && by_own_name.is_some() {
                 return Err(self.error(format!("field '{}' is set twice", slot.name)));
             }
@@ -62,10 +63,12 @@ impl Writer<'_> {
                 }
                 continue;
             };
-            if let Some(oneof) = &slot.oneof
-                && !oneofs.insert(oneof)
-            {
-                return Err(self.error(format!("more than one field of oneof '{oneof}' is set")));
+            if let Some(oneof) = &slot.oneof {
+                if oneofs.contains_key(oneof) {
+                    let what = format!("more than one field of oneof '{oneof}' is set");
+                    return Err(self.error(what));
+                }
+                oneofs.insert(oneof.as_str().into(), ());
             }
             self.path.enter(&slot.name);
             self.field(slot, value, &mut out)?;
@@ -75,54 +78,51 @@ impl Writer<'_> {
     }
 
     /// Replaces each enum that stands for a oneof with the field that its variant names.
-    fn without_oneofs<'d>(
+    fn without_oneofs<'d, 'a>(
         &self,
         layout: &Layout,
-        object: &'d Fields,
-    ) -> Result<Cow<'d, Fields>, Error> {
-        let mut fields = Cow::Borrowed(object);
-        for (oneof, value) in
-            object.iter().filter(|it| self.is_typed && !layout.names.contains(it.0))
-        {
-            let slots = || layout.slots.iter().filter(|slot| slot.oneof.as_ref() == Some(oneof));
-            if slots().next().is_none() {
-                continue;
-            }
-            fields.to_mut().swap_remove(oneof);
+        object: &'d Fields<'a>,
+    ) -> Result<Cow<'d, Fields<'a>>, Error> {
+        let is_oneof = |name: &str| {
+            !layout.names.contains(name)
+                && layout.slots.iter().any(|slot| slot.oneof.as_deref() == Some(name))
+        };
+        if !self.is_typed || !object.keys().any(is_oneof) {
+            return Ok(Cow::Borrowed(object));
+        }
+        let mut fields: Fields<'a> =
+            object.clone().into_iter().filter(|(name, _)| !is_oneof(name)).collect();
+        for (oneof, value) in object.iter().filter(|(name, _)| is_oneof(name)) {
             let (variant, value) = match (value, value.as_variant()) {
                 (Datum::Null, _) => continue,
                 (Datum::Symbol(name), _) => (*name, Datum::from_iter([])),
-                (_, Some((name, value))) => (name.as_str(), value.clone()),
+                (_, Some((name, value))) => (name, value.clone()),
                 _ => return Err(self.error(format!("expected an enum for oneof '{oneof}'"))),
             };
-            let Some(slot) = slots().find(|slot| is_same_name(variant, &slot.name)) else {
+            let mut slots = layout.slots.iter().filter(|slot| slot.oneof.as_deref() == Some(oneof));
+            let Some(slot) = slots.find(|slot| is_same_name(variant, &slot.name)) else {
                 return Err(self.error(format!("oneof '{oneof}' has no field '{variant}'")));
             };
-            if fields.to_mut().insert(slot.json_name.clone(), value).is_some() {
+            if fields.contains_key(&slot.json_name) {
                 return Err(self.error(format!("field '{}' is set twice", slot.name)));
             }
+            fields.insert(slot.json_name.clone().into(), value);
         }
-        Ok(fields)
+        Ok(Cow::Owned(fields))
     }
 
     pub(super) fn field(
         &mut self,
         slot: &Slot,
-        datum: &Datum,
+        datum: &Datum<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), Error> {
         match &slot.form {
             Form::One(of) => {
-                let value = self.value(of, datum)?;
-                let is_default = match of {
-                    Type::Message(_) | Type::Group(_) => false,
-                    _ => {
-                        value.iter().all(|&byte| byte == 0)
-                            && (kind_of(of) != WireType::Bytes || value.is_empty())
-                    }
-                };
-                if slot.has_presence || !is_default {
-                    write_field(out, slot.number, of, &value);
+                let start = out.len();
+                let is_default = self.keyed(slot.number, of, datum, out)?;
+                if is_default && !slot.has_presence {
+                    out.truncate(start);
                 }
             }
             Form::Many(of) => {
@@ -131,13 +131,12 @@ impl Writer<'_> {
                 let mut packed = Vec::new();
                 for (at, datum) in values.iter().enumerate() {
                     self.path.enter_index(at);
-                    let value = self.value(of, datum)?;
-                    self.path.leave();
                     if slot.is_packed && kind_of(of) != WireType::Bytes {
-                        packed.extend(value);
+                        self.value(of, datum, &mut packed)?;
                     } else {
-                        write_field(out, slot.number, of, &value);
+                        self.keyed(slot.number, of, datum, out)?;
                     }
+                    self.path.leave();
                 }
                 if !packed.is_empty() {
                     write_bytes(out, slot.number, &packed);
@@ -146,7 +145,7 @@ impl Writer<'_> {
             Form::Map(key, value) => {
                 let what = || self.error(format!("expected an object, found {}", datum.kind()));
                 let fields = datum.as_object().ok_or_else(what)?;
-                for (name, datum) in fields {
+                for (name, datum) in fields.iter() {
                     self.path.enter(name);
                     let entry = self.entry(key, value, name, datum)?;
                     self.path.leave();
@@ -162,61 +161,96 @@ impl Writer<'_> {
         key: &Type,
         value: &Type,
         name: &str,
-        datum: &Datum,
+        datum: &Datum<'_>,
     ) -> Result<Vec<u8>, Error> {
         let is_bool = matches!(key, Type::Scalar(word) if word == "bool");
         let name = match name {
             "true" | "false" if is_bool => Datum::Bool(name == "true"),
-            _ => Datum::Text(name.to_owned()),
+            _ => Datum::Text(name.into()),
         };
         let mut entry = Vec::new();
-        write_field(&mut entry, 1, key, &self.value(key, &name)?);
-        write_field(&mut entry, 2, value, &self.value(value, datum)?);
+        self.keyed(1, key, &name, &mut entry)?;
+        self.keyed(2, value, datum, &mut entry)?;
         Ok(entry)
     }
 
-    /// The bytes of one value, without its key and length.
-    fn value(&mut self, of: &Type, datum: &Datum) -> Result<Vec<u8>, Error> {
-        match of {
-            Type::Message(name) | Type::Group(name) => self.message(name, datum),
-            Type::Enum(of) => self.enumeration(of, datum),
-            Type::Scalar(word) => {
-                let bytes = if self.is_typed && word == "bytes" { datum.to_bytes() } else { None };
-                let value = bytes.or_else(|| scalars::from_datum(word, datum));
-                value.ok_or_else(|| {
-                    self.error(format!("expected a value of type {word}, found {}", short(datum)))
-                })
+    /// Appends one value with its key, and returns whether it is the default of a scalar or an enum.
+    fn keyed(
+        &mut self,
+        number: u32,
+        of: &Type,
+        datum: &Datum<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<bool, Error> {
+        match (of, datum.as_text()) {
+            (Type::Message(name), _) => write_bytes(out, number, &self.message(name, datum)?),
+            (Type::Group(name), _) => write_group(out, number, &self.message(name, datum)?),
+            (Type::Scalar(word), Some(text)) if word == "string" => {
+                write_bytes(out, number, text.as_bytes());
+                return Ok(text.is_empty());
+            }
+            _ if kind_of(of) == WireType::Bytes => {
+                let mut bytes = Vec::new();
+                self.value(of, datum, &mut bytes)?;
+                write_bytes(out, number, &bytes);
+                return Ok(bytes.is_empty());
+            }
+            _ => {
+                write_key(out, number, kind_of(of));
+                let start = out.len();
+                self.value(of, datum, out)?;
+                return Ok(out[start..].iter().all(|byte| *byte == 0));
             }
         }
+        Ok(false)
     }
 
-    fn enumeration(&self, of: &Enum, datum: &Datum) -> Result<Vec<u8>, Error> {
-        if of.name == "NullValue" && *datum == Datum::Null {
-            return Ok(vec![0]);
+    /// Appends one value, without its key and length.
+    fn value(&mut self, of: &Type, datum: &Datum<'_>, out: &mut Vec<u8>) -> Result<(), Error> {
+        match of {
+            Type::Message(name) | Type::Group(name) => out.extend(self.message(name, datum)?),
+            Type::Enum(of) => self.enumeration(of, datum, out)?,
+            Type::Scalar(word) => {
+                let bytes = if self.is_typed && word == "bytes" { datum.to_bytes() } else { None };
+                match bytes {
+                    Some(bytes) => out.extend(bytes),
+                    None => scalars::write(word, datum, out).ok_or_else(|| {
+                        let found = short(datum);
+                        self.error(format!("expected a value of type {word}, found {found}"))
+                    })?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn enumeration(&self, of: &Enum, datum: &Datum<'_>, out: &mut Vec<u8>) -> Result<(), Error> {
+        if of.name == "NullValue" && datum.is_null() {
+            out.push(0);
+            return Ok(());
         }
         let Some(name) = datum.as_text() else {
-            let what = format!("expected a value of enum '{}', found {}", of.name, datum.kind());
-            return scalars::from_datum("int32", datum).ok_or_else(|| self.error(what));
+            let what = || format!("expected a value of enum '{}', found {}", of.name, datum.kind());
+            return scalars::write("int32", datum, out).ok_or_else(|| self.error(what()));
         };
         let constant = of.constants.iter().find(|constant| constant.name == name);
         let what = || self.error(format!("enum '{}' has no value '{name}'", of.name));
-        let mut out = Vec::new();
-        write_number(&mut out, i64::from(constant.ok_or_else(what)?.number).cast_unsigned());
-        Ok(out)
+        write_number(out, i64::from(constant.ok_or_else(what)?.number).cast_unsigned());
+        Ok(())
     }
 }
 
 /// Null means that a field is not set, unless null is a valid value of its type.
-fn is_set(slot: &Slot, value: &Datum) -> bool {
+fn is_set(slot: &Slot, value: &Datum<'_>) -> bool {
     let takes_null = match &slot.form {
         Form::One(Type::Message(name)) => name == "google.protobuf.Value",
         Form::One(Type::Enum(of)) => of.name == "NullValue",
         _ => false,
     };
-    *value != Datum::Null || takes_null
+    !value.is_null() || takes_null
 }
 
-fn short(datum: &Datum) -> String {
+fn short(datum: &Datum<'_>) -> String {
     let text = datum.to_string();
     if text.len() > 40 { datum.kind().to_owned() } else { text }
 }
@@ -227,15 +261,4 @@ fn kind_of(of: &Type) -> WireType {
         Type::Enum(_) => WireType::Number,
         Type::Scalar(word) => wire_type(word),
     }
-}
-
-fn write_field(out: &mut Vec<u8>, number: u32, of: &Type, value: &[u8]) {
-    if matches!(of, Type::Group(_)) {
-        return write_group(out, number, value);
-    }
-    if kind_of(of) == WireType::Bytes {
-        return write_bytes(out, number, value);
-    }
-    write_key(out, number, kind_of(of));
-    out.extend(value);
 }

@@ -1,9 +1,11 @@
 //! The fields of a message with the metadata needed to read and write them.
 
-use std::collections::{HashMap, HashSet};
-use std::rc::Rc;
+use std::collections::HashSet;
+use std::fmt;
 use std::sync::Arc;
 
+use hashbrown::HashMap;
+use parking_lot::RwLock;
 use sorting::SharedSort as _;
 
 use super::scalars;
@@ -14,19 +16,28 @@ use crate::protobuf::elements::{
     Definition, Enum, Field, Kind, Label, Message, Syntax, Value, is_scalar,
 };
 use crate::protobuf::names::Names;
-use crate::protobuf::well_known;
+use crate::protobuf::{Schema, well_known};
+
+/// The layouts that a schema has made for its records so far, by the names of their messages.
+#[derive(Default)]
+pub(in crate::protobuf) struct Known(RwLock<HashMap<String, Arc<Layout>>>);
+
+impl fmt::Debug for Known {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Known").finish_non_exhaustive()
+    }
+}
 
 pub(super) struct Layouts<'a> {
     names: &'a Names,
-    known: HashMap<String, Rc<Layout>>,
+    known: &'a Known,
 }
 
 pub(super) struct Layout {
     /// The fields, ordered by number.
     pub(super) slots: Vec<Slot>,
     /// The fields' names, in JSON and in the schema.
-    pub(super) names: HashSet<String>,
-    pub(super) json_names: HashSet<String>,
+    pub(super) names: hashbrown::HashSet<String>,
     /// Whether it has the name and the fields of a well-known message.
     pub(super) is_well_known: bool,
 }
@@ -35,6 +46,8 @@ pub(super) struct Slot {
     pub(super) number: u32,
     pub(super) name: String,
     pub(super) json_name: String,
+    /// Whether JSON may use `name` too. It may be the name of another field in JSON.
+    pub(super) has_two_names: bool,
     pub(super) form: Form,
     pub(super) oneof: Option<String>,
     /// Whether the field has explicit presence; if not, a default is not written.
@@ -71,16 +84,18 @@ impl Type {
 }
 
 impl<'a> Layouts<'a> {
-    pub(super) fn new(names: &'a Names) -> Self {
-        Layouts { names, known: HashMap::new() }
+    pub(super) fn new(schema: &'a Schema) -> Self {
+        Layouts { names: &schema.names, known: &schema.layouts }
     }
 
     /// The layout of a message; `None` if there is no such message, or if two of its fields have
     /// one name in JSON, which protoc rejects.
-    pub(super) fn get(&mut self, name: &str) -> Option<Rc<Layout>> {
-        if let Some(known) = self.known.get(name) {
-            return Some(Rc::clone(known));
-        }
+    pub(super) fn get(&self, name: &str) -> Option<Arc<Layout>> {
+        let known = self.known.0.read().get(name).cloned();
+        known.or_else(|| self.make(name))
+    }
+
+    fn make(&self, name: &str) -> Option<Arc<Layout>> {
         let (_, known) = self.names.resolve(&format!(".{name}"), "")?;
         let message = known.definition.message()?;
         let is_proto3 = known.origin.syntax == Some(Syntax::Proto3);
@@ -98,16 +113,19 @@ impl<'a> Layouts<'a> {
         if !slots.iter().all(|slot| json_names.insert(slot.json_name.clone())) {
             return None;
         }
+        for slot in &mut slots {
+            slot.has_two_names = !json_names.contains(&slot.name);
+        }
         let names =
             slots.iter().flat_map(|slot| [slot.name.clone(), slot.json_name.clone()]).collect();
         let is_well_known = well_known::has_fields_of(name, message);
-        let layout = Rc::new(Layout { slots, names, json_names, is_well_known });
-        self.known.insert(name.to_owned(), Rc::clone(&layout));
+        let layout = Arc::new(Layout { slots, names, is_well_known });
+        self.known.0.write().insert(name.to_owned(), Arc::clone(&layout));
         Some(layout)
     }
 
     /// The layout of a message at `path` in a record.
-    pub(super) fn usable(&mut self, name: &str, path: &Path) -> Result<Rc<Layout>, Error> {
+    pub(super) fn usable(&self, name: &str, path: &Path) -> Result<Arc<Layout>, Error> {
         self.get(name).ok_or_else(|| {
             let why = "it is undefined, or two of its fields have the same JSON name";
             Error::in_record(path, format!("message '{name}' cannot be used: {why}"))
@@ -141,6 +159,7 @@ impl<'a> Layouts<'a> {
         Some(Slot {
             number: u32::try_from(field.number).ok()?,
             name: field.name.clone(),
+            has_two_names: false,
             json_name: field.json_name.clone().unwrap_or_else(|| camel(&field.name)),
             form,
             oneof: oneof.map(str::to_owned),

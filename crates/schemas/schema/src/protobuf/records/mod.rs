@@ -15,6 +15,7 @@ use super::Schema;
 use crate::error::Path;
 use crate::{Datum, Error, Style};
 
+pub(super) use layout::Known;
 use layout::Layouts;
 use to_json::Purpose;
 
@@ -36,8 +37,9 @@ impl Schema {
     }
 
     fn read(&self, message: &str, record: &[u8], purpose: Purpose) -> Result<String, Error> {
-        let (layouts, path) = (Layouts::new(&self.names), Path::default());
-        let mut out = String::new();
+        let (layouts, path) = (Layouts::new(self), Path::default());
+        let room = if purpose == Purpose::Check { 0 } else { record.len().min(1 << 16) * 3 };
+        let mut out = String::with_capacity(room);
         to_json::Reader { layouts, path, purpose }.message(message, record, &mut out)?;
         Ok(out)
     }
@@ -49,14 +51,14 @@ impl Schema {
         text: &str,
         style: Style,
     ) -> Result<Vec<u8>, Error> {
-        let (layouts, path) = (Layouts::new(&self.names), Path::default());
+        let (layouts, path) = (Layouts::new(self), Path::default());
         encode::Writer { layouts, path, style, is_typed: false }
             .message(message, &Datum::parse(text)?)
     }
 
     /// The binary form of a Rust value.
-    pub fn encode(&self, message: &str, datum: &Datum) -> Result<Vec<u8>, Error> {
-        let (layouts, path) = (Layouts::new(&self.names), Path::default());
+    pub fn encode(&self, message: &str, datum: &Datum<'_>) -> Result<Vec<u8>, Error> {
+        let (layouts, path) = (Layouts::new(self), Path::default());
         encode::Writer { layouts, path, style: Style::Readable, is_typed: true }
             .message(message, datum)
     }
@@ -66,7 +68,7 @@ impl Schema {
     /// # Errors
     /// There is no such message, or every value of it is infinite or too large.
     pub fn example(&self, message: &str) -> Result<String, Error> {
-        let layouts = Layouts::new(&self.names);
+        let layouts = Layouts::new(self);
         let mut example = example::Example { layouts, open: Vec::new(), out: String::new() };
         example.message(message)?;
         Ok(example.out)

@@ -1,13 +1,14 @@
 //! Messages that are one value in [`Style::Readable`](crate::Style): decimals, dates and times.
 
 use super::special::{last_bytes, last_number};
+use super::to_json::Occurrences;
 use crate::decimal::Decimal;
-use crate::protobuf::binary::{Raw, WireType, write_bytes, write_key, write_number};
+use crate::protobuf::binary::{WireType, write_bytes, write_key, write_number};
 use crate::time;
 use crate::typed::Datum;
 
 /// The JSON of such a message. `None` for other messages, and for partial or invalid values.
-pub(super) fn to_json(name: &str, values: &[Vec<Raw<'_>>]) -> Option<String> {
+pub(super) fn to_json(name: &str, values: &[Occurrences<'_>]) -> Option<String> {
     let int = |at: usize| i32::try_from(last_number(values, at)).ok().map(i64::from);
     let text = match name {
         "confluent.type.Decimal" => {
@@ -27,7 +28,7 @@ pub(super) fn to_json(name: &str, values: &[Vec<Raw<'_>>]) -> Option<String> {
 }
 
 /// The bytes of such a message, or what was expected. `None` if it is given by its fields.
-pub(super) fn from_datum(name: &str, datum: &Datum) -> Option<Result<Vec<u8>, &'static str>> {
+pub(super) fn from_datum(name: &str, datum: &Datum<'_>) -> Option<Result<Vec<u8>, &'static str>> {
     let text = datum.as_text().unwrap_or_default();
     let mut out = Vec::new();
     let (first, numbers) = match name {

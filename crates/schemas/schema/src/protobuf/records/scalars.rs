@@ -1,7 +1,7 @@
 //! Scalar values: numbers, booleans, strings, bytes.
 
 use crate::base64;
-use crate::json::{Number, write_f32, write_f64, write_text};
+use crate::json::{Number, write_f32, write_f64, write_i64, write_text};
 use crate::protobuf::binary::{Raw, WireType, from_zigzag, write_number, zigzag};
 use crate::typed::{Datum, Decoded};
 
@@ -14,10 +14,26 @@ pub(super) fn to_json(word: &str, raw: Raw<'_>, out: &mut String) -> Option<()> 
         ("bytes", Raw::Bytes(bytes)) => out.extend(["\"", &base64::encode(bytes), "\""]),
         ("string", Raw::Bytes(bytes)) => write_text(out, std::str::from_utf8(bytes).ok()?),
         // Numbers of 64 bits are strings in JSON, since many languages would round them.
-        _ if word.ends_with("64") => write_text(out, &integer(word, raw)?.to_string()),
-        _ => out.push_str(&integer(word, raw)?.to_string()),
+        _ => {
+            let quote = if word.ends_with("64") { "\"" } else { "" };
+            let value = integer(word, raw)?;
+            out.push_str(quote);
+            match i64::try_from(value) {
+                Ok(value) => write_i64(out, value),
+                Err(_) => out.push_str(&value.to_string()),
+            }
+            out.push_str(quote);
+        }
     }
     Some(())
+}
+
+/// Whether [`to_json`] can write a value.
+pub(super) fn is_valid(word: &str, raw: Raw<'_>) -> bool {
+    match (word, raw) {
+        ("string", Raw::Bytes(bytes)) => std::str::from_utf8(bytes).is_ok(),
+        _ => std::mem::discriminant(&raw) == std::mem::discriminant(&default(word)),
+    }
 }
 
 /// Reads a value for a Rust type; `None` if its wire type does not match.
@@ -72,9 +88,8 @@ pub(super) fn wire_type(word: &str) -> WireType {
     }
 }
 
-/// The binary form of a value, without its key and length; none if it does not fit the type.
-pub(super) fn from_datum(word: &str, datum: &Datum) -> Option<Vec<u8>> {
-    let mut out = Vec::new();
+/// Appends the binary form of a value, without its key and length; none if it does not fit the type.
+pub(super) fn write(word: &str, datum: &Datum<'_>, out: &mut Vec<u8>) -> Option<()> {
     let whole =
         |least: i128, most: i128| whole(datum).filter(|value| (least..=most).contains(value));
     let signed = |bits: u32| {
@@ -83,13 +98,13 @@ pub(super) fn from_datum(word: &str, datum: &Datum) -> Option<Vec<u8>> {
     };
     let unsigned = |bits: u32| u64::try_from(whole(0, (1 << bits) - 1)?).ok();
     match word {
-        "int32" => write_number(&mut out, signed(32)?.cast_unsigned()),
-        "int64" => write_number(&mut out, signed(64)?.cast_unsigned()),
-        "uint32" => write_number(&mut out, unsigned(32)?),
-        "uint64" => write_number(&mut out, unsigned(64)?),
+        "int32" => write_number(out, signed(32)?.cast_unsigned()),
+        "int64" => write_number(out, signed(64)?.cast_unsigned()),
+        "uint32" => write_number(out, unsigned(32)?),
+        "uint64" => write_number(out, unsigned(64)?),
         "sint32" | "sint64" => {
             let value = signed(if word == "sint32" { 32 } else { 64 })?;
-            write_number(&mut out, zigzag(value));
+            write_number(out, zigzag(value));
         }
         "bool" => out.push(u8::from(datum.as_bool()?)),
         "fixed32" => out.extend(u32::try_from(unsigned(32)?).ok()?.to_le_bytes()),
@@ -108,13 +123,13 @@ pub(super) fn from_datum(word: &str, datum: &Datum) -> Option<Vec<u8>> {
             out.extend(short.to_le_bytes());
         }
         "string" => out.extend(datum.as_text()?.as_bytes()),
-        _ => out = base64::decode(datum.as_text()?)?,
+        _ => out.extend(base64::decode(datum.as_text()?)?),
     }
-    Some(out)
+    Some(())
 }
 
 /// An integer, which may come as a string.
-fn whole(datum: &Datum) -> Option<i128> {
+fn whole(datum: &Datum<'_>) -> Option<i128> {
     match datum {
         Datum::Text(text) => text.parse().ok(),
         Datum::Number(Number::Int(value)) => Some(i128::from(*value)),
@@ -129,7 +144,7 @@ fn whole(datum: &Datum) -> Option<i128> {
     }
 }
 
-fn float(datum: &Datum) -> Option<f64> {
+fn float(datum: &Datum<'_>) -> Option<f64> {
     match (datum, datum.as_text()) {
         (Datum::Number(Number::Float(value)), _) => Some(*value),
         (Datum::Number(number), _) => Some(number.as_f64()).filter(|value| value.is_finite()),

@@ -2,7 +2,7 @@
 
 use super::encode::Writer;
 use super::layout::{Layout, camel};
-use super::to_json::{Purpose, Reader};
+use super::to_json::{Occurrences, Purpose, Reader};
 use super::{any, readable};
 use crate::json::write_text;
 use crate::protobuf::binary::{Raw, WireType, write_bytes, write_key, write_number};
@@ -30,7 +30,7 @@ pub(super) fn has_own_json(name: &str) -> bool {
 }
 
 /// The value of the field at a position of a message's layout.
-pub(super) fn last_number(values: &[Vec<Raw<'_>>], at: usize) -> i64 {
+pub(super) fn last_number(values: &[Occurrences<'_>], at: usize) -> i64 {
     match values.get(at).and_then(|values| values.last()) {
         Some(Raw::Number(value)) => value.cast_signed(),
         _ => 0,
@@ -38,7 +38,7 @@ pub(super) fn last_number(values: &[Vec<Raw<'_>>], at: usize) -> i64 {
 }
 
 /// The value of a string or bytes field at a position of a message's layout.
-pub(super) fn last_bytes<'a>(values: &[Vec<Raw<'a>>], at: usize) -> &'a [u8] {
+pub(super) fn last_bytes<'a>(values: &[Occurrences<'a>], at: usize) -> &'a [u8] {
     match values.get(at).and_then(|values| values.last()) {
         Some(Raw::Bytes(bytes)) => bytes,
         _ => &[],
@@ -58,7 +58,7 @@ pub(super) fn to_json(
     reader: &mut Reader<'_>,
     name: &str,
     layout: &Layout,
-    values: &[Vec<Raw<'_>>],
+    values: &[Occurrences<'_>],
     out: &mut String,
 ) -> Result<bool, Error> {
     if !layout.is_well_known || reader.purpose == Purpose::Check {
@@ -80,9 +80,10 @@ pub(super) fn to_json(
             if text.is_none() && is_readable {
                 return Ok(false);
             }
-            let what =
-                format!("{} seconds and {} nanoseconds is not a valid {name}", whole(0), whole(1));
-            write_text(out, &text.ok_or_else(|| reader.error(what))?);
+            let what = || {
+                format!("{} seconds and {} nanoseconds is not a valid {name}", whole(0), whole(1))
+            };
+            write_text(out, &text.ok_or_else(|| reader.error(what()))?);
         }
         "FieldMask" => {
             let paths = values[0].iter().filter_map(|raw| match raw {
@@ -110,7 +111,7 @@ pub(super) fn from_datum(
     writer: &mut Writer<'_>,
     name: &str,
     layout: &Layout,
-    datum: &Datum,
+    datum: &Datum<'_>,
 ) -> Result<Option<Vec<u8>>, Error> {
     if !layout.is_well_known {
         return Ok(None);

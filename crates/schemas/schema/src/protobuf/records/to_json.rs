@@ -1,15 +1,20 @@
 //! Reads binary messages into JSON.
 
-use std::collections::HashMap;
+use std::borrow::Cow;
+
+use smallvec::SmallVec;
 
 use super::layout::{Form, Layout, Layouts, Slot, Type};
 use super::{scalars, special};
 use crate::error::Path;
-use crate::json::write_text;
+use crate::json::{Members, write_i64, write_text};
 use crate::limits::{MAX_RECORD_BYTES, MAX_RECORD_LEVELS};
 use crate::protobuf::binary::{Fields, Raw, number};
 use crate::protobuf::elements::Enum;
 use crate::{Error, Style};
+
+/// The values that a message has for one field.
+pub(super) type Occurrences<'m> = SmallVec<Raw<'m>, 1>;
 
 /// Why a message is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +34,17 @@ pub(super) struct Reader<'a> {
 impl Reader<'_> {
     pub(super) fn error(&self, what: impl Into<String>) -> Error {
         Error::in_record(&self.path, what)
+    }
+
+    /// A check writes no JSON.
+    fn is_check(&self) -> bool {
+        self.purpose == Purpose::Check
+    }
+
+    fn punctuate(&self, out: &mut String, sign: char) {
+        if !self.is_check() {
+            out.push(sign);
+        }
     }
 
     pub(super) fn message(
@@ -57,18 +73,23 @@ impl Reader<'_> {
             if values.is_empty() && slot.is_required && self.purpose == Purpose::Check {
                 return Err(self.error(format!("required field '{}' is missing", slot.name)));
             }
-            if values.is_empty() && slot.has_presence && matches!(slot.form, Form::One(_)) {
+            let is_one = matches!(slot.form, Form::One(_));
+            if values.is_empty() && (self.is_check() || (slot.has_presence && is_one)) {
                 continue;
             }
-            out.push(separator);
-            separator = ',';
-            write_text(out, &slot.json_name);
-            out.push(':');
+            if !self.is_check() {
+                out.push(separator);
+                separator = ',';
+                write_text(out, &slot.json_name);
+                out.push(':');
+            }
             self.path.enter(&slot.name);
             self.field(slot, values, out)?;
             self.path.leave();
         }
-        out.push_str(if separator == '{' { "{}" } else { "}" });
+        if !self.is_check() {
+            out.push_str(if separator == '{' { "{}" } else { "}" });
+        }
         Ok(())
     }
 
@@ -77,25 +98,29 @@ impl Reader<'_> {
         &self,
         layout: &Layout,
         bytes: &'m [u8],
-    ) -> Result<Vec<Vec<Raw<'m>>>, Error> {
-        let mut values = vec![Vec::new(); layout.slots.len()];
-        let mut last = HashMap::new();
+    ) -> Result<Vec<Occurrences<'m>>, Error> {
+        let slots = &layout.slots;
+        let mut values: Vec<Occurrences<'m>> = slots.iter().map(|_| SmallVec::new()).collect();
+        let mut last: Members<'_, usize> = Members::default();
+        let mut next = 0;
         for field in Fields::new(bytes) {
             let (number, raw) =
                 field.ok_or_else(|| self.error("the bytes are not a valid Protobuf message"))?;
-            let Ok(at) = layout.slots.binary_search_by_key(&number, |slot| slot.number) else {
-                continue;
-            };
+            // Writers put the fields in the order of their numbers.
+            let is_next = slots.get(next).is_some_and(|slot| slot.number == number);
+            let search = || slots.binary_search_by_key(&number, |slot| slot.number).ok();
+            let Some(at) = is_next.then_some(next).or_else(search) else { continue };
+            next = at + 1;
             // A value with another wire type counts as an unknown field.
-            if !layout.slots[at].form.accepts(raw) {
+            if !slots[at].form.accepts(raw) {
                 continue;
             }
-            if let Some(oneof) = &layout.slots[at].oneof {
-                last.insert(oneof, at);
+            if let Some(oneof) = &slots[at].oneof {
+                last.insert(oneof.as_str().into(), at);
             }
             values[at].push(raw);
         }
-        for (at, slot) in layout.slots.iter().enumerate() {
+        for (at, slot) in slots.iter().enumerate() {
             if slot.oneof.as_ref().is_some_and(|oneof| last.get(oneof) != Some(&at)) {
                 values[at].clear();
             }
@@ -117,16 +142,16 @@ impl Reader<'_> {
             Form::Many(of) => {
                 let values = unpacked(of, values);
                 let values = values.ok_or_else(|| self.error("the last value is truncated"))?;
-                out.push('[');
+                self.punctuate(out, '[');
                 for (at, raw) in values.into_iter().enumerate() {
                     if at > 0 {
-                        out.push(',');
+                        self.punctuate(out, ',');
                     }
                     self.path.enter_index(at);
                     self.value(of, Some(raw), out)?;
                     self.path.leave();
                 }
-                out.push(']');
+                self.punctuate(out, ']');
                 Ok(())
             }
             Form::Map(key, value) => self.map(key, value, values, out),
@@ -145,7 +170,7 @@ impl Reader<'_> {
             let Raw::Bytes(bytes) = entry else { continue };
             let [key_raw, value_raw] = self.entry(bytes)?;
             let mut name = String::new();
-            self.value(key, key_raw, &mut name)?;
+            self.shown(key, key_raw, &mut name)?;
             // Keys are strings in JSON, whatever they are in the message.
             if !name.starts_with('"') {
                 name = format!("\"{name}\"");
@@ -154,7 +179,12 @@ impl Reader<'_> {
             self.path.enter(name.trim_matches('"'));
             self.value(value, value_raw, &mut text)?;
             self.path.leave();
-            fields.insert(name, text);
+            if !self.is_check() {
+                fields.insert(name, text);
+            }
+        }
+        if self.is_check() {
+            return Ok(());
         }
         let fields: Vec<_> = fields.iter().map(|(name, value)| format!("{name}:{value}")).collect();
         out.push('{');
@@ -176,8 +206,19 @@ impl Reader<'_> {
         Ok([key, value])
     }
 
-    /// Writes one value; none stands for the type's default.
+    /// Writes or checks one value; none stands for the type's default.
     fn value(&mut self, of: &Type, raw: Option<Raw<'_>>, out: &mut String) -> Result<(), Error> {
+        let is_valid = self.is_check()
+            && match (of, raw) {
+                (Type::Scalar(word), Some(raw)) => scalars::is_valid(word, raw),
+                (Type::Enum(_), Some(Raw::Number(_))) => true,
+                _ => false,
+            };
+        if is_valid { Ok(()) } else { self.shown(of, raw, out) }
+    }
+
+    /// As [`Self::value`], but a scalar is always written.
+    fn shown(&mut self, of: &Type, raw: Option<Raw<'_>>, out: &mut String) -> Result<(), Error> {
         match (of, raw) {
             (
                 Type::Message(name) | Type::Group(name),
@@ -205,12 +246,15 @@ impl Reader<'_> {
 }
 
 /// Merges several occurrences of a message field.
-pub(super) fn merged(values: &[Raw<'_>]) -> Vec<u8> {
+pub(super) fn merged<'m>(values: &[Raw<'m>]) -> Cow<'m, [u8]> {
+    if let [Raw::Bytes(only) | Raw::Group(only)] = *values {
+        return Cow::Borrowed(only);
+    }
     let parts = values.iter().filter_map(|raw| match raw {
         Raw::Bytes(bytes) | Raw::Group(bytes) => Some(*bytes),
         _ => None,
     });
-    parts.collect::<Vec<_>>().concat()
+    Cow::Owned(parts.collect::<Vec<_>>().concat())
 }
 
 fn enumeration(of: &Enum, number: i32, out: &mut String) {
@@ -220,7 +264,7 @@ fn enumeration(of: &Enum, number: i32, out: &mut String) {
             out.push_str("null");
         }
         Some(constant) => write_text(out, &constant.name),
-        None => out.push_str(&number.to_string()),
+        None => write_i64(out, number.into()),
     }
 }
 

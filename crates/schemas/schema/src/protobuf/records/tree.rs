@@ -22,7 +22,7 @@ impl Schema {
         mentioned: &HashSet<String>,
         budget: &Budget,
     ) -> Result<Node, Error> {
-        let (layouts, path) = (Layouts::new(&self.names), Path::default());
+        let (layouts, path) = (Layouts::new(self), Path::default());
         let input = Reader { layouts, path, purpose: Purpose::Check };
         TreeReader { input, names: &self.names, mentioned, budget, unset: Vec::new() }
             .message(message, record)
@@ -31,7 +31,7 @@ impl Schema {
     /// Encodes the result of [`Schema::read_tree`], in which primitive values may have changed. A
     /// tree has no unknown fields.
     pub fn write_tree(&self, message: &str, tree: &Node) -> Result<Vec<u8>, Error> {
-        write_message(&mut Layouts::new(&self.names), message, &tree.value)
+        write_message(&Layouts::new(self), message, &tree.value)
     }
 }
 
@@ -186,7 +186,7 @@ fn scalar(word: &str, raw: Raw<'_>) -> Option<Node> {
     Some(Node { primitive: Some(name), ..Node::from(value) })
 }
 
-fn write_message(layouts: &mut Layouts<'_>, name: &str, value: &Value) -> Result<Vec<u8>, Error> {
+fn write_message(layouts: &Layouts<'_>, name: &str, value: &Value) -> Result<Vec<u8>, Error> {
     let layout = layouts.usable(name, &Path::default())?;
     let Value::Record(fields) = value else { return Err(misfit(name)) };
     let mut out = Vec::new();
@@ -226,7 +226,7 @@ fn write_message(layouts: &mut Layouts<'_>, name: &str, value: &Value) -> Result
 }
 
 fn write_value(
-    layouts: &mut Layouts<'_>,
+    layouts: &Layouts<'_>,
     number: u32,
     of: &Type,
     value: &Value,
@@ -264,6 +264,9 @@ fn scalar_bytes(of: &Type, value: &Value) -> Option<Vec<u8>> {
         ("string", Value::Text(text)) => Some(text.as_bytes().to_vec()),
         ("bytes", Value::Bytes(bytes)) => Some(bytes.clone()),
         ("bool", Value::Bool(value)) => Some(vec![u8::from(*value)]),
-        (word, _) => scalars::from_datum(word, &Datum::Number(value.as_number()?)),
+        (word, _) => {
+            let mut out = Vec::new();
+            scalars::write(word, &Datum::Number(value.as_number()?), &mut out).map(|()| out)
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Reads binary messages for Rust values.
 
 use super::layout::{Form, Layout, Layouts, Slot, Type};
-use super::to_json::{Purpose, Reader, merged, unpacked};
+use super::to_json::{Occurrences, Purpose, Reader, merged, unpacked};
 use super::{scalars, special};
 use crate::error::Path;
 use crate::protobuf::Schema;
@@ -13,7 +13,7 @@ use crate::{Error, Style};
 impl Schema {
     /// Decodes the message with this full name.
     pub fn decode(&self, message: &str, record: &[u8]) -> Result<Decoded, Error> {
-        let (layouts, path) = (Layouts::new(&self.names), Path::default());
+        let (layouts, path) = (Layouts::new(self), Path::default());
         let input = Reader { layouts, path, purpose: Purpose::Show(Style::Readable) };
         Decoder { input, budget: Budget::default() }.message(message, record)
     }
@@ -49,7 +49,7 @@ impl Decoder<'_> {
         })
     }
 
-    fn fields(&mut self, layout: &Layout, values: &[Vec<Raw<'_>>]) -> Result<Decoded, Error> {
+    fn fields(&mut self, layout: &Layout, values: &[Occurrences<'_>]) -> Result<Decoded, Error> {
         let mut fields = Vec::new();
         for (slot, values) in layout.slots.iter().zip(values) {
             if values.is_empty() && slot.has_presence && matches!(slot.form, Form::One(_)) {
