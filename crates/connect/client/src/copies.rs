@@ -14,6 +14,16 @@ pub struct CopiedTable {
     pub target: String,
 }
 
+/// The format of the values in a copy's topics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EventFormat {
+    /// With the ID of a schema in Schema Registry.
+    Avro,
+    /// Each event contains its schema.
+    Json,
+}
+
 /// The response to `PUT /copies/NAME`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -45,6 +55,8 @@ pub struct CopyStatus {
     pub name: String,
     pub source: String,
     pub target: Option<String>,
+    /// `None` for a converter that the user has chosen.
+    pub event_format: Option<EventFormat>,
     /// `None` for a copy of an earlier release, which keeps its list of tables.
     pub rule: Option<CopyRule>,
     pub connectors: Vec<String>,

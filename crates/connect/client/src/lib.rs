@@ -16,7 +16,7 @@ pub use connectors::{
     Topics,
 };
 pub use copies::{
-    CopiedState, CopiedTable, CopyChange, CopyRule, CopyStatus, Snapshot, TableStatus,
+    CopiedState, CopiedTable, CopyChange, CopyRule, CopyStatus, EventFormat, Snapshot, TableStatus,
 };
 pub use slots::{ConnectorSlot, ConnectorSlots};
 

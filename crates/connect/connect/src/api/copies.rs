@@ -1,5 +1,9 @@
 //! Operations on database copies. Each checks the caller's permissions on the copy's connectors.
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use schema::framing::Frame;
 use web::url::encode;
 use web::{Method, Response};
 
@@ -62,7 +66,10 @@ pub(super) async fn example(call: Call) -> Answer {
     let tasks = call.herder.running_tasks().await;
     let task = tasks.iter().find(|it| it.0 == id);
     let parts = task.and_then(|it| it.1.examples.lock().get(topic).cloned()).unwrap_or_default();
-    let [key, value] =
-        parts.map(|it| (!it.is_empty()).then(|| String::from_utf8_lossy(&it).into_owned()));
-    json(200, &serde_json::json!({"key": key, "value": value}))
+    let [key, value] = parts.map(|it| Some(it).filter(|it| !it.is_empty()));
+    let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
+    let binary = value.as_ref().filter(|it| Frame::read(it, None).is_some());
+    let binary = binary.map(|it| BASE64_STANDARD.encode(it));
+    let value = value.filter(|_| binary.is_none()).map(text);
+    json(200, &serde_json::json!({"key": key.map(text), "value": value, "value_base64": binary}))
 }

@@ -36,6 +36,7 @@ fn with_copies(mut all: Value) -> Value {
         fields[name] = text.clone();
     }
     fields["decimal_scale"] = json!({"type": "integer"});
+    fields["event_format"] = json!({"type": "string", "enum": ["avro", "json"]});
     all["CopyRequest"] = object(fields);
     all["SinkRequest"] = object(json!({
         "url": text, "password": text, "table": text, "topic": text, "columns": list(texts.clone()),
@@ -48,11 +49,12 @@ fn with_copies(mut all: Value) -> Value {
         "state": text, "snapshot": {"type": ["object", "null"]}, "problems": texts,
         "source_lag_ms": {"type": ["integer", "null"]}, "tables": tables, "notes": texts,
         "rule": {"type": ["object", "null"]},
+        "event_format": {"type": ["string", "null"]},
     }));
     all["TaskWarnings"] = object(json!({"warnings": texts, "accepted": texts}));
     all["CopyStatusList"] = list(named("CopyStatus"));
     let part = json!({"type": ["string", "null"]});
-    all["CopyExample"] = object(json!({"key": part, "value": part}));
+    all["CopyExample"] = object(json!({"key": part, "value": part, "value_base64": part}));
     let slot = object(json!({"name": text, "identity": text, "is_own": flag, "is_in_use": flag}));
     all["ConnectorSlots"] = object(json!({"copy": part, "slots": list(slot)}));
     all["CopyParts"] = texts;

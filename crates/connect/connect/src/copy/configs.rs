@@ -27,11 +27,10 @@ const JDBC_TABLES: &str = "topics.to.tables.mapping";
 const CLICKHOUSE_TABLES: &str = "topic2TableMap";
 const JDBC: &str = "io.debezium.connector.jdbc.JdbcSinkConnector";
 const CLICKHOUSE: &str = "com.clickhouse.kafka.connect.ClickHouseSinkConnector";
-const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
+pub(super) const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 const RECORD_BYTES_MAX: &str = "16777216";
 
-/// Unlike Avro, JSON takes every column name and needs no Schema Registry. Compression removes most of
-/// the repeated schemas.
+/// Until a new copy has [chosen](super::format) Avro for its values.
 const CONVERTERS: &[(&str, &str)] = &[
     ("key.converter", JSON),
     ("key.converter.replace.null.with.default", "false"),

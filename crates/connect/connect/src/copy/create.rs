@@ -61,6 +61,7 @@ impl Copies<'_> {
     async fn attempt(self, name: &str, request: &CopyRequest) -> Result<CopyChange, ApiError> {
         let mut draft = Box::pin(self.draft(name, request)).await?;
         Box::pin(self.authorize(&mut draft)).await?;
+        let fallback = Box::pin(self.choose_format(&mut draft, request.event_format)).await?;
         Box::pin(self.note_exclusions(&mut draft)).await?;
         let found = self.source_tables(&draft.described_source()).await?;
         let before = match draft.formerly_described_source() {
@@ -71,6 +72,7 @@ impl Copies<'_> {
         let follows_renames = Box::pin(self.note_exclusions(&mut draft)).await?;
         let mut choice = draft.choose(&found, before.as_deref(), request.delete_data)?;
         let mut warnings = Box::pin(self.test(&draft)).await?;
+        warnings.extend(fallback);
         warnings.extend((!follows_renames).then(|| TOO_MANY_TABLES.to_owned()));
         Box::pin(self.check_topics(&draft, &choice.new.tables)).await?;
         if let Some(sink) = &draft.sink {

@@ -3,11 +3,13 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use connect_client::EventFormat;
 use connector::Error;
 use env::{Wait, WaitError};
 use security::Operation;
 use wire::{ErrorCode, Str};
 
+use super::format::format_of;
 use super::{Copies, DatabaseCopy, configs, in_database, source_name};
 use crate::Properties;
 use crate::error::ApiError;
@@ -38,6 +40,9 @@ impl DatabaseCopy {
             parts.extend(name.map(|name| format!("{kind} {name} in {}", self.source_url())));
         }
         parts.extend(self.topics().iter().map(|it| format!("topic {it}")));
+        if format_of(&self.source) == Some(EventFormat::Avro) {
+            parts.push("the subjects of these topics in Schema Registry".to_owned());
+        }
         parts
     }
 }
@@ -73,6 +78,7 @@ impl Copies<'_> {
         self.delete_topics(&copy.topics()).await.map_err(|error| {
             ApiError::new(error.status, format!("the copy is stopped, but {error}"))
         })?;
+        Box::pin(self.delete_subjects(&copy.source, &copy.topics())).await;
         for connector in connectors.iter().rev() {
             // A sink's offsets go with its topics, and a new copy clears those of its source.
             if let Err(error) = Box::pin(self.herder.alter_offsets(connector, None)).await {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use connect_client::EventFormat;
 use connector::JobRecord;
 use connector::fidelity::FORMAT;
 use serde::Deserialize;
@@ -32,6 +33,7 @@ pub(crate) struct CopyRequest {
     publication: Option<String>,
     schema: Option<String>,
     pub(super) decimal_scale: Option<u8>,
+    pub(super) event_format: Option<EventFormat>,
     owner: Option<String>,
     pub(crate) delete_data: bool,
     pub(crate) dry_run: bool,
@@ -184,6 +186,7 @@ impl Draft {
             let is_current = self.stored.as_ref().is_none_or(|it| it.source.contains_key(FORMAT));
             let sink = self.sink.get_or_insert_with(|| {
                 let mut sink = configs::new_sink(name, to);
+                super::format::read_as_written(&mut sink, &self.source);
                 let format = (is_current && to.system == System::Postgres).then_some("2");
                 configs::set_given(&mut sink, FORMAT, format);
                 sink

@@ -12,6 +12,7 @@ mod delete;
 mod draft;
 mod exclusions;
 mod follow;
+mod format;
 mod iceberg;
 mod new_tables;
 mod plan;

@@ -186,7 +186,9 @@ impl Copies<'_> {
             };
             self.edit_record(sink_name(&copy.name), forget).await?;
         }
-        self.delete_topics(&Vec::from_iter(topics.iter().map(|it| Str::copy_from(it)))).await?;
+        let topics = Vec::from_iter(topics.iter().map(|it| Str::copy_from(it)));
+        self.delete_topics(&topics).await?;
+        Box::pin(self.delete_subjects(&copy.source, &topics)).await;
         if copy.target_system() == Some(System::Iceberg) {
             for table in deleted {
                 Box::pin(self.drop_iceberg_table(&table.target)).await?;

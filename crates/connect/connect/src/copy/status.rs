@@ -183,6 +183,7 @@ impl Copies<'_> {
             name: copy.name.clone(),
             source: copy.source_url(),
             target: copy.target_url().filter(|_| has_target),
+            event_format: super::format::format_of(&copy.source),
             rule: None,
             connectors: copy.connectors(),
             state: JobState::Running,

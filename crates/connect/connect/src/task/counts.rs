@@ -37,7 +37,7 @@ pub(crate) struct Counts {
     pub(super) record: RecordState,
     /// Of a CDC source, while it runs.
     pub(crate) converge: Mutex<Option<Arc<dyn connector::converge::Converge>>>,
-    /// The key and value of a made-up insert for each topic of a copy that writes JSON.
+    /// The key and value of a made-up insert for each topic of a copy.
     pub(crate) examples: Mutex<BTreeMap<Arc<str>, [Bytes; 2]>>,
     pub(crate) verification: crate::verify::Verification,
     pub(crate) commits: AtomicU64,

@@ -94,7 +94,7 @@ pub(super) struct TableTopics {
     /// The result of [`Self::may_create`] for a connector without `topic.creation.*`.
     auto_creates: Option<bool>,
     warnings: Warnings,
-    /// Receives the examples of a copy whose schemas no registry has.
+    /// Receives the examples of a copy.
     counts: Option<Arc<super::Counts>>,
     needs: BTreeMap<Arc<str>, Need>,
     /// The compacted topics, and whether that was this module's choice.
@@ -106,11 +106,9 @@ pub(super) struct TableTopics {
 
 impl TableTopics {
     pub(super) fn new(context: &super::Context, cluster: &Cluster, settings: &Settings) -> Self {
-        let is_json =
-            |name: &str| settings.given(name).is_some_and(|it| it.ends_with("JsonConverter"));
+        // The registry tells SQL nothing of keys that contain their schema.
         let keeps_examples = settings.given(crate::copy::COPY).is_some()
-            && is_json("key.converter")
-            && is_json("value.converter");
+            && settings.given("key.converter").is_some_and(|it| it.ends_with("JsonConverter"));
         TableTopics {
             counts: keeps_examples.then(|| Arc::clone(&context.counts)),
             cluster: cluster.clone(),

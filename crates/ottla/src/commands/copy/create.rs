@@ -34,6 +34,10 @@ pub(super) struct CreateArguments {
     /// digits. The default is 20.
     #[arg(long, value_name = "DIGITS")]
     decimal_scale: Option<u8>,
+    /// The format of the change events in the topics. The default is avro if the worker has a Schema
+    /// Registry.
+    #[arg(long, value_name = "FORMAT", value_parser = ["avro", "json"])]
+    event_format: Option<String>,
     /// The service account that the connectors run as.
     #[arg(long, value_name = "NAME")]
     owner: Option<String>,
@@ -87,6 +91,7 @@ pub(super) async fn run(client: &Client, arguments: &CreateArguments) -> Result<
         "publication": arguments.publication,
         "schema": arguments.schema,
         "decimal_scale": arguments.decimal_scale,
+        "event_format": arguments.event_format,
         "owner": arguments.owner,
     });
     change(client, Method::PUT, &arguments.name, request, &arguments.rule).await

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use client_core::Admin;
 use connect_client::{Client, ConnectorList, RestAddress, State, connector_path, request};
 use serde_json::{Map, Value as Json, json};
@@ -112,7 +114,10 @@ pub(crate) async fn example_of_copy(session: &Session, topic: &str) -> Option<In
         offset: 0,
         timestamp: 0,
         key: example["key"].as_str().map(|it| it.to_owned().into()),
-        value: Some(example["value"].as_str()?.to_owned().into()),
+        value: Some(match example["value_base64"].as_str() {
+            Some(text) => BASE64_STANDARD.decode(text).ok()?.into(),
+            None => example["value"].as_str()?.to_owned().into(),
+        }),
         headers: Vec::new(),
     })
 }
