@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
 
+from harness.cgroups import own_group, v2_parent
+
 Direction = Literal["read", "write"]
 
 
@@ -26,20 +28,6 @@ def disk_of(directory: Path) -> str:
         raise Unavailable(f"{directory} is not on a block device; set OTTLA_INTEROP_CACHE to a path on ext4 or XFS")
     disk = device.parent if (device / "partition").exists() else device
     return (disk / "dev").read_text().strip()
-
-
-def own_group(controller: str) -> Path | None:
-    """The directory of this process's group in a v1 controller's hierarchy, or with "" in that of v2."""
-    memberships = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
-    paths = [Path(path) for _, controllers, path in memberships if controller in controllers.split(",")]
-    for line in Path("/proc/self/mountinfo").read_text().splitlines():
-        mount, _, filesystem = line.partition(" - ")
-        root, mount_point = mount.split()[3:5]
-        kind, *_, options = filesystem.split()
-        is_it = kind == "cgroup" and controller in options.split(",") if controller else kind == "cgroup2"
-        if is_it and paths and paths[0].is_relative_to(root):
-            return mount_point / paths[0].relative_to(root)
-    return None
 
 
 def counter(file: Path, prefix: str) -> int:
@@ -121,12 +109,8 @@ def planned(name: str, disk: str) -> Group:
     memory = own_group("memory")
     if io and memory:
         return GroupV1(io / name, memory / name, disk)
-    # In v2, a group that has processes cannot pass controllers on to its children, unless it is the root.
-    own = own_group("")
-    for parent in (own, *own.parents) if own else ():
-        passed_on = parent / "cgroup.subtree_control"
-        if passed_on.exists() and {"io", "memory"} <= set(passed_on.read_text().split()):
-            return GroupV2(parent / name, parent / name, disk)
+    if parent := v2_parent({"io", "memory"}):
+        return GroupV2(parent / name, parent / name, disk)
     raise Unavailable("the host has neither the v1 controllers blkio and memory, nor a v2 group with io and memory; "
                       "for v2, run `echo +io +memory > /sys/fs/cgroup/cgroup.subtree_control`")
 

@@ -17,6 +17,7 @@ import production
 import programs
 import real_clients
 import real_configuration
+import request_costs
 import sql_server
 import startup
 import streams
@@ -115,6 +116,7 @@ PARTS = {
     "failover": Part(failover, 115),
     "iceberg": Part(iceberg, 120, program=programs.generator),
     "loaders": Part(loaders, 90),
+    "rest": Part(lambda _, quick: request_costs.measure("rest", 50_000 if quick else None), 30),
     "changes": Part(lambda _, quick: changes.measure(quick), 80),
     "amqp": Part(lambda _, quick: amqp_load.compare(1, quick), 60),
     "mirror": Part(lambda _, quick: mirroring.compare(quick), 50),

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.cgroups import memory_parent
 from harness.hosts import create_network
 from harness.nodes import ROOT
 from harness.run import INCOMPLETE, ISOLATED
@@ -20,6 +21,7 @@ IS_INCOMPLETE = pytest.StashKey[bool]()
 #: Requirements that are no command on the path, and no file.
 PROBES: dict[str, Callable[[], object]] = {
     "root": lambda: os.geteuid() == 0,
+    "a memory cgroup": memory_parent,
     "PostgreSQL": postgres_directory,
     "Chromium": lambda: os.environ.get("CHROMIUM")
     or any(map(shutil.which, ("chromium-headless-shell", "chromium", "google-chrome"))),

@@ -312,6 +312,8 @@ pub(super) const STEPS: &[Step] = &[
     suite("platform-times", "platform/test_recover.py -k random_times", "ottla").takes(45).seeded(1, "SHOP_SEED={to}"),
     suite("production", "platform/test_production.py", "ottla deploy/systemd/ deploy/debian/ docs/guide/cluster/production.md docs/guide/runbooks.md").takes(5),
     suite("platform-undo", "platform/test_undo.py", "ottla").takes(4),
+    suite("budget-node", "budget -k one_node", "budget env web rest sql-server sql-dataflow connect amqp-server lakehouse").takes(15),
+    suite("budget-cluster", "budget -k three_nodes", "budget env sql-server jobs").takes(30),
     suite("silent-host", "platform/test_silent_host.py", "node client-core").takes(6),
     suite("overloaded-host", "platform/test_overloaded_host.py", "quorum-node node").takes(11),
     suite("logins", "security/test_logins.py", "node authentication tls").takes(6),
