@@ -133,7 +133,10 @@ def topics(bench: Bench, count: int) -> Columns:
     def change(number: int) -> None:
         send(bench.rest, "PUT", f"{path}/topic-{number}/configs/max.message.bytes", {"value": "2000000"})
 
-    requests = {"create a topic": create, "change a topic": change}
+    def shorten(number: int) -> None:
+        send(bench.rest, "PUT", f"{path}/topic-{number}/configs/retention.ms", {"value": "3600000"})
+
+    requests = {"create a topic": create, "change a topic": change, "shorten a retention": shorten}
     columns = among_few_and_many(bench, count, lambda numbers: [*map(create, numbers)], requests)
     expect(send(bench.rest, "GET", f"{path}/topic-{count}/configs/max.message.bytes", b"")["value"] == "2000000",
            "the topic has not changed")

@@ -125,9 +125,8 @@ impl Replicas {
         if !new.is_empty() {
             erasures.added.notify_one();
         }
-        for (id, index, entry) in image.trashed_records.iter() {
-            if entry.erased.is_some()
-                && let Some(topic) = image.topics.by_id(id)
+        for (id, index) in image.trashed_records.erased() {
+            if let Some(topic) = image.topics.by_id(id)
                 && let Some(replica) = self.slot(&topic.name, index).online()
             {
                 replica.resume_erasure();

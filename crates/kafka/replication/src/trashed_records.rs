@@ -4,16 +4,17 @@
 //! offset from before. A disk that is nearly full does not wait for that. Nor does a broker whose
 //! static retention has changed remove anything until the controller has recorded the old one.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use log::{CleanupSettings, LogDir, TrashItem, TrashJob, TrashedSegment};
-use metadata::{Image, StaticRetention, TrashImage, TrashedRecordsImage};
+use metadata::{Image, ResourceType, StaticRetention, TrashImage, TrashedRecordsImage, Update};
 use parking_lot::Mutex;
 use replica::EpochEntry;
 use tokio::sync::Notify;
-use wire::Uuid;
+use wire::{Str, Uuid};
 
 use crate::partition::Partition;
 use crate::replicas::Replicas;
@@ -32,7 +33,28 @@ pub(crate) struct RecordTrash {
     is_static_unsupported: AtomicBool,
     /// Held while segments are pinned. Locked before a partition.
     pub(crate) pinning: Mutex<()>,
+    unchecked: Mutex<Unchecked>,
     applied: Notify,
+}
+
+/// The topics that may have got an [unnoted](Replicas::unnoted_partitions) partition.
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Unchecked {
+    #[default]
+    All,
+    Topics(BTreeSet<Str>),
+}
+
+impl Unchecked {
+    fn add<'a>(&mut self, topics: impl Iterator<Item = &'a Str>) {
+        if let Self::Topics(known) = self {
+            known.extend(topics.cloned());
+        }
+    }
+
+    fn take(&mut self) -> Self {
+        std::mem::replace(self, Self::Topics(BTreeSet::new()))
+    }
 }
 
 impl RecordTrash {
@@ -45,9 +67,30 @@ impl RecordTrash {
         self.entries.load().oldest_ms().is_some()
     }
 
-    /// Call after roles or settings have changed.
-    pub(crate) fn on_applied(&self) {
+    /// Call after the replicas have got the roles and settings of an update.
+    pub(crate) fn on_applied(&self, Update { before, after, changes }: &Update) {
+        if !self.is_in_use() {
+            return;
+        }
+        let old = &before.trashed_records;
+        let new = &after.trashed_records;
+        let own = self.static_retention.get();
+        if changes.configs_changed(ResourceType::Broker)
+            || own.is_some_and(|(id, _)| old.static_retention(*id) != new.static_retention(*id))
+        {
+            return self.check_all();
+        }
+        let ids = changes.topics.keys().copied().chain(old.changed_topics(new));
+        let changed = ids.filter_map(|id| after.topics.by_id(id)).map(|topic| &topic.name);
+        let configs = changes.configs.iter().filter(|it| it.resource_type == ResourceType::Topic);
+        self.unchecked.lock().add(changed.chain(configs.map(|resource| &resource.name)));
+        self.applied.notify_one();
+    }
+
+    /// Call after any replica may have changed its role or its retention without an update.
+    pub(crate) fn check_all(&self) {
         if self.is_in_use() {
+            *self.unchecked.lock() = Unchecked::All;
             self.applied.notify_one();
         }
     }
@@ -202,7 +245,7 @@ impl Replicas {
     /// Applies the static retention although the controller has not recorded it.
     pub fn apply_static_retention_unrecorded(&self) {
         self.context.trash.is_static_unsupported.store(true, Ordering::Relaxed);
-        self.context.trash.on_applied();
+        self.context.trash.check_all();
     }
 
     /// Waits until this broker leads partitions whose shorter retention waits for their log start to be
@@ -210,10 +253,18 @@ impl Replicas {
     pub async fn unnoted_partitions(&self) -> Vec<Arc<Partition>> {
         let trash = &self.context.trash;
         loop {
+            let unchecked = trash.unchecked.lock().take();
+            // Whatever makes this true later also marks the topics that it concerns.
             let may_note = trash.is_in_use() && !trash.has_unrecorded_change(&trash.entries.load());
-            let mut partitions = if may_note { self.online() } else { Vec::new() };
+            let mut partitions = match unchecked {
+                _ if !may_note => Vec::new(),
+                Unchecked::All => self.online(),
+                Unchecked::Topics(topics) => self.online_of(topics.iter()),
+            };
             partitions.retain(|it| it.keeping(&it.settings().cleanup).is_unnoted && it.is_leader());
             if !partitions.is_empty() {
+                // The caller may fail to note them.
+                trash.unchecked.lock().add(partitions.iter().map(|partition| partition.topic()));
                 return partitions;
             }
             trash.applied.notified().await;
@@ -223,10 +274,41 @@ impl Replicas {
 
 #[cfg(test)]
 mod tests {
-    use metadata::{Delta, ResourceType};
-    use wire::stored::metadata::{ConfigRecord, MetadataRecord};
+    use metadata::{Delta, Provenance};
+    use wire::stored::metadata::{ConfigRecord, MetadataRecord, TopicRecord};
 
     use super::*;
+
+    #[test]
+    fn an_update_marks_only_the_topics_that_it_changes() {
+        let records = |byte: u8| {
+            let topic_id = Uuid([byte; 16]);
+            let name = Str::from(format!("topic-{byte}"));
+            let change = ConfigRecord {
+                resource_type: ResourceType::Broker.code(),
+                name: format!("trash.records.{topic_id}.-1").into(),
+                value: Some("c,5,-1,,1".into()),
+                ..ConfigRecord::default()
+            };
+            let topic = TopicRecord { name, topic_id, ..TopicRecord::default() };
+            [MetadataRecord::Topic(topic), MetadataRecord::Config(change)]
+        };
+        let trash = RecordTrash::default();
+        let mut image = Arc::<Image>::default();
+        let mut apply = |records: &[MetadataRecord]| {
+            let mut delta = Delta::new(Arc::clone(&image));
+            records.iter().for_each(|record| delta.replay(0, record).unwrap());
+            let update = delta.finish(Provenance::EMPTY);
+            trash.follow(&update.after);
+            trash.on_applied(&update);
+            image = update.after;
+            trash.unchecked.lock().take()
+        };
+        assert_eq!(apply(&Vec::from_iter((1..100).flat_map(records))), Unchecked::All);
+        for record in records(100) {
+            assert_eq!(apply(&[record]), Unchecked::Topics([Str::from("topic-100")].into()));
+        }
+    }
 
     #[test]
     fn only_a_recent_change_of_retention_selects_a_topic() {

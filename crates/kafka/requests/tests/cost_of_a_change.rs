@@ -164,6 +164,16 @@ fn a_topic_with_settings() {
     });
 }
 
+/// The trash keeps the old retention of each topic whose retention has changed.
+#[test]
+fn a_change_of_retention() {
+    let records = |number| {
+        let name = format!("trash.records.{}.-1", id(number));
+        vec![setting(ResourceType::Broker, "", &name, &format!("c,{number},-1,,1"))]
+    };
+    check(records, |node, number| node.publish(records(number)));
+}
+
 /// Creates and deletes ACLs with these resource names and principals, whose `#` stands for a number.
 fn check_acls(name: &str, pattern_type: i8, principal: &str) {
     let acl = |number: usize| Acl {

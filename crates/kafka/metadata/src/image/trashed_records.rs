@@ -7,7 +7,7 @@
 //! With the zero ID and a broker's ID as the partition, the row `f,MS,BYTES,DELETES` is the retention in
 //! that broker's static configuration. A broker with the default retention has none.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use system_topics::hidden::TRASHED_RECORDS_PREFIX;
@@ -16,6 +16,7 @@ use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
 use super::ResourceType;
+use crate::shared_tree::SharedTree;
 
 const OF_TOPIC: i32 = -1;
 
@@ -246,11 +247,14 @@ impl TrashedRecords {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Any topic can have an entry, so clones share their memory.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct TrashedRecordsImage {
-    entries: BTreeMap<(Uuid, i32), Arc<TrashedRecords>>,
+    entries: SharedTree<(Uuid, i32), Arc<TrashedRecords>>,
     /// The entries that expire, by their oldest row.
-    by_time: BTreeSet<(i64, Uuid, i32)>,
+    by_time: SharedTree<(i64, Uuid, i32), ()>,
+    /// The entries that have an erasure.
+    erased: SharedTree<(Uuid, i32), ()>,
     /// By broker ID.
     static_retentions: BTreeMap<i32, StaticRetention>,
 }
@@ -270,6 +274,16 @@ impl TrashedRecordsImage {
         self.entries.iter().map(|(key, entry)| (key.0, key.1, &**entry))
     }
 
+    /// The topic ID and partition index of each entry that has an erasure.
+    pub fn erased(&self) -> impl Iterator<Item = (Uuid, i32)> {
+        self.erased.keys().copied()
+    }
+
+    /// The topics whose entries differ in `after`. Some may come twice.
+    pub fn changed_topics<'a>(&'a self, after: &'a Self) -> impl Iterator<Item = Uuid> {
+        self.entries.differences(&after.entries).map(|difference| difference.key.0)
+    }
+
     /// The retention that a broker has last reported of its static configuration.
     pub fn static_retention(&self, broker_id: i32) -> StaticRetention {
         self.static_retentions.get(&broker_id).copied().unwrap_or_default()
@@ -282,7 +296,7 @@ impl TrashedRecordsImage {
 
     /// The time of the oldest change or removal.
     pub fn oldest_ms(&self) -> Option<i64> {
-        self.by_time.first().map(|it| it.0)
+        self.by_time.keys().next().map(|(time_ms, ..)| *time_ms)
     }
 
     /// The topic ID and partition index of the entry that a record sets or removes.
@@ -304,8 +318,14 @@ impl TrashedRecordsImage {
         if let Some(time_ms) = self.entries.remove(&(id, index)).and_then(|it| it.oldest_ms()) {
             self.by_time.remove(&(time_ms, id, index));
         }
+        self.erased.remove(&(id, index));
         if let Some(entry) = value.map(TrashedRecords::decode) {
-            self.by_time.extend(entry.oldest_ms().map(|time_ms| (time_ms, id, index)));
+            if let Some(time_ms) = entry.oldest_ms() {
+                self.by_time.insert((time_ms, id, index), ());
+            }
+            if entry.erased.is_some() {
+                self.erased.insert((id, index), ());
+            }
             self.entries.insert((id, index), Arc::new(entry));
         }
     }

@@ -225,16 +225,21 @@ impl Replicas {
         topics.values().flatten().filter_map(Slot::online).cloned().collect()
     }
 
+    pub(crate) fn online_of<'a>(
+        &self,
+        names: impl Iterator<Item = &'a Str>,
+    ) -> Vec<Arc<Partition>> {
+        let topics = self.read();
+        let slots = names.filter_map(|name| topics.get(name)).flatten();
+        slots.filter_map(Slot::online).cloned().collect()
+    }
+
     /// The replicas of compacted topics. They are indexed, as they are few and scanned often.
     pub(crate) fn compacted(&self) -> Vec<Arc<Partition>> {
         let names = self.compacted_topics().clone();
-        let topics = self.read();
-        let slots = names.iter().filter_map(|name| topics.get(name)).flatten();
-        slots
-            .filter_map(Slot::online)
-            .filter(|partition| partition.is_compacted())
-            .cloned()
-            .collect()
+        let mut partitions = self.online_of(names.iter());
+        partitions.retain(|partition| partition.is_compacted());
+        partitions
     }
 
     fn compacted_topics(&self) -> MutexGuard<'_, BTreeSet<Str>> {
@@ -313,7 +318,7 @@ impl Replicas {
         let _one_at_a_time = self.change();
         self.context.trash.follow(&update.after);
         self.apply_changes(update);
-        self.context.trash.on_applied();
+        self.context.trash.on_applied(update);
     }
 
     fn apply_changes(&self, update: &Update) {

@@ -200,6 +200,8 @@ impl Replicas {
         let (_one_at_a_time, image) = (self.change(), self.image());
         let has_changed = self.follow_keys(&image) | self.make_unmade(&image);
         self.follow_trash(&image);
+        // A partition that was offline may have become a leader.
+        self.context.trash.check_all();
         self.write_missed_markers(&image);
         has_changed
     }

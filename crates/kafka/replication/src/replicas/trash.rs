@@ -218,8 +218,6 @@ impl Replicas {
         let settings = self.directory_settings();
         let expired_ms = self.context.expiry_ms().saturating_sub(settings.trash_retention_ms);
         self.context.trash.expire(expired_ms);
-        // A partition that was offline may have become a leader.
-        self.context.trash.on_applied();
         for dir in self.dirs().dirs() {
             dir.trash_erase_oldest(&|item| {
                 let is_segment = matches!(item.kind, TrashKind::Segment { .. });

@@ -66,8 +66,7 @@ impl Replicas {
     fn with_changed_retention(&self) -> Vec<Arc<Partition>> {
         let image = self.image();
         let ids = self.context.trash.changed_topics().into_iter();
-        let topics = ids.filter_map(|id| self.slots_of(&image.topics.by_id(id)?.name));
-        topics.flat_map(|(_, slots)| slots).filter_map(|slot| slot.online().cloned()).collect()
+        self.online_of(ids.filter_map(|id| image.topics.by_id(id)).map(|topic| &topic.name))
     }
 
     fn trim_trash(&self, image: &Image) {
