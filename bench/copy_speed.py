@@ -1,165 +1,350 @@
-"""`ottla copy` beside PostgreSQL's own logical replication: the first copy, the lag under pgbench, and `verify`."""
+"""`ottla copy` and the JDBC connectors beside PostgreSQL's own tools. A wrong row in a target ends the run."""
 
+# ruff: noqa: E402
 import argparse
+import contextlib
+import json
 import os
+import resource
+import shlex
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
-BENCH = Path(__file__).resolve().parent
-CDC = BENCH.parent / "interop" / "cdc"
-sys.path.insert(0, str(CDC.parent))
+INTEROP = Path(__file__).resolve().parent.parent / "interop"
+sys.path[:0] = [str(INTEROP), str(INTEROP / "cdc")]
 
-from harness import install, nodes  # noqa: E402
-from harness.run import requirements  # noqa: E402
-from harness.servers import LOOPBACK, Postgres, output, started  # noqa: E402
-from harness.waiting import expect, until  # noqa: E402
+from harness import install, nodes
+from harness.run import requirements
 
-ROWS_PER_SCALE = 100_000
-TABLES = "pgbench_accounts, pgbench_branches, pgbench_tellers, beat"
-WIDE_COLUMNS = 20
+DUCKDB = [it for it in requirements(INTEROP / "connect") if it.startswith("duckdb")]
+PYTHON = install.python(*requirements(INTEROP / "harness"), *requirements(INTEROP / "cdc"), *DUCKDB)
+if Path(sys.executable) != PYTHON:
+    os.execv(PYTHON, [str(PYTHON), *sys.argv])
+
+import duckdb
+import psycopg
+import results
+from harness.databases import Chdb
+from harness.servers import LOOPBACK, Postgres, Server, started
+from harness.waiting import expect, succeed
+from histories.clusters import OneNode
+from pyiceberg.table import StaticTable
+from results import Columns
+
+TIMEOUT_SECONDS = 3600
 PROBE_INTERVAL_SECONDS = 0.05
 POLL_SECONDS = 0.0005
-TIMEOUT_SECONDS = 3600
-DIGEST = "SELECT count(*), sum(hashtext((aid, bid, abalance, filler)::text)) FROM pgbench_accounts"
+PGBENCH = ("pgbench_accounts", "pgbench_branches", "pgbench_tellers", "beat")
+#: For each fifth column: its type in PostgreSQL and DuckDB, and its value in row `n`.
+COLUMNS = [
+    ("bigint", "n * {at} + n"),
+    ("text", "'device-' || abs(hashint8(n + {at}) % 90000)"),
+    ("int", "hashint8(n - {at}) % 5000"),
+    ("decimal(12, 2)", "abs(hashint8(n * 3 + {at}) % 10000000) / 100.0"),
+    ("timestamptz", "timestamptz '2026-01-01Z' + (n + {at}) * interval '137 ms'"),
+]
+OURS, THEIRS = "Ottla", "Peer"
 
 
-@dataclass
-class Result:
-    copy_seconds: float
-    #: Of the whole host, so with both databases.
-    copy_cpu_seconds: float
-    lags: list[float]
+def cpu_seconds(server: Server) -> float:
+    """Of a server with its children, living or not."""
+    assert server.process
+    pid = server.process.pid
+    ended = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]))
+    total = nodes.cpu_seconds_of(pid) + ended / os.sysconf("SC_CLK_TCK")
+    for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+        with contextlib.suppress(OSError):
+            total += nodes.cpu_seconds_of(int(child))
+    return total
 
 
-def timed(action: Callable[[], object]) -> float:
-    began = time.monotonic()
-    action()
-    return time.monotonic() - began
+def client_seconds() -> float:
+    """Of this process, and of the commands that have ended."""
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return time.process_time() + used.ru_utime + used.ru_stime
 
 
-def host_cpu_seconds() -> float:
-    user, nice, system, _idle, _iowait, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
-    return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
+def run(*words: object) -> None:
+    subprocess.run([str(it) for it in words], check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS)
+
+
+def wait(is_done: Callable[[], object], seconds: float = 0.05) -> None:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not is_done():
+        expect(time.monotonic() < deadline, "the rows have not arrived")
+        time.sleep(seconds)
+
+
+class Database:
+    def __init__(self, stack: ExitStack, server: Postgres, name: str) -> None:
+        server.sql("postgres", f"CREATE DATABASE {name}")
+        self.server, self.name = server, name
+        self.url = f"postgres://postgres@{LOOPBACK}:{server.port}/{name}"
+        self.connection = stack.enter_context(psycopg.connect(self.url, autocommit=True))
+
+    def __call__(self, statement: str) -> Any:
+        cursor = self.connection.execute(statement.encode())
+        return cursor.fetchone() if cursor.description else None
+
+    def psql(self, command: str) -> str:
+        return shlex.join([*self.server.client(self.name), "-c", command])
+
+    def jdbc(self) -> dict[str, object]:
+        url = f"jdbc:postgresql://{LOOPBACK}:{self.server.port}/{self.name}"
+        return {"connection.url": url, "connection.user": "postgres", "value.converter": "AvroConverter"}
 
 
 class Bench:
-    def __init__(self, stack: ExitStack, directory: Path, options: argparse.Namespace) -> None:
-        self.options = options
-        self.source = started(stack, Postgres(directory / "source"))
-        self.target = started(stack, Postgres(directory / "target"))
-        self.connect_url = f"http://{LOOPBACK}:{nodes.free_port()}"
-        self.node = nodes.Ottla(directory / "node", nodes.NO_HTTP | {"connect.listeners": self.connect_url})
-        stack.callback(self.node.stop, kill=True)
-        self.node.start().wait_ready()
-        self.source.sql("postgres", "CREATE DATABASE shop")
-        output(*self.pgbench("-i", "-q", "-s", max(1, options.rows // ROWS_PER_SCALE)))
-        self.source.sql("shop", "CREATE TABLE beat (id int PRIMARY KEY, n int); INSERT INTO beat VALUES (1, 0)")
+    def __init__(self, stack: ExitStack, folder: Path, options: argparse.Namespace) -> None:
+        self.stack, self.folder, self.options = stack, folder, options
+        self.servers = [Postgres(folder / name) for name in ("source", "target")]
+        for server in self.servers:
+            # Neither is part of a copy's work, and both would hit one run by chance.
+            server.configure(autovacuum="off", max_wal_size="20GB", checkpoint_timeout="1h")
+            started(stack, server)
+        self.source = Database(stack, self.servers[0], "shop")
+        self.metrics = f"http://{LOOPBACK}:{nodes.free_port()}"
+        self.cluster = OneNode(stack, folder, {"metrics.listeners": self.metrics})
+        self.columns: Columns = {OURS: {}, THEIRS: {}}
+        # The first copy of a node creates internal topics.
+        self.source("CREATE TABLE beat (id int PRIMARY KEY, n int); INSERT INTO beat VALUES (1, 0)")
+        succeed(lambda: self.cluster.http("connect", "GET", "/connectors"))
+        with self.copy("first", self.target("first").url, "beat") as create:
+            create()
 
-    def pgbench(self, *flags: object) -> list[str]:
-        server = ("-h", LOOPBACK, "-p", self.source.port, "-U", "postgres")
-        return [str(word) for word in (self.source.programs / "pgbench", *server, *flags, "shop")]
+    def target(self, name: str) -> Database:
+        return Database(self.stack, self.servers[1], name)
 
-    def copy(self, *words: str) -> None:
-        command = [str(self.node.binary()), "copy", *words, "--connect", self.connect_url]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS)
+    def tables(self) -> Iterator[tuple[str, int, int]]:
+        """Yields the name, the columns and the rows of a narrow and of a wide table."""
+        for width in self.options.columns:
+            table, count = f"readings{width}", self.options.rows * 5 // width
+            if not self.source(f"SELECT to_regclass('{table}')")[0]:
+                values = ", ".join(COLUMNS[at % 5][1].format(at=at) for at in range(width))
+                self.source(f"""{definition(table, width)};
+                    INSERT INTO {table} SELECT {values} FROM generate_series(1::bigint, {count}) n""")
+                self.source(f"VACUUM ANALYZE {table}")
+            yield table, width, count
 
-    def create(self, name: str, tables: str) -> None:
-        self.target.sql("postgres", f"CREATE DATABASE {name}")
-        source = f"postgres://postgres@{LOOPBACK}:{self.source.port}/shop"
-        target = f"postgres://postgres@{LOOPBACK}:{self.target.port}/{name}"
-        self.copy("create", name, source, target, "--table", tables.replace(" ", ""))
+    def cost(self, side: str, case: str, count: int, action: Callable[[], object]) -> None:
+        """Notes the CPU of both databases, and of the node or the peer's programs. A peer may use the node too."""
+        def meters() -> dict[str, float]:
+            return {"source": cpu_seconds(self.servers[0]), "target": cpu_seconds(self.servers[1]),
+                    "node": self.cluster.node.cpu_seconds() if side == OURS or "JDBC source" in case else 0,
+                    "programs": client_seconds() if side == THEIRS else 0}
 
-    def lags(self, database: str) -> list[float]:
-        """Times changes of one row on their way to the target, while pgbench runs."""
-        import psycopg
+        began, before = time.monotonic(), meters()
+        action()
+        used = {name: (seconds - before[name]) / count * 1e6 for name, seconds in meters().items()}
+        self.columns[side] |= {f"{case}: CPU per row, µs": sum(used.values()), f"{case}: s": time.monotonic() - began}
+        print(f"{case}, {side}: µs per row:", *(f"{name} {it:.2f}" for name, it in used.items() if it), file=sys.stderr)
 
-        source = psycopg.connect(host=LOOPBACK, port=self.source.port, user="postgres", dbname="shop", autocommit=True)
-        target = psycopg.connect(host=LOOPBACK, port=self.target.port, user="postgres", dbname=database,
-                                 autocommit=True)
-        command = self.pgbench("-n", "-c", 4, "-R", self.options.rate, "-T", self.options.seconds)
-        lags = []
-        with source, target, subprocess.Popen(command, stdout=subprocess.DEVNULL) as load:
-            while load.poll() is None:
-                beat = source.execute("UPDATE beat SET n = n + 1 RETURNING n").fetchone()
-                began = time.monotonic()
-                while target.execute("SELECT n FROM beat").fetchone() != beat:
-                    if time.monotonic() - began > TIMEOUT_SECONDS:
-                        raise TimeoutError("the change has not arrived")
-                    time.sleep(POLL_SECONDS)
-                lags.append(time.monotonic() - began)
-                time.sleep(PROBE_INTERVAL_SECONDS)
-        return sorted(lags)
+    def expect_same(self, target: Database, table: str) -> None:
+        digest = f"SELECT count(*), sum(hashtextextended(it::text, 0)) FROM {table} it"
+        expect(target(digest) == self.source(digest), f"{target.name} has other rows in {table}")
 
-    def measure(self, database: str, first_copy: Callable[[], object]) -> Result:
-        for server in (self.source, self.target):
-            server.sql("postgres", "CHECKPOINT")
-        cpu_before = host_cpu_seconds()
-        seconds = timed(first_copy)
-        cpu_seconds = host_cpu_seconds() - cpu_before
-        expect(self.target.sql(database, DIGEST) == self.source.sql("shop", DIGEST), f"{database} has other rows")
-        return Result(seconds, cpu_seconds, self.lags(database))
+    def ottla_copy(self, *words: str) -> None:
+        run(self.cluster.node.binary(), "copy", *words, "--connect", self.cluster.listeners["connect.listeners"])
 
-    def subscription(self) -> Result:
-        self.target.sql("postgres", "CREATE DATABASE native")
-        server = ("-h", LOOPBACK, "-p", self.source.port, "-U", "postgres")
-        self.target.sql("native", output(self.source.programs / "pg_dump", *server, "--schema-only", "shop"))
-        self.source.sql("shop", f"CREATE PUBLICATION native FOR TABLE {TABLES}")
-        origin = f"host={LOOPBACK} port={self.source.port} user=postgres dbname=shop"
-        # An idle subscription reports a finished table late; the rows are there in the state before.
-        is_copied = "SELECT bool_and(srsubstate IN ('f', 's', 'r')) FROM pg_subscription_rel"
+    @contextlib.contextmanager
+    def copy(self, name: str, target: str, *tables: str) -> Iterator[Callable[[], None]]:
+        """Yields what creates the copy and waits for its rows."""
+        yield lambda: self.ottla_copy("create", name, self.source.url, target, "--table", ",".join(tables))
+        self.ottla_copy("delete", name, "--yes")
+
+    @contextlib.contextmanager
+    def subscription(self, target: Database, *tables: str) -> Iterator[Callable[[], None]]:
+        chosen = " ".join(f"-t {it}" for it in tables)
+        dump = f"{self.servers[0].programs / 'pg_dump'} --schema-only {chosen} {self.source.url}"
+        run("sh", "-c", f"{dump} | {shlex.join(target.server.client(target.name))}")
+        self.source(f"CREATE PUBLICATION native FOR TABLE {', '.join(tables)}")
 
         def subscribe() -> None:
-            self.target.sql("native", f"CREATE SUBSCRIPTION native CONNECTION '{origin}' PUBLICATION native")
-            until("the tables are copied", lambda: self.target.sql("native", is_copied).strip() == "t", TIMEOUT_SECONDS)
+            target(f"CREATE SUBSCRIPTION native CONNECTION '{self.source.url}' PUBLICATION native")
+            # An idle subscription reports a finished table late; the rows are there in the state before.
+            wait(lambda: target("SELECT bool_and(srsubstate IN ('f', 's', 'r')) FROM pg_subscription_rel")[0])
 
-        result = self.measure("native", subscribe)
-        self.target.sql("native", "DROP SUBSCRIPTION native")
-        return result
+        yield subscribe
+        target("DROP SUBSCRIPTION native")
+        self.source("DROP PUBLICATION native")
 
-    def ottla(self) -> Result:
-        result = self.measure("shop", lambda: self.create("shop", TABLES))
-        self.copy("delete", "shop", "--yes")
-        return result
+    def connector(self, name: str, config: dict[str, object], count: int) -> None:
+        """Runs a connector until it has written so many records."""
+        def written() -> float:
+            with nodes.HTTP.open(f"{self.metrics}/metrics") as page:
+                lines = page.read().decode().splitlines()
+            names = ("kafka_connect_sink_task_sink_record_send_total",
+                     "kafka_connect_source_task_source_record_write_total")
+            return sum(float(it.split()[-1]) for it in lines if it.startswith(names) and f'connector="{name}"' in it)
 
-    def verify_seconds(self) -> float:
-        kinds = ("n * {}", "md5((n + {})::text)", "now() + {} * n * interval '1 ms'", "(n / {}.0)::numeric(12, 2)")
-        columns = ", ".join(f"{kinds[at % len(kinds)].format(at)} AS c{at}" for at in range(1, WIDE_COLUMNS))
-        self.source.sql("shop", f"""CREATE TABLE wide AS SELECT n AS id, {columns}
-            FROM generate_series(1, {self.options.verify_rows}) n; ALTER TABLE wide ADD PRIMARY KEY (id)""")
-        self.create("wide", "wide")
-        return timed(lambda: self.copy("verify", "wide"))
+        self.cluster.connectors("PUT", f"{name}/config", {setting: str(it) for setting, it in config.items()})
+        wait(lambda: written() >= count, 0.5)
+        # It commits what it has before it is gone.
+        self.cluster.connectors("DELETE", name)
+
+
+def definition(table: str, width: int) -> str:
+    columns = ", ".join(f"c{at} {COLUMNS[at % 5][0]}" for at in range(width))
+    return f"CREATE TABLE {table} ({columns}, PRIMARY KEY (c0))"
+
+
+def first_copy(bench: Bench) -> None:
+    for table, width, count in bench.tables():
+        case, size = f"first copy, {width} columns", f"stored, {width} columns: bytes per row"
+        with bench.subscription(target := bench.target(f"native{width}"), table) as subscribe:
+            bench.cost(THEIRS, case, count, subscribe)
+            bench.expect_same(target, table)
+        bench.columns[THEIRS][size] = bench.source(f"SELECT pg_relation_size('{table}')")[0] / count
+        with bench.copy(name := f"copy{width}", (target := bench.target(name)).url, table) as create:
+            bench.cost(OURS, case, count, create)
+            bench.expect_same(target, table)
+            segments = bench.cluster.node.folder.glob(f"data/{name}.public.{table}-0/*.log")
+            bench.columns[OURS][size] = sum(it.stat().st_size for it in segments) / count
+
+
+def follow_pgbench(bench: Bench, side: str, target: Database) -> None:
+    """Notes the CPU of the replication alone, and times changes of one row on their way to the target."""
+    source, options = bench.source, bench.options
+    [readers] = source("""SELECT array_agg(pid) FROM pg_stat_activity
+        WHERE backend_type IN ('walsender', 'client backend') AND pid <> pg_backend_pid()""")
+
+    def used() -> float:
+        seconds = cpu_seconds(target.server) - nodes.cpu_seconds_of(target.connection.info.backend_pid)
+        return seconds + sum(map(nodes.cpu_seconds_of, readers)) + (side == OURS) * bench.cluster.node.cpu_seconds()
+
+    def lag() -> float:
+        beat = source("UPDATE beat SET n = n + 1 RETURNING n")
+        began = time.monotonic()
+        wait(lambda: target("SELECT n FROM beat") == beat, POLL_SECONDS)
+        return (time.monotonic() - began) * 1000
+
+    lag()
+    source("TRUNCATE pgbench_history")
+    # A load's connections close.
+    time.sleep(2)
+    readers = [it for it in readers if Path(f"/proc/{it}").exists()]
+    flags = ("-n", "-c", "4", "-R", str(options.rate), "-T", str(options.seconds))
+    before, lags = used(), []
+    with subprocess.Popen([source.server.programs / "pgbench", *flags, source.url], stdout=subprocess.DEVNULL) as load:
+        while load.poll() is None:
+            lags.append(lag())
+            time.sleep(PROBE_INTERVAL_SECONDS)
+    lag()
+    seconds, count = used() - before, source("SELECT count(*) FROM pgbench_history")[0] + len(lags)
+    bench.columns[side] |= {"pgbench: CPU per transaction, µs": seconds / count * 1e6,
+                            "pgbench: median lag, ms": statistics.median(lags), "pgbench: highest lag, ms": max(lags)}
+    for table in PGBENCH:
+        bench.expect_same(target, table)
+
+
+def changes(bench: Bench) -> None:
+    run(bench.servers[0].programs / "pgbench", "-i", "-q", "-s", 4, bench.source.url)
+    with bench.subscription(target := bench.target("native"), *PGBENCH) as subscribe:
+        subscribe()
+        follow_pgbench(bench, THEIRS, target)
+    with bench.copy("bank", (target := bench.target("bank")).url, *PGBENCH) as create:
+        create()
+        follow_pgbench(bench, OURS, target)
+
+
+def analytic_targets(bench: Bench, table: str, width: int, count: int, clickhouse: Chdb) -> None:
+    """ClickHouse's own CPU is left out: its stand-in passes the rows through Python."""
+    csv, peer, dump = (bench.folder / f"{table}.{it}" for it in ("csv", "parquet", "dump"))
+    types = {f"c{at}": COLUMNS[at % 5][0] for at in range(width)}
+    names = ", ".join(types)
+
+    def export() -> None:
+        run("sh", "-c", bench.source.psql(f"COPY {table} TO STDOUT (FORMAT csv)") + f" > {csv}")
+        duckdb.sql(f"COPY (FROM read_csv('{csv}', columns = {types}, header = false)) TO '{peer}'")
+
+    def expect_same(found: Any) -> None:
+        unmatched = duckdb.sql(f"FROM '{peer}'").except_(found := found.select(names)).count("*").fetchall()
+        expect((unmatched, found.count("*").fetchall()) == ([(0,)], [(count,)]), f"{table} has other rows")
+
+    bench.cost(THEIRS, case := f"into ClickHouse, {width} columns", count, export)
+    with bench.copy(f"house{width}", f"clickhouse://default@{LOOPBACK}:{clickhouse.port}/default", table) as create:
+        bench.cost(OURS, case, count, create)
+    statement = f"INSERT INTO FUNCTION file('{dump}', Parquet) SELECT {names} FROM {table} FINAL"
+    nodes.HTTP.open(f"http://{LOOPBACK}:{clickhouse.port}/", statement.encode()).close()
+    expect_same(duckdb.read_parquet(str(dump)))
+
+    bench.cost(THEIRS, case := f"into Iceberg, {width} columns", count, export)
+    with bench.copy(f"lake{width}", "iceberg", table) as create:
+        bench.cost(OURS, case, count, create)
+        loaded = bench.cluster.http("iceberg", "GET", f"/v1/namespaces/lake{width}/tables/{table}")
+        # Without an endpoint, PyIceberg would ask Amazon for the files.
+        expect(loaded["config"]["s3.endpoint"].startswith(f"http://{LOOPBACK}:"), "the catalog names no local store")
+        rows = StaticTable.from_metadata(loaded["metadata-location"], loaded["config"]).scan().to_arrow()
+        expect_same(duckdb.from_arrow(rows))
+
+
+def analytics(bench: Bench) -> None:
+    clickhouse = started(bench.stack, Chdb(bench.folder / "clickhouse"))
+    for table, width, count in bench.tables():
+        analytic_targets(bench, table, width, count, clickhouse)
+
+
+def jdbc_connectors(bench: Bench, table: str, width: int, count: int) -> None:
+    """The sink reads what the source has written, so its table proves both."""
+    read, file = bench.source.psql(f"COPY {table} TO STDOUT"), bench.folder / f"{table}.tsv"
+    bench.cluster.ottla(f"topic create lines{width}")
+    produce = f"kcat -P -b {bench.cluster.node.bootstrap} -t lines{width}"
+    bench.cost(THEIRS, case := f"JDBC source, {width} columns", count, lambda: run("sh", "-c", f"{read} | {produce}"))
+    source = {"connector.class": "io.confluent.connect.jdbc.JdbcSourceConnector", "table.whitelist": table,
+              "mode": "incrementing", "incrementing.column.name": "c0", "topic.prefix": "", **bench.source.jdbc()}
+    bench.cost(OURS, case, count, lambda: bench.connector(f"read{width}", source, count))
+
+    run("sh", "-c", f"{read} > {file}")
+    (loaded := bench.target(f"loaded{width}"))(definition(table, width))
+    load = loaded.psql(f"COPY {table} FROM STDIN")
+    bench.cost(THEIRS, case := f"JDBC sink, {width} columns", count, lambda: run("sh", "-c", f"{load} < {file}"))
+    (target := bench.target(f"sunk{width}"))(definition(table, width))
+    sink = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "topics": table, **target.jdbc()}
+    bench.cost(OURS, case, count, lambda: bench.connector(f"write{width}", sink, count))
+    bench.expect_same(target, table)
+
+
+def jdbc(bench: Bench) -> None:
+    for table, width, count in bench.tables():
+        jdbc_connectors(bench, table, width, count)
+
+
+def verify(bench: Bench) -> None:
+    for table, width, count in bench.tables():
+        with bench.copy(name := f"checked{width}", bench.target(name).url, table) as create:
+            create()
+            bench.cost(OURS, f"verify, {width} columns", count, lambda name=name: bench.ottla_copy("verify", name))
+
+
+CASES = {"first": first_copy, "changes": changes, "analytics": analytics, "jdbc": jdbc, "verify": verify}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rows", type=int, default=10_000_000)
+    parser.add_argument("cases", nargs="*", choices=CASES, help="by default, all")
+    parser.add_argument("--rows", type=int, default=2_000_000, help="of 5 columns; a wider table has as many values")
+    parser.add_argument("--columns", type=int, nargs="+", default=[5, 100])
     parser.add_argument("--rate", type=int, default=500, help="pgbench's transactions per second")
-    parser.add_argument("--seconds", type=int, default=30)
-    parser.add_argument("--verify-rows", type=int, default=1_000_000)
+    parser.add_argument("--seconds", type=int, default=15, help="of pgbench")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="also writes the figures to this file")
     options = parser.parse_args()
-    python = install.python(*requirements(CDC.parent / "harness"), *requirements(CDC))
-    if not python.parent.parent.samefile(sys.prefix):
-        os.execv(python, [str(python), *sys.argv])
     with ExitStack() as stack:
-        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="ottla-copy-")))
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="ottla-copy-")))
         # PostgreSQL runs as another user.
-        directory.chmod(0o755)
-        bench = Bench(stack, directory, options)
-        print("| | First copy | Its CPU time | Median lag | Highest lag |\n|---|---|---|---|---|")
-        for name, run in (("PostgreSQL's subscription", bench.subscription), ("`ottla copy`", bench.ottla)):
-            result = run()
-            print(f"| {name} | {result.copy_seconds:.1f} s | {result.copy_cpu_seconds:.1f} s "
-                  f"| {statistics.median(result.lags) * 1000:,.1f} ms | {result.lags[-1] * 1000:,.1f} ms |", flush=True)
-        if options.verify_rows:
-            seconds = bench.verify_seconds()
-            print(f"\n`verify` of {options.verify_rows:,} rows of {WIDE_COLUMNS} columns: {seconds:.1f} s")
+        folder.chmod(0o755)
+        bench = Bench(stack, folder, options)
+        for case in options.cases or CASES:
+            CASES[case](bench)
+    print(results.as_text(bench.columns))
+    if options.json:
+        options.json.write_text(json.dumps(bench.columns))
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ Event = Callable[[History], None]
 ROUND = int(os.environ.get("HISTORY_ROUND", "0"))
 EVENTS = (events.migrations, events.kills, events.restore, events.promoted_standby, events.cluster_failover,
           events.retention, events.tables_and_keys)
-#: With an odd number of events, each has both converters in a round. The next round swaps them.
+#: With an odd number of events, each has both formats in a round. The next round swaps them.
 CASES = list(itertools.product(("postgres15", "postgres18", "mysql"), EVENTS))
 
 
@@ -37,8 +37,7 @@ def test_one_node(stack: ExitStack, directory: Path, database: str, event: Event
 @pytest.mark.usefixtures("network")
 @pytest.mark.parametrize(("database", "event", "seed"), [
     ("postgres18", events.promoted_standby, 51),
-    # The seed stays even: Avro's converters would have the password of the lost cluster's administrator.
-    ("mysql", events.restore, 50),
+    ("mysql", events.restore, 53),
 ])
 def test_secure_hosts(stack: ExitStack, directory: Path, database: str, event: Event, seed: int) -> None:
     History(stack, directory, database, ROUND * 202 + seed, SecureHosts, {}).play(events.kills, event)

@@ -40,7 +40,7 @@ def avro_settings(rig: Rig, parts: str) -> dict[str, str | None]:
 @pytest.mark.parametrize("parts", ["key value", "value"])
 def test_the_converters_of_an_empty_table_can_change(rig: Rig, parts: str) -> None:
     rig.source("CREATE TABLE users (id int PRIMARY KEY, n int)")
-    rig.create()
+    rig.create("--event-format json")
     rig.cluster.connectors("PATCH", "shop.source/config", {"status.update.interval.ms": "300"})
     rig.equal("users")
     rig.source("ALTER TABLE users ADD a int")
@@ -62,7 +62,7 @@ def test_the_converters_of_an_empty_table_can_change(rig: Rig, parts: str) -> No
 
 def test_the_formats_of_an_empty_iceberg_table_can_change(rig: Rig) -> None:
     rig.source("CREATE TABLE users (id int PRIMARY KEY, n int)")
-    rig.copy(f"create shop {rig.source.url} iceberg")
+    rig.copy(f"create shop {rig.source.url} iceberg --event-format json")
     eventually("the empty table", lambda: rig.iceberg_rows("shop.users"), [], SECONDS)
     configure = "config set topic shop.public.users iceberg.commit.interval.ms=1000"
     with stopped_source(rig):

@@ -37,16 +37,16 @@ UNAVAILABLE = (Failure, OSError, psycopg.Error)
 
 
 class History:
-    """An odd seed uses Avro, and an even one the converters that `ottla copy create` chooses."""
+    """The events of an odd seed are Avro, and those of an even one JSON."""
 
     def __init__(
         self, stack: ExitStack, directory: Path, database: str, seed: int, kind: type[Cluster], settings: dict[str, str]
     ) -> None:
         self.stack, self.directory, self.seed, self.began = stack, directory, seed, time.monotonic()
-        self.dice, self.uses_avro = random.Random(f"faults {seed}"), seed % 2 == 1
-        self.note(f"{database}, seed {seed}, {'Avro' if self.uses_avro else 'JSON'}")
+        self.dice, self.format = random.Random(f"faults {seed}"), "avro" if seed % 2 else "json"
+        self.note(f"{database}, seed {seed}, {self.format}")
         generator = MySqlStatements if database == "mysql" else PostgresStatements
-        self.statements = generator(database, seed, has_odd_names=not self.uses_avro)
+        self.statements = generator(database, seed, has_odd_names=True)
         self.source = start_source(stack, directory / "source", kind.outside, database)
         minio = started(stack, Minio(directory / "minio", kind.outside))
         minio.request("PUT", "tables")
@@ -85,29 +85,23 @@ class History:
             raise
 
     def begin(self) -> None:
-        """With Avro the tables are empty at first, since converters can only change before the first record."""
+        """With some seeds, the tables are empty when the copies are created."""
         self.run(self.statements.take())
-        if not self.uses_avro:
+        if not (is_empty := self.seed % 4 == 1):
             self.run(self.statements.first_rows())
         succeed(lambda: self.cluster.http("connect", "GET", "/connectors"))
         self.create_copies()
-        if self.uses_avro:
-            self.begin_with_avro()
+        if is_empty:
+            self.run(self.statements.first_rows())
         self.run(self.statements.changes())
         self.check("at the start")
 
     def create_copies(self) -> None:
         """Also gives existing copies the current tables."""
-        adds_avro_topics = self.uses_avro and bool(self.iceberg.topics)
-        if adds_avro_topics:
-            self.cluster.connectors("PUT", "iceberg.source/stop")
         for copy in self.copies:
-            self.note(self.cluster.copy(f"create {copy.name} {self.source.url} {copy.url} --no-wait"))
+            ends = f"{self.source.url} {copy.url}"
+            self.note(self.cluster.copy(f"create {copy.name} {ends} --event-format {self.format} --no-wait"))
             self.wait(f"{copy.name} lists all tables", partial(self.read_names, copy))
-        if adds_avro_topics:
-            formats = [it for it in self.cluster.connectors("GET", "iceberg.source/config") if it.endswith(".format")]
-            self.cluster.connectors("PATCH", "iceberg.source/config", dict.fromkeys(formats, "registry"))
-            self.cluster.connectors("PUT", "iceberg.source/resume")
         if isinstance(self.source, Postgres):
             self.configure_sources({"status.update.interval.ms": "2000"})
         for topic in self.iceberg.topics.values():
@@ -121,8 +115,7 @@ class History:
         return [it.name for it in self.source.tables(NAMESPACE) if not copy.targets.get(it.name)]
 
     def configure_table(self, topic: str) -> list[str]:
-        formats = "iceberg.key.format=registry iceberg.value.format=registry" if self.uses_avro else ""
-        self.cluster.ottla(f"config set topic {topic} iceberg.commit.interval.ms=2000 {formats}")
+        self.cluster.ottla(f"config set topic {topic} iceberg.commit.interval.ms=2000")
         return []
 
     def configure_sources(self, settings: Mapping[str, str | None]) -> None:
@@ -139,27 +132,6 @@ class History:
         until(f"{source} has no tasks", lambda: not tasks())
         succeed(lambda: self.cluster.connectors("DELETE", f"{source}/offsets"))
         self.cluster.connectors("PUT", f"{source}/resume")
-
-    def begin_with_avro(self) -> None:
-        options = {"": "io.confluent.connect.avro.AvroConverter", ".ignore.default.for.nullables": "true",
-                   ".replace.null.with.default": None,
-                   ".schema.registry.url": f"http://localhost:{self.cluster.ports['schema.registry']}"}
-        if self.cluster.login:
-            options |= {".basic.auth.credentials.source": "USER_INFO", ".basic.auth.user.info": self.cluster.login}
-        settings = {f"{part}.converter{name}": value for part in ("key", "value") for name, value in options.items()}
-        names = [*(f"{it.name}.sink" for it in self.sinks), *(f"{it.name}.source" for it in self.copies)]
-        # No task with the former converters may see a row.
-        for name in names:
-            self.cluster.connectors("PUT", f"{name}/stop")
-        self.wait("the tasks have stopped",
-                  lambda: [it for it in names if self.cluster.connectors("GET", f"{it}/status")["tasks"]])
-        for name in names:
-            self.cluster.connectors("PATCH", f"{name}/config", settings)
-            self.cluster.connectors("PUT", f"{name}/resume")
-        self.run(self.statements.first_rows())
-        subjects = {f"{topic}-value" for copy in self.copies for topic in copy.topics.values()}
-        self.wait("the tables have subjects",
-                  lambda: subjects.difference(self.cluster.http("schema.registry", "GET", "/subjects")))
 
     def keys(self) -> set[Key]:
         source = self.source
