@@ -85,14 +85,22 @@ def iceberg(_: list[Server], quick: bool) -> Columns:
     return columns
 
 
-def loaders(_: list[Server], quick: bool) -> Columns:
-    """The script has its own virtual environment."""
+def script(name: str, *arguments: str) -> Columns:
+    """Runs a benchmark that has its own virtual environment."""
     with tempfile.NamedTemporaryFile() as file:
-        subprocess.run([sys.executable, str(nodes.ROOT / "bench" / "connector_costs.py"), "loaders",
-                        "--json", file.name, "--rows", "100000" if quick else "1000000"],
+        subprocess.run([sys.executable, str(nodes.ROOT / "bench" / name), *arguments, "--json", file.name],
                        check=True, stdout=subprocess.DEVNULL)
         columns: Columns = json.load(file)
     return columns
+
+
+def loaders(_: list[Server], quick: bool) -> Columns:
+    return script("connector_costs.py", "loaders", "--rows", "100000" if quick else "1000000")
+
+
+def copies(_: list[Server], quick: bool) -> Columns:
+    sizes = ("--rows", "100000", "--seconds", "3") if quick else ()
+    return script("copy_speed.py", "first", "changes", "analytics", "jdbc", *sizes)
 
 
 PARTS = {
@@ -116,6 +124,7 @@ PARTS = {
     "failover": Part(failover, 115),
     "iceberg": Part(iceberg, 120, program=programs.generator),
     "loaders": Part(loaders, 90),
+    "copies": Part(copies, 240),
     "rest": Part(lambda _, quick: request_costs.measure("rest", 50_000 if quick else None), 30),
     "changes": Part(lambda _, quick: changes.measure(quick), 80),
     "amqp": Part(lambda _, quick: amqp_load.compare(1, quick), 60),
