@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use client_core::ConsumedRecord;
-use schema_client::{Decoder, Format, Part, compact};
+use schema_client::{Decoder, Format, Part};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -30,7 +30,7 @@ pub(crate) fn write_plain(format: Format, json: &str, out: &mut Vec<u8>) -> Resu
             .decode_vec(text()?.as_bytes(), out)
             .map_err(|error| Error::payload(format!("data is not valid base64: {error}")))?,
         Format::Text => out.extend_from_slice(text()?.as_bytes()),
-        _ => out.extend_from_slice(compact(json).as_bytes()),
+        _ => schema::json::compact_into(json, out),
     }
     Ok(())
 }

@@ -74,10 +74,7 @@ impl Side {
         match self {
             Self::Plain(format) => data::write_plain(*format, json, out),
             Self::Schema(known) => {
-                out.extend_from_slice(
-                    &known.encode(json, Style::Standard, None)?.unwrap_or_default(),
-                );
-                Ok(())
+                Ok(known.encode_into(json, Style::Standard, None, out).map(drop)?)
             }
         }
     }
