@@ -21,7 +21,9 @@ impl Broker {
     pub(crate) fn begin_states_later(self: &Arc<Self>, begin: BeginStates) {
         let broker = Arc::clone(self);
         let work = async move {
-            broker.begin_states(&begin).await;
+            if broker.begin_states(&begin).await.is_empty() {
+                broker.shares.unattended.group_changed(&begin.group_id);
+            }
         };
         drop(self.env.spawn("begin share states", work));
     }

@@ -11,6 +11,7 @@ mod acknowledge;
 mod begin;
 mod fetch;
 mod handover;
+mod loaded;
 mod parked;
 mod partition;
 mod persister;

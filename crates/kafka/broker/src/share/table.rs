@@ -1,6 +1,6 @@
 //! The share partitions and share sessions of a broker.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ use share::session::{Disconnected, SessionKey, Sessions, TopicIdPartition};
 use wire::{ErrorCode, Str, Uuid};
 
 use super::handover::Handovers;
+use super::loaded::Loaded;
 use super::partition::{Kind, SharedPartition};
 use super::queue::{Counters, QueueSettings, Unattended};
 use super::settings::{GroupSettings, is_enabled};
@@ -23,7 +24,7 @@ use crate::state::Broker;
 /// The share partitions that members fetch from this broker, and all share sessions.
 pub(crate) struct Shares {
     pub(super) sessions: Mutex<Sessions>,
-    partitions: Mutex<BTreeMap<ShareKey, Arc<SharedPartition>>>,
+    partitions: Mutex<Loaded>,
     pub(crate) waiting: WaitingFetches,
     pub(super) unattended: Unattended,
     pub(super) counters: Counters,
@@ -56,7 +57,7 @@ impl Shares {
         self.sessions.lock()
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<ShareKey, Arc<SharedPartition>>> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Loaded> {
         self.partitions.lock()
     }
 
@@ -66,12 +67,12 @@ impl Shares {
 
     /// The share partitions of queues, of all groups or of one.
     pub(super) fn queues(&self, group_id: Option<&Str>) -> Vec<Arc<SharedPartition>> {
-        of_group(&self.lock(), group_id).filter(|shared| shared.is_queue).cloned().collect()
+        self.lock().of_group(group_id).filter(|shared| shared.is_queue).cloned().collect()
     }
 
     /// Takes a share partition out of the table, so that the next fetch loads it again.
     pub(super) fn forget(&self, partition: &SharedPartition) {
-        take_out(&mut self.lock(), partition);
+        self.lock().remove(partition);
     }
 
     /// Removes a share partition if `error` means that it is not led here or has no state.
@@ -85,7 +86,7 @@ impl Shares {
         );
         if is_gone {
             let mut partitions = self.lock();
-            take_out(&mut partitions, partition);
+            partitions.remove(partition);
             partition.fence(Some(&self.handovers));
         }
     }
@@ -94,31 +95,23 @@ impl Shares {
     /// The table stays locked, so that a share partition is either in it or has left its handover.
     pub(super) fn fence(&self, group_id: Option<&Str>, is_gone: impl Fn(&SharedPartition) -> bool) {
         let mut partitions = self.lock();
-        let of_group = of_group(&partitions, group_id).filter(|partition| is_gone(partition));
-        let gone: Vec<_> = of_group.cloned().collect();
-        for partition in &gone {
-            partitions.remove(&partition.key);
+        let gone = partitions.of_group(group_id).filter(|it| is_gone(it)).cloned().collect();
+        self.fence_all(&mut partitions, gone);
+    }
+
+    /// The same for the share partitions of a topic.
+    fn fence_topic(&self, topic_id: Uuid, is_gone: impl Fn(&SharedPartition) -> bool) {
+        let mut partitions = self.lock();
+        let gone = partitions.of_topic(topic_id).filter(|it| is_gone(it)).cloned().collect();
+        self.fence_all(&mut partitions, gone);
+    }
+
+    fn fence_all(&self, partitions: &mut Loaded, gone: Vec<Arc<SharedPartition>>) {
+        for partition in gone {
+            partitions.remove(&partition);
             partition.fence(Some(&self.handovers));
         }
     }
-}
-
-/// Removes a share partition, unless another has replaced it.
-fn take_out(all: &mut BTreeMap<ShareKey, Arc<SharedPartition>>, partition: &SharedPartition) {
-    if all.get(&partition.key).is_some_and(|here| std::ptr::eq(&**here, partition)) {
-        all.remove(&partition.key);
-    }
-}
-
-/// The share partitions of all groups or of one.
-fn of_group<'a>(
-    partitions: &'a BTreeMap<ShareKey, Arc<SharedPartition>>,
-    group_id: Option<&Str>,
-) -> impl Iterator<Item = &'a Arc<SharedPartition>> {
-    let first = group_id.cloned().unwrap_or_default();
-    let first = ShareKey { group_id: first, topic_id: Uuid::ZERO, partition: i32::MIN };
-    let all = partitions.range(first..).map(|(_, shared)| shared);
-    all.take_while(move |shared| group_id.is_none_or(|id| shared.key.group_id == *id))
 }
 
 impl Broker {
@@ -153,18 +146,14 @@ impl Broker {
         let replica = replica.map_err(|error| error_map::lookup(&error))?;
         let key = ShareKey { group_id: group_id.detach(), ..key };
         let mut partitions = self.shares.lock();
-        let entry = partitions.entry(key.clone());
-        let mut is_new = false;
-        let shared = entry.or_insert_with(|| {
-            is_new = true;
-            SharedPartition::new(key, replica, registered.leader_epoch, kind)
-        });
-        let shared = Arc::clone(shared);
-        drop(partitions);
-        if is_new {
-            let running = Arc::clone(&shared).run(Arc::downgrade(self), self.env.clone());
-            drop(self.env.spawn("share partition", running));
+        if let Some(first) = partitions.get(&key) {
+            return Ok(Arc::clone(first));
         }
+        let shared = SharedPartition::new(key, replica, registered.leader_epoch, kind);
+        partitions.insert(&shared);
+        drop(partitions);
+        let running = Arc::clone(&shared).run(Arc::downgrade(self), self.env.clone());
+        drop(self.env.spawn("share partition", running));
         Ok(shared)
     }
 
@@ -266,13 +255,11 @@ impl Broker {
         let existing = update.changes.topics.iter().filter(|it| *it.1 != TopicChange::Created);
         let changed: BTreeSet<Uuid> =
             existing.map(|(id, _)| *id).chain(deleted.iter().map(|topic| topic.id)).collect();
-        if !changed.is_empty() {
-            self.shares.fence(None, |shared| {
-                changed.contains(&shared.key.topic_id) && !self.still_leads(&update.after, shared)
-            });
+        for topic_id in changed {
+            self.shares.fence_topic(topic_id, |shared| !self.still_leads(&update.after, shared));
         }
         let present = update.changes.topics.keys().filter_map(|id| update.after.topics.by_id(*id));
-        self.shares.unattended.wake_for(present.chain(deleted).map(|topic| &topic.name));
+        self.shares.unattended.topics_changed(present.chain(deleted).map(|topic| &topic.name));
     }
 
     /// Makes fetches without a timeout start again with new permissions, settings and partitions.
@@ -291,7 +278,8 @@ impl Broker {
         for id in changes.topics.keys() {
             let count = |image: &Image| image.topics.by_id(*id).map(|it| it.partition_count());
             if count(before).is_some() && count(before) != count(after) {
-                for shared in self.shares.queues(None).iter().filter(|it| it.key.topic_id == *id) {
+                let of_topic: Vec<_> = self.shares.lock().of_topic(*id).cloned().collect();
+                for shared in of_topic.iter().filter(|shared| shared.is_queue) {
                     waiting.interrupt_unlimited(Some(&shared.key.group_id));
                 }
             }
@@ -326,7 +314,7 @@ impl Broker {
             self.shares.counters.forget(group_id);
         }
         self.shares.unattended.start_for(self, image, group_id);
-        self.shares.unattended.wake();
+        self.shares.unattended.group_changed(group_id);
     }
 
     pub(super) fn still_leads(&self, image: &Image, shared: &SharedPartition) -> bool {

@@ -11,6 +11,7 @@
 mod consumers;
 mod dead_letters;
 mod deliver;
+mod kept;
 mod letter;
 mod limits;
 mod owner;

@@ -7,7 +7,7 @@ use replication::Partition;
 use share::ShareKey;
 use wire::{Str, Uuid};
 
-use super::unattended::kept;
+use super::kept::kept;
 use crate::share::partition::Access;
 use crate::state::Broker;
 

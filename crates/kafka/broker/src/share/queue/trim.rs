@@ -10,7 +10,7 @@ use replication::Partition;
 use share::ShareKey;
 use wire::{Str, Uuid};
 
-use super::unattended::Kept;
+use super::kept::Kept;
 use crate::commit_checks::Awaited;
 use crate::share::partition::Access;
 use crate::state::Broker;
@@ -49,7 +49,7 @@ impl Trimmer {
     ///
     /// All replicas remove the segments that an earlier call has emptied. The next call retries failed
     /// deletions.
-    pub(super) async fn trim(&mut self, broker: &Arc<Broker>, all: &[Kept]) {
+    pub(super) async fn trim(&mut self, broker: &Arc<Broker>, all: &[&Kept]) {
         let earlier = std::mem::take(&mut self.start_offsets);
         let (mut finished, mut emptied) = (Vec::new(), Vec::new());
         for trimmed in self.partitions.get_or_insert_with(|| partitions(all)) {
@@ -103,7 +103,7 @@ async fn read_by_all(broker: &Arc<Broker>, finished: &[Finished]) -> Vec<(Arc<Pa
 }
 
 /// A topic that several queues share is not trimmed.
-fn partitions(all: &[Kept]) -> Vec<Trimmed> {
+fn partitions(all: &[&Kept]) -> Vec<Trimmed> {
     let mut readers: BTreeMap<Uuid, usize> = BTreeMap::new();
     all.iter().for_each(|kept| *readers.entry(kept.topic_id).or_default() += 1);
     let topics = all.iter().filter(|kept| kept.trims && readers.get(&kept.topic_id) == Some(&1));

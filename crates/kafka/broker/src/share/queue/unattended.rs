@@ -1,32 +1,32 @@
 //! Serves the `queue.topics` of groups without consumers.
 //!
 //! A group's coordinator initializes its share state, and each broker keeps the share partitions
-//! that it leads loaded. One task, started with the first such queue, does this for all of them.
+//! that it leads loaded. One task, started with the first such queue, does this for all of them. A
+//! *pass* of that task looks only at the groups that a change concerns.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use env::{Backoff, Env};
+use env::{Backoff, Env, Instant};
 use group::{GROUP_TOPIC, KeepStates};
 use metadata::{Image, ResourceType};
 use parking_lot::Mutex;
 use share::coordinator::SHARE_TOPIC;
 use share::session::TopicIdPartition;
 use tokio::sync::Notify;
-use wire::{Str, Uuid, queue};
+use wire::{Str, queue};
 
-use super::settings::{is_on, topics};
+use super::kept::{Kept, KeptQueues};
 use super::trim::Trimmer;
 use crate::auto_create::AutoCreation;
 use crate::share::partition::Kind;
-use crate::share::settings::is_enabled;
 use crate::state::Broker;
 
-/// The minimum interval between passes, and the initial backoff after an incomplete pass.
+/// The initial backoff after an incomplete pass, and the pause after a pass over all groups.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
-/// Added to that interval for each queue, so that passes take a bounded share of the CPU.
+/// Added to that pause for each queue, so that such passes take a bounded share of the CPU.
 const PAUSE_PER_QUEUE: Duration = Duration::from_micros(20);
 /// How many queues are checked for a deleted group or a lost state in each [`INTERVAL`], in turn.
 const RECHECKS: usize = 100;
@@ -37,40 +37,45 @@ const INTERVAL: Duration = Duration::from_secs(10);
 pub(in crate::share) struct Unattended {
     is_started: AtomicBool,
     changed: Arc<Notify>,
-    /// The topics of the queues, also missing ones. `None` while the task reads the metadata.
-    watched: Mutex<Option<BTreeSet<Str>>>,
+    changes: Mutex<Changes>,
     /// The groups whose state was deleted here. The next recheck takes them out of turn.
     deleted: Mutex<BTreeSet<Str>>,
 }
 
-/// A topic in the `queue.topics` of a group.
-pub(super) struct Kept {
-    pub(super) group_id: Str,
-    pub(super) topic: Str,
-    pub(super) topic_id: Uuid,
-    pub(super) partitions: i32,
-    pub(super) trims: bool,
+/// What has happened since the last pass.
+#[derive(Debug, Default)]
+struct Changes {
+    concerns_all: bool,
+    groups: BTreeSet<Str>,
+    topics: BTreeSet<Str>,
+    /// Groups with a share partition that has ended. Loading it at once could end the same way.
+    unloaded: BTreeSet<Str>,
 }
-
-impl Kept {
-    fn key(&self) -> (Str, Uuid, i32) {
-        (self.group_id.clone(), self.topic_id, self.partitions)
-    }
-}
-
-/// Groups, topics and numbers of partitions whose states are known to exist.
-type Initialized = BTreeSet<(Str, Uuid, i32)>;
 
 impl Unattended {
-    /// Triggers another pass, if the task is running.
+    /// Triggers a pass over all groups.
     pub(in crate::share) fn wake(&self) {
-        self.changed.notify_one();
+        self.note(|changes| changes.concerns_all = true);
     }
 
-    /// Triggers another pass if queues depend on one of these topics, which have changed.
-    pub(in crate::share) fn wake_for<'a>(&self, mut topics: impl Iterator<Item = &'a Str>) {
-        if self.watched.lock().as_ref().is_none_or(|all| topics.any(|it| all.contains(it))) {
-            self.wake();
+    pub(in crate::share) fn group_changed(&self, group_id: &Str) {
+        self.note(|changes| _ = changes.groups.insert(group_id.clone()));
+    }
+
+    pub(in crate::share) fn topics_changed<'a>(&self, topics: impl Iterator<Item = &'a Str>) {
+        self.note(|changes| changes.topics.extend(topics.cloned()));
+    }
+
+    pub(in crate::share) fn unloaded(&self, group_id: &Str) {
+        self.note(|changes| _ = changes.unloaded.insert(group_id.clone()));
+    }
+
+    /// A task that starts later begins with all groups.
+    fn note(&self, change: impl FnOnce(&mut Changes)) {
+        let mut changes = self.changes.lock();
+        if self.is_started.load(Ordering::Relaxed) {
+            change(&mut changes);
+            self.changed.notify_one();
         }
     }
 
@@ -84,6 +89,7 @@ impl Unattended {
     /// Starts the task if this group needs it.
     pub(in crate::share) fn start_for(&self, broker: &Arc<Broker>, image: &Image, group_id: &str) {
         if has_topics(image, group_id) && !self.is_started.swap(true, Ordering::Relaxed) {
+            self.wake();
             let task = run(Arc::downgrade(broker), broker.env.clone(), Arc::clone(&self.changed));
             drop(broker.env.spawn("unattended queues", task));
         }
@@ -94,115 +100,156 @@ fn has_topics(image: &Image, group_id: &str) -> bool {
     image.configs.value(ResourceType::Group, group_id, queue::TOPICS).is_some()
 }
 
+/// The state of the task.
+struct Keeper {
+    queues: KeptQueues,
+    trimmer: Trimmer,
+    /// When finished records are deleted next.
+    trim_at: Instant,
+    /// The groups with work left, and when that is tried again.
+    incomplete: BTreeSet<Str>,
+    retry_at: Option<Instant>,
+    retry: Backoff,
+}
+
 async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
-    let mut retry = Backoff::new(PAUSE_MIN, INTERVAL);
-    let (mut initialized, mut full_at) = (Initialized::new(), env.now() + INTERVAL);
-    let (mut all, mut trimmer) = (Vec::new(), Trimmer::default());
-    // The places in `all` of the queues that the next pass looks at.
-    let mut pending = BTreeSet::new();
-    let (mut has_changed, mut turn) = (true, 0);
+    let mut keeper = Keeper {
+        queues: KeptQueues::default(),
+        trimmer: Trimmer::default(),
+        trim_at: env.now() + INTERVAL,
+        incomplete: BTreeSet::new(),
+        retry_at: None,
+        retry: Backoff::new(PAUSE_MIN, INTERVAL),
+    };
     while let Some(broker) = weak.upgrade() {
-        if has_changed {
-            // Before the image is taken, so that no change after it goes unnoticed.
-            *broker.shares.unattended.watched.lock() = None;
+        let pause = keeper.pass(&broker).await;
+        drop(broker);
+        if let Some(pause) = pause {
+            env.sleep(pause).await;
         }
-        let image = broker.image();
-        if has_changed {
-            *broker.shares.unattended.watched.lock() = Some(watched(&image));
-            all = if is_enabled(&image) { kept(&image) } else { Vec::new() };
-            initialized =
-                all.iter().map(Kept::key).filter(|key| initialized.contains(key)).collect();
-            trimmer.invalidate();
-        }
-        if full_at <= env.now() {
-            full_at = env.now() + INTERVAL;
-            pending.extend((turn..turn + RECHECKS).filter_map(|nth| nth.checked_rem(all.len())));
-            turn += RECHECKS;
-            let deleted = std::mem::take(&mut *broker.shares.unattended.deleted.lock());
-            pending.extend((0..all.len()).filter(|place| deleted.contains(&all[*place].group_id)));
-            for kept in pending.iter().filter_map(|place| all.get(*place)) {
-                initialized.remove(&kept.key());
-            }
-            trimmer.trim(&broker, &all).await;
-        }
-        if has_changed {
-            pending = (0..all.len()).collect();
-        }
-        let pause = PAUSE_MIN + PAUSE_PER_QUEUE * pending.len() as u32;
-        for place in std::mem::take(&mut pending) {
-            let is_initialized = initialize(&broker, &image, &all[place], &mut initialized).await;
-            if !(load(&broker, &image, &all[place]) && is_initialized) {
-                pending.insert(place);
-            }
-        }
-        drop((broker, image));
-        let next = if pending.is_empty() {
-            full_at
-        } else {
-            full_at.min(env.now() + retry.next(env.random()))
-        };
-        env.sleep(pause).await;
-        has_changed = tokio::select! {
+        let next = keeper.retry_at.map_or(keeper.trim_at, |at| at.min(keeper.trim_at));
+        tokio::select! {
             biased;
-            () = changed.notified() => true,
-            () = env.sleep_until(next), if !all.is_empty() => false,
-        };
-        if has_changed {
-            retry.reset();
+            () = changed.notified() => {}
+            () = env.sleep_until(next), if !keeper.queues.is_empty() => {}
         }
     }
 }
 
-fn watched(image: &Image) -> BTreeSet<Str> {
-    let groups = image.configs.of_type(ResourceType::Group).into_iter();
-    let of_coordinators = [GROUP_TOPIC, SHARE_TOPIC].map(Str::from_static);
-    groups.flat_map(|(_, own)| topics(own)).chain(of_coordinators).collect()
-}
-
-pub(super) fn kept(image: &Image) -> Vec<Kept> {
-    let mut all = Vec::new();
-    for (group_id, own) in image.configs.of_type(ResourceType::Group) {
-        // The records of a copy expire only once it is complete and writable.
-        let names = topics(own).into_iter().filter(|name| !image.configs.is_being_copied(name));
-        all.extend(names.filter_map(|name| image.topics.by_name(&name)).map(|topic| Kept {
-            group_id: group_id.clone(),
-            topic: topic.name.clone(),
-            topic_id: topic.id,
-            partitions: topic.partition_count() as i32,
-            trims: is_on(own, queue::TRIM),
-        }));
+impl Keeper {
+    /// Returns the pause that has to follow.
+    async fn pass(&mut self, broker: &Arc<Broker>) -> Option<Duration> {
+        // Before the image is taken, so that no change after it goes unnoticed.
+        let changes = std::mem::take(&mut *broker.shares.unattended.changes.lock());
+        let Changes { concerns_all, groups: mut due, topics, unloaded } = changes;
+        let image = broker.image();
+        let concerns_all =
+            concerns_all || topics.contains(GROUP_TOPIC) || topics.contains(SHARE_TOPIC);
+        if concerns_all {
+            due = self.queues.all_groups(&image);
+        }
+        due.extend(topics.iter().flat_map(|topic| self.queues.readers_of(topic)).cloned());
+        for group_id in &due {
+            self.queues.update(&image, group_id);
+            self.trimmer.invalidate();
+        }
+        let has_news = !due.is_empty() || !unloaded.is_empty();
+        let pause = concerns_all.then(|| PAUSE_MIN + PAUSE_PER_QUEUE * due.len() as u32);
+        let now = broker.env.now();
+        if self.retry_at.take_if(|at| *at <= now).is_some() {
+            due.append(&mut self.incomplete);
+        }
+        if self.trim_at <= now {
+            self.trim_at = now + INTERVAL;
+            due.extend(self.recheck(broker));
+            self.trimmer.trim(broker, &self.queues.all()).await;
+        }
+        let mut has_new_work = !unloaded.is_empty();
+        for group_id in due {
+            if serve(broker, &image, self.queues.of_group(&group_id)).await {
+                self.incomplete.remove(&group_id);
+            } else {
+                has_new_work |= self.incomplete.insert(group_id);
+            }
+        }
+        self.incomplete.extend(unloaded);
+        self.plan_retry(&broker.env, has_news && has_new_work);
+        pause
     }
-    all
+
+    /// Returns the groups whose state is checked again.
+    fn recheck(&mut self, broker: &Broker) -> BTreeSet<Str> {
+        let mut groups = std::mem::take(&mut *broker.shares.unattended.deleted.lock());
+        groups.extend(self.queues.next_turn(RECHECKS));
+        for group_id in &groups {
+            self.queues.of_group(group_id).iter_mut().for_each(|kept| kept.is_initialized = false);
+        }
+        groups
+    }
+
+    fn plan_retry(&mut self, env: &Env, is_urgent: bool) {
+        if is_urgent || self.incomplete.is_empty() {
+            self.retry.reset();
+        }
+        if self.incomplete.is_empty() {
+            self.retry_at = None;
+        } else if is_urgent || self.retry_at.is_none() {
+            // A retry takes all incomplete groups, so many of them are retried less often.
+            let pause = self.retry.next(env.random()) + PAUSE_PER_QUEUE * self.incomplete.len() as u32;
+            let at = env.now() + pause;
+            self.retry_at = Some(self.retry_at.map_or(at, |planned| planned.min(at)));
+        }
+    }
 }
 
-/// Returns whether nothing is left to do on this broker.
-async fn initialize(
-    broker: &Arc<Broker>,
-    image: &Image,
-    kept: &Kept,
-    done: &mut Initialized,
-) -> bool {
-    let Kept { group_id, topic, .. } = kept;
+/// Returns whether nothing is left to do for a group's queues on this broker.
+async fn serve(broker: &Arc<Broker>, image: &Image, queues: &mut [Kept]) -> bool {
+    let mut is_complete = true;
+    for kept in queues {
+        is_complete &= match initialize(broker, image, kept).await {
+            Initialization::Done => load(broker, image, kept),
+            Initialization::Running => false,
+            // The state may exist all the same.
+            Initialization::Unknown => {
+                load(broker, image, kept);
+                false
+            }
+        };
+    }
+    is_complete
+}
+
+enum Initialization {
+    /// The state exists, or another broker coordinates the group.
+    Done,
+    Running,
+    Unknown,
+}
+
+async fn initialize(broker: &Arc<Broker>, image: &Image, kept: &mut Kept) -> Initialization {
+    let group_id = &kept.group_id;
     let Some(shard) = image.topics.partition(GROUP_TOPIC, broker.groups.partition_for(group_id))
     else {
         AutoCreation::start(broker, &[Str::from_static(GROUP_TOPIC)]);
-        return false;
+        return Initialization::Unknown;
     };
-    let key = kept.key();
-    if shard.leader != broker.node_id || done.contains(&key) {
-        return true;
+    if shard.leader != broker.node_id || kept.is_initialized {
+        return Initialization::Done;
     }
-    let request = KeepStates { group_id: group_id.clone(), topics: vec![topic.clone()] };
+    let request = KeepStates { group_id: group_id.clone(), topics: vec![kept.topic.clone()] };
     match broker.groups.call(group_id, request).await {
-        Ok(Ok(Some(begin))) => broker.begin_states_later(begin),
-        Ok(Ok(None)) => drop(done.insert(key.clone())),
+        Ok(Ok(None)) => {}
+        Ok(Ok(Some(begin))) => {
+            broker.begin_states_later(begin);
+            return Initialization::Running;
+        }
         Ok(Err(error)) => {
             tracing::warn!("{} of group {group_id} has no effect: {error}", queue::TOPICS);
-            done.insert(key.clone());
         }
-        Err(_) => {}
+        Err(_) => return Initialization::Unknown,
     }
-    done.contains(&key)
+    kept.is_initialized = true;
+    Initialization::Done
 }
 
 /// Returns whether the share partitions that this broker leads are loaded.
