@@ -237,7 +237,10 @@ impl Janitor {
                     continue;
                 }
             }
-            cleanup.retired.lock().retain(|name, at_ms| (name, *at_ms) != (&group, since_ms));
+            let mut retired = cleanup.retired.lock();
+            if retired.get(&group) == Some(&since_ms) {
+                retired.remove(&group);
+            }
         }
         Ok(())
     }

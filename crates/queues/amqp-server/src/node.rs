@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use amqp_core::queue::Budget;
 use amqp_core::topology::{Home, Incarnation, Queue, Route};
 use amqp_core::{Code, Exception, Message, Schedule, names};
+use budget::Service;
 use client_core::{Cluster, Str};
 use config::tenant::SERVICE_USER;
 use env::{Env, Instant};
@@ -77,13 +78,14 @@ impl Node {
         waiting: mpsc::UnboundedSender<DeadLetter>,
     ) -> Self {
         let env = system.env().clone();
+        let account = |name| env.memory_pool().account(Service::Amqp, name);
         Self {
             incarnation: Incarnation { node: config.node_id, run: env.random().u64() as i64 },
             system: Account::new(system),
             catalog: Catalog::new(system, config.owner_check.clone()),
             statistics: Statistics::default(),
-            budget: Budget::new(config.temporary_bytes_max),
-            unacked_budget: Budget::new(env.memory_budget(UNACKED_BYTES_MAX)),
+            budget: Budget::new(account("exclusive queues"), config.temporary_bytes_max),
+            unacked_budget: Budget::new(account("unacknowledged messages"), UNACKED_BYTES_MAX),
             bridges: Bridges::default(),
             certificates: Certificates::default(),
             delayed: Delayed::default(),

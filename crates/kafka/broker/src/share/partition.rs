@@ -307,7 +307,9 @@ impl SharedPartition {
         if self.is_queue && !is_failed {
             self.run_queue(&broker, &env).await;
             // The queue may need reloading, with a new leader epoch or state.
-            broker.upgrade().inspect(|broker| broker.shares.unattended.unloaded(&self.key.group_id));
+            broker
+                .upgrade()
+                .inspect(|broker| broker.shares.unattended.unloaded(&self.key.group_id));
             return;
         }
         loop {

@@ -17,7 +17,7 @@ enum State {
     #[default]
     Method,
     Header(Publish),
-    /// The body grows as it arrives, so a header alone reserves nothing.
+    /// The body grows as it arrives, so a header alone allocates nothing.
     Body {
         publish: Publish,
         size: usize,
@@ -33,6 +33,14 @@ impl Assembler {
     pub fn buffered(&self) -> usize {
         match &self.0 {
             State::Body { publish, received, .. } => publish.message.size() + received.len(),
+            State::Method | State::Header(_) => 0,
+        }
+    }
+
+    /// The bytes of an incomplete message that are still to come.
+    pub fn missing(&self) -> usize {
+        match &self.0 {
+            State::Body { size, received, .. } => size - received.len(),
             State::Method | State::Header(_) => 0,
         }
     }

@@ -11,7 +11,7 @@ mod tail;
 mod tests;
 mod window;
 
-pub use budget::{Budget, Charge};
+pub use self::budget::{Budget, Charge};
 pub use consumers::{Consumer, ConsumerId, Consumers, Sink};
 pub use memory::{MemoryQueue, Refusal};
 pub use tail::Tail;
@@ -64,7 +64,7 @@ impl Item {
 
     /// Forgets the message of a delivered record, unless `budget` has room for it.
     pub fn keep_within(&mut self, budget: Option<&Arc<Budget>>) {
-        self.charge = budget.and_then(|budget| budget.charge(self.message.size(), 0));
+        self.charge = budget.and_then(|budget| budget.charge_spare(self.message.size()));
         self.message = if self.is_kept() { self.message.detach() } else { Message::default() };
     }
 

@@ -32,7 +32,7 @@ fn message(body: &'static str) -> Message {
 }
 
 fn memory(settings: Settings) -> MemoryQueue<Recorder> {
-    MemoryQueue::new(settings, Budget::new(1 << 20))
+    MemoryQueue::new(settings, Budget::new(::budget::Account::unlimited(), 1 << 20))
 }
 
 fn bodies(dead: Vec<(Item, Reason)>) -> Vec<(bytes::Bytes, Reason)> {
@@ -112,7 +112,7 @@ fn a_full_queue_drops_its_head_or_refuses() {
 
 #[test]
 fn a_stalled_queue_leaves_memory_for_others() {
-    let budget = Budget::new(100_000);
+    let budget = Budget::new(::budget::Account::unlimited(), 100_000);
     let mut queues =
         [(); 2].map(|()| MemoryQueue::<Recorder>::new(Settings::default(), budget.clone()));
     while queues[0].publish(&message("m"), Schedule::default(), 0).is_ok() {}

@@ -55,7 +55,7 @@ impl<'a> Cascade<'a> {
     fn finish(mut self) -> Vec<Change> {
         while let Some(name) = self.sources.pop_first() {
             let mut is_unused = self.host.exchanges.get(&name).is_some_and(|it| it.auto_delete);
-            if let Some(bindings) = self.host.by_source.get(&name) {
+            if let Some(bindings) = self.host.by_source.get(&name).filter(|_| is_unused) {
                 bindings.all(&mut |binding| {
                     is_unused = is_unused && self.removed.contains(&Change::binding(binding).key);
                 });

@@ -90,6 +90,12 @@ impl Connection {
             Payload::Method(id::CHANNEL_CLOSE_OK, _) => return Ok(()),
             Payload::Method(id, arguments) => return self.method(number, id, arguments).await,
             Payload::Header(size, properties) => {
+                // The assembler rejects a body that is too large.
+                let body = usize::try_from(size).ok().filter(|size| *size <= size_max);
+                let bytes = body.unwrap_or(0) + properties.len();
+                if !self.try_room(bytes) {
+                    Box::pin(self.await_room(bytes, 0)).await?;
+                }
                 self.assemble(number, |it| it.header(size, properties, size_max))
             }
             Payload::Body(piece) => self.assemble(number, |it| it.body(piece)),

@@ -46,6 +46,8 @@ pub(super) struct Terms {
     pub(super) heartbeat: Option<Duration>,
     /// The client understands a `basic.cancel` from the server.
     pub(super) takes_cancels: bool,
+    /// The client understands `connection.blocked`.
+    pub(super) takes_blocks: bool,
 }
 
 pub(super) struct Handshake<'a> {
@@ -89,13 +91,13 @@ impl Handshake<'_> {
             Login::new(self.frontend, (mechanism, response), (certified, self.peer.ip())).await?;
         let (channel_max, heartbeat) = self.tune().await?;
         let client = self.open(&login.account).await?;
-        let takes_cancels = match properties.get("capabilities") {
-            Some(Value::Table(all)) => {
-                all.get("consumer_cancel_notify") == Some(&Value::Bool(true))
-            }
+        let is_capable = |name| match properties.get("capabilities") {
+            Some(Value::Table(all)) => all.get(name) == Some(&Value::Bool(true)),
             _ => false,
         };
         let terms = Terms {
+            takes_cancels: is_capable("consumer_cancel_notify"),
+            takes_blocks: is_capable("connection.blocked"),
             user: login.user.clone(),
             peer: self.peer,
             is_tls: self.tls.is_some(),
@@ -103,7 +105,6 @@ impl Handshake<'_> {
             properties,
             channel_max,
             heartbeat,
-            takes_cancels,
         };
         Ok((client, terms, login))
     }

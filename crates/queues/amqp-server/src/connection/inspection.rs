@@ -8,19 +8,21 @@ use serde_json::json;
 
 use super::Connection;
 use super::channel::Mode;
+use super::handshake::Terms;
 use crate::error::Result;
 use crate::management::{ChannelReport, Inquiry, Listing, node_name};
+use crate::queues::Client;
 
 impl Connection {
-    /// Lists the connection until the result is dropped.
-    pub(super) fn list(&self) -> Listing {
-        let (node, terms) = (&self.client.node, &self.terms);
+    /// Lists a connection until the result is dropped.
+    pub(super) fn list(client: &Client, terms: &Terms, frame_max: usize) -> Listing {
+        let node = &client.node;
         let (properties, own) =
             (export::table(&terms.properties), node_name(node.incarnation.node));
         let row = json!({
             "name": format!("{} -> {own}", terms.peer),
             "node": own,
-            "vhost": &*self.client.vhost,
+            "vhost": &*client.vhost,
             "user": terms.user,
             "user_provided_name": properties["connection_name"],
             "client_properties": properties,
@@ -29,13 +31,13 @@ impl Connection {
             "auth_mechanism": terms.mechanism,
             "ssl": terms.is_tls,
             "channel_max": terms.channel_max,
-            "frame_max": self.output.frame_max,
+            "frame_max": frame_max,
             "timeout": terms.heartbeat.unwrap_or_default().as_secs(),
             "connected_at": node.env.clock().wall_ms(),
             "protocol": "AMQP 0-9-1",
             "type": "network",
         });
-        Listing::new(&self.client, row.to_string())
+        Listing::new(client, row.to_string())
     }
 
     /// # Errors
@@ -49,7 +51,7 @@ impl Connection {
             let confirm = matches!(channel.mode, Mode::Confirm(_));
             let row = json!({
                 "number": number,
-                "state": if self.publisher.is_saturated() { "flow" } else { "running" },
+                "state": if self.publisher.is_saturated() || self.publisher.is_blocked { "flow" } else { "running" },
                 "confirm": confirm,
                 "transactional": matches!(channel.mode, Mode::Transaction(_)),
                 "consumer_count": channel.consumers.len(),

@@ -29,6 +29,8 @@ pub(super) struct Token {
     /// 0 without confirms.
     pub(super) sequence: u64,
     pub(super) bytes: usize,
+    /// The memory of its further copies.
+    pub(super) copied_bytes: usize,
 }
 
 #[derive(Default)]
@@ -55,6 +57,10 @@ impl Mailbox {
             ..DELIVERY_BYTES_MAX => DELIVERIES_MAX.saturating_sub(self.deliveries.load(Relaxed)),
             _ => 0,
         }
+    }
+
+    pub(super) fn delivery_bytes(&self) -> usize {
+        self.delivery_bytes.load(Relaxed)
     }
 
     /// Also returns whether the events may have held queues back.

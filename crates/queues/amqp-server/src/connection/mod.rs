@@ -11,6 +11,7 @@ mod handshake;
 mod inspection;
 mod login;
 mod mailbox;
+mod memory;
 mod prefetch;
 mod publishing;
 mod read_check;
@@ -23,12 +24,14 @@ use std::time::Duration;
 
 use amqp_codec::{Frame, Malformed, Method, MethodId, Payload, id};
 use amqp_core::{Code, Exception};
+use budget::{Reservation, Service};
 use env::{Instant, SocketReader, SocketWriter};
 use wire::Uuid;
 
 pub(crate) use mailbox::Outlet;
 
 use crate::local::Source;
+use crate::management::Listing;
 use crate::queues::Client;
 use crate::server::Frontend;
 use channel::Channel;
@@ -73,6 +76,9 @@ struct Connection {
     client: Client,
     terms: Terms,
     guard: Guard,
+    listing: Listing,
+    /// For its buffers, in an account of its own.
+    memory: Reservation,
     input: Input,
     output: Output,
     mailbox: Arc<Mailbox>,
@@ -114,7 +120,9 @@ pub(crate) async fn serve(
             let guard = Guard::start(&frontend, login, None);
             let mut connection = Connection::new(client, (terms, guard), (input, output), mailbox);
             node.statistics.connections.up();
-            let ending = Box::pin(connection.run()).await;
+            let account = connection.memory.account().clone();
+            let ending = node.env.metered(&account, Box::pin(connection.run())).await;
+            connection.listing.end();
             Box::pin(connection.release()).await;
             node.statistics.connections.down();
             Connection { input, output, .. } = connection;
@@ -175,7 +183,10 @@ impl Connection {
         (input, output): (Input, Output),
         mailbox: Arc<Mailbox>,
     ) -> Self {
+        let name = format!("connection {}", terms.peer);
         Self {
+            listing: Self::list(&client, &terms, output.frame_max),
+            memory: client.node.env.memory_pool().account(Service::Amqp, &name).reservation(),
             client,
             terms,
             guard,
@@ -195,7 +206,6 @@ impl Connection {
 
     async fn run(&mut self) -> Ending {
         let env = self.client.node.env.clone();
-        let mut listing = self.list();
         let (mut tick, mut heard) = (Box::pin(env.sleep(TICK)), env.now());
         loop {
             if let Err(ending) = self.work().await {
@@ -203,34 +213,34 @@ impl Connection {
             }
             let may_read = self.may_read();
             tokio::select! {
-                            biased;
-                            reason = &mut self.guard.task => break reason.map_or(Ending::Lost, Ending::from),
-                            inquiry = listing.next() => if let Err(error) = self.answer(inquiry) {
-                                break error.into();
-                            },
-                            () = &mut tick => {
-                                tick.set(env.sleep(TICK));
-                                // Silence means nothing while the server itself holds the client back.
-                                heard = if self.publisher.is_saturated() { env.now() } else { heard };
-                                if self.is_dead(heard, may_read).await {
-                                    break Ending::Lost;
-                                }
-                                self.check_consumer_timeouts();
-            self.apply_due_prefetches();
-                                self.unflushed.retain(|_, (_, is_recent)| std::mem::take(is_recent));
-                            }
-                            () = self.mailbox.wake.notified() => {}
-                            is_open = self.input.fill(), if may_read => {
-                                if !is_open {
-                                    break Ending::Lost;
-                                }
-                                heard = env.now();
-                                self.publisher.begin_batch(heard);
-                                if self.input.is_busy() {
-                                    tokio::task::yield_now().await;
-                                }
-                            }
-                        }
+                biased;
+                reason = &mut self.guard.task => break reason.map_or(Ending::Lost, Ending::from),
+                inquiry = self.listing.next() => if let Err(error) = self.answer(inquiry) {
+                    break error.into();
+                },
+                () = &mut tick => {
+                    tick.set(env.sleep(TICK));
+                    // Silence means nothing while the server itself holds the client back.
+                    heard = if self.publisher.is_saturated() { env.now() } else { heard };
+                    if self.is_dead(heard, may_read).await {
+                        break Ending::Lost;
+                    }
+                    self.check_consumer_timeouts();
+                    self.apply_due_prefetches();
+                    self.unflushed.retain(|_, (_, is_recent)| std::mem::take(is_recent));
+                }
+                () = self.mailbox.wake.notified() => {}
+                is_open = self.input.fill(), if may_read => {
+                    if !is_open {
+                        break Ending::Lost;
+                    }
+                    heard = env.now();
+                    self.publisher.begin_batch(heard);
+                    if self.input.is_busy() {
+                        tokio::task::yield_now().await;
+                    }
+                }
+            }
         }
     }
 
@@ -248,6 +258,7 @@ impl Connection {
 
     /// Handles all that has arrived from the client and in the mailbox.
     async fn work(&mut self) -> Result<(), Ending> {
+        self.memory.account().check().map_err(memory::out_of_memory)?;
         self.take_outcomes();
         while self.may_read()
             && let Some(Frame { channel, payload }) = self.input.take()?
@@ -271,6 +282,7 @@ impl Connection {
             Box::pin(self.fail(channel, error, cause)).await?;
         }
         self.output.flush();
+        self.settle_memory();
         Ok(())
     }
 

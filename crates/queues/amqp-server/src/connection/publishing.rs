@@ -11,6 +11,7 @@ use env::Instant;
 use super::Connection;
 use super::channel::{Mode, find};
 use super::mailbox::Token;
+use super::memory::copied_bytes;
 use crate::error::Result;
 use crate::grants::Grants;
 use crate::ticket::{Outcome, Ticket};
@@ -26,6 +27,10 @@ const NO_ROUTE: u16 = 312;
 #[derive(Default)]
 pub(super) struct Publisher {
     in_flight_bytes: usize,
+    /// The further copies of the messages in flight.
+    copied_bytes: usize,
+    /// It waits for room in the memory pool.
+    pub(super) is_blocked: bool,
     pub(super) buffered: usize,
     pub(super) grants: Grants,
     /// When the frames that are being handled were read.
@@ -37,6 +42,14 @@ pub(super) struct Publisher {
 impl Publisher {
     pub(super) fn is_saturated(&self) -> bool {
         self.in_flight_bytes >= IN_FLIGHT_BYTES_MAX
+    }
+
+    pub(super) fn has_in_flight(&self) -> bool {
+        self.in_flight_bytes > 0
+    }
+
+    pub(super) fn held_bytes(&self) -> usize {
+        self.in_flight_bytes + self.copied_bytes + self.buffered
     }
 
     pub(super) fn begin_batch(&mut self, now: Instant) {
@@ -72,6 +85,9 @@ impl Connection {
 
     pub(super) async fn publish(&mut self, number: u16, mut publish: Publish) -> Result<()> {
         let routed = self.route(number, publish.message.clone()).await?;
+        if !matches!(self.channel(number)?.mode, Mode::Transaction(_)) {
+            self.make_room(std::slice::from_ref(&routed)).await?;
+        }
         let channel = find(&mut self.channels, number)?;
         let sequence = match &mut channel.mode {
             Mode::Plain => 0,
@@ -87,12 +103,31 @@ impl Connection {
             }
         };
         let bytes = routed.message.size() + MESSAGE_OVERHEAD * routed.route.queues.len().max(1);
-        let token = Token { channel: number, channel_id: channel.id, sequence, bytes };
+        let copied_bytes = copied_bytes(&routed.message, &routed.route);
+        let token =
+            Token { channel: number, channel_id: channel.id, sequence, bytes, copied_bytes };
+        self.publisher.copied_bytes += copied_bytes;
         channel.in_flight += 1;
         self.publisher.in_flight_bytes += bytes;
         let mailbox = Arc::clone(&self.mailbox);
         let ticket = Ticket::new(move |outcome| mailbox.report(token, outcome));
         self.send(number, &routed, publish.mandatory, ticket);
+        Ok(())
+    }
+
+    /// Waits until the memory pool has room for the copies of these messages.
+    async fn make_room(&mut self, all: &[Routed]) -> Result<()> {
+        let allocated = all.iter().map(|routed| routed.message.size()).sum();
+        let has_temporary = |Routed { route, .. }: &Routed| {
+            !route.replies.is_empty() || route.queues.iter().any(|queue| queue.topic().is_none())
+        };
+        if all.iter().any(has_temporary) && self.client.node.budget.is_overdrawn() {
+            Box::pin(self.await_temporary_room(allocated)).await?;
+        }
+        let copied: usize = all.iter().map(|it| copied_bytes(&it.message, &it.route)).sum();
+        if copied > 0 && !self.try_room(allocated + copied) {
+            Box::pin(self.await_room(allocated + copied, allocated)).await?;
+        }
         Ok(())
     }
 
@@ -155,6 +190,7 @@ impl Connection {
         let mut outcomes = self.mailbox.take_outcomes().into_iter().peekable();
         while let Some((token, outcome)) = outcomes.next() {
             self.publisher.in_flight_bytes -= token.bytes;
+            self.publisher.copied_bytes -= token.copied_bytes;
             if outcome != Outcome::Stored {
                 self.client.node.statistics.refused.add(1);
             }
@@ -195,12 +231,14 @@ impl Connection {
             (std::mem::take(&mut transaction.publishes), std::mem::take(&mut transaction.bytes));
         self.publisher.buffered -= bytes;
         let mut all = Vec::with_capacity(publishes.len());
-        for Publish { message, mandatory } in publishes {
-            all.push((self.route(number, message).await?, mandatory));
+        for publish in &publishes {
+            all.push(self.route(number, publish.message.clone()).await?);
         }
+        self.make_room(&all).await?;
         let (ticket, outcome) = Ticket::awaited();
-        all.iter()
-            .for_each(|(routed, mandatory)| self.send(number, routed, *mandatory, ticket.clone()));
+        for (routed, publish) in all.iter().zip(&publishes) {
+            self.send(number, routed, publish.mandatory, ticket.clone());
+        }
         ticket.finish(Outcome::Stored);
         match outcome.await {
             Outcome::Stored => {}

@@ -99,7 +99,10 @@ impl Memory {
                 && !std::mem::replace(&mut state.has_warned, true)
             {
                 let label = self.queue.get().label("queue");
-                tracing::warn!("{label} refuses messages: see amqp.temporary.max.bytes");
+                tracing::warn!(
+                    "{label} refuses messages: see amqp.temporary.max.bytes and {}",
+                    budget::SETTING
+                );
             }
             refusal
         });

@@ -63,6 +63,13 @@ impl Listing {
         Self { node: Arc::clone(node), id: *connection, inquiries }
     }
 
+    /// Unlists the connection, and drops the inquiries that it has not answered.
+    pub(crate) fn end(&mut self) {
+        self.node.management.directory.0.lock().remove(&self.id);
+        self.inquiries.close();
+        while self.inquiries.try_recv().is_ok() {}
+    }
+
     pub(crate) async fn next(&mut self) -> Inquiry {
         match self.inquiries.recv().await {
             Some(inquiry) => inquiry,
@@ -73,7 +80,7 @@ impl Listing {
 
 impl Drop for Listing {
     fn drop(&mut self) {
-        self.node.management.directory.0.lock().remove(&self.id);
+        self.end();
     }
 }
 

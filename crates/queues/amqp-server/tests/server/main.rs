@@ -5,6 +5,7 @@ mod bridge;
 mod cluster;
 mod delivery;
 mod management;
+mod memory;
 mod parking;
 mod peer;
 mod prefetch;

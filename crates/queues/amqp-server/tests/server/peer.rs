@@ -90,7 +90,9 @@ impl Peer {
     ) -> Result<Self, u16> {
         self.write(PROTOCOL_HEADER).await;
         self.receive().await?;
-        let capabilities = Table::from([("consumer_cancel_notify", Value::Bool(true))]);
+        let capabilities = Table::from(
+            ["consumer_cancel_notify", "connection.blocked"].map(|it| (it, Value::Bool(true))),
+        );
         let properties = Table::from([
             ("capabilities", Value::Table(capabilities)),
             ("product", Value::text(product)),

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_server::{Access, Config, Definitions, OwnerCheck, Permission, RouteSelection, Server};
-use client_core::{ClientConfig, Cluster, Security, UserLogins};
+use client_core::{ClientConfig, Cluster, OwnBroker, Security, UserLogins};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
@@ -40,6 +40,8 @@ pub(crate) struct World {
     /// The one that started last.
     server: Arc<Mutex<Option<Server>>>,
     signals: [Arc<Signals>; 3],
+    /// Of the node that started last.
+    pool: Mutex<Option<budget::Pool>>,
 }
 
 /// The controlled shutdown of a node.
@@ -63,8 +65,15 @@ pub(crate) fn run(plan: Plan, test: impl AsyncFnOnce(&World)) {
         let servers: Vec<String> = (1..=hosts.len()).map(|id| format!("n{id}:9092")).collect();
         let kafka =
             Cluster::new(&env, ClientConfig::new(&servers.join(","), "test").expect("addresses"));
-        let world =
-            World { plan, hosts, env, kafka, server: Arc::default(), signals: Default::default() };
+        let world = World {
+            plan,
+            hosts,
+            env,
+            kafka,
+            server: Arc::default(),
+            signals: Default::default(),
+            pool: Mutex::default(),
+        };
         (1..=world.hosts.len()).for_each(|id| world.start(id));
         test(&world).await;
     }));
@@ -77,6 +86,7 @@ pub(crate) fn on_one_node(test: impl AsyncFnOnce(&World)) {
 impl World {
     pub(crate) fn start(&self, id: usize) {
         let env = self.hosts[id - 1].start();
+        *self.pool.lock().expect("a lock") = Some(env.memory_pool().clone());
         let living = live(
             env.clone(),
             self.plan.clone(),
@@ -98,6 +108,10 @@ impl World {
         let (server, mut text) = (self.server.lock().expect("a lock"), metrics::Text::default());
         server.as_ref().expect("a server").write_metrics(&mut text);
         String::from_utf8(text.take()).expect("text")
+    }
+
+    pub(crate) fn pool(&self) -> budget::Pool {
+        self.pool.lock().expect("a lock").clone().expect("a node")
     }
 
     pub(crate) fn server(&self) -> Server {
@@ -207,8 +221,12 @@ async fn live(
     let (config, cluster_id) = (node_config(&plan, id), Some("cluster".to_owned()));
     let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
     let node = Node::start(&env, options).await.expect("the node starts");
-    let client =
-        |port: u16| ClientConfig::new(&format!("n{id}:{port}"), "amqp").expect("an address");
+    // As in a node, the server's clients need no socket.
+    let env = env.separate_equal("amqp").expect("a thread");
+    let client = |port: u16| ClientConfig {
+        own_broker: Some(Arc::new(OwnBroker::new((format!("n{id}"), port), (String::new(), port)))),
+        ..ClientConfig::new(&format!("n{id}:{port}"), "amqp").expect("an address")
+    };
     let logins = UserLogins {
         protocol: "SASL_PLAINTEXT".to_owned(),
         tls: tls::Settings::default(),

@@ -100,9 +100,8 @@ impl KeptQueues {
         let Some(own) = own else { return };
         let mut group = Group { names: topics(own), kept: of_group(image, group_id, own) };
         for kept in &mut group.kept {
-            let is_same = |old: &Kept| {
-                old.topic_id == kept.topic_id && old.partitions == kept.partitions
-            };
+            let is_same =
+                |old: &Kept| old.topic_id == kept.topic_id && old.partitions == kept.partitions;
             kept.is_initialized = before.kept.iter().any(|old| old.is_initialized && is_same(old));
         }
         if !group.names.is_empty() {

@@ -195,7 +195,8 @@ impl Keeper {
             self.retry_at = None;
         } else if is_urgent || self.retry_at.is_none() {
             // A retry takes all incomplete groups, so many of them are retried less often.
-            let pause = self.retry.next(env.random()) + PAUSE_PER_QUEUE * self.incomplete.len() as u32;
+            let pause =
+                self.retry.next(env.random()) + PAUSE_PER_QUEUE * self.incomplete.len() as u32;
             let at = env.now() + pause;
             self.retry_at = Some(self.retry_at.map_or(at, |planned| planned.min(at)));
         }
