@@ -16,7 +16,7 @@ use ottla::commands::{
 #[cfg(feature = "connect")]
 use ottla::commands::{connector, copy, demo};
 use ottla::features;
-use ottla::launch::{container, server_start, start};
+use ottla::launch::{container, free_memory, server_start, start};
 #[cfg(feature = "sql")]
 use ottla::services::sql;
 #[cfg(feature = "connect")]
@@ -24,7 +24,7 @@ use ottla::services::{connect_internal_topics, connect_worker, mirror_maker};
 use ottla::services::{console, mcp, rest_proxy, schema_registry};
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: env::Allocator<mimalloc::MiMalloc> = env::Allocator(mimalloc::MiMalloc);
 
 /// The names of all tools.
 fn all_tools() -> impl Iterator<Item = &'static str> {
@@ -62,6 +62,7 @@ fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
 
 fn main() -> ExitCode {
     service_config::join();
+    env::enable_memory_guard(free_memory::purge);
     let arguments = std::env::args_os().map(OsString::into_string);
     let arguments: Vec<String> = match arguments.collect() {
         Ok(arguments) => arguments,

@@ -46,7 +46,7 @@ pub enum JobEvent {
 pub(crate) struct Holds {
     /// The reason of each.
     held: BTreeMap<JobId, String>,
-    has_recorder: bool,
+    recorders: usize,
     events: Vec<JobEvent>,
     is_unsaved: bool,
     listeners: Listeners,
@@ -124,7 +124,7 @@ impl Pool {
     pub fn report(&self, event: JobEvent) {
         self.change_holds(|holds| {
             holds.apply(&event);
-            if holds.has_recorder {
+            if holds.recorders > 0 {
                 holds.is_unsaved = true;
                 holds.events.push(event);
             }
@@ -142,10 +142,10 @@ impl Pool {
         self.until(|holds| !holds.is_unsaved).await;
     }
 
-    /// Collects the events from now on. A pool has one recorder at most.
+    /// Collects the events from now on.
     #[must_use]
     pub fn recorder(&self) -> Recorder {
-        self.lock().holds.has_recorder = true;
+        self.lock().holds.recorders += 1;
         Recorder(self.clone())
     }
 
@@ -229,9 +229,11 @@ impl Recorder {
 impl Drop for Recorder {
     fn drop(&mut self) {
         self.0.change_holds(|holds| {
-            holds.has_recorder = false;
-            holds.is_unsaved = false;
-            holds.events.clear();
+            holds.recorders -= 1;
+            if holds.recorders == 0 {
+                holds.is_unsaved = false;
+                holds.events.clear();
+            }
         });
     }
 }

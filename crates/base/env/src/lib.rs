@@ -47,7 +47,7 @@ pub use files::{
 };
 #[cfg(feature = "sim")]
 pub use files::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
-pub use memory::{Allocator, Metered, enable_memory_guard};
+pub use memory::{Allocator, Metered, current_account, enable_memory_guard};
 pub use network::{
     AllowedHosts, Datagrams, DetachedSocket, EarlyListener, Layer, ListenError, ListenOptions,
     Listener, Network, Port, Socket, SocketReader, SocketWriter, layered,

@@ -7,6 +7,7 @@ mod lag;
 mod list;
 mod outline;
 mod owned;
+mod resume;
 mod stale;
 mod units;
 
@@ -25,6 +26,7 @@ pub use self::list::{
 };
 pub use self::outline::Outline;
 pub use self::owned::{NewOwner, Owned, OwnedList, OwnedRequest, adopt, list_owned};
+pub use self::resume::{Resume, Resumption};
 pub use self::stale::{Cause, Fault, Health, MAX_LAG_MS, assess};
 pub use self::units::{Repeats, Rewind, Unit, Units};
 

@@ -1,5 +1,6 @@
 //! What the metadata says about a job: that it exists, where it runs, and whose it is.
 
+use budget::{JobId, Service};
 use client_core::Placement;
 use metadata::{ConfigMap, Image, Tenant, TenantState};
 use requests::{JobDenial, Owner, Resource};
@@ -71,6 +72,16 @@ impl<'a> Definition<'a> {
         (self.kind.resource != JobResource::Topic).then_some(self.name.as_str())
     }
 
+    /// Its name in the memory pool.
+    pub fn id(&self, service: Service) -> JobId {
+        JobId::new(service, self.tenant.map(|it| it.name.as_str()), self.local_name())
+    }
+
+    fn local_name(&self) -> &'a str {
+        let name = self.name.as_str();
+        self.tenant.and_then(|it| it.local(name)).unwrap_or(name)
+    }
+
     pub(crate) fn resource(&self) -> Resource<'a> {
         let name = self.name.as_str();
         self.group().map_or(Resource::Topic(name), Resource::Group)
@@ -111,13 +122,12 @@ impl<'a> Definition<'a> {
 
     /// Adds what every broker knows of the job.
     pub(crate) fn describe(&self, health: JobStatus) -> JobStatus {
-        let name = self.name.as_str();
         let topic = self.topic().ok().map(|it| Endpoint::Topic(it.to_owned()));
         let group = self.group().map(|it| Endpoint::Group(it.to_owned()));
         JobStatus {
             kind: self.kind.name.to_owned(),
             tenant: self.tenant.map(|it| it.name.to_string()),
-            name: self.tenant.and_then(|it| it.local(name)).unwrap_or(name).to_owned(),
+            name: self.local_name().to_owned(),
             owner: self.text(self.kind.owner[0]).map(str::to_owned),
             reads: topic.into_iter().chain(group).collect(),
             ..health

@@ -4,12 +4,14 @@
 //! rest: placement, the owner's check, limits, holds, restarts, the status and the stop.
 
 mod definition;
+mod incidents;
 mod scheduler;
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use budget::{Exhausted, Service};
 use client_core::{BoxFuture, ClientConfig};
 use config::ServerConfig;
 use env::Env;
@@ -20,6 +22,7 @@ pub use system_topics::jobs::JobKind;
 use tokio::sync::oneshot;
 
 pub use self::definition::{Definition, placement, placement_needing};
+pub use self::incidents::{Incidents, Journal, Occasion, OomKills, StoredIncidents};
 pub use self::scheduler::{Job, Open, Scheduler};
 
 /// Tells the host that a job has ended, by being dropped.
@@ -34,6 +37,9 @@ pub enum Halt {
     Standby(String),
     #[error("{0}")]
     Blocked(String),
+    /// It has endangered a broker's process.
+    #[error("{0}")]
+    Held(Exhausted),
     #[error("its task has crashed; see the broker's log")]
     Crashed,
 }
@@ -56,6 +62,7 @@ pub trait Host: Send + Sync {
 /// Runs the jobs of one kind. The value has what they share, and is created for the first job.
 pub trait Runner: Send + Sync + Sized + 'static {
     const KIND: &'static JobKind;
+    const SERVICE: Service;
     /// How long a stopping broker waits for the jobs.
     const STOP_TIMEOUT: Duration;
     /// The state of a job whose task has crashed, which must agree with the service's own status.
@@ -89,6 +96,9 @@ pub trait Runner: Send + Sync + Sized + 'static {
     /// previous task has ended, whose plan `job` still has.
     ///
     /// `stop` gets a value instead if the job moves to another broker. Nothing waits for the task then.
+    ///
+    /// The task reserves memory from [`env::current_account`], and is dropped where it waits if that is
+    /// stopped.
     fn run(
         &self,
         job: &mut Job<Self>,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use budget::{Account, JobId};
 use client_core::{BoxFuture, ClientConfig};
 use config::ServerConfig;
 use env::{Env, Task};
@@ -45,6 +46,9 @@ pub struct Job<R: Runner> {
 /// Dropping this tells the task to stop.
 struct Entry<R: Runner> {
     job: Job<R>,
+    id: JobId,
+    /// That of the last task.
+    account: Option<Account>,
     stop: Option<oneshot::Sender<()>>,
     /// The last task, which may have been told to stop.
     task: Option<Task<()>>,
@@ -166,6 +170,13 @@ impl<R: Runner> Scheduler<R> {
         all
     }
 
+    /// Ends the hold of a job of this broker, if it has one. The next [`settle`](Self::settle) starts it.
+    pub fn resume(&self, name: &str) {
+        if let Some(entry) = self.entries.lock().get(name) {
+            self.env.memory_pool().resume_job(&entry.id);
+        }
+    }
+
     /// Starts a job again. Returns `false` if it no longer runs here with this plan.
     pub fn restart(&self, name: &str, plan: R::Plan, request: R::Request, permit: Permit) -> bool {
         let mut entries = self.entries.lock();
@@ -185,15 +196,15 @@ impl<R: Runner> Scheduler<R> {
                 *self.topics.lock() = None;
                 let Some((image, config)) = self.host.state() else { return false };
                 let plans = self.plans(&image, &config, &entries);
-                if runner.is_some() || plans.iter().all(|(_, planned)| planned.is_err()) {
+                if runner.is_some() || plans.iter().all(|(.., planned)| planned.is_err()) {
                     let mut before = std::mem::take(&mut *entries);
-                    for (name, planned) in plans {
-                        let mut entry = before.remove(&name).unwrap_or_else(Entry::new);
+                    for (name, id, planned) in plans {
+                        let mut entry = before.remove(&name).unwrap_or_else(|| Entry::new(id));
                         entry.follow(&name, planned, runner.as_ref());
                         entry.observe(self.env.clock().wall_ms());
                         entries.insert(name, entry);
                     }
-                    Self::stop_moved(before, &image);
+                    self.stop_moved(before, &image);
                     return true;
                 }
             }
@@ -201,8 +212,9 @@ impl<R: Runner> Scheduler<R> {
         }
     }
 
-    /// Of the jobs that have left this broker, tells those that still exist that they have moved.
-    fn stop_moved(mut left: Entries<R>, image: &Image) {
+    /// Of the jobs that have left this broker, tells those that still exist that they have moved. A
+    /// deleted one must not leave its hold to a later job of its name.
+    fn stop_moved(&self, mut left: Entries<R>, image: &Image) {
         if left.is_empty() {
             return;
         }
@@ -211,6 +223,7 @@ impl<R: Runner> Scheduler<R> {
                 _ = stop.send(());
             }
         }
+        left.values().for_each(|deleted| self.env.memory_pool().resume_job(&deleted.id));
     }
 
     fn plans(
@@ -218,23 +231,27 @@ impl<R: Runner> Scheduler<R> {
         image: &Image,
         config: &ServerConfig,
         entries: &Entries<R>,
-    ) -> Vec<(Str, Planned<R>)> {
+    ) -> Vec<(Str, JobId, Planned<R>)> {
         let (mut plans, mut counts) = (Vec::new(), BTreeMap::new());
         let mut topics = BTreeSet::new();
         for job in Definition::all(R::KIND, image) {
             let earlier = counts.entry(job.tenant.map(|tenant| &tenant.name)).or_insert(0);
             if R::broker(image, config, job.name) == Some(config.node.node_id) {
-                plans.push((job.name.clone(), self.plan(&job, config, *earlier)));
+                plans.push((
+                    job.name.clone(),
+                    job.id(R::SERVICE),
+                    self.plan(&job, config, *earlier),
+                ));
                 topics.extend(job.topic().ok().map(Str::copy_from));
             }
             *earlier += 1;
         }
         *self.topics.lock() = Some(topics);
         // A new job does not displace one that runs.
-        plans.shared_sort_by_key(|(name, _)| entries.get(name).is_none_or(|it| it.stop.is_none()));
+        plans.shared_sort_by_key(|(name, ..)| entries.get(name).is_none_or(|it| it.stop.is_none()));
         let (setting, max) = R::limit(config);
-        let runnable = plans.iter_mut().filter(|(_, planned)| planned.is_ok());
-        for (_, planned) in runnable.skip(usize::try_from(max).unwrap_or(0)) {
+        let runnable = plans.iter_mut().filter(|(.., planned)| planned.is_ok());
+        for (.., planned) in runnable.skip(usize::try_from(max).unwrap_or(0)) {
             *planned = Err(Halt::Blocked(format!("its broker already runs {setting} ({max})")));
         }
         plans
@@ -251,21 +268,29 @@ impl<R: Runner> Scheduler<R> {
             }
             job.check_owner(&*self.host)?;
         }
-        Ok((plan?, self.host.admit(job.topic()?)?))
+        let planned = (plan?, self.host.admit(job.topic()?)?);
+        match self.env.memory_pool().hold_of(&job.id(R::SERVICE)) {
+            Some(hold) => Err(Halt::Held(hold)),
+            None => Ok(planned),
+        }
     }
 }
 
 impl<R: Runner> Entry<R> {
-    fn new() -> Self {
+    fn new(id: JobId) -> Self {
         let job = Job { plan: None, halt: None, status: R::Status::default() };
-        Self { job, stop: None, task: None, history: History::default() }
+        Self { job, id, account: None, stop: None, task: None, history: History::default() }
     }
 
     fn follow(&mut self, name: &str, planned: Planned<R>, runner: Option<&Result<&R, Halt>>) {
+        // It may have been stopped and resumed since the last call.
+        let is_stopped = self.account.as_ref().is_some_and(Account::is_stopped);
         let halt = match (planned, runner) {
             (Err(halt), _) => halt,
             (Ok(_), Some(Err(halt))) => halt.clone(),
-            (Ok((plan, permit)), Some(Ok(runner))) if self.job.plan.as_ref() != Some(&plan) => {
+            (Ok((plan, permit)), Some(Ok(runner)))
+                if is_stopped || self.job.plan.as_ref() != Some(&plan) =>
+            {
                 return self.start(runner, plan, R::Request::default(), permit);
             }
             (Ok(_), _) => return,
@@ -275,26 +300,43 @@ impl<R: Runner> Entry<R> {
         {
             R::warn_blocked(name, reason);
         }
-        (self.job.plan, self.job.halt, self.stop) = (None, Some(halt), None);
+        self.end(halt);
+    }
+
+    fn end(&mut self, halt: Halt) {
+        self.job.plan = None;
+        self.job.halt = Some(halt);
+        self.stop = None;
+        self.account = None;
     }
 
     fn start(&mut self, runner: &R, plan: R::Plan, request: R::Request, permit: Permit) {
+        let account = match runner.env().memory_pool().start_job(&self.id) {
+            Ok(account) => self.account.insert(account).clone(),
+            Err(hold) => return self.end(Halt::Held(hold)),
+        };
         let (stop, stopped) = oneshot::channel();
         let running = runner.run(&mut self.job, plan.clone(), request, stopped);
+        let running = runner.env().metered(&account, running);
         (self.job.plan, self.job.halt, self.stop) = (Some(plan), None, Some(stop));
         let previous = self.task.take();
         self.task = Some(runner.env().spawn(R::KIND.title, async move {
             if let Some(previous) = previous {
                 _ = previous.await;
             }
-            running.await;
+            tokio::select! {
+                biased;
+                _ = account.stopped() => {}
+                () = running => {}
+            }
             drop(permit);
         }));
     }
 
     fn halt(&self) -> Option<Halt> {
         let has_ended = self.task.as_ref().is_some_and(Task::is_finished);
-        self.job.halt.clone().or_else(|| has_ended.then_some(Halt::Crashed))
+        let held = || self.account.as_ref()?.check().err().map(Halt::Held);
+        self.job.halt.clone().or_else(held).or_else(|| has_ended.then_some(Halt::Crashed))
     }
 
     fn snapshot(&self) -> Job<R> {
@@ -310,6 +352,7 @@ impl<R: Runner> Entry<R> {
                 Halt::Paused => JobState::Paused,
                 Halt::Standby(_) => JobState::Standby,
                 Halt::Blocked(_) => JobState::Blocked,
+                Halt::Held(_) => JobState::Failed,
                 Halt::Crashed => R::CRASHED,
             };
         }

@@ -49,7 +49,7 @@ pub(crate) const ROWS: &[Setting] = &[
     ),
     long("amqp.temporary.max.bytes", 268_435_456).at_least(0).own().works().doc(
         "Memory for the messages in the exclusive queues of a node. Messages beyond it are refused. \
-         With less than 2 GiB of memory, the default shrinks in proportion.",
+         It is a cap within `services.memory.bytes`.",
     ),
     list("amqp.virtual.hosts", "/")
         .items(Items::ANY)

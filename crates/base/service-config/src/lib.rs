@@ -6,6 +6,7 @@
 mod amqp;
 mod backup;
 mod console;
+mod memory;
 mod standalone;
 
 use config::table::{self, Area};
@@ -13,10 +14,12 @@ use config::table::{self, Area};
 pub use amqp::AmqpConfig;
 pub use backup::BackupConfig;
 pub use console::ConsoleConfig;
+pub use memory::pool_bytes;
 pub use standalone::{REGISTRY, REST, RegistryConfig, RestConfig, set_sql_environment};
 
 /// The services' settings in a node's configuration. All are read-only.
 const NODE: &[Area] = &[
+    Area { title: "Memory of services", rows: memory::ROWS },
     Area { title: "AMQP", rows: amqp::ROWS },
     Area { title: "Scheduled backups", rows: backup::ROWS },
     Area { title: "Console", rows: console::ROWS },

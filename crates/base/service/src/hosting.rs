@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::{Origin, ServerConfig, Value};
 use env::Env;
-use node::{Loggers, Node, StartError};
+use node::{BrokerView, Loggers, Node, StartError};
 use system_topics::Declaration;
 
 use crate::{Host, Interceptor, Running, Service, start_error};
@@ -15,6 +15,8 @@ pub struct Services {
     list: &'static [Service],
     /// In the order of their start.
     started: Vec<(&'static Service, Running)>,
+    /// The task that keeps the holds of jobs, from before the first service on.
+    held_jobs: Option<Running>,
     interceptor: Option<Interceptor>,
     is_job_list_complete: Arc<AtomicBool>,
 }
@@ -22,7 +24,13 @@ pub struct Services {
 impl Services {
     /// None of the services runs yet.
     pub fn new(list: &'static [Service], interceptor: Option<Interceptor>) -> Self {
-        Self { list, started: Vec::new(), interceptor, is_job_list_complete: Arc::default() }
+        Self {
+            list,
+            started: Vec::new(),
+            held_jobs: None,
+            interceptor,
+            is_job_list_complete: Arc::default(),
+        }
     }
 
     /// Starts the enabled services of the list, if the node is a broker.
@@ -55,6 +63,9 @@ impl Services {
         loggers: &Arc<Loggers>,
     ) -> Result<(), StartError> {
         let Some(view) = &node.broker_view() else { return Ok(()) };
+        if self.held_jobs.is_none() {
+            self.held_jobs = Some(open_pool(env, config, view).await?);
+        }
         let (addresses, identity) = (&node.addresses(), &node.identity);
         let mut wanted = Vec::new();
         for service in start_order(self.list)?.into_iter().rev() {
@@ -130,6 +141,21 @@ impl Services {
             running.stop().await;
         }
     }
+}
+
+async fn open_pool(
+    env: &Env,
+    config: &ServerConfig,
+    view: &BrokerView,
+) -> Result<Running, StartError> {
+    crate::open_memory_pool(env, config.static_config().get(budget::SETTING))?;
+    let pool = env.memory_pool().clone();
+    view.add_metrics(move |text| crate::memory::write_metrics(&pool, text));
+    let directory = node::settings::metadata_dir(config);
+    let mut running = Running::default();
+    Box::pin(crate::held_jobs::start(env, view, config.node.node_id, directory, &mut running))
+        .await;
+    Ok(running)
 }
 
 /// Returns the URLs of a service's first listener setting, or `None` if they disable the service.

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use job_status::{Barrier, CHECK_INTERVAL, Endpoint, History, JobStatus, Units, Viewer, Waiting};
+use budget::{JobId, Pool, Service};
+use job_status::{
+    Barrier, CHECK_INTERVAL, Endpoint, History, JobState, JobStatus, Units, Viewer, Waiting,
+};
 use node::BrokerView;
 use node::commands::{Command, Malformed, Rejection, Reply, Row, table};
 use parking_lot::Mutex;
@@ -22,6 +25,8 @@ type Seen = BTreeMap<(String, Option<String>, String), History>;
 /// Like [`publish_jobs`], and keeps each job's [`History`]. Until the first job, only a change of the
 /// metadata or a request causes a check. The topics with the state of a query cannot be deleted.
 pub fn track_jobs(host: Host<'_>, running: &mut Running, statuses: Box<Statuses>) {
+    let pool = host.env.memory_pool().clone();
+    let statuses: Box<Statuses> = Box::new(move |sender| with_holds(&pool, statuses(sender)));
     let shared = Arc::new((statuses, Mutex::new(Seen::new()), Notify::new()));
     let (published, clock) = (Arc::downgrade(&shared), host.env.clock().clone());
     publish_jobs(host.view, move |sender| {
@@ -60,6 +65,21 @@ pub fn track_jobs(host: Host<'_>, running: &mut Running, statuses: Box<Statuses>
             }
         }
     }));
+}
+
+/// Shows held jobs as failed, also on the brokers that do not run them.
+fn with_holds(pool: &Pool, mut jobs: Vec<JobStatus>) -> Vec<JobStatus> {
+    if pool.held_jobs().is_empty() {
+        return jobs;
+    }
+    for job in &mut jobs {
+        let id = |service| JobId::new(service, job.tenant.as_deref(), &job.name);
+        if let Some(hold) = Service::of_job_kind(&job.kind).and_then(|it| pool.hold_of(&id(it))) {
+            job.state = JobState::Failed;
+            job.reason = Some(hold.to_string());
+        }
+    }
+    jobs
 }
 
 /// Raises or lifts a barrier, and lists the queries that wait.

@@ -98,6 +98,10 @@ table! {
     LACKS_PREFIX = "cluster.lacks.", ClusterSettings, LeftOut;
     /// Followed by a broker's ID, a dot and the name of a secret, which is encrypted for that broker.
     SECRET_PREFIX = "cluster.secret.", ClusterSettings, LeftOut;
+
+    /// Followed by a random ID: a job has endangered a broker's process. Brokers write it as they do the
+    /// cluster settings, and remove it when the job is resumed.
+    INCIDENT_PREFIX = "job.incident.", ClusterSettings, LeftOut;
 }
 
 /// Returns the row of a setting's name, if that is a hidden one.

@@ -214,6 +214,8 @@ pub mod tag {
     /// DescribeCluster: dismisses a risk, or takes that back. The crate `health` defines the JSON. It
     /// requires AlterConfigs on the cluster.
     pub const DISMISS: u32 = 10_212;
+    /// DescribeCluster: ends the hold of a job. The crate `job-status` defines the JSON.
+    pub const RESUME_JOB: u32 = 10_213;
     /// DescribeCluster: empty in a request. The response has a JSON array with the deleted source
     /// connectors that still have offsets. It requires Describe on the cluster.
     pub const DELETED_CONNECTORS: u32 = 10_217;

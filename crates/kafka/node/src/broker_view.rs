@@ -13,6 +13,8 @@ use system_topics::MirrorCut;
 use tokio::sync::watch;
 use wire::{Bytes, Uuid};
 
+use crate::cluster_settings::{ALTER_VERSION, NotStored, store};
+
 /// It does not keep the broker alive. Once that has stopped, nothing is known.
 #[derive(Clone)]
 pub struct BrokerView {
@@ -99,6 +101,19 @@ impl BrokerView {
     /// See [`replication::Replicas::set_table_offsets`].
     pub fn set_table_offsets(&self, offsets: &BTreeMap<(Uuid, i32), i64>) -> BTreeMap<Uuid, u64> {
         self.broker.upgrade().map(|it| it.replicas().set_table_offsets(offsets)).unwrap_or_default()
+    }
+
+    /// Sets the hidden settings that only brokers write, or with `None` removes them: all or none.
+    ///
+    /// # Errors
+    /// The controller cannot be reached, or rejects the change.
+    pub async fn store_hidden_settings(
+        &self,
+        edits: &BTreeMap<String, Option<String>>,
+    ) -> Result<(), NotStored> {
+        let broker = self.broker.upgrade().ok_or_else(NotStored::unreachable)?;
+        let sender = requests::RequestContext::of_this_node(ALTER_VERSION);
+        store(broker.controller(), edits, sender).await
     }
 
     /// Adds metrics to the node's from now on.

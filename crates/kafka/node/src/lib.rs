@@ -45,4 +45,4 @@ pub use node::{HandlerFactory, Node, NodeOptions};
 pub use preflight::check_java_classes;
 pub use progress::Progress;
 
-pub use self::cluster_settings::Inheritance;
+pub use self::cluster_settings::{Inheritance, NotStored};

@@ -3,7 +3,6 @@
 //! The scheduler of each broker [runs](run) one writer for each of its tables. The design is in
 //! `crates/lakehouse/README.md`.
 
-mod budget;
 mod checkpoint;
 mod compared;
 mod error;
@@ -11,6 +10,7 @@ mod holds;
 mod local_warehouse;
 mod log;
 mod maintenance;
+mod memory;
 mod output;
 mod progress;
 mod rows;

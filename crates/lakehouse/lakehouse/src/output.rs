@@ -11,8 +11,8 @@ use iceberg_files::{DataWriter, Layout};
 use object_storage::Upload;
 use sorting::SharedSort as _;
 
-use crate::budget::{Account, Budget};
 use crate::error::Error;
+use crate::memory::{Account, Budget};
 use crate::table::Table;
 
 const FILE_BYTES: u64 = 128 << 20;

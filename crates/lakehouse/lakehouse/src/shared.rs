@@ -7,7 +7,7 @@ use client_core::Cluster;
 use env::Env;
 use iceberg_catalog::{Catalog, TableFiles, Warehouse};
 
-use crate::budget::Budget;
+use crate::memory::Budget;
 use crate::settings::TableSettings;
 use crate::table::Lake;
 use crate::upsert::KeyStore;
@@ -49,6 +49,7 @@ impl Shared {
         mut state_dir: PathBuf,
     ) -> Arc<Self> {
         state_dir.push("index");
+        let memory_bytes = memory_bytes.min(env.memory_pool().limit() / 2);
         Arc::new(Shared {
             env: env.clone(),
             cluster,

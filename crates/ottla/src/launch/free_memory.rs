@@ -24,8 +24,13 @@ pub(crate) async fn give_back(env: &Env, threads: Vec<Executor>) -> Infallible {
             _ = thread.spawn("free memory", async { collect(Purge::Later) }).await;
         }
         _ = env.spawn("free memory", async { collect(Purge::Later) }).await;
-        collect(Purge::Now);
+        purge();
     }
+}
+
+/// Gives the pages that no thread uses to the system, at once.
+pub fn purge() {
+    collect(Purge::Now);
 }
 
 /// When the system gets the free pages of the process. That can take milliseconds.

@@ -2,11 +2,10 @@
 
 pub mod container;
 pub(crate) mod exposure;
-pub(crate) mod free_memory;
+pub mod free_memory;
 pub(crate) mod greeting;
 pub(crate) mod last_data;
 pub(crate) mod logging;
-pub(crate) mod memory_defaults;
 pub(crate) mod mistakes;
 mod mounts;
 mod private_dirs;

@@ -20,7 +20,6 @@ use crate::launch::free_memory;
 use crate::launch::greeting::Greeting;
 use crate::launch::last_data::LastData;
 use crate::launch::logging;
-use crate::launch::memory_defaults;
 use crate::launch::mistakes;
 use crate::launch::private_dirs;
 use crate::launch::secure::{self, Chosen, Leftovers, Secure, guard};
@@ -197,7 +196,7 @@ fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
     serve_with(beginning, greeting, |_| std::future::pending())
 }
 
-/// Adds the settings of `--secure` and `--join`, free ports and memory limits. The ID is that of a
+/// Adds the settings of `--secure` and `--join`, and free ports. The ID is that of a
 /// joined cluster.
 fn prepare(
     env: &Env,
@@ -229,7 +228,12 @@ fn prepare(
             None => None,
         };
         service_ports::avoid_taken(&preparing, &mut settings);
-        memory_defaults::apply(&preparing, &mut settings);
+        if let percent @ ..100 = preparing.memory_budget(100) {
+            let mib = preparing.memory() >> 20;
+            tracing::info!(
+                "memory is limited to {mib} MiB: buffers default to {percent}% of their usual size"
+            );
+        }
         Ok((secure, cluster_id, settings))
     })
 }

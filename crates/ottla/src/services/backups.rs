@@ -7,6 +7,7 @@ use std::time::Duration;
 use backup::{
     CreateOptions, HoldingsSource, NodeHoldings, Passphrase, Schedule, ScheduleOptions, Selection,
 };
+use budget::JobId;
 use client_core::Cluster;
 use config::{Origin, ServerConfig};
 use encryption::KeyStore;
@@ -217,7 +218,11 @@ impl Backups {
         self.tasks.also(own.spawn("restores", watching));
         let cluster = Cluster::new(&own, client);
         let hold = self.hold.clone();
-        let scheduled = async move { hold.run(&|| schedule.run(&cluster)).await };
+        let scheduled = async move {
+            let job = JobId::new(budget::Service::Backup, None, Schedule::JOB_NAME);
+            let run = || schedule.run(&cluster);
+            cluster.env().run_job(&job, || hold.clone().run(&run)).await;
+        };
         self.tasks.also(own.spawn("backups", scheduled));
         Ok(())
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use env::{Env, Instant};
 use health::{
-    Certificate, Condition, ConditionRequest, DiskTrend, Kind, LeftAcls, LostEnd, RecentEvents,
-    Usage,
+    Certificate, Condition, ConditionRequest, DiskTrend, Kind, LeftAcls, LostEnd, MemoryReport,
+    RecentEvents, Usage,
 };
 use node::{BrokerView, MetricsPort, Vitals};
 use parking_lot::Mutex;
@@ -38,13 +38,15 @@ struct State {
     unclean_ms: BTreeMap<String, i64>,
     corrupt_batches: RecentEvents,
     panics: RecentEvents,
+    memory_stops: RecentEvents,
     /// [`Vitals::busy`] at the previous sample.
     busy: Option<(Instant, Duration)>,
     trends: BTreeMap<PathBuf, DiskTrend>,
 }
 
 impl State {
-    fn note(&mut self, vitals: &Vitals, now_ms: i64) {
+    fn note(&mut self, vitals: &Vitals, env: &Env) {
+        let now_ms = env.clock().wall_ms();
         self.unclean_ms
             .retain(|_, at_ms| now_ms - *at_ms < Kind::UncleanLeaderElection.window_ms());
         for topic in &vitals.unclean_topics {
@@ -58,6 +60,8 @@ impl State {
         condition.corrupt_batches =
             self.corrupt_batches.note(Kind::CorruptBatches, vitals.corrupt_batches, now_ms);
         condition.panics = self.panics.note(Kind::RequestsPanic, vitals.panics, now_ms);
+        let stops = budget::Service::ALL.map(|it| env.memory_pool().usage(it).stops).iter().sum();
+        condition.memory_stops = self.memory_stops.note(Kind::MemoryGuardStopsWork, stops, now_ms);
         condition.incomplete_replicas = vitals.incomplete_replicas as u64;
         condition.lost_ends = recent_lost_ends(vitals, now_ms);
         condition.topics_awaiting_replicas.clear();
@@ -98,7 +102,7 @@ impl Recorder {
         loop {
             self.env.tick(DiskTrend::INTERVAL).await;
             if let Some(vitals) = self.port.vitals() {
-                self.state.lock().note(&vitals, self.env.clock().wall_ms());
+                self.state.lock().note(&vitals, &self.env);
                 self.sample_threads(vitals.busy);
                 self.sample_log();
                 self.sample_files(vitals.dirs).await;
@@ -156,7 +160,7 @@ impl Recorder {
         let vitals = self.port.vitals()?;
         let mut condition = {
             let mut state = self.state.lock();
-            state.note(&vitals, self.env.clock().wall_ms());
+            state.note(&vitals, &self.env);
             state.condition.clone()
         };
         let describes = |it: &String| sender.may_unlogged(Operation::Describe, Resource::Topic(it));
@@ -164,6 +168,12 @@ impl Recorder {
         condition.lost_ends.retain(|topic, _| describes(topic));
         condition.topics_awaiting_replicas.retain(describes);
         condition.uncleanable.retain(|topic, _| describes(topic));
+        if request.with_memory {
+            // The names are those of any tenant's jobs and topics, as in a diagnostics bundle.
+            let with_users = sender.may_unlogged(Operation::Alter, Resource::Cluster);
+            let report = MemoryReport::of(self.env.memory_pool(), self.env.memory(), with_users);
+            condition.memory = Some(report);
+        }
         if request.is_under_replicated {
             let topics = self.port.topics_below_min_isr().into_iter().filter(describes);
             condition.topics_below_min_isr.extend(topics.take(TOPICS_MAX));

@@ -111,12 +111,13 @@ fn start(file: &Path, connectors: Vec<PathBuf>, is_alone: bool) -> Result<(), St
 }
 
 fn serve(
-    values: BTreeMap<String, String>,
+    mut values: BTreeMap<String, String>,
     connectors: Vec<ConnectorFile>,
     loggers: &Arc<Loggers>,
 ) -> Result<(), StartError> {
     let loggers = ConnectLoggers::new(loggers);
     let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
+    service::open_memory_pool(&env, values.remove(budget::SETTING).as_deref())?;
     let serving = env.clone();
     env.block_on(async move {
         let (herder, running) = open(&serving, values, loggers).await?;

@@ -174,6 +174,7 @@ pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
     let settings = Settings { folder, cluster_name, is_read_only, ..arguments.cluster.begin()? };
     let listeners: Vec<String> = arguments.listeners.split(',').map(str::to_owned).collect();
     run_alone(|env| async move {
+        service::open_memory_pool(&env, None)?;
         if let Some(folder) = &settings.folder {
             let made = env.files().create_dir_all(folder);
             made.map_err(|error| {

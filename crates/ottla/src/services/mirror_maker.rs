@@ -56,7 +56,9 @@ fn start(arguments: &ArgMatches) -> Result<(), StartError> {
     let invalid =
         |error: &dyn std::fmt::Display| start_error(format!("{}: {error}", file.display()));
     let properties = config::properties::parse(&read(file)?).map_err(|error| invalid(&error))?;
-    let properties = properties.into_iter().map(|it| (it.name, it.value)).collect_map();
+    let mut properties: std::collections::BTreeMap<String, String> =
+        properties.into_iter().map(|it| (it.name, it.value)).collect_map();
+    let pool_size = properties.remove(budget::SETTING);
     let (mut workers, warnings) =
         dedicated_workers(&properties).map_err(|error| invalid(&error))?;
     warnings.iter().for_each(|warning| tracing::warn!("{}: {warning}", file.display()));
@@ -67,6 +69,7 @@ fn start(arguments: &ArgMatches) -> Result<(), StartError> {
     }
     workers.retain(|worker| targets.is_empty() || targets.contains(&&worker.target));
     let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
+    service::open_memory_pool(&env, pool_size.as_deref())?;
     env.block_on(serve(&env, workers))
 }
 

@@ -17,7 +17,7 @@ use service::{Access, Host, LoggedIn, REALM, Running, Service, start_error};
 use service_config::RestConfig;
 use web::{Credentials, Handler};
 
-use crate::services::standalone::{ProductArguments, run_alone, tls_of};
+use crate::services::standalone::{ProductArguments, run_alone, take_pool_size, tls_of};
 
 const CLIENT_ID: &str = "rest-proxy";
 /// Where a broker has its proxy.
@@ -75,6 +75,7 @@ fn serve(arguments: &RestArguments, listeners: &str) -> Result<(), StartError> {
     let set_environment =
         |settings: &mut StaticConfig| RestConfig::set_environment(settings, variables);
     let mut statics = arguments.common.settings(listeners, "bootstrap.servers", set_environment)?;
+    let pool_size = take_pool_size(&mut statics);
     if let Some(url) = &arguments.schema_registry {
         statics.set("schema.registry.url", url, config::Origin::CommandLine);
     }
@@ -87,6 +88,7 @@ fn serve(arguments: &RestArguments, listeners: &str) -> Result<(), StartError> {
     let access = Access::alone(&statics, "client.", brokers, &config.authentication_method);
     let access = access.map_err(StartError::Unsupported)?;
     run_alone(|env| async move {
+        service::open_memory_pool(&env, pool_size.as_deref())?;
         let handler = open(&env, access, schemas, &config.authentication_realm);
         let mut running = Running::with_tls(tls_of(&statics));
         let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);

@@ -21,7 +21,7 @@ use web::header::{HeaderName, HeaderValue};
 use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
 
-use crate::services::standalone::{ProductArguments, run_alone, tls_of};
+use crate::services::standalone::{ProductArguments, run_alone, take_pool_size, tls_of};
 
 /// How long a stopping node waits for the registry's writes in flight.
 const RESIGN_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -77,7 +77,9 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
     let variables = arguments.begin()?;
     let set_environment =
         |settings: &mut StaticConfig| RegistryConfig::set_environment(settings, variables);
-    let statics = arguments.settings(listeners, "kafkastore.bootstrap.servers", set_environment)?;
+    let mut statics =
+        arguments.settings(listeners, "kafkastore.bootstrap.servers", set_environment)?;
+    let pool_size = take_pool_size(&mut statics);
     let (config, unknown) = RegistryConfig::new(&statics)?;
     for name in unknown {
         tracing::warn!("ignoring unknown Schema Registry setting {name}");
@@ -89,6 +91,7 @@ fn serve(arguments: &ProductArguments, listeners: &str) -> Result<(), StartError
     let access = Access::alone(&statics, "kafkastore.", brokers, &config.authentication_method);
     let access = access.map_err(StartError::Unsupported)?;
     run_alone(|env| async move {
+        service::open_memory_pool(&env, pool_size.as_deref())?;
         let (registry, handler) = open(&env, access, settings, &config.authentication_realm, None);
         let named = (std::slice::from_ref(&config.host_name), &*config.allowed_origins);
         let mut running = Running::with_tls(tls);

@@ -26,7 +26,7 @@ use crate::services::rest_proxy::is_here;
 use crate::services::sql_authors::check_owner;
 use crate::services::sql_roster;
 use crate::services::sql_tenants::{self, SqlTenants, Tenants};
-use crate::services::standalone::{ProductArguments, run_alone, tls_of};
+use crate::services::standalone::{ProductArguments, run_alone, take_pool_size, tls_of};
 
 const CLIENT_ID: &str = "ksql";
 const BESIDE_BROKER: &str = system_topics::SQL.listeners[0].setting;
@@ -81,6 +81,7 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
     let set_environment =
         |settings: &mut StaticConfig| service_config::set_sql_environment(settings, variables);
     let mut statics = arguments.common.settings(listeners, "bootstrap.servers", set_environment)?;
+    let pool_size = take_pool_size(&mut statics);
     if let Some(file) = &arguments.queries_file {
         statics.set("ksql.queries.file", file, config::Origin::CommandLine);
     }
@@ -105,6 +106,7 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
         let control_threads = env::cores();
         let env = Env::os(&OsOptions { control_threads, ..OsOptions::default() })
             .map_err(StartError::Thread)?;
+        service::open_memory_pool(&env, pool_size.as_deref())?;
         let server = SqlServer::new(&env, options).map_err(start_error)?;
         let mut running = Running::with_tls(tls_of(&statics));
         let mut address = None;

@@ -71,6 +71,11 @@ impl ProductArguments {
     }
 }
 
+/// Takes the size of the memory pool out of a product's settings.
+pub(crate) fn take_pool_size(settings: &mut StaticConfig) -> Option<String> {
+    settings.remove(budget::SETTING).map(|(value, _)| value)
+}
+
 /// Runs `serve` until the program is asked to stop; it returns what listens.
 pub(crate) fn run_alone<F>(serve: impl FnOnce(Env) -> F) -> Result<(), StartError>
 where

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use budget::Reservation;
 use client_core::{
     AcknowledgeType, BoxFuture, Cluster, ConsumedRecord, ConsumerConfig, RecordId, ShareEvent,
     ShareHandle, ShareStream,
@@ -26,6 +27,8 @@ use crate::window::Window;
 
 /// No more records are fetched while the held ones are larger than this.
 const HELD_BYTES_MAX: usize = 16 << 20;
+/// The held records are reserved in the memory pool in steps of this size. Less needs no reservation.
+const RESERVATION_STEP: usize = 64 << 10;
 /// How many further records are tried on an unavailable target, in case the first ones are the cause.
 const PROBES_MAX: usize = 32;
 const BLAMED_MAX: usize = 100_000;
@@ -78,6 +81,7 @@ struct Session<'a> {
     requests: FuturesUnordered<BoxFuture<'a, Sent>>,
     /// Of `waiting`, `deferred` and `requests`.
     held_bytes: usize,
+    memory: Reservation,
     idle: Vec<Client>,
 }
 
@@ -124,7 +128,8 @@ impl Runner {
             if resume_at.is_none() {
                 session.send();
             }
-            session.handle.set_limit(session.limit());
+            let limit = session.limit();
+            session.handle.set_limit(limit);
             let idle_at = (!session.idle.is_empty()).then(|| now + IDLE_TIMEOUT);
             let wake_at = resume_at.or(idle_at);
             tokio::select! {
@@ -203,14 +208,22 @@ impl<'a> Session<'a> {
             is_alone: false,
             requests: FuturesUnordered::new(),
             held_bytes: 0,
+            memory: env::current_account().reservation(),
             idle: Vec::new(),
         }
     }
 
-    /// The number of records to hold: twice the window, so that the next ones are at hand.
-    fn limit(&self) -> usize {
+    /// The number of records to hold: twice the window, so that the next ones are at hand. It is one
+    /// while the memory pool has no room for those that are held.
+    fn limit(&mut self) -> usize {
+        let steps = self.held_bytes / RESERVATION_STEP;
+        let has_room = self.memory.try_resize(steps * RESERVATION_STEP).is_ok();
         let probes = self.deferred.len().min(PROBES_MAX);
-        if self.held_bytes < HELD_BYTES_MAX { 2 * self.window.size() + probes } else { 1 }
+        if has_room && self.held_bytes < HELD_BYTES_MAX {
+            2 * self.window.size() + probes
+        } else {
+            1
+        }
     }
 
     /// Fails if no record can be sent. That uses up no delivery attempt.

@@ -41,6 +41,7 @@ impl Subscriptions {
 
 impl jobs::Runner for Subscriptions {
     const KIND: &'static JobKind = &system_topics::jobs::PUSH_SUBSCRIPTION;
+    const SERVICE: budget::Service = budget::Service::Push;
     const STOP_TIMEOUT: Duration = DRAIN_TIMEOUT.saturating_add(Duration::from_secs(1));
     const CRASHED: JobState = JobState::Blocked;
     type Plan = Subscription;
@@ -90,7 +91,7 @@ impl jobs::Runner for Subscriptions {
 
 fn status_of(job: Job<Subscriptions>) -> Status {
     let mut status = job.status.lock().clone();
-    if job.halt == Some(Halt::Crashed) {
+    if matches!(job.halt, Some(Halt::Crashed | Halt::Held(_))) {
         status.in_flight = 0;
     }
     status.halt = job.halt;

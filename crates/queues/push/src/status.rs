@@ -119,7 +119,7 @@ impl Status {
         match self.halt {
             Some(Halt::Paused) => "paused",
             Some(Halt::Standby(_)) => "standby",
-            Some(Halt::Blocked(_) | Halt::Crashed) => "blocked",
+            Some(Halt::Blocked(_) | Halt::Held(_) | Halt::Crashed) => "blocked",
             None if self.failures >= FAILURES_MAX && (is_recent || self.in_flight > 0) => "failing",
             None => "running",
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use budget::Reservation;
 use bytes::Bytes;
 use client_core::raw_fetch::{self, ReadError};
 use client_core::{
@@ -78,6 +79,10 @@ pub(crate) struct Reader<K> {
     skips: bool,
     partition_bytes: i32,
     buffers: Option<BufferPool>,
+    /// For the batches of the last round, and for the caller's copy of them.
+    memory: Reservation,
+    /// How many requests have been sent.
+    requests: usize,
     /// The partitions that made no progress in the last round, with their errors.
     stalled: BTreeMap<K, Option<Error>>,
     /// The skipped topics, with the reasons.
@@ -98,6 +103,8 @@ impl<K: Copy + Ord> Reader<K> {
             skips: false,
             partition_bytes: PARTITION_BYTES,
             buffers: None,
+            memory: env::current_account().reservation(),
+            requests: 0,
             stalled: BTreeMap::new(),
             failed: BTreeMap::new(),
             sources: BTreeSet::new(),
@@ -171,7 +178,26 @@ impl<K: Copy + Ord> Reader<K> {
                 None => self.retry.progressed(),
             }
         }
+        let sizes = events.iter().map(|(_, event)| match event {
+            Event::Batches(run) => run.bytes.len(),
+            Event::StartsAt(_) | Event::Finished => 0,
+        });
+        // A backup does not wait for memory, since it would fall behind. The pool's size bounds a round.
+        self.memory.resize_anyway(2 * sizes.sum::<usize>());
         Ok(events)
+    }
+
+    /// Takes as many replicas as half of the account has room for, in turn.
+    fn next_replicas(&mut self, all: BTreeMap<Replica, Keys<K>>) -> Vec<(Replica, Keys<K>)> {
+        let fitting = (self.memory.account().limit() / 2 / (2 * RESPONSE_BYTES as usize)).max(1);
+        let mut replicas = Vec::from_iter(all);
+        if replicas.len() > fitting {
+            let first = self.requests % replicas.len();
+            replicas.rotate_left(first);
+            replicas.truncate(fitting);
+        }
+        self.requests += replicas.len();
+        replicas
     }
 
     /// Gives up on the stalled partitions whose errors last, and returns an error to retry.
@@ -202,7 +228,8 @@ impl<K: Copy + Ord> Reader<K> {
 
     /// Goes on after the error of one partition or broker, which it notes in `stalled`.
     async fn round(&mut self, events: &mut Vec<(K, Event)>) -> Result<(), Error> {
-        let led = self.by_replica().await?;
+        let all = self.by_replica().await?;
+        let led = self.next_replicas(all);
         let fetches: Vec<_> = (led.iter())
             .map(|(replica, keys)| {
                 fetch_into(&self.cluster, replica.broker, self.request(keys), self.buffers.as_ref())

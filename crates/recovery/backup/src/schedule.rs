@@ -81,6 +81,9 @@ impl Known {
 }
 
 impl Schedule {
+    /// Its name in the cluster's job list.
+    pub const JOB_NAME: &str = "scheduled";
+
     pub fn new(store: Store, options: ScheduleOptions) -> Self {
         let status = Status {
             location: store.to_string(),
@@ -162,7 +165,7 @@ impl Schedule {
         warnings.retain(|_, _| backups.last().is_some_and(|newest| newest.id == id));
         JobStatus {
             kind: "backup".to_owned(),
-            name: "scheduled".to_owned(),
+            name: Self::JOB_NAME.to_owned(),
             state,
             reason: problem.or(waiting).or_else(|| warnings.values().next().cloned()),
             warnings,

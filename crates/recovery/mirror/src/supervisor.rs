@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use backup::Openness;
+use budget::JobId;
 use client_core::{Admin, BoxFuture, Cluster, ConfigChange, Placement};
 use env::{Env, Task};
 use metrics::Text;
@@ -98,6 +99,21 @@ impl Drop for Running {
 enum Role {
     Copier,
     Coordinator,
+}
+
+fn job_id(link: &str) -> JobId {
+    JobId::new(budget::Service::Mirror, None, link)
+}
+
+/// Runs a role of a link while the link is not held.
+fn run_job<F>(name: &'static str, context: Arc<Context>, run: fn(Arc<Context>) -> F) -> Task<()>
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    context.env().clone().spawn(name, async move {
+        let job = job_id(&context.name);
+        context.env().run_job(&job, || run(Arc::clone(&context))).await;
+    })
 }
 
 /// Mirroring on one broker. Start it once [`STATE_TOPIC`] exists.
@@ -205,6 +221,12 @@ impl Service {
                 wanted.insert((name.clone(), Role::Coordinator), link.clone());
             }
         }
+        for (name, _) in tasks.keys() {
+            // A deleted link must not leave its hold to a later one of its name.
+            if self.store.state().links.get(name).is_none_or(|state| state.link.is_none()) {
+                self.local.env().memory_pool().resume_job(&job_id(name));
+            }
+        }
         tasks.retain(|key, (link, _)| wanted.get(key) == Some(link));
         for ((name, role), link) in wanted {
             tasks.entry((name.clone(), role)).or_insert_with(|| {
@@ -214,10 +236,8 @@ impl Service {
                 let context =
                     Arc::new(Context { name, link: link.clone(), host, local, store, openness });
                 let task = match role {
-                    Role::Copier => self.local.env().spawn("mirror copier", copy::run(context)),
-                    Role::Coordinator => {
-                        self.local.env().spawn("mirror coordinator", coordinator::run(context))
-                    }
+                    Role::Copier => run_job("mirror copier", context, copy::run),
+                    Role::Coordinator => run_job("mirror coordinator", context, coordinator::run),
                 };
                 (link, Running(task))
             });

@@ -1,11 +1,11 @@
 //! `ottla job`: the jobs of all services.
 
 use clap::Subcommand;
-use job_status::{Fault, Health, JobList, JobStatus, MAX_LAG_MS};
+use job_status::{Fault, Health, JobList, JobStatus, MAX_LAG_MS, Resume};
 use kafka_tools::error::Error;
 use serde_json::{Value, json};
 
-use crate::backup::warn;
+use crate::backup::{note, warn};
 use crate::job_owners::{self, AdoptArguments};
 use crate::show::{Cell, Tint, age, number, table};
 use crate::{Context, Format};
@@ -16,6 +16,16 @@ pub enum JobCommand {
     ///
     /// Example: ottla job list --format json
     List,
+    /// Lets a job run again that is held because it has endangered a broker's memory or crashed it.
+    ///
+    /// Example: ottla job resume revenue
+    Resume {
+        /// The job, as `ottla job list` names it.
+        name: String,
+        /// The job's tenant.
+        #[arg(long, value_name = "TENANT")]
+        of: Option<String>,
+    },
     /// Shows whose permissions each job, queue and AMQP route has, and which of them are suspended.
     ///
     /// Example: ottla job owners --of ann
@@ -36,6 +46,7 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     match command {
         None | Some(JobCommand::List) => list(context).await,
+        Some(JobCommand::Resume { name, of }) => resume(context, &name, of.as_deref()).await,
         Some(JobCommand::Owners { of }) => job_owners::list(context, of.as_deref()).await,
         Some(JobCommand::Adopt(arguments)) => arguments.run(context).await,
     }
@@ -68,6 +79,39 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         warn(context, &format!("it is unknown whether the jobs' topics are available: {error}"));
     }
     if unknown.is_empty() && unavailable.is_ok() { Ok(()) } else { Err(Error::Ended(1)) }
+}
+
+async fn resume(context: &mut Context<'_>, name: &str, tenant: Option<&str>) -> Result<(), Error> {
+    let JobList { mut jobs, unknown } = job_status::list(&context.admin).await?;
+    let cluster = context.admin.cluster().clone();
+    let own_tenant = cluster.known_tenant().map(ToString::to_string);
+    let tenant = tenant.or(own_tenant.as_deref());
+    jobs.retain(|job| {
+        (job.name == name || job.display_name() == name) && job.tenant.as_deref() == tenant
+    });
+    if jobs.is_empty() {
+        return Err(Error::Refused(match unknown.first() {
+            Some((broker, reason)) => format!("the jobs of broker {broker} are unknown: {reason}"),
+            None => format!("there is no job {name}; see `ottla job list`"),
+        }));
+    }
+    let mut was_held = false;
+    for JobStatus { kind, tenant, name, .. } in jobs {
+        was_held |= Resume { kind, tenant, name }.send(&cluster).await?;
+    }
+    if was_held {
+        return note(context, &format!("resumed job {name}"));
+    }
+    Err(Error::Refused(format!(
+        "job {name} is not held; a paused or failed job is resumed with the command of its kind"
+    )))
+}
+
+/// Ends the hold of a job outside any tenant, if it has one.
+pub(crate) async fn end_hold(cluster: &Cluster, kind: &str, name: &str) -> Result<(), Error> {
+    let request = Resume { kind: kind.to_owned(), tenant: None, name: name.to_owned() };
+    request.send(cluster).await?;
+    Ok(())
 }
 
 /// The job's state, or what is wrong although it has no error.

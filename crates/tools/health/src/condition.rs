@@ -11,13 +11,15 @@ use serde::{Deserialize, Serialize};
 use wire::extension::tag::CONDITION;
 use wire::messages::DescribeClusterRequest;
 
-use crate::{DiskGrowth, Kind};
+use crate::{DiskGrowth, Kind, MemoryReport};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ConditionRequest {
     /// Only then does the broker look for partitions below `min.insync.replicas`.
     pub is_under_replicated: bool,
+    /// Asks for [`Condition::memory`].
+    pub with_memory: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -34,6 +36,9 @@ pub struct Condition {
     pub unclean_topics: BTreeSet<String>,
     pub corrupt_batches: u64,
     pub panics: u64,
+    /// The queries, jobs and requests that the memory guard has recently stopped.
+    pub memory_stops: u64,
+    pub memory: Option<MemoryReport>,
     pub incomplete_replicas: u64,
     /// The recent ones, by topic.
     pub lost_ends: BTreeMap<String, Vec<LostEnd>>,

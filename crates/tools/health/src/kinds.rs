@@ -433,6 +433,12 @@ kinds! {
         is_advisory: true, window_seconds: 600,
         expression: "sum by (instance) (increase(ottla_net_connections_closed_total\
             {reason=\"panic\"}[{window}])) > 0";
+    MemoryGuardStopsWork: Warning in "node" after 0, rules ["MemoryGuardStopsWork"] by "",
+        "Broker {} has stopped work because its memory was short",
+        "Its log names what was stopped, and a stopped job is held. Make that work smaller, or give \
+         the broker more memory.",
+        command: "ottla job list", window_seconds: 600,
+        expression: "sum by (instance) (increase(ottla_memory_guard_stops_total[{window}])) > 0";
     DirectoryAccountsUnchecked: Warning in "node" after 30, rules ["DirectoryAccountsUnchecked"] by "",
         "Broker {} cannot tell whether LDAP accounts were revoked",
         "Their users keep their connections and jobs. Check the directory, and what its search \

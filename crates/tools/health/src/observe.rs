@@ -273,7 +273,10 @@ impl Round<'_> {
         let may = |it: Operation| is_outside && (operations == i32::MIN || it.is_in(operations));
         let (describes, reads_reports) =
             (may(Operation::Describe), may(Operation::DescribeConfigs));
-        let request = ConditionRequest { is_under_replicated: !seen.partitions.is_empty() };
+        let request = ConditionRequest {
+            is_under_replicated: !seen.partitions.is_empty(),
+            with_memory: false,
+        };
         (seen.jobs, seen.nodes, seen.reports, seen.conditions, seen.consumers) = tokio::join!(
             Box::pin(self.jobs(&live)),
             Box::pin(self.nodes(&live, describes)),

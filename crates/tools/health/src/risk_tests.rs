@@ -163,6 +163,15 @@ fn topics_that_cannot_grow_are_a_problem_after_several_attempts() {
 }
 
 #[test]
+fn work_that_the_memory_guard_has_stopped_is_a_problem() {
+    let mut site = Site::new();
+    site.broker(2).memory_stops = 3;
+    assert_eq!(site.at(0), ["MemoryGuardStopsWork node/2/memory"]);
+    site.broker(2).memory_stops = 0;
+    assert!(site.at(600).is_empty());
+}
+
+#[test]
 fn unchecked_ldap_accounts_are_a_problem_until_the_directory_confirms_them() {
     let mut site = Site::new();
     site.broker(2).unchecked_accounts = Some((3, "the directory has failed".to_owned()));

@@ -50,8 +50,8 @@ pub(super) const BROKER_ROWS: &[Setting] = &[
         .works()
         .doc("Maximum number of tables that one broker writes."),
     long("iceberg.memory.bytes", 268_435_456).at_least(1_048_576).own().works().doc(
-        "Memory for all tables that a broker writes. With less than 2 GiB of memory, the default \
-         shrinks in proportion.",
+        "Memory for all tables that a broker writes. They take it from `services.memory.bytes`, and \
+         at most half of that.",
     ),
     string("iceberg.state.dir", "").own().works().doc(
         "Directory for the key indexes of upsert tables, which are rebuilt if they are lost. If \

@@ -37,6 +37,13 @@ pub(super) fn with_current<T>(read: impl FnOnce(&Account) -> T) -> Option<T> {
     unsafe { CURRENT.get().as_ref() }.map(read)
 }
 
+/// Returns the account for which the caller runs [metered](crate::Env::metered), or else an unlimited
+/// one. So a library reserves for whichever job or request uses it, and freely in a command-line tool.
+#[must_use]
+pub fn current_account() -> Account {
+    with_current(Account::clone).unwrap_or_default()
+}
+
 pub(crate) fn charged_to<T>(account: &Account, work: impl FnOnce() -> T) -> T {
     account.meter().enter();
     let _scope = Scope { account, outer: CURRENT.replace(ptr::from_ref(account)) };

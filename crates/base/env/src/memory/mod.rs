@@ -11,12 +11,12 @@ mod tests;
 use std::io;
 use std::sync::{LazyLock, OnceLock};
 
-use budget::{Account, Pool};
+use budget::{Account, JobId, Pool};
 
 pub use self::allocator::Allocator;
 pub use self::guard::enable_memory_guard;
-pub use self::metered::Metered;
-use crate::Env;
+pub use self::metered::{Metered, current_account};
+use crate::{Env, Task};
 
 /// The assumed memory in bytes if the system does not report it.
 const UNKNOWN: u64 = 1 << 30;
@@ -87,6 +87,29 @@ impl Env {
     /// guard picks its victim by these charges. Tasks that the future starts are not charged.
     pub fn metered<F: Future>(&self, account: &Account, future: F) -> Metered<F> {
         Metered::new(account.clone(), future)
+    }
+
+    /// Like [`spawn`](Self::spawn), but the task runs metered for the [caller's](current_account) account.
+    pub fn spawn_metered<F>(&self, name: &'static str, future: F) -> Task<F::Output>
+    where
+        F: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.spawn(name, self.metered(&current_account(), future))
+    }
+
+    /// Runs the work of a job metered, unless the job is held. The work is dropped when a hold begins,
+    /// and started again when that ends.
+    pub async fn run_job<F: Future>(&self, job: &JobId, mut start: impl FnMut() -> F) -> F::Output {
+        loop {
+            if let Ok(account) = self.memory_pool().start_job(job) {
+                tokio::select! {
+                    biased;
+                    _ = account.stopped() => {}
+                    output = self.metered(&account, Box::pin(start())) => return output,
+                }
+            }
+            self.memory_pool().resumed(job).await;
+        }
     }
 
     /// Does the same as [`metered`](Self::metered) for blocking work.

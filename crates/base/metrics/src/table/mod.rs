@@ -17,6 +17,7 @@ pub mod health;
 pub mod iceberg;
 pub mod identity;
 pub mod logs;
+pub mod memory;
 pub mod mirror;
 pub mod network;
 pub mod partitions;
@@ -66,6 +67,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Self-balancing", rows: balancer::ROWS },
     Area { title: "Mirror links", rows: mirror::ROWS },
     Area { title: "Process", rows: process::ROWS },
+    Area { title: "Memory of services", rows: memory::ROWS },
     Area { title: "Services", rows: services::ROWS },
     Area { title: "Kafka Connect (also at /metrics of its REST API)", rows: connect::ROWS },
     Area { title: "Change data capture", rows: debezium::ROWS },

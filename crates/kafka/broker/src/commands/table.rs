@@ -91,6 +91,7 @@ table! {
         COPY_TABLE_FILES: tag::TABLES, All(&[Cluster(Alter)]);
 
         JOBS: tag::JOBS, PerResource;
+        RESUME_JOB: tag::RESUME_JOB, PerResource;
         /// Whoever may hold the cluster's commits for a cut may also have its queries wait.
         BARRIER: tag::BARRIER, All(&[ClusterUnlogged(Alter)]);
         LIST_OWNED: tag::OWNED, PerResource;

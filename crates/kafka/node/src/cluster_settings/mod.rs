@@ -6,6 +6,7 @@ mod command;
 mod directories;
 mod key_file;
 mod probes;
+mod storing;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,20 +23,18 @@ use config::ServerConfig;
 use config::cluster::is_live;
 use controller::Metadata;
 use env::{Backoff, Env, Task};
-use metadata::{Image, ResourceType};
+use metadata::Image;
 use parking_lot::Mutex;
 use requests::{RequestContext, ToController};
 use system_topics::hidden::SETTING_PREFIX;
 use tokio::sync::watch;
-use wire::messages::IncrementalAlterConfigsRequest;
-use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use wire::{ApiKey, ErrorCode, Response, Str};
 
+pub use self::storing::NotStored;
+pub(crate) use self::storing::{ALTER_VERSION, store};
 use crate::cluster_metadata::ClusterMetadata;
 use crate::progress::Progress;
 use crate::settings;
 
-const ALTER_VERSION: i16 = 1;
 /// A start waits this long for the controller, and for another broker to hand over the secrets.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a broker that lacks something looks whether it still does.
@@ -79,14 +78,6 @@ struct Checked {
     revision: String,
     /// A directory that all brokers share may have been emptied, and so have a new ID.
     directories_of_others: Option<BTreeSet<Directory>>,
-}
-
-/// The controller has not stored a change.
-#[derive(Debug, thiserror::Error)]
-#[error("{message}")]
-struct NotStored {
-    code: ErrorCode,
-    message: String,
 }
 
 impl ClusterSettings {
@@ -199,42 +190,8 @@ impl ClusterSettings {
         }
     }
 
-    /// Has the controller store all edits or none.
     async fn store(&self, edits: &Edits, sender: RequestContext) -> Result<(), NotStored> {
-        let configs = edits.iter().map(|(name, value)| AlterableConfig {
-            name: Str::copy_from(name),
-            // The codes of SET and DELETE.
-            config_operation: i8::from(value.is_none()),
-            value: value.as_deref().map(Str::copy_from),
-            ..AlterableConfig::default()
-        });
-        let resource = AlterConfigsResource {
-            resource_type: ResourceType::Broker.code(),
-            configs: configs.collect(),
-            ..AlterConfigsResource::default()
-        };
-        let request =
-            IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-        let api = sender.api.map(|_| ApiKey::IncrementalAlterConfigs);
-        let context = RequestContext { api, version: ALTER_VERSION, ..sender };
-        let result = match self.controller.send(request.into(), context).await {
-            Ok(Response::IncrementalAlterConfigs(response)) => {
-                response.responses.into_iter().next()
-            }
-            _ => None,
-        };
-        let Some(result) = result else {
-            let message = "the active controller cannot be reached".to_owned();
-            return Err(NotStored { code: ErrorCode::RequestTimedOut, message });
-        };
-        match ErrorCode::from(result.error_code) {
-            ErrorCode::None => Ok(()),
-            code => {
-                let message =
-                    result.error_message.as_deref().unwrap_or_else(|| code.text()).to_owned();
-                Err(NotStored { code, message })
-            }
-        }
+        store(&*self.controller, edits, sender).await
     }
 
     /// Waits until the cluster settings in the metadata meet a condition.

@@ -52,8 +52,10 @@ impl Compaction {
         {
             self.began_ms = now_ms(table);
             let (table, lock, bytes) = (table.clone(), Arc::clone(turn.lock), turn.memory_bytes);
-            self.copying = Some(env.spawn("table compaction", async move {
+            self.copying = Some(env.spawn_metered("table compaction", async move {
                 let _guard = lock.lock().await;
+                let reserved = env::current_account().reserve(bytes).await;
+                let _memory = reserved.map_err(|error| Error::Retry(error.to_string()))?;
                 Box::pin(merge_groups(&table, plan.groups, bytes)).await
             }));
         }

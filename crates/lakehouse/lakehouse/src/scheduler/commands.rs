@@ -120,6 +120,7 @@ impl Commands {
         if request.rebuild || request.cancel_rebuild || request.roll_back {
             require(sender, Operation::Delete, &topic)?;
         }
+        self.0.resume(&topic);
         // A setting that was changed just before must not end the new writer.
         self.0.settle().await;
         let Job { plan, halt, .. } = self.0.job(&topic).ok_or_else(changed)?;
@@ -132,7 +133,7 @@ impl Commands {
             let Tables(shared) = self.0.runner().await.map_err(rejected)?;
             let check =
                 transfers::check_loss(Arc::clone(shared), settings.clone(), request.take_over);
-            shared.env.spawn("table scan", Box::pin(check)).await.map_err(rejected)??;
+            run_command(shared, "table scan", Box::pin(check)).await??;
         }
         let permit = self.0.host.admit(&topic).map_err(rejected)?;
         if !self.0.restart(&topic, settings, request, permit) {
@@ -162,7 +163,7 @@ impl Commands {
         tracing::info!("{} moves the tables from {}", sender.principal, from.display());
         let Tables(shared) = self.0.runner().await.map_err(rejected)?;
         let moving = Box::pin(transfers::move_tables(Arc::clone(shared), from));
-        shared.env.spawn("table move", moving).await.map_err(rejected)?
+        run_command(shared, "table move", moving).await?
     }
 
     async fn adopt(
@@ -213,7 +214,7 @@ impl Commands {
         let Tables(shared) = self.0.runner().await.map_err(rejected)?;
         let own = Arc::clone(shared);
         let scanning = async move { Box::pin(crate::compared::scan(&own, name, &id, scan)).await };
-        shared.env.spawn("table scan", scanning).await.map_err(rejected)?.map_err(rejected)
+        run_command(shared, "table scan", scanning).await?.map_err(rejected)
     }
 
     async fn offsets(
@@ -384,6 +385,24 @@ fn needs_administrator(what: &str) -> Refusal {
 
 fn changed() -> Refusal {
     rejected("the table has moved to another broker, or its settings have changed; try again")
+}
+
+/// Runs work that reads whole tables on their thread, until the memory guard stops it.
+async fn run_command<T: Send + 'static>(
+    shared: &crate::Shared,
+    name: &'static str,
+    work: impl Future<Output = T> + Send + 'static,
+) -> Result<T, Refusal> {
+    let account = shared.env.memory_pool().account(budget::Service::Iceberg, name);
+    let work = shared.env.metered(&account, work);
+    let task = shared.env.spawn(name, async move {
+        tokio::select! {
+            biased;
+            cause = account.stopped() => Err(cause),
+            result = work => Ok(result),
+        }
+    });
+    task.await.map_err(rejected)?.map_err(rejected)
 }
 
 pub(super) fn rejected(message: impl std::fmt::Display) -> Refusal {

@@ -40,6 +40,7 @@ pub struct Tables(pub Arc<Shared>);
 
 impl Runner for Tables {
     const KIND: &'static JobKind = &system_topics::jobs::ICEBERG_TABLE;
+    const SERVICE: budget::Service = budget::Service::Iceberg;
     const STOP_TIMEOUT: Duration = Duration::from_secs(2);
     type Plan = TableSettings;
     type Status = SharedStatus;

@@ -11,8 +11,8 @@ use iceberg_files::{Layout, Positions};
 use super::copies::Copies;
 use super::keys::{Key, Slot};
 use super::{Deletes, Index, Origin};
-use crate::budget::{Account, Budget};
 use crate::error::Error;
+use crate::memory::{Account, Budget};
 use crate::output::Output;
 use crate::table::{Lake, ROWS_PER_TURN, Table};
 

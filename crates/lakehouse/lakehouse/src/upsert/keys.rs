@@ -16,8 +16,8 @@ use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions};
 use parking_lot::Mutex;
 
 use super::Origin;
-use crate::budget::{Account, Budget};
 use crate::error::Error;
+use crate::memory::{Account, Budget};
 
 /// Of a longer key, the rest is replaced by a hash.
 const KEY_PREFIX_BYTES: usize = 48;
@@ -103,8 +103,9 @@ impl KeyStore {
             _ = self.env.files().remove_dir_all(&self.directory);
             let builder =
                 Database::builder(self.directory.join(&name)).temporary(true).worker_threads(1);
+            let files = self.env.files().descriptor_shares().state_stores.clamp(10, 256);
             Arc::new(
-                builder.cache_size(self.cache_bytes as u64).max_cached_files(Some(256)).open()?,
+                builder.cache_size(self.cache_bytes as u64).max_cached_files(Some(files)).open()?,
             )
         };
         *open = Arc::downgrade(&database);

@@ -20,7 +20,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use self::directory::Directory;
 use crate::launch::start::LogFormat;
-use crate::launch::{logging, memory_defaults, secure};
+use crate::launch::{logging, secure};
 use crate::services::{SERVICES, backups};
 
 /// Starts a temporary cluster for tests, with faults on demand.
@@ -114,7 +114,7 @@ pub fn run(arguments: &DevArguments) -> Result<(), Error> {
             ports: arguments.ports.clone(),
             users: arguments.users.clone(),
             tls: arguments.tls.then(|| tls_files(&env, &directory.path)).transpose()?,
-            defaults: defaults(&env),
+            defaults: defaults(),
             overrides: arguments.overrides.clone(),
             services: SERVICES,
             loggers: Arc::clone(&loggers),
@@ -137,9 +137,8 @@ pub fn run(arguments: &DevArguments) -> Result<(), Error> {
     })
 }
 
-fn defaults(env: &Env) -> StaticConfig {
+fn defaults() -> StaticConfig {
     let mut settings = StaticConfig::new();
-    memory_defaults::apply(env, &mut settings);
     LEFT_OUT.iter().for_each(|name| settings.set(*name, "", Origin::BuiltIn));
     settings
 }

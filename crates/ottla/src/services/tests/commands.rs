@@ -165,6 +165,7 @@ fn cases_of_services() -> Vec<Case> {
         tables(table::COPY_TABLE_FILES, json!({"files": "locate"}))
             .only(ALTER, &["copying the files of tables requires Alter"]),
         open(table::JOBS, Vec::new(), NO_BYTES),
+        open(table::RESUME_JOB, text(&json!({"kind": "view", "name": "v"})), r#""invalid""#),
         open(table::BARRIER, text(&json!({"id": 1, "is_raised": false})), NO_BYTES)
             .only(ALTER, &[NO_BYTES]),
         open(table::LIST_OWNED, text(&json!("list")), "the request is unknown"),

@@ -33,6 +33,7 @@ fn a_hidden_setting_is_written_only_by_its_writers_and_never_listed() {
         ("cluster.node.9".to_owned(), "{}", &[]),
         ("cluster.lacks.9".to_owned(), "backups", &[]),
         ("cluster.secret.9.backup.passphrase".to_owned(), "1", &[]),
+        (format!("job.incident.{id}"), "{}", &[]),
     ];
     let tested = cases.iter().map(|(name, ..)| hidden::find(name).map(|row| row.prefix));
     let rows = hidden::ROWS.iter().map(|row| Some(row.prefix));

@@ -21,6 +21,7 @@ struct Counting(Env);
 
 impl Runner for Counting {
     const KIND: &'static JobKind = &system_topics::jobs::ICEBERG_TABLE;
+    const SERVICE: budget::Service = budget::Service::Iceberg;
     const STOP_TIMEOUT: Duration = Duration::ZERO;
     type Plan = ();
     type Status = ();

@@ -1,5 +1,6 @@
 //! Imports the records of a plan's topics.
 
+use budget::Reservation;
 use bytes::Bytes;
 use client_core::{BoxFuture, ClusterSnapshot};
 use futures_util::{StreamExt as _, stream};
@@ -19,6 +20,8 @@ use crate::{Error, Progress, gate, topics};
 
 /// Chunks of one partition that are downloaded while another is appended.
 const READ_AHEAD: usize = 3;
+/// The memory of one partition: those chunks, and copies of the one that is appended.
+const PARTITION_BYTES: usize = 24 << 20;
 /// Small chunks are appended together.
 const REQUEST_BYTES: usize = 1 << 20;
 
@@ -66,7 +69,9 @@ impl Plan {
                 }));
             }
         }
-        let (mut work, mut filled) = (unordered(work), Vec::new());
+        let memory = reserve(work.len(), progress).await?;
+        let mut work = unordered(work, (memory.bytes() / PARTITION_BYTES).max(1));
+        let mut filled = Vec::new();
         while let Some(next) = work.next().await {
             match next {
                 (_, _, Err(error)) if !self.is_of_one_topic(&error) => return Err(error),
@@ -188,6 +193,20 @@ fn read_ahead<'a, T: Send + 'a>(reads: Vec<BoxFuture<'a, T>>) -> stream::BoxStre
     stream::iter(reads).buffered(READ_AHEAD).boxed()
 }
 
-fn unordered<'a, T: Send + 'a>(work: Vec<BoxFuture<'a, T>>) -> stream::BoxStream<'a, T> {
-    stream::iter(work).buffer_unordered(CONCURRENCY).boxed()
+fn unordered<'a, T: Send + 'a>(
+    work: Vec<BoxFuture<'a, T>>,
+    count: usize,
+) -> stream::BoxStream<'a, T> {
+    stream::iter(work).buffer_unordered(count).boxed()
+}
+
+/// Waits for the memory of the partitions that are filled at a time.
+async fn reserve(partitions: usize, progress: &Progress) -> Result<Reservation, Error> {
+    let account = env::current_account();
+    let bytes = (partitions.min(CONCURRENCY) * PARTITION_BYTES).min(account.limit() / 2);
+    if let Ok(reservation) = account.try_reserve(bytes) {
+        return Ok(reservation);
+    }
+    progress.doing(format!("waiting for memory ({})", budget::SETTING));
+    account.reserve(bytes).await.map_err(|error| Error::Rejected(error.to_string()))
 }

@@ -235,7 +235,7 @@ impl Coordinator {
         let mut reader = reader.unwrap_or_else(|| CutReader::new(&source.cluster));
         let time_ms = context.now_ms();
         // A task of its own releases the source's commits also if the coordinator is stopped.
-        let task = context.env().spawn("mirror cut", async move {
+        let task = context.env().spawn_metered("mirror cut", async move {
             let has_topic = move |name: &str| topics.contains(name);
             let taken = reader.take(&names, &has_topic).await;
             (taken, reader)

@@ -174,7 +174,11 @@ pub(crate) async fn run(context: Arc<Context>) {
     let is_mirroring = context.link.goal == Goal::Mirror
         && context.store.with(&context.name, |state| state.switch.is_none());
     let _follower = (is_mirroring && context.link.options.schemas).then(|| {
-        Running(context.env().spawn("mirror schemas", schemas.clone().follow(Arc::clone(&context))))
+        Running(
+            context
+                .env()
+                .spawn_metered("mirror schemas", schemas.clone().follow(Arc::clone(&context))),
+        )
     });
     let writer = Arc::new(StatusWriter::new(&context));
     let mut coordinator = Coordinator {

@@ -133,6 +133,7 @@ impl Fetcher {
         let (env, (connection, version)) = (self.source.env().clone(), self.connect().await?);
         let step = format!("fetch from broker {} of the source", self.id.broker);
         let mut appends: Vec<(usize, Append)> = Vec::new();
+        let mut memory = super::memory::ResponseMemory::new();
         let mut requested_at = env.now();
         loop {
             if self.session.is_empty() {
@@ -152,7 +153,9 @@ impl Fetcher {
                 Box::pin(self.check_follower()).await;
             }
             // A failed append is noticed only when the fetch returns.
-            let request = self.request(version, self.closed.is_empty() && appends.is_empty());
+            let mut request = self.request(version, self.closed.is_empty() && appends.is_empty());
+            let held = appends.iter().map(|(_, append)| append.records.len()).sum();
+            request.max_bytes = memory.next_response(request.max_bytes, held);
             let timeout = self.source.config().request_timeout + WAIT;
             let fetch = connection.call_version(&request, version, timeout);
             let append = self.append(std::mem::take(&mut appends), requested_at);

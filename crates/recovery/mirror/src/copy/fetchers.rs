@@ -56,7 +56,7 @@ impl Fetchers {
         if !assigned.is_empty() {
             let inbox = Arc::new(Inbox::default());
             let fetcher = Fetcher::new(shared, id, assigned.values().cloned().collect(), &inbox);
-            let task = Running(shared.context.env().spawn("mirror fetcher", fetcher.run()));
+            let task = Running(shared.context.env().spawn_metered("mirror fetcher", fetcher.run()));
             self.0.insert(id, Handle { assigned, removals: 0, inbox, _task: task });
         }
     }

@@ -4,6 +4,7 @@ mod assigner;
 mod cursor;
 mod fetcher;
 mod fetchers;
+mod memory;
 mod registries;
 mod session;
 mod target;

@@ -168,7 +168,9 @@ pub(super) async fn run(command: PushCommand, context: &mut Context<'_>) -> Resu
         }
         PushCommand::Resume { name } => {
             changes.insert("push.paused".to_owned(), None);
-            (pushed(context, &name).await?, "resumed")
+            let queue = pushed(context, &name).await?;
+            crate::job::end_hold(context, "push", &name).await?;
+            (queue, "resumed")
         }
         PushCommand::Secret { name, secret_file } => {
             secret = add_secret(context, &mut changes, secret_file.as_deref())?;

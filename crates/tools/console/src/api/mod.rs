@@ -14,6 +14,7 @@ pub(crate) mod flow;
 pub(crate) mod groups;
 pub(crate) mod history;
 pub(crate) mod jobs;
+pub(crate) mod memory;
 pub(crate) mod metrics;
 pub(crate) mod mirrors;
 pub(crate) mod moves;

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 
 use backup::Progress;
+use budget::Service;
 use client_core::BoxFuture;
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -107,7 +108,16 @@ pub(super) fn start(
     let job = call.console.operations().jobs.add(kind, title, env.clock().wall_ms())?;
     let response = answer(&job.shown());
     tracing::info!("{} has started", job.title);
-    let task = env.spawn("console operation", work(Arc::clone(&job.progress)));
+    let service = if kind == Kind::Reverse { Service::Mirror } else { Service::Backup };
+    let account = env.memory_pool().account(service, &job.title);
+    let working = env.metered(&account, work(Arc::clone(&job.progress)));
+    let task = env.spawn("console operation", async move {
+        tokio::select! {
+            biased;
+            cause = account.stopped() => Outcome::from(Err(Error::new(503, cause.to_string()))),
+            outcome = working => outcome,
+        }
+    });
     drop(env.spawn("console operation result", async move {
         let outcome =
             task.await.unwrap_or_else(|error| Err(Error::new(500, error.to_string())).into());

@@ -3,7 +3,7 @@
 use web::api::Route;
 
 use super::{FOLD, asking, change, get, paged, text};
-use crate::api::{brokers, mirrors, moves, settings, storage};
+use crate::api::{brokers, memory, mirrors, moves, settings, storage};
 use crate::call::Action;
 
 pub(super) const ROUTES: &[Route<Action>] = &[
@@ -11,6 +11,11 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "/api/brokers",
         |call| Box::pin(brokers::list(call)),
         "List brokers, log directories and the controller quorum",
+    ),
+    get(
+        "/api/memory",
+        |call| Box::pin(memory::show(call)),
+        "Get the memory pool of each broker, by service and job",
     ),
     asking(
         "/api/mirrors",

@@ -55,6 +55,13 @@ fn faults(findings: &mut Findings<'_>, broker: i32, condition: &Condition) {
         (Kind::CorruptBatches, "corruption", condition.corrupt_batches, "batch", "batches"),
         (Kind::RequestsPanic, "panics", condition.panics, "request", "requests"),
         (
+            Kind::MemoryGuardStopsWork,
+            "memory",
+            condition.memory_stops,
+            "query, job or request",
+            "queries, jobs or requests",
+        ),
+        (
             Kind::IncompleteReplicas,
             "segments",
             condition.incomplete_replicas,

@@ -13,8 +13,8 @@ use object_storage::{ErrorKind, Fault as StoreFault, Operation};
 use serde_json::json;
 
 use super::world::{SECOND, UNAVAILABLE, World, Writer, event, record, rows, run, send};
-use crate::budget::Budget;
 use crate::error::Error;
+use crate::memory::Budget;
 use crate::output::Output;
 use crate::progress::Progress;
 use crate::table::Table;

@@ -45,6 +45,7 @@ impl Cursor {
             offset_reset: OffsetReset::Earliest,
             isolation: Isolation::ReadCommitted,
             may_create_topics: false,
+            fetch_bytes_max: super::streaming::FETCH_BYTES_MAX,
             ..ConsumerConfig::default()
         };
         let mut consumer = Consumer::new(console.cluster(), config);

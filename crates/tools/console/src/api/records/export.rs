@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
 use tokio::sync::mpsc;
+use web::Response;
 use web::header::{CONTENT_DISPOSITION, HeaderValue};
-use web::{BodyStream, Response};
 use wire::Str;
 
 use super::criteria::Criteria;
@@ -87,6 +87,7 @@ async fn start(call: Call, listed: Option<Positions>) -> Result<Response, Error>
     };
     let mut ranges = ranges(&call, &topic, call.query_number("partition")?, from).await?;
     export.narrow(&mut ranges);
+    let env = call.cluster().env().clone();
     let console = call.context.console;
     let run = async move |sender: mpsc::Sender<Bytes>| {
         // A send fails only if the client has gone.
@@ -102,7 +103,8 @@ async fn start(call: Call, listed: Option<Positions>) -> Result<Response, Error>
             let _ = sender.send(line.into()).await;
         }
     };
-    let mut response = Response::new(200, content_type, BodyStream::made_by(run));
+    let body = Box::pin(super::streaming::body(&env, 0, run)).await?;
+    let mut response = Response::new(200, content_type, body);
     if let Ok(name) =
         HeaderValue::from_str(&format!("attachment; filename=\"{topic}.{extension}\""))
     {

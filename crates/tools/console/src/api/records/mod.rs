@@ -14,6 +14,7 @@ mod one;
 mod protobuf;
 mod range;
 mod scan;
+mod streaming;
 
 use bytes::Bytes;
 use client_core::ConsumedRecord;

@@ -10,7 +10,7 @@ use env::Instant;
 use serde_json::json;
 use sorting::SharedSort as _;
 use tokio::sync::mpsc;
-use web::{BodyStream, Response};
+use web::Response;
 use wire::Str;
 
 use super::criteria::Criteria;
@@ -28,6 +28,8 @@ const LIMIT: usize = 50;
 const LIMIT_MAX: usize = 10_000;
 /// Bytes of each key and value that a list shows.
 const SHOWN_BYTES: usize = 8 * 1024;
+/// What is reserved for each record that a scan may find.
+const LINE_BYTES: usize = 2 * 1024;
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 /// Offsets in the first window of a search, over all partitions; each further window is larger.
 const WINDOW: i64 = 5_000;
@@ -55,6 +57,7 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
         // The records are shown all the same.
         Err(error) => Some(json!({"hidden_unknown": error.to_string()})),
     };
+    let env = call.cluster().env().clone();
     let console = call.context.console;
     let run = async move |sender: mpsc::Sender<Bytes>| {
         if let Some(notice) = notice {
@@ -98,7 +101,9 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
         // The reader may have gone.
         let _ = sender.send(last.into()).await;
     };
-    Ok(Response::new(200, "application/x-ndjson", BodyStream::made_by(run)))
+    let kept_bytes = if from == From::Live { 0 } else { limit * LINE_BYTES };
+    let body = Box::pin(super::streaming::body(&env, kept_bytes, run)).await?;
+    Ok(Response::new(200, "application/x-ndjson", body))
 }
 
 /// Why a scan ends before its time.

@@ -3,6 +3,7 @@ import { Button, bytes, Card, Chart, type Column, count, duration, exact, Facts,
 import { Balancer, type BalancerStatus } from "./balancer";
 import { BundleDialog } from "./bundle";
 import { ClusterSettings } from "./cluster-settings";
+import { BrokerMemory, MemoryPools } from "./memory";
 import { MoveReplicas, Moves } from "./moves";
 import { SettingsPart } from "./settings";
 import { BytesChart, LatencyChart, linesOf, MetricsHeading, RecordsChart, SizeChart } from "./traffic";
@@ -132,6 +133,7 @@ export function BrokersPage() {
         {data.balancer && <Balancer status={data.balancer} />}
         <MetricsHeading />
         <ByBroker brokers={brokers} />
+        <MemoryPools />
         <Card title="Controller quorum" flush actions={quorum && <span class="quiet">Epoch {quorum.epoch} · high watermark {exact(quorum.high_watermark)}</span>}>
           <Table name="Controller quorum" columns={quorumColumns(time_ms)} rows={quorum?.members ?? []} id={({ id }) => String(id)} sort="id" localSort empty="The cluster does not report a KRaft quorum." />
         </Card>
@@ -162,6 +164,7 @@ function BrokerMetrics({ broker }: { broker: Broker }) {
         <LatencyChart metrics={metrics} />
         <SizeChart metrics={metrics} />
       </div>
+      <BrokerMemory id={broker.id} />
       <Card title="Log directories" flush>
         <Table name="Log directories" columns={DIRS} rows={broker.dirs} id={({ path }) => path} localSort empty="The broker does not report its log directories." />
       </Card>

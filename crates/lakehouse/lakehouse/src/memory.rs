@@ -1,7 +1,16 @@
 //! A part of `iceberg.memory.bytes` that all tables of a node share.
+//!
+//! Each buffer is also reserved in the node's memory pool, for its table. If the pool has no room, the
+//! buffer is freed early.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use budget::Reservation;
+
+const RESERVATION_STEP: usize = 256 << 10;
+/// A buffer may grow to this size in a full pool, so that its table goes on.
+const UNREFUSED_BYTES: usize = 2 << 20;
 
 pub(crate) struct Budget {
     limit: usize,
@@ -20,7 +29,8 @@ impl Budget {
     }
 
     pub(crate) fn account(self: &Arc<Self>) -> Account {
-        Account { budget: Arc::clone(self), used: 0 }
+        let reservation = env::current_account().reservation();
+        Account { budget: Arc::clone(self), used: 0, reservation, is_refused: false }
     }
 }
 
@@ -28,6 +38,9 @@ impl Budget {
 pub(crate) struct Account {
     budget: Arc<Budget>,
     used: usize,
+    reservation: Reservation,
+    /// Whether the pool has no room for what is used.
+    is_refused: bool,
 }
 
 impl Account {
@@ -43,17 +56,23 @@ impl Account {
         } else if before > 0 && used == 0 {
             self.budget.holders.fetch_sub(1, Relaxed);
         }
+        let wanted = used / RESERVATION_STEP * RESERVATION_STEP;
+        if wanted <= UNREFUSED_BYTES {
+            self.reservation.resize_anyway(wanted);
+        }
+        self.is_refused = self.reservation.try_resize(wanted).is_err();
     }
 
     pub(crate) fn add(&mut self, bytes: usize) {
         self.set(self.used + bytes);
     }
 
-    /// Whether the budget is exceeded, and this account has more than an equal share of it.
+    /// Whether the pool is full, or the budget is exceeded and this account has more than an equal share.
     pub(crate) fn must_free(&self) -> bool {
         let budget = &*self.budget;
-        budget.used() > budget.limit
-            && self.used > budget.limit / budget.holders.load(Relaxed).max(1)
+        self.is_refused
+            || budget.used() > budget.limit
+                && self.used > budget.limit / budget.holders.load(Relaxed).max(1)
     }
 }
 
@@ -78,5 +97,20 @@ mod tests {
         assert!(large.must_free() && !small.must_free());
         drop(large);
         assert_eq!(budget.used(), 401);
+    }
+
+    #[test]
+    fn a_buffer_is_freed_early_in_a_full_pool() {
+        let pool = budget::Pool::new(10 << 20);
+        let table = pool.account(budget::Service::Iceberg, "orders");
+        let mut buffer = env::Env::sim(1).metered_call(&table, || Budget::new(1 << 30).account());
+        buffer.set(6 << 20);
+        assert!(!buffer.must_free() && table.reserved() == 6 << 20);
+        buffer.set(9 << 20);
+        assert!(buffer.must_free());
+        buffer.set(0);
+        let _others = pool.account(budget::Service::Sql, "view").try_reserve(8 << 20).unwrap();
+        buffer.set(2 << 20);
+        assert!(!buffer.must_free());
     }
 }
