@@ -22,10 +22,10 @@ def long(data: bytes) -> bytes:
     return struct.pack(">I", len(data)) + data
 
 
-def message(queue: bytes, body: bytes) -> bytes:
-    """Publishes a persistent message through the default exchange."""
+def message(key: bytes, body: bytes, exchange: bytes = b"") -> bytes:
+    """Publishes a persistent message. For the default exchange, the key is the name of a queue."""
     header = struct.pack(">HHQHB", 60, 0, len(body), 0x1000, 2)
-    return method(60, 40, b"\0\0\0" + short(queue) + b"\0") + frame(2, 1, header) + frame(3, 1, body)
+    return method(60, 40, b"\0\0" + short(exchange) + short(key) + b"\0") + frame(2, 1, header) + frame(3, 1, body)
 
 
 class Client:
@@ -50,7 +50,11 @@ class Client:
 
     def expect(self, expected: tuple[int, int]) -> bytes:
         """Returns the arguments of the next method."""
-        if struct.unpack_from(">HH", reply := self.receive()) != expected:
+        reply = self.receive()
+        # A client that also consumes does not wait for its confirms.
+        while expected != ACK and struct.unpack_from(">HH", reply) == ACK:
+            reply = self.receive()
+        if struct.unpack_from(">HH", reply) != expected:
             raise RuntimeError(f"expected the method {expected}, not {reply!r}")
         return reply[4:]
 
@@ -58,9 +62,20 @@ class Client:
         self.socket.sendall(request)
         self.expect(expected)
 
-    def declare(self, queue: bytes, queue_type: bytes) -> None:
+    def declare(self, queue: bytes, queue_type: bytes, *, exclusive: bool = False, auto_delete: bool = False) -> None:
+        """The queue is durable unless it is exclusive."""
+        flags = bytes([(0x04 if exclusive else 0x02) | (0x08 if auto_delete else 0)])
         arguments = long(short(b"x-queue-type") + b"S" + long(queue_type))
-        self.call(method(50, 10, b"\0\0" + short(queue) + b"\x02" + arguments), (50, 11))
+        self.call(method(50, 10, b"\0\0" + short(queue) + flags + arguments), (50, 11))
+
+    def bind(self, queue: bytes, exchange: bytes) -> None:
+        self.call(method(50, 20, b"\0\0" + short(queue) + short(exchange) + short(queue) + b"\0" + long(b"")), (50, 21))
+
+    def delete(self, queue: bytes) -> None:
+        self.call(method(50, 40, b"\0\0" + short(queue) + b"\0"), (50, 41))
+
+    def cancel(self, queue: bytes) -> None:
+        self.call(method(60, 30, short(queue) + b"\0"), (60, 31))
 
     def consume(self, queue: bytes, prefetch: int) -> None:
         self.call(method(60, 10, struct.pack(">IHB", 0, prefetch, 0)), (60, 11))

@@ -14,6 +14,7 @@ sys.path[:0] = [str(ROOT / name) for name in ("bench", "interop", "interop/queue
 
 import amqp_load  # noqa: E402
 import amqp_queues  # noqa: E402
+import amqp_single  # noqa: E402
 import budget  # noqa: E402
 import changes  # noqa: E402
 import command_line  # noqa: E402
@@ -111,6 +112,8 @@ def measure_part(part, options):
         return changes.measure(options.quick, options.only)
     if part == "amqp":
         return amqp_load.measure(options.quick)
+    if part == "amqp_single":
+        return amqp_single.measure(options.quick)
     if part == "queues":
         return amqp_queues.measure(options.quick, options.second)
     if part == "backup":
@@ -155,6 +158,7 @@ def main():
     arguments.add_argument("--page", nargs="*", metavar="PART", help=f"measure what docs/benchmarks.md lacks for this build, or these parts again, and write it: {', '.join(page.parts.PARTS)}")
     arguments.add_argument("--render", action="store_true", help="write docs/benchmarks.md from this build's saved figures")
     arguments.add_argument("--amqp", action="store_true", help="the AMQP server beside RabbitMQ")
+    arguments.add_argument("--amqp-single", action="store_true", help="single AMQP operations beside RabbitMQ's classic queues")
     arguments.add_argument("--queues", action="store_true", help="many consumed AMQP queues beside RabbitMQ")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
     arguments.add_argument("--clients", nargs="?", const="all", choices=["all", *real_clients.PARTS], help="librdkafka, with and without TLS")
@@ -193,7 +197,7 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("real", "durable", "sustained", "clients", "direct", "tools", "amqp", "queues", "backup", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    parts = ("real", "durable", "sustained", "clients", "direct", "tools", "amqp", "amqp_single", "queues", "backup", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
     if options.page is None and not options.render:
         part = options.workloads or next((part for part in parts if getattr(options, part)), "records")
         part = part if options.old_data is None else "old_data"

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 import amqp_load
+import amqp_single
 import changes
 import durable
 import gaps
@@ -128,6 +129,7 @@ PARTS = {
     "rest": Part(lambda _, quick: request_costs.measure("rest", 50_000 if quick else None), 30),
     "changes": Part(lambda _, quick: changes.measure(quick), 80),
     "amqp": Part(lambda _, quick: amqp_load.compare(1, quick), 60),
+    "amqp_single": Part(lambda _, quick: amqp_single.compare(quick), 180),
     "mirror": Part(lambda _, quick: mirroring.compare(quick), 50),
     "nexmark": Part(nexmark, 100, program=programs.nexmark),
 }
