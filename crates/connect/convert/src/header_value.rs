@@ -1,6 +1,6 @@
 //! Recognises numbers, times, lists and maps in the text of a header, as Kafka Connect does.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use connector::{Data, Decimal, Kind, Schema, Value, logical};
 
@@ -11,7 +11,7 @@ const LEVELS_MAX: usize = 50;
 
 /// Returns what the text means; text itself if it is nothing else.
 pub(crate) fn parse_header(text: &str) -> Data {
-    let of_text = || Data::new(Arc::new(Schema::new(Kind::String)), Value::text(text));
+    let of_text = || Data::new(primitive(Kind::String), Value::text(text));
     let trimmed = text.trim();
     if trimmed.starts_with(['[', '{']) {
         let mut reader = Reader { text: trimmed, levels: 0 };
@@ -21,8 +21,18 @@ pub(crate) fn parse_header(text: &str) -> Data {
     literal(trimmed).unwrap_or_else(of_text)
 }
 
+/// The schema of a kind. The usual ones are shared, since every header of every record has one.
+fn primitive(kind: Kind) -> Arc<Schema> {
+    static SHARED: LazyLock<[Arc<Schema>; 6]> = LazyLock::new(|| {
+        [Kind::String, Kind::Boolean, Kind::Int8, Kind::Int16, Kind::Int32, Kind::Int64]
+            .map(|kind| Arc::new(Schema::new(kind)))
+    });
+    let shared = SHARED.iter().find(|it| it.kind == kind).cloned();
+    shared.unwrap_or_else(|| Arc::new(Schema::new(kind)))
+}
+
 fn literal(text: &str) -> Option<Data> {
-    let typed = |kind, value| Some(Data::new(Arc::new(Schema::new(kind)), value));
+    let typed = |kind, value| Some(Data::new(primitive(kind), value));
     match text {
         "null" => return Some(Data::NULL),
         "true" => return typed(Kind::Boolean, Value::Boolean(true)),
@@ -76,7 +86,7 @@ fn number(text: &str) -> Option<Data> {
         let schema = schema.parameter("scale", number.scale().to_string());
         return Some(Data::new(Arc::new(schema), Value::Bytes(number.to_bytes().into())));
     };
-    Some(Data::new(Arc::new(Schema::new(kind)), value))
+    Some(Data::new(primitive(kind), value))
 }
 
 struct Reader<'a> {
@@ -127,8 +137,7 @@ impl Reader<'_> {
             match sign {
                 '"' => {
                     self.text = &self.text[at + 1..];
-                    let text =
-                        || Data::new(Arc::new(Schema::new(Kind::String)), Value::text(&*content));
+                    let text = || Data::new(primitive(Kind::String), Value::text(&*content));
                     return Some(time(&content).unwrap_or_else(text));
                 }
                 '\\' => content.push(signs.next()?.1),

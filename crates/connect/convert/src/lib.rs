@@ -19,6 +19,7 @@ mod json_schema;
 mod numbers;
 mod payload;
 mod predicates;
+mod projection;
 mod protobuf;
 mod registered;
 mod registry_compat;
@@ -39,6 +40,7 @@ pub use json::{JsonCodec, JsonPayload};
 pub use json_schema::json_schema_text;
 pub use payload::{Payload, finite_payload, payload};
 pub use predicates::PREDICATES;
+pub use projection::{Item, Projection};
 pub use protobuf::protobuf_text;
 pub use text::java_text;
 pub use transform::{

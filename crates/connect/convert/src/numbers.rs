@@ -1,5 +1,7 @@
 //! Numbers and booleans in the form of Kafka's serializers: big-endian, of fixed length.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use connector::{Data, Kind, Schema, Value};
 
@@ -7,7 +9,7 @@ use crate::{Converter, ConverterPlugin, Error};
 
 struct Fixed {
     name: &'static str,
-    kind: Kind,
+    schema: Arc<Schema>,
     write: fn(&Value) -> Option<Bytes>,
     read: fn(&[u8]) -> Option<Value>,
 }
@@ -18,12 +20,11 @@ impl Converter for Fixed {
             return Ok(None);
         }
         let bytes = (self.write)(&data.value);
-        let wrong = || Error::data(format!("{} accepts only {:?}", self.name, self.kind));
+        let wrong = || Error::data(format!("{} accepts only {:?}", self.name, self.schema.kind));
         bytes.map(Some).ok_or_else(wrong)
     }
 
     fn read(&mut self, _: &str, bytes: Option<&Bytes>) -> Result<Data, Error> {
-        let schema = Schema::new(self.kind.clone()).optional().into();
         let value = match bytes {
             None => Value::Null,
             Some(bytes) => (self.read)(bytes).ok_or_else(|| {
@@ -34,7 +35,7 @@ impl Converter for Fixed {
                 ))
             })?,
         };
-        Ok(Data::new(schema, value))
+        Ok(Data::new(Arc::clone(&self.schema), value))
     }
 }
 
@@ -47,7 +48,7 @@ macro_rules! fixed {
             make: |_, _| {
                 Ok(Box::new(Fixed {
                     name: $name,
-                    kind: Kind::$kind,
+                    schema: Schema::new(Kind::$kind).optional().into(),
                     write: |value| match value {
                         Value::$kind(number) => Some(number.to_be_bytes().to_vec().into()),
                         _ => None,
@@ -75,7 +76,7 @@ pub(crate) const BOOLEAN: ConverterPlugin = ConverterPlugin {
     make: |_, _| {
         Ok(Box::new(Fixed {
             name: "BooleanConverter",
-            kind: Kind::Boolean,
+            schema: Schema::new(Kind::Boolean).optional().into(),
             write: |value| match value {
                 Value::Boolean(value) => Some(Bytes::copy_from_slice(&[u8::from(*value)])),
                 _ => None,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use connector::{Schema, Value};
 
-use crate::{Error, SchemaType, avro, json_schema, protobuf};
+use crate::{Error, Item, Projection, SchemaType, avro, json_schema, protobuf};
 
 /// The codec of what follows the schema ID and the message indexes in a record.
 pub trait Payload: Send + Sync {
@@ -17,6 +17,21 @@ pub trait Payload: Send + Sync {
     /// # Errors
     /// The bytes do not match the schema.
     fn read(&self, bytes: &Bytes) -> Result<Value, Error>;
+
+    /// Reads the wanted fields into `items`, which has a null for [each](Projection::item_count). Of the
+    /// others, it may check no more than where they end.
+    ///
+    /// # Errors
+    /// The bytes do not match the schema.
+    fn project<'a>(
+        &self,
+        bytes: &'a [u8],
+        projection: &Projection,
+        items: &mut [Item<'a>],
+    ) -> Result<(), Error> {
+        projection.root.pick(self.read(&Bytes::copy_from_slice(bytes))?, items);
+        Ok(())
+    }
 
     /// As [`Payload::read`], with the JSON of the properties that a JSON Schema does not declare.
     ///

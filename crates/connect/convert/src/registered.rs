@@ -61,8 +61,9 @@ pub(crate) struct Registered {
     subjects: Subjects,
     pub(crate) register: bool,
     normalize: bool,
-    /// By subject and text.
-    ids: HashMap<(String, Arc<str>), i32>,
+    /// By subject, each with its text, the newest last. Comparing a text costs far less than hashing it.
+    ids: HashMap<String, Vec<(Arc<str>, i32)>>,
+    id_count: usize,
 }
 
 impl Registered {
@@ -77,6 +78,7 @@ impl Registered {
             register: settings.boolean(&REGISTER)?,
             normalize: settings.boolean(&NORMALIZE)?,
             ids: HashMap::new(),
+            id_count: 0,
         })
     }
 
@@ -87,9 +89,10 @@ impl Registered {
         record: Option<&str>,
         text: &Arc<str>,
     ) -> Result<(String, Option<i32>), Error> {
-        let key = (self.subjects.of(topic, record)?, Arc::clone(text));
-        let id = self.ids.get(&key).copied();
-        Ok((key.0, id))
+        let subject = self.subjects.of(topic, record)?;
+        let known = self.ids.get(&subject).and_then(|all| all.iter().rfind(|(it, _)| it == text));
+        let id = known.map(|(_, id)| *id);
+        Ok((subject, id))
     }
 
     /// The id of a schema.
@@ -115,7 +118,12 @@ impl Registered {
     }
 
     pub(crate) fn remember(&mut self, subject: String, text: impl Into<Arc<str>>, id: i32) {
-        remember(&mut self.ids, (subject, text.into()), id);
+        if self.id_count >= KEPT_MAX {
+            self.ids.clear();
+            self.id_count = 0;
+        }
+        self.id_count += 1;
+        self.ids.entry(subject).or_default().push((text.into(), id));
     }
 
     /// Reads which schema a record names, and takes what is `known` of it.
@@ -176,7 +184,7 @@ impl<T: Clone> Compiled<T> {
 
 /// Begins a record whose schema has this id.
 pub(crate) fn head(id: i32) -> BytesMut {
-    let mut out = BytesMut::with_capacity(64);
+    let mut out = BytesMut::with_capacity(128);
     out.put_slice(&framing::prefix(id));
     out
 }

@@ -64,7 +64,7 @@ impl Subjects {
             })
         };
         Ok(match self.strategy {
-            Strategy::Topic => format!("{topic}-{}", self.side),
+            Strategy::Topic => [topic, "-", self.side].concat(),
             Strategy::Record => record()?.to_owned(),
             Strategy::TopicRecord => format!("{topic}-{}", record()?),
         })

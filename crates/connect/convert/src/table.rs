@@ -5,9 +5,10 @@
 //! - In JSON, every value may be null, and defaults are not filled in.
 //! - Unions and their branches have names that do not depend on their position.
 
+use ::schema::json::{Dialect, Json, View};
 use connector::Schema;
 
-pub use crate::json_schema::parse_record as parse_json;
+use crate::json::{json_as, utf8, view_as};
 use crate::payload::{Purpose, compile};
 use crate::protobuf::{TAG, TYPE};
 use crate::{Error, Payload, SchemaResponse};
@@ -27,6 +28,22 @@ pub(crate) const FORMAT: &str = "io.ottla.json.format";
 /// The schema is invalid, or has no such message.
 pub fn payload(schema: &SchemaResponse, message: &[usize]) -> Result<Box<dyn Payload>, Error> {
     compile(schema.schema_type, &schema.schema, &schema.references, message, Purpose::Table)
+}
+
+/// Reads the JSON of a record.
+///
+/// # Errors
+/// The bytes are not valid JSON, or too many.
+pub fn view_json(bytes: &[u8], dialect: Dialect) -> Result<View<'_>, Error> {
+    view_as(utf8(bytes)?, dialect)
+}
+
+/// As [`view_json`], for JSON that is to be changed.
+///
+/// # Errors
+/// As [`view_json`].
+pub fn parse_json(bytes: &[u8], dialect: Dialect) -> Result<Json, Error> {
+    json_as(utf8(bytes)?, dialect)
 }
 
 /// The other names of the Avro field that has this schema.

@@ -6,7 +6,7 @@ use connector::{Decimal, Rounding, Value};
 use convert::table::parse_json;
 use iceberg::value::decimal;
 use iceberg::{Field, Type};
-use schema::json::{Dialect, Json, Number, Value as JsonValue};
+use schema::json::{Dialect, Json, Number, Value as JsonValue, View};
 use topic_rows::infer::{EXACT_MAX, JsonType, fits_double};
 
 use crate::columns::{Columns, Note, Role, TOP};
@@ -78,7 +78,7 @@ impl Cell {
     }
 
     /// Returns null if the value does not fit.
-    pub(crate) fn read(&self, json: &Json) -> Value {
+    pub(crate) fn read(&self, json: &View<'_>) -> Value {
         if self.is_json {
             return Value::text(json.to_string());
         }
@@ -89,9 +89,9 @@ impl Cell {
         if !value.is_null() {
             return value;
         }
-        let cast = match &json.value {
-            JsonValue::Text(text) => self.cast(text, false),
-            other => self.cast(&json.to_string(), matches!(other, JsonValue::Number(_))),
+        let cast = match json {
+            View::Text(text) => self.cast(text, false),
+            other => self.cast(&json.to_string(), matches!(other, View::Number(_))),
         };
         cast.unwrap_or(Value::Null)
     }
@@ -161,11 +161,11 @@ impl Cell {
 }
 
 /// Only a declared `double` may round.
-fn is_double(json: &Json) -> bool {
-    match &json.value {
-        JsonValue::Number(Number::Int(number)) => number.unsigned_abs() <= EXACT_MAX,
-        JsonValue::Number(Number::Big(text) | Number::Decimal(text)) => fits_double(text),
-        JsonValue::Text(text) => fits_double(text),
+fn is_double(json: &View<'_>) -> bool {
+    match json {
+        View::Number(Number::Int(number)) => number.unsigned_abs() <= EXACT_MAX,
+        View::Number(Number::Big(text) | Number::Decimal(text)) => fits_double(text),
+        View::Text(text) => fits_double(text),
         _ => true,
     }
 }
@@ -180,19 +180,17 @@ pub(crate) fn timestamp(text: &str, has_zone: bool) -> Option<Value> {
 }
 
 /// Returns null unless the value has this type as it is.
-pub(crate) fn exact(json: &Json, ty: &Type) -> Value {
-    match (&json.value, ty) {
-        (JsonValue::Bool(value), Type::Boolean) => Value::Boolean(*value),
-        (JsonValue::Text(text), Type::String) => Value::text(text.as_str()),
-        (JsonValue::Number(Number::Int(number)), Type::Long) => Value::Int64(*number),
-        (JsonValue::Number(Number::Int(number)), Type::Int) => {
+pub(crate) fn exact(json: &View<'_>, ty: &Type) -> Value {
+    match (json, ty) {
+        (View::Bool(value), Type::Boolean) => Value::Boolean(*value),
+        (View::Text(text), Type::String) => Value::text(&**text),
+        (View::Number(Number::Int(number)), Type::Long) => Value::Int64(*number),
+        (View::Number(Number::Int(number)), Type::Int) => {
             i32::try_from(*number).map_or(Value::Null, Value::Int32)
         }
-        (JsonValue::Number(Number::Big(_)), _) => Value::Null,
-        (JsonValue::Number(Number::Int(number)), _) if number.unsigned_abs() > EXACT_MAX => {
-            Value::Null
-        }
-        (JsonValue::Number(number), Type::Double) => {
+        (View::Number(Number::Big(_)), _) => Value::Null,
+        (View::Number(Number::Int(number)), _) if number.unsigned_abs() > EXACT_MAX => Value::Null,
+        (View::Number(number), Type::Double) => {
             Some(number.as_f64()).filter(|it| it.is_finite()).map_or(Value::Null, Value::Float64)
         }
         _ => Value::Null,

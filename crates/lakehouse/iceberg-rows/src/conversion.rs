@@ -5,7 +5,7 @@ use connector::Value;
 use convert::table::parse_json;
 use iceberg::value::{decimal, unscaled};
 use iceberg::{Field, Properties, Schema, Type};
-use schema::json::{Dialect, Json, Object, Value as JsonValue};
+use schema::json::{Dialect, Json, Object, Value as JsonValue, View};
 
 use crate::cell::Cell;
 use crate::columns::{Columns, Note, REST, Role, TOP, position};
@@ -158,7 +158,7 @@ impl Conversion {
                 value => Some(from.write(value)?),
             };
             let Some(json) = json else { continue };
-            row[*at] = to.read(&json);
+            row[*at] = to.read(&View::from(&json));
             if row[*at].is_null() {
                 others.insert(name.clone(), json);
             }

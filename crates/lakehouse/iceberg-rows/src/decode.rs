@@ -7,7 +7,7 @@ use bytes::Bytes;
 use connector::{Kind, Schema, Value};
 use convert::{JsonCodec, Payload, SchemaRequest, SchemaResponse, SchemaType, table};
 use schema::framing::{Part, SchemaId};
-use schema::json::{Json, Value as JsonValue};
+use schema::json::View;
 use topic_rows::decoded::{Decoded, check_json, read_json};
 use topic_rows::decoders::Decoders;
 use topic_rows::detect::{Detected, detect, is_unframed};
@@ -57,7 +57,7 @@ struct Compiled {
 }
 
 impl Compiled {
-    fn read(&self, part: Part, content: &Bytes) -> Result<Decoded, Unmapped> {
+    fn read(&self, part: Part, content: &Bytes) -> Result<Decoded<'static>, Unmapped> {
         if self.is_json {
             check_json(part, content).map_err(|it| bad(part, &it))?;
         }
@@ -189,11 +189,11 @@ impl Decoder {
         }
     }
 
-    pub(crate) fn decode(
+    pub(crate) fn decode<'a>(
         &mut self,
         format: Format,
-        record: &Record<'_>,
-    ) -> Result<Decoded, Unmapped> {
+        record: &Record<'a>,
+    ) -> Result<Decoded<'a>, Unmapped> {
         let Some(bytes) = record.part(self.part) else { return Ok(Decoded::Null) };
         let is_open = self.is_auto && !self.is_legacy;
         let decoded = match format {
@@ -215,17 +215,20 @@ impl Decoder {
             }
         };
         Ok(match decoded {
-            Decoded::Typed(_, Value::Null, _)
-            | Decoded::Schemaless(Json { value: JsonValue::Null, .. }) => Decoded::Null,
+            Decoded::Typed(_, Value::Null, _) | Decoded::Schemaless(View::Null) => Decoded::Null,
             other => other,
         })
     }
 
-    fn plain(&mut self, bytes: &Bytes) -> Result<Decoded, Unmapped> {
+    fn plain<'a>(&mut self, bytes: &'a Bytes) -> Result<Decoded<'a>, Unmapped> {
         read_json(&mut self.json, self.part, bytes).map_err(|it| bad(self.part, &it))
     }
 
-    fn registered(&mut self, bytes: &Bytes, record: &Record<'_>) -> Result<Decoded, Unmapped> {
+    fn registered<'a>(
+        &mut self,
+        bytes: &'a Bytes,
+        record: &Record<'_>,
+    ) -> Result<Decoded<'a>, Unmapped> {
         let part = self.part;
         if self.is_unframed
             && let Some((_, compiled)) = self.newest()?
@@ -245,7 +248,7 @@ impl Decoder {
     }
 
     /// A JSON object fills the columns of any kind of subject.
-    fn without_id(&mut self, bytes: &Bytes) -> Result<Decoded, Unmapped> {
+    fn without_id<'a>(&mut self, bytes: &'a Bytes) -> Result<Decoded<'a>, Unmapped> {
         if !self.is_legacy
             && self.part == Part::Value
             && bytes.trim_ascii_start().starts_with(b"{")

@@ -1,12 +1,12 @@
 //! JSON without a schema: a column for each top-level field, with a declared or an inferred type.
 
-use std::collections::HashMap;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use config::iceberg::DeclaredColumn;
 use connector::{Kind, Schema, Value};
 use iceberg::{Field, Type};
-use schema::json::{Json, Number, Object, Value as JsonValue};
+use schema::json::{Members, Number, View};
 use topic_rows::debezium::is_unavailable_json;
 use topic_rows::infer::{EXACT_MAX, JsonType, Tally};
 
@@ -34,7 +34,7 @@ pub(crate) struct Hints<'a> {
 #[derive(Default)]
 pub(crate) struct JsonColumns {
     /// By the names of their fields; `None` if a column was dropped.
-    by_name: HashMap<String, Option<Column>>,
+    by_name: Members<'static, Option<Column>>,
     /// The fields with a declared type. As in standard SQL, they match in any letter case.
     declared: Vec<String>,
 }
@@ -64,7 +64,7 @@ impl JsonColumns {
                     .filter(|_| !columns.is_legacy && can_retype(columns, &fields[at]));
                 Column { at, cell, inferred, has_large: columns.note(Note::Large, id).is_some() }
             };
-            (name.to_owned(), position(fields, id).map(column))
+            (Cow::Owned(name.to_owned()), position(fields, id).map(column))
         });
         let declared = columns
             .top_fields(Role::Field)
@@ -80,12 +80,18 @@ impl JsonColumns {
         self.declared.iter().map(String::as_str).find(|it| it.eq_ignore_ascii_case(name))
     }
 
-    pub(crate) fn must_evolve(&self, json: &Json, hints: Hints<'_>) -> bool {
+    pub(crate) fn must_evolve(&self, json: &View<'_>, hints: Hints<'_>) -> bool {
         let Some(object) = json.as_object() else { return false };
-        object.iter().any(|it| self.step(object, it.0, it.1, hints).is_some())
+        object.iter().any(|(name, json)| self.step(object, name, json, hints).is_some())
     }
 
-    fn step(&self, object: &Object, name: &str, json: &Json, hints: Hints<'_>) -> Option<Step> {
+    fn step(
+        &self,
+        object: &Members<'_, View<'_>>,
+        name: &str,
+        json: &View<'_>,
+        hints: Hints<'_>,
+    ) -> Option<Step> {
         let found = JsonType::of(json);
         if found == JsonType::Null {
             return None;
@@ -133,7 +139,7 @@ impl JsonColumns {
 
     pub(crate) fn evolve(
         &self,
-        json: &Json,
+        json: &View<'_>,
         hints: Hints<'_>,
         columns: &mut Columns,
         fields: &mut Vec<Field>,
@@ -147,7 +153,7 @@ impl JsonColumns {
         }
         let mut count = self.by_name.len();
         let object = json.as_object();
-        for (name, json) in object.into_iter().flatten() {
+        for (name, json) in object.into_iter().flat_map(Members::iter) {
             match object.and_then(|it| self.step(it, name, json, hints)) {
                 Some(Step::Add(cell))
                     if count < FIELDS_MAX * (1 + usize::from(cell.digits.is_some())) =>
@@ -173,43 +179,40 @@ impl JsonColumns {
     /// Fills the columns, and returns the JSON of the fields that have none.
     pub(crate) fn fill(
         &self,
-        mut json: Json,
+        json: View<'_>,
         row: &mut [Value],
         mut unavailable: Option<&mut Vec<usize>>,
     ) -> Result<Option<String>, Rejected> {
-        let JsonValue::Object(object) = &mut json.value else { return Ok(Some(json.to_string())) };
-        let mut misfit = None;
-        object.retain(|name, json| {
-            let other_case = || self.declared_as(name).and_then(|it| self.by_name.get(it));
-            let column = match self.by_name.get(name).or_else(other_case) {
-                _ if json.value == JsonValue::Null => return false,
-                None => return true,
-                Some(None) => return false,
-                Some(Some(column)) if !row[column.at].is_null() => return true,
-                Some(Some(column)) => column,
+        let View::Object(object) = json else { return Ok(Some(json.to_string())) };
+        let mut rest = Members::default();
+        for (position, (name, json)) in object.into_iter().enumerate() {
+            let other_case = || self.declared_as(&name).and_then(|it| self.by_name.get(it));
+            let column = match self.by_name.get_near(position, &name).or_else(other_case) {
+                _ if json.is_null() => continue,
+                Some(None) => continue,
+                Some(Some(column)) if row[column.at].is_null() => column,
+                _ => {
+                    rest.insert(name, json);
+                    continue;
+                }
             };
-            if let Some(unavailable) = unavailable.as_mut().filter(|_| is_unavailable_json(json)) {
+            if let Some(unavailable) = unavailable.as_mut().filter(|_| is_unavailable_json(&json)) {
                 unavailable.push(column.at);
-                return false;
+                continue;
             }
-            row[column.at] = column.cell.read(json);
-            if row[column.at].is_null() && misfit.is_none() {
-                misfit = Some(format!(
+            row[column.at] = column.cell.read(&json);
+            if row[column.at].is_null() {
+                return Err(Rejected::Bad(format!(
                     "field {name} {MISFIT} {}; iceberg.columns can give it another",
                     column.cell.ty
-                ));
+                )));
             }
-            false
-        });
-        match misfit {
-            Some(reason) => Err(Rejected::Bad(reason)),
-            None if object.is_empty() => Ok(None),
-            None => Ok(Some(json.to_string())),
         }
+        Ok((!rest.is_empty()).then(|| View::Object(rest).to_string()))
     }
 }
 
-fn with(mut tally: Tally, json: &Json) -> Tally {
+fn with(mut tally: Tally, json: &View<'_>) -> Tally {
     tally.add(&json.to_string());
     tally
 }
@@ -315,12 +318,12 @@ fn retype(columns: &mut Columns, name: &str, column: &mut Field, to: &Cell) {
     }
 }
 
-fn type_of(json: &Json) -> Option<(Type, Kind)> {
-    Some(match &json.value {
-        JsonValue::Null | JsonValue::Number(Number::Big(_)) => return None,
-        JsonValue::Bool(_) => (Type::Boolean, Kind::Boolean),
-        JsonValue::Number(Number::Int(_)) => (Type::Long, Kind::Int64),
-        JsonValue::Number(_) => (Type::Double, Kind::Float64),
+fn type_of(json: &View<'_>) -> Option<(Type, Kind)> {
+    Some(match json {
+        View::Null | View::Number(Number::Big(_)) => return None,
+        View::Bool(_) => (Type::Boolean, Kind::Boolean),
+        View::Number(Number::Int(_)) => (Type::Long, Kind::Int64),
+        View::Number(_) => (Type::Double, Kind::Float64),
         _ => (Type::String, Kind::String),
     })
 }
@@ -351,26 +354,26 @@ impl JsonKey {
     }
 
     /// `None` if the key has other fields, or values that do not fit.
-    pub(crate) fn read(&self, json: &Json) -> Option<(Arc<Schema>, Value)> {
+    pub(crate) fn read(&self, json: &View<'_>) -> Option<(Arc<Schema>, Value)> {
         let object = json.as_object().filter(|it| it.len() == self.types.len())?;
         let values = self.schema.fields().iter().zip(&self.types).map(|(field, ty)| {
-            let json = object.get(&*field.name)?;
-            Some(exact(json, ty)).filter(|it| !it.is_null() || json.value == JsonValue::Null)
+            let json = object.get(&field.name)?;
+            Some(exact(json, ty)).filter(|it| !it.is_null() || json.is_null())
         });
         Some((Arc::clone(&self.schema), Value::Struct(values.collect::<Option<_>>()?)))
     }
 }
 
 /// Gives the key of an upsert table a schema, if it is an object with fields.
-pub(crate) fn infer_key(json: &Json) -> Option<(Arc<Schema>, Value)> {
+pub(crate) fn infer_key(json: &View<'_>) -> Option<(Arc<Schema>, Value)> {
     let object = json.as_object().filter(|it| (1..=FIELDS_MAX).contains(&it.len()))?;
     let fields = object.iter().map(|(name, json)| {
         let (kind, value) = match type_of(json).map(|(ty, kind)| (kind, exact(json, &ty))) {
-            _ if json.value == JsonValue::Null => (Kind::String, Value::Null),
+            _ if json.is_null() => (Kind::String, Value::Null),
             None | Some((_, Value::Null)) => (Kind::String, Value::text(json.to_string())),
             Some(typed) => typed,
         };
-        ((name.as_str(), Schema::new(kind)), value)
+        ((name, Schema::new(kind)), value)
     });
     let (fields, values): (Vec<_>, Vec<_>) = fields.unzip();
     Some((Schema::of_fields(fields).into(), Value::Struct(values)))

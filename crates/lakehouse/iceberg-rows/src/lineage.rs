@@ -68,7 +68,7 @@ impl Lineage {
     pub(crate) fn follow(
         &mut self,
         table: &Table,
-        content: &mut Content,
+        content: &mut Content<'_>,
         formats: Formats,
     ) -> Result<Followed, Unmapped> {
         let Some((key, _)) = content.key.as_ref().filter(|_| formats.is_upsert) else {
@@ -111,7 +111,7 @@ impl Lineage {
     fn check(
         &self,
         table: &Table,
-        content: &mut Content,
+        content: &mut Content<'_>,
         [key, row]: &[Arc<Schema>; 2],
         formats: Formats,
     ) -> Result<Layout, Unmapped> {
@@ -168,7 +168,7 @@ impl Lineage {
     }
 }
 
-fn project(content: &mut Content, projection: Option<&Projection>) {
+fn project(content: &mut Content<'_>, projection: Option<&Projection>) {
     if let (Decoded::Typed(schema, row, _), Some(projection)) = (&mut content.value, projection) {
         projection.apply(row);
         *schema = Arc::clone(&projection.schema);
@@ -209,12 +209,17 @@ impl Table {
         self.columns.top_fields(Role::Field).map(|it| it.0).collect()
     }
 
-    fn has_plan_for(&self, content: &Content) -> bool {
+    fn has_plan_for(&self, content: &Content<'_>) -> bool {
         self.plans.iter().any(|plan| plan.is_for(content, Arc::ptr_eq))
     }
 
     /// Plans all columns for a record. With `is_rekeyed`, they replace the table's columns and rows.
-    fn first_columns(&self, content: &mut Content, formats: Formats, is_rekeyed: bool) -> Unmapped {
+    fn first_columns(
+        &self,
+        content: &mut Content<'_>,
+        formats: Formats,
+        is_rekeyed: bool,
+    ) -> Unmapped {
         let mut blank = Table {
             exists: self.exists,
             schema: self.schema.clone(),

@@ -10,7 +10,7 @@ use connector::definition::{DEFINITION, marks_announced_delete};
 use convert::{SchemaRequest, SchemaResponse};
 use iceberg::{Field, Properties, Schema, Type};
 use schema::framing::Part;
-use schema::json::Value as JsonValue;
+use schema::json::View;
 use topic_rows::debezium::{self, Envelope};
 use topic_rows::decoded::Decoded;
 
@@ -150,7 +150,7 @@ impl Mapper {
         }
         let value = match row.filter(|_| is_upsert).or(value) {
             Some(schema) => Decoded::Typed(schema, Value::Null, None),
-            None => Decoded::Schemaless(JsonValue::Null.into()),
+            None => Decoded::Schemaless(View::Null),
         };
         let key = key.map(|schema| (schema, Value::Null));
         let mut content =
@@ -325,7 +325,7 @@ impl Mapper {
     fn newest(
         &self,
         record: &Record<'_>,
-        content: &Content,
+        content: &Content<'_>,
     ) -> Result<Option<Arc<connector::Schema>>, Unmapped> {
         let mut newest = self.values.declared(Some(record))?;
         if content.is_captured {
@@ -391,11 +391,11 @@ impl Mapper {
         Ok(change)
     }
 
-    fn decode_key(
+    fn decode_key<'a>(
         &mut self,
-        record: &Record<'_>,
+        record: &Record<'a>,
         formats: Formats,
-    ) -> Result<(Decoded, Window), Unmapped> {
+    ) -> Result<(Decoded<'a>, Window), Unmapped> {
         let key = match (self.keys.decode(formats.key, record), record.key) {
             // The key of a SQL view's group of nulls. Like any JSON scalar, it is kept as text.
             (Ok(Decoded::Null), _) if formats.is_upsert && is_json_null(record) => {
@@ -404,8 +404,9 @@ impl Mapper {
             // A string has no end that would tell it from its window.
             (Err(bad @ Unmapped::Bad(_)), Some(bytes)) if formats.key != Format::String => {
                 let decode = |(key, window): (Bytes, Window)| {
-                    let key = self.keys.decode(formats.key, &Record { key: Some(&key), ..*record });
-                    Some((key.ok()?, window))
+                    let record = Record { key: Some(&key), ..*record };
+                    let decoded = self.keys.decode(formats.key, &record).ok()?.into_owned();
+                    Some((decoded, window))
                 };
                 return Window::splits(bytes).find_map(decode).ok_or(bad);
             }
@@ -416,7 +417,7 @@ impl Mapper {
 
     fn typed(
         &self,
-        key: Decoded,
+        key: Decoded<'_>,
         formats: Formats,
     ) -> Result<Option<(Arc<connector::Schema>, Value)>, Unmapped> {
         let Decoder { string, bytes, .. } = &self.keys;

@@ -19,19 +19,19 @@ const NEW_KEY: &str = "for a table with the new key, set iceberg.start=latest an
                        iceberg.table, then write all rows to the topic again";
 
 /// A decoded record.
-pub(crate) struct Content {
+pub(crate) struct Content<'a> {
     /// `None` for a null key whose type is not known.
     pub(crate) key: Option<(Arc<Schema>, Value)>,
     /// Whether only the record is to blame for a key that does not fit the key columns.
     pub(crate) is_key_inferred: bool,
-    pub(crate) value: Decoded,
+    pub(crate) value: Decoded<'a>,
     /// Whether the value is the row of a change event.
     pub(crate) is_captured: bool,
     /// For a table's first row: the subject's newest schema of such values.
     pub(crate) newest: Option<Arc<Schema>>,
 }
 
-impl Content {
+impl Content<'_> {
     fn schemas(&self) -> [Option<&Arc<Schema>>; 2] {
         let value = if let Decoded::Typed(schema, ..) = &self.value { Some(schema) } else { None };
         [self.key.as_ref().map(|(schema, _)| schema), value]
@@ -85,7 +85,7 @@ impl RowPlan {
 
     /// Changes `columns` and `fields` as the record needs. The plan holds only if they stay as they are.
     pub(crate) fn new(
-        content: &Content,
+        content: &Content<'_>,
         is_upsert: bool,
         json: &JsonColumns,
         hints: Option<Hints<'_>>,
@@ -140,7 +140,7 @@ impl RowPlan {
 
     pub(crate) fn is_for(
         &self,
-        content: &Content,
+        content: &Content<'_>,
         same: fn(&Arc<Schema>, &Arc<Schema>) -> bool,
     ) -> bool {
         self.needs_rest == content.needs_rest()
@@ -151,14 +151,14 @@ impl RowPlan {
     }
 
     /// Takes a record's equal schemas, so that the next record finds this plan by their addresses.
-    pub(crate) fn adopt(&mut self, content: &Content) {
+    pub(crate) fn adopt(&mut self, content: &Content<'_>) {
         self.schemas = content.schemas().map(Option::<&_>::cloned);
     }
 
     pub(crate) fn change(
         &self,
         record: &Record<'_>,
-        content: Content,
+        content: Content<'_>,
         json: &JsonColumns,
     ) -> Result<Change, Rejected> {
         let (mut row, mut unavailable) = (nulls(self.width), Vec::new());

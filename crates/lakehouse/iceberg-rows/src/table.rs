@@ -37,7 +37,7 @@ impl Table {
     pub(crate) fn change(
         &mut self,
         record: &Record<'_>,
-        mut content: Content,
+        mut content: Content<'_>,
         formats: Formats,
         hints: Option<Hints<'_>>,
     ) -> Result<Change, Unmapped> {
@@ -63,7 +63,7 @@ impl Table {
     /// Finds or compiles the plan for a record, and returns its position.
     pub(crate) fn plan(
         &mut self,
-        content: &mut Content,
+        content: &mut Content<'_>,
         formats: Formats,
         hints: Option<Hints<'_>>,
     ) -> Result<usize, Unmapped> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 pub use connector::debezium::is_unavailable;
 use connector::debezium::{Operation, UNAVAILABLE, is_placeholder, placeholder_numbers};
 use connector::{Kind, Schema, Value};
-use schema::json::{Json, Value as JsonValue};
+use convert::{Item, Projection};
+use schema::json::View;
 
 use crate::decoded::Decoded;
 use crate::json::members;
@@ -31,6 +32,20 @@ impl Envelope {
 
     pub fn row_schema(self, schema: &Schema) -> &Arc<Schema> {
         &schema.fields()[self.after].schema
+    }
+
+    /// The position of the field with the new row.
+    pub fn after(self) -> usize {
+        self.after
+    }
+
+    /// Begins the projection of an event with what [`has_projected_row`] needs. `row` is the position of
+    /// the field with the row that is read.
+    pub fn projection(self, row: usize) -> Projection {
+        let mut projection = Projection::of_struct();
+        projection.take(&[self.op]);
+        projection.enter(&[row]);
+        projection
     }
 
     fn operation(self, event: &[Value]) -> Option<Operation> {
@@ -73,8 +88,31 @@ pub fn row(data: &Value, envelope: Option<Envelope>, changes: Changes) -> Result
             Some(Value::Struct(fields)) => Ok(Some(&fields[..])),
             _ => Err(no_row()),
         },
-        _ => Err(Error::invalid("the record's schema has no fields")),
+        _ => Err(no_fields()),
     }
+}
+
+/// As [`row`], for the items of a projection that has begun as [`Envelope::projection`] if `is_event`.
+#[inline]
+pub fn has_projected_row(items: &[Item<'_>], is_event: bool, changes: Changes) -> Result<bool> {
+    match items {
+        [record, ..] if record.is_null() => Ok(false),
+        [record, ..] if record.is_struct() && !is_event => Ok(true),
+        [record, op, row, ..] if record.is_struct() => {
+            let has_row = has_row(op.as_text().map(Operation::parse), changes)?;
+            if has_row && !row.is_struct() { Err(no_row()) } else { Ok(has_row) }
+        }
+        _ => Err(no_fields()),
+    }
+}
+
+/// Whether the items of an [`Envelope::projection`] have its row, whatever the operation.
+pub fn has_projected_image(items: &[Item<'_>]) -> bool {
+    matches!(items, [_, _, row, ..] if row.is_struct())
+}
+
+fn no_fields() -> Error {
+    Error::invalid("the record's schema has no fields")
 }
 
 /// Returns the JSON object with the row of an event without a schema. `None` for a delete.
@@ -95,7 +133,7 @@ pub fn no_row() -> Error {
 }
 
 /// Returns the operation, if the value is the change event of a row.
-pub fn operation(value: &Decoded) -> Option<Operation> {
+pub fn operation(value: &Decoded<'_>) -> Option<Operation> {
     match value {
         Decoded::Typed(schema, Value::Struct(values), _) => {
             let envelope = Envelope::declared(schema)?;
@@ -105,7 +143,7 @@ pub fn operation(value: &Decoded) -> Option<Operation> {
             let operation = Operation::parse(json.get("op")?.as_text()?);
             json.get("source")?.as_object()?;
             let is_event = match json.get("after") {
-                Some(after) => matches!(after.value, JsonValue::Object(_) | JsonValue::Null),
+                Some(after) => matches!(after, View::Object(_) | View::Null),
                 None => matches!(operation, Operation::Delete | Operation::Truncate),
             };
             is_event.then_some(operation)
@@ -115,30 +153,39 @@ pub fn operation(value: &Decoded) -> Option<Operation> {
 }
 
 /// Takes the row out of a change event.
-pub fn after(event: Decoded) -> Option<Decoded> {
+pub fn after(event: Decoded<'_>) -> Option<Decoded<'_>> {
     match event {
         Decoded::Typed(schema, Value::Struct(values), rest) => {
             let (at, field) = schema.field("after")?;
             let row = values.into_iter().nth(at).filter(|row| !row.is_null())?;
             Some(Decoded::Typed(Arc::clone(&field.schema), row, rest))
         }
-        Decoded::Schemaless(Json { value: JsonValue::Object(mut event), .. }) => event
-            .swap_remove("after")
+        Decoded::Schemaless(event) => event
+            .into_member("after")
             .filter(|row| row.as_object().is_some())
             .map(Decoded::Schemaless),
         _ => None,
     }
 }
 
+/// As [`is_unavailable`], for an item.
+pub fn is_unavailable_item(item: &Item<'_>) -> bool {
+    match item {
+        Item::Text(text) => is_placeholder(text),
+        Item::Bytes(bytes) => *bytes == UNAVAILABLE.as_bytes(),
+        Item::Value(value) => is_unavailable(value),
+    }
+}
+
 /// As [`is_unavailable`], without a schema.
-pub fn is_unavailable_json(json: &Json) -> bool {
-    match &json.value {
-        JsonValue::Text(text) => is_placeholder(text),
-        JsonValue::Array(items) => match &items[..] {
+pub fn is_unavailable_json(json: &View<'_>) -> bool {
+    match json {
+        View::Text(text) => is_placeholder(text),
+        View::Array(items) => match &items[..] {
             [only] => is_unavailable_json(only),
             _ => items.iter().map(|item| item.as_number()?.as_i64()).eq(placeholder_numbers()),
         },
-        JsonValue::Object(pairs) => pairs.len() == 1 && pairs.contains_key(UNAVAILABLE),
+        View::Object(pairs) => pairs.len() == 1 && pairs.contains_key(UNAVAILABLE),
         _ => false,
     }
 }

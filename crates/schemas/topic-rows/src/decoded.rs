@@ -6,24 +6,35 @@ use bytes::Bytes;
 use connector::{Schema, Value};
 use convert::{JsonCodec, table};
 use schema::framing::Part;
-use schema::json::{Dialect, Json, Value as JsonValue};
+use schema::json::{Dialect, View};
 
 use crate::{Error, Result};
 
 /// A parsed JSON value takes up to about 256 bytes.
 const JSON_VALUES_MAX: usize = 1_000_000;
 
-pub enum Decoded {
+pub enum Decoded<'a> {
     Null,
     /// With the JSON of the properties that a JSON Schema does not declare.
     Typed(Arc<Schema>, Value, Option<String>),
-    Schemaless(Json),
+    Schemaless(View<'a>),
+}
+
+impl Decoded<'_> {
+    /// The same, independent of the record's bytes.
+    pub fn into_owned(self) -> Decoded<'static> {
+        match self {
+            Decoded::Null => Decoded::Null,
+            Decoded::Typed(schema, value, rest) => Decoded::Typed(schema, value, rest),
+            Decoded::Schemaless(json) => Decoded::Schemaless(json.into_owned()),
+        }
+    }
 }
 
 /// Reads JSON, which may be in `JsonConverter`'s envelope.
-pub fn read_json(codec: &mut JsonCodec, part: Part, bytes: &Bytes) -> Result<Decoded> {
+pub fn read_json<'a>(codec: &mut JsonCodec, part: Part, bytes: &'a Bytes) -> Result<Decoded<'a>> {
     check_json(part, bytes)?;
-    let mut enveloped = || -> Result<Decoded> {
+    let mut enveloped = || -> Result<Decoded<'a>> {
         let data = codec.read(bytes).map_err(Error::Invalid)?;
         let schema = data.schema.ok_or_else(|| Error::invalid("the schema is null"))?;
         Ok(Decoded::Typed(schema, data.value, None))
@@ -34,12 +45,10 @@ pub fn read_json(codec: &mut JsonCodec, part: Part, bytes: &Bytes) -> Result<Dec
     {
         return Ok(decoded);
     }
-    let json = table::parse_json(bytes, Dialect::Verbatim)?;
+    let json = table::view_json(bytes, Dialect::Verbatim)?;
     let is_pair = json.as_object().is_some_and(|object| object.len() == 2);
     match json.get("schema").zip(json.get("payload")).filter(|_| is_pair) {
-        Some((schema, payload)) if schema.value == JsonValue::Null => {
-            Ok(Decoded::Schemaless(payload.clone()))
-        }
+        Some((schema, payload)) if schema.is_null() => Ok(Decoded::Schemaless(payload.clone())),
         Some((schema, _)) if schema.get("type").is_some() => enveloped(),
         _ => Ok(Decoded::Schemaless(json)),
     }

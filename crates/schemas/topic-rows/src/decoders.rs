@@ -7,6 +7,7 @@ use convert::{JsonPayload, Payload};
 use parking_lot::RwLock;
 use schema::framing::{Frame, SchemaId};
 
+use crate::json::Event;
 use crate::{Error, Result};
 
 const SCHEMAS_MAX: usize = 1_000;
@@ -26,6 +27,36 @@ pub struct Decoders<S, D> {
     described: RwLock<Compiled<String, D>>,
 }
 
+/// The decoder of the last record. With it, a reader of many records takes no lock for most of them.
+pub struct Recent<D>(Option<Found<D>>);
+
+struct Found<D> {
+    id: SchemaId,
+    /// Protobuf's message indexes, of which there is one at least.
+    message: Vec<usize>,
+    decoder: Arc<D>,
+}
+
+impl<D> Default for Recent<D> {
+    fn default() -> Self {
+        Recent(None)
+    }
+}
+
+impl<D> Found<D> {
+    /// The payload of a frame, if this is its decoder.
+    fn payload<'a>(&self, frame: &Frame<'a>) -> Option<&'a [u8]> {
+        if frame.id != self.id {
+            return None;
+        }
+        if self.message.is_empty() {
+            return Some(frame.payload());
+        }
+        let (message, payload) = frame.protobuf_payload()?;
+        (message == self.message).then_some(payload)
+    }
+}
+
 impl<S, D> Decoders<S, D> {
     pub fn new(is_protobuf: fn(&S) -> bool) -> Self {
         Decoders { is_protobuf, registered: RwLock::default(), described: RwLock::default() }
@@ -43,11 +74,41 @@ impl<S, D> Decoders<S, D> {
         fetch: impl Fn(SchemaId) -> Result<S>,
         compile: impl FnOnce(&S, &[usize]) -> Result<D>,
     ) -> Result<(Arc<D>, &'a [u8])> {
+        self.find(frame, fetch, compile).map(|(found, payload)| (found.decoder, payload))
+    }
+
+    /// As [`registered`](Self::registered). `recent` must be used with no other decoders.
+    pub fn registered_after<'r, 'a>(
+        &self,
+        recent: &'r mut Recent<D>,
+        frame: &Frame<'a>,
+        fetch: impl Fn(SchemaId) -> Result<S>,
+        compile: impl FnOnce(&S, &[usize]) -> Result<D>,
+    ) -> Result<(&'r D, &'a [u8])> {
+        let payload = recent.0.as_ref().and_then(|last| last.payload(frame));
+        match (&mut recent.0, payload) {
+            (Some(last), Some(payload)) => Ok((&*last.decoder, payload)),
+            (slot, _) => {
+                let (found, payload) = self.find(frame, fetch, compile)?;
+                Ok((&*slot.insert(found).decoder, payload))
+            }
+        }
+    }
+
+    fn find<'a>(
+        &self,
+        frame: &Frame<'a>,
+        fetch: impl Fn(SchemaId) -> Result<S>,
+        compile: impl FnOnce(&S, &[usize]) -> Result<D>,
+    ) -> Result<(Found<D>, &'a [u8])> {
+        let id = frame.id;
         let (schema, message, payload) = loop {
             if let Some((schema, decoders)) = self.registered.read().get(&frame.id) {
                 let (message, payload) = split(frame, (self.is_protobuf)(schema))?;
                 match decoders.get(&message) {
-                    Some(found) => return Ok((found.clone()?, payload)),
+                    Some(found) => {
+                        return Ok((Found { id, decoder: found.clone()?, message }, payload));
+                    }
                     None => break (Arc::clone(schema), message, payload),
                 }
             }
@@ -55,9 +116,9 @@ impl<S, D> Decoders<S, D> {
         };
         let made = compile(&schema, &message).map(Arc::new);
         if let Some((_, decoders)) = self.registered.write().get_mut(&frame.id) {
-            insert(decoders, MESSAGES_MAX, message, made.clone());
+            insert(decoders, MESSAGES_MAX, message.clone(), made.clone());
         }
-        Ok((made?, payload))
+        Ok((Found { id, message, decoder: made? }, payload))
     }
 
     /// As [`registered`](Self::registered) without a lock, for a reader that is not shared. `None`
@@ -80,7 +141,15 @@ impl<S, D> Decoders<S, D> {
         Ok(Some((found.as_deref().map_err(Error::clone)?, payload)))
     }
 
-    /// Returns the decoder for the member `schema` that `JsonConverter` writes.
+    /// As [`Event::parse`]. A schema that [`described`](Self::described) knows is only compared.
+    pub fn event<'a>(&self, bytes: &'a [u8], schema_header: Option<&'a [u8]>) -> Result<Event<'a>> {
+        Event::parse_known(bytes, schema_header, &|rest| {
+            let described = self.described.read();
+            described.keys().find(|schema| rest.starts_with(schema.as_str())).map(String::len)
+        })
+    }
+
+    /// Returns the decoder for the member `schema` of an [`Event::Described`].
     pub fn described(
         &self,
         schema: &str,

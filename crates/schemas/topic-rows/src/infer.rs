@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use connector::Schema;
 use convert::JsonPayload;
-use schema::json::{Json, Number, Value as JsonValue};
+use schema::json::{Number, View};
 
-use crate::json::{Event, each_member, members};
+use crate::json::{self, Event, each_member, members};
 
 /// Members beyond these are not inferred from JSON without a schema.
 const MEMBERS_MAX: usize = 1_000;
@@ -38,14 +38,14 @@ pub enum JsonType {
 }
 
 impl JsonType {
-    pub fn of(json: &Json) -> Self {
-        match &json.value {
-            JsonValue::Null => Self::Null,
-            JsonValue::Bool(_) => Self::Boolean,
-            JsonValue::Number(Number::Int(_)) => Self::Integer,
-            JsonValue::Number(_) => Self::Number,
-            JsonValue::Text(_) => Self::Text,
-            JsonValue::Array(_) | JsonValue::Object(_) => Self::Nested,
+    pub fn of(json: &View<'_>) -> Self {
+        match json {
+            View::Null => Self::Null,
+            View::Bool(_) => Self::Boolean,
+            View::Number(Number::Int(_)) => Self::Integer,
+            View::Number(_) => Self::Number,
+            View::Text(_) => Self::Text,
+            View::Array(_) | View::Object(_) => Self::Nested,
         }
     }
 
@@ -90,8 +90,8 @@ impl Tally {
         let quoted = raw.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
         let numeral = quoted.filter(|it| {
             it.ends_with(|last: char| last.is_ascii_digit())
-                && !it.starts_with(' ')
-                && it.parse::<serde_json::Number>().is_ok()
+                && json::raw(it).is_ok_and(|number| number.len() == it.len())
+                && it.parse::<f64>().is_ok_and(f64::is_finite)
         });
         let value = numeral.unwrap_or(raw);
         let ty = JsonType::of_text(value);
@@ -129,7 +129,7 @@ pub fn json<'a>(samples: &[&'a [u8]]) -> Option<Found> {
     }
     if 2 * objects.len() <= samples.len() {
         let schema = schemas.last().filter(|_| 2 * schemas.len() >= samples.len())?;
-        return Some(Found::Described(JsonPayload::parse(schema).ok()?.0));
+        return Some(Found::Described(JsonPayload::parse(schema).ok()?.schema));
     }
     let row = |json: &&'a str| match members(json, ["op", "source", "after", "before"]).ok()? {
         [Some(_), Some(_), after, before] => {

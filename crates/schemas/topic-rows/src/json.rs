@@ -1,12 +1,9 @@
 //! Finds the members of JSON text without building their values, so that unwanted ones cost little.
 
 use std::borrow::Cow;
-use std::fmt;
 
 use schema::framing::Frame;
-use serde::Deserialize;
-use serde::de::{Deserializer as _, MapAccess, Visitor};
-use serde_json::value::RawValue;
+use schema::json::{Reader, Syntax, utf8};
 
 use crate::{Error, Result};
 
@@ -24,13 +21,26 @@ impl<'a> Event<'a> {
     /// # Errors
     /// The bytes have no schema ID, and are not a JSON object.
     pub fn parse(bytes: &'a [u8], schema_header: Option<&'a [u8]>) -> Result<Self> {
+        Self::parse_known(bytes, schema_header, &|_| None)
+    }
+
+    /// As [`Event::parse`]. `known` recognizes a schema as for [`Reader::raw_unless_known`]: it is most of
+    /// a record, and the same in most records.
+    pub(crate) fn parse_known(
+        bytes: &'a [u8],
+        schema_header: Option<&'a [u8]>,
+        known: &dyn Fn(&str) -> Option<usize>,
+    ) -> Result<Self> {
         if let Some(frame) = Frame::read(bytes, schema_header) {
             return Ok(Event::Registered(frame));
         }
-        let text = str::from_utf8(bytes)
-            .map_err(|_| Error::invalid("the record has no schema ID, and is not JSON"))?
+        let text = utf8(bytes)
+            .ok_or_else(|| Error::invalid("the record has no schema ID, and is not JSON"))?
             .trim_ascii();
-        Ok(match members(text, ["schema", "payload"])? {
+        if text == "null" {
+            return Ok(Event::Plain(text));
+        }
+        Ok(match envelope(text, known).map_err(|error| invalid(error, text))? {
             [Some("null"), Some(payload)] => Event::Plain(payload),
             [Some(_), Some("null")] => Event::Plain("null"),
             [Some(schema), Some(payload)] if schema.starts_with('{') => {
@@ -41,45 +51,79 @@ impl<'a> Event<'a> {
     }
 }
 
-pub fn parse<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T> {
-    serde_json::from_str(text).map_err(invalid)
+/// Returns the members `schema` and `payload`.
+fn envelope<'a>(
+    text: &'a str,
+    known: &dyn Fn(&str) -> Option<usize>,
+) -> std::result::Result<[Option<&'a str>; 2], Syntax> {
+    let mut reader = Reader::new(text);
+    let mut found = [None; 2];
+    reader.begin_object()?;
+    while let Some(name) = reader.next_key()? {
+        match &*name {
+            "schema" => found[0] = Some(reader.raw_unless_known(known)?),
+            "payload" => found[1] = Some(reader.raw()?),
+            _ => reader.skip()?,
+        }
+    }
+    reader.finish().map(|()| found)
 }
 
-/// serde's own message could quote the data.
-fn invalid(error: serde_json::Error) -> Error {
-    Error::Invalid(format!("invalid JSON at line {}, column {}", error.line(), error.column()))
+/// The error for a syntax error in `text`, which it does not quote.
+#[cold]
+pub fn invalid(error: Syntax, text: &str) -> Error {
+    let (line, column) = error.position(text);
+    invalid_at(line, column)
+}
+
+pub fn invalid_at(line: usize, column: usize) -> Error {
+    Error::Invalid(format!("invalid JSON at line {line}, column {column}"))
+}
+
+/// Has `read` take the one value that a text is.
+fn only<'a, T>(
+    text: &'a str,
+    read: impl FnOnce(&mut Reader<'a>) -> std::result::Result<T, Syntax>,
+) -> Result<T> {
+    let mut reader = Reader::new(text);
+    let value = read(&mut reader).and_then(|value| reader.finish().map(|()| value));
+    value.map_err(|error| invalid(error, text))
+}
+
+/// Checks that a text is one value, and returns it without the white space around it.
+pub fn raw(text: &str) -> Result<&str> {
+    only(text, Reader::raw)
+}
+
+/// Returns the content of a string.
+#[inline]
+pub fn string(raw: &str) -> Result<Cow<'_, str>> {
+    only(raw, Reader::text)
+}
+
+/// Returns the JSON text of each item of an array.
+pub fn items(raw: &str) -> Result<Vec<&str>> {
+    only(raw, |reader| {
+        let mut items = Vec::new();
+        reader.begin_array()?;
+        while reader.next_item()? {
+            items.push(reader.raw()?);
+        }
+        Ok(items)
+    })
 }
 
 type Visit<'v, 'a> = &'v mut dyn FnMut(&str, &'a str) -> Result<()>;
 
 /// Calls `visit` with the name and the JSON text of each member of an object.
 pub fn each_member<'a>(raw: &'a str, visit: Visit<'_, 'a>) -> Result<()> {
-    struct Members<'v, 'a>(Visit<'v, 'a>, &'v mut Result<()>);
-
-    #[derive(Deserialize)]
-    struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
-
-    impl<'a> Visitor<'a> for Members<'_, 'a> {
-        type Value = ();
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("an object")
-        }
-
-        fn visit_map<A: MapAccess<'a>>(self, mut members: A) -> std::result::Result<(), A::Error> {
-            while let Some((Name(name), raw)) = members.next_entry::<Name<'a>, &RawValue>()? {
-                if let Err(error) = (self.0)(&name, raw.get()) {
-                    *self.1 = Err(error);
-                    break;
-                }
-            }
-            Ok(())
-        }
+    let invalid = |error| invalid(error, raw);
+    let mut reader = Reader::new(raw);
+    reader.begin_object().map_err(invalid)?;
+    while let Some(name) = reader.next_key().map_err(invalid)? {
+        visit(&name, reader.raw().map_err(invalid)?)?;
     }
-
-    let (mut visited, mut parser) = (Ok(()), serde_json::Deserializer::from_str(raw));
-    let parsed = parser.deserialize_map(Members(visit, &mut visited)).and_then(|()| parser.end());
-    visited.and_then(|()| parsed.map_err(invalid))
+    reader.finish().map_err(invalid)
 }
 
 /// Returns the JSON of these members of an object.

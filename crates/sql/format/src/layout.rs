@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sql_types::{Field, SqlType, Value};
 
-use crate::debezium::{Event, EventReader};
+use crate::debezium::EventReader;
 use crate::registry::{self, RegistryReader, RegistryWriter};
 use crate::{
     Error, Format, FormatKind, RegistrySchema, Result, Schemas, Times, delimited, json, kafka,
@@ -152,7 +152,7 @@ impl Reader {
             .get_mut(..layout.columns.len())
             .ok_or_else(|| Error::invalid("the row is too short"))?;
         if let Some(events) = &self.events {
-            let event = Event::parse(bytes, schema_header)?;
+            let event = events.event(bytes, schema_header)?;
             return events.read(layout, wanted, strictness == Strictness::Lossless, &event, row);
         }
         match (registry, layout.format.kind) {

@@ -160,22 +160,37 @@ pub(super) fn malformed(error: Malformed) -> Error {
 
 /// Reads the one value that `source` holds.
 pub(super) fn read(source: &Bytes, node: &Node) -> Result<Value, Error> {
-    let mut decoder = Decoder { source, input: Input::new(source), memory: Allowance::default() };
+    let mut decoder = Decoder::new(source, Some(source));
     let value = decoder.value(node)?;
-    if decoder.input.left() > 0 {
-        return Err(Error::data("there are trailing bytes after the Avro value"));
-    }
-    Ok(value)
+    decoder.finish().map(|()| value)
 }
 
 pub(super) struct Decoder<'a> {
-    /// The whole input. Values of bytes are slices of it, not copies.
-    pub(super) source: &'a Bytes,
+    pub(super) source: &'a [u8],
+    /// The same, if values of bytes may be slices of it instead of copies.
+    shared: Option<&'a Bytes>,
     pub(super) input: Input<'a>,
-    memory: Allowance,
+    pub(super) memory: Allowance,
 }
 
-impl Decoder<'_> {
+impl<'a> Decoder<'a> {
+    pub(super) fn new(source: &'a [u8], shared: Option<&'a Bytes>) -> Self {
+        Decoder { source, shared, input: Input::new(source), memory: Allowance::default() }
+    }
+
+    pub(super) fn finish(&self) -> Result<(), Error> {
+        if self.input.left() > 0 {
+            return Err(Error::data("there are trailing bytes after the Avro value"));
+        }
+        Ok(())
+    }
+
+    /// A part of the source as a value.
+    pub(super) fn share(&self, part: &[u8]) -> Value {
+        let copy = || Bytes::copy_from_slice(part);
+        Value::Bytes(self.shared.map_or_else(copy, |source| source.slice_ref(part)))
+    }
+
     pub(super) fn position(&self) -> usize {
         self.source.len() - self.input.left()
     }
@@ -198,10 +213,12 @@ impl Decoder<'_> {
             Form::Float => Value::Float32(self.input.float().map_err(malformed)?),
             Form::Double => Value::Float64(self.input.double().map_err(malformed)?),
             Form::Bytes => {
-                Value::Bytes(self.source.slice_ref(self.input.bytes().map_err(malformed)?))
+                let bytes = self.input.bytes().map_err(malformed)?;
+                self.share(bytes)
             }
             Form::Fixed(size) => {
-                Value::Bytes(self.source.slice_ref(self.input.fixed(*size).map_err(malformed)?))
+                let bytes = self.input.fixed(*size).map_err(malformed)?;
+                self.share(bytes)
             }
             Form::String => Value::text(self.input.text().map_err(malformed)?),
             Form::Enum(symbols) => {

@@ -5,6 +5,7 @@ mod binary;
 mod latest;
 mod names;
 mod payload;
+mod project;
 mod read_schema;
 mod recursion;
 mod template;
@@ -95,6 +96,8 @@ pub struct AvroEncoder {
 
 struct Derived {
     text: Arc<str>,
+    /// The full name of the record in Avro.
+    name: Option<String>,
     node: Node,
 }
 
@@ -133,7 +136,9 @@ impl AvroEncoder {
         }
         let derived = self.derived.get(schema, || {
             let text = write_schema::write(schema, options)?.into();
-            Ok(Arc::new(Derived { text, node: write_schema::node(schema, options.enhanced) }))
+            let name = schema.name.as_deref();
+            let name = name.map(|name| write_schema::full_name(name, options).into_owned());
+            Ok(Arc::new(Derived { text, name, node: write_schema::node(schema, options.enhanced) }))
         });
         derived.map(Some)
     }
@@ -172,12 +177,12 @@ impl Converter for AvroConverter {
     fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Error> {
         let Some(derived) = self.encoder.derive(data)? else { return Ok(None) };
         let (text, schema, options) = (&derived.text, &derived.node.schema, self.encoder.options);
-        let name = schema.name.as_deref().map(|name| write_schema::full_name(name, options));
+        let name = derived.name.as_deref();
         if let Some(latest) = &mut self.latest {
-            let (subject, _) = self.registered.find(topic, name.as_deref(), text)?;
+            let (subject, _) = self.registered.find(topic, name, text)?;
             return latest.write((subject, text.clone()), schema, &data.value, options).map(Some);
         }
-        let id = self.registered.id(topic, name.as_deref(), text)?;
+        let id = self.registered.id(topic, name, text)?;
         let mut out = Vec::<u8>::from(head(id));
         derived.node.write(&data.value, &mut out, Some(options))?;
         Ok(Some(out.into()))

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use connector::{Schema, Value};
 
-use super::read_schema::{self, Node};
+use super::binary::Decoder;
+use super::read_schema::{self, Form, Node};
 use super::recursion::Records;
 use crate::payload::Purpose;
-use crate::{Error, Payload};
+use crate::{Error, Item, Payload, Projection};
 
 pub(crate) fn payload(
     text: &str,
@@ -37,6 +38,22 @@ impl Payload for AvroPayload {
 
     fn read(&self, payload: &Bytes) -> Result<Value, Error> {
         self.root.read(payload)
+    }
+
+    fn project<'a>(
+        &self,
+        payload: &'a [u8],
+        projection: &Projection,
+        items: &mut [Item<'a>],
+    ) -> Result<(), Error> {
+        // Confluent's serializers write no length if the whole value is bytes.
+        if matches!(self.root.form, Form::Bytes) {
+            items[projection.root.item] = Item::Bytes(payload);
+            return Ok(());
+        }
+        let mut decoder = Decoder::new(payload, None);
+        decoder.project(&self.root, &projection.root, items)?;
+        decoder.finish()
     }
 
     fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), Error> {

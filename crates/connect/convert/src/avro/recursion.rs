@@ -80,9 +80,9 @@ impl Recursion {
                 _ => drop(decoder.value(node)?),
             }
         }
-        let bytes = decoder.source.slice(start..decoder.position());
-        let Some(schema) = &records.json else { return Ok(Value::Bytes(bytes)) };
-        let json = schema.part_to_json(&self.name, &bytes, Style::Readable);
+        let bytes = &decoder.source[start..decoder.position()];
+        let Some(schema) = &records.json else { return Ok(decoder.share(bytes)) };
+        let json = schema.part_to_json(&self.name, bytes, Style::Readable);
         json.map(Value::text).map_err(|error| Error::data(error.to_string()))
     }
 }

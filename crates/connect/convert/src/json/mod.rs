@@ -9,7 +9,7 @@ pub(crate) mod write;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use ::schema::json::{Dialect, Json, read_at_most};
+use ::schema::json::{Dialect, Json, View, read_at_most, view_at_most};
 use ::schema::limits::MAX_RECORD_BYTES;
 use bytes::Bytes;
 use connector::{Data, Importance, Schema, SchemaMap, Setting, SettingError, Settings};
@@ -101,13 +101,13 @@ struct EnvelopePrefix {
 impl EnvelopePrefix {
     /// `None` if the record begins otherwise, or has more than a payload. It is then read as a whole.
     fn read(&self, record: &[u8], options: Options) -> Option<Result<Data, Error>> {
-        let rest = str::from_utf8(record.strip_prefix(self.text.as_bytes())?).ok()?;
+        let rest = ::schema::json::utf8(record.strip_prefix(self.text.as_bytes())?)?;
         let payload = rest.trim_end().strip_suffix('}')?;
         let schema = self.schema.as_deref();
         let direct = schema.filter(|_| self.is_direct);
         let value = match direct.and_then(|it| direct::value(it, payload, options)) {
             Some(value) => Ok(value),
-            None => read::value(schema, Some(&json(payload).ok()?), options),
+            None => read::value(schema, Some(&view(payload).ok()?), options),
         };
         Some(value.map(|value| Data { schema: self.schema.clone(), value }))
     }
@@ -211,15 +211,19 @@ impl Converter for JsonConverter {
         if let Some(data) = self.last.get(topic).and_then(|it| it.read(bytes, self.options)) {
             return data;
         }
-        let text = std::str::from_utf8(bytes)
-            .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
-        let (schema, payload) = match (self.has_schemas, &self.fixed) {
+        let text = utf8(bytes)?;
+        let schema = match (self.has_schemas, &self.fixed) {
             (false, _) if text.is_empty() => return Ok(Data::NULL),
-            (false, _) => (None, json(text)?),
-            (true, Some(schema)) => (Some(Arc::clone(schema)), json(text)?),
-            (true, None) => self.envelope(topic, text)?,
+            (false, _) => None,
+            (true, Some(schema)) => Some(Arc::clone(schema)),
+            (true, None) => {
+                let (schema, payload) = self.envelope(topic, text)?;
+                let payload = View::from(&payload);
+                let value = read::value(schema.as_deref(), Some(&payload), self.options)?;
+                return Ok(Data { schema, value });
+            }
         };
-        let value = read::value(schema.as_deref(), Some(&payload), self.options)?;
+        let value = read::value(schema.as_deref(), Some(&view(text)?), self.options)?;
         Ok(Data { schema, value })
     }
 }
@@ -276,8 +280,27 @@ impl JsonConverter {
     }
 }
 
+pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, Error> {
+    ::schema::json::utf8(bytes)
+        .ok_or_else(|| Error::data("invalid JSON: the bytes are not valid UTF-8"))
+}
+
+/// Parses a text that has a schema.
 fn json(text: &str) -> Result<Json, Error> {
-    read_at_most(text, Dialect::Plain, MAX_RECORD_BYTES, "bytes of a record")
+    json_as(text, Dialect::Plain)
+}
+
+pub(crate) fn json_as(text: &str, dialect: Dialect) -> Result<Json, Error> {
+    read_at_most(text, dialect, MAX_RECORD_BYTES, "bytes of a record")
+        .map_err(|error| Error::data(error.to_string()))
+}
+
+fn view(text: &str) -> Result<View<'_>, Error> {
+    view_as(text, Dialect::Plain)
+}
+
+pub(crate) fn view_as(text: &str, dialect: Dialect) -> Result<View<'_>, Error> {
+    view_at_most(text, dialect, MAX_RECORD_BYTES, "bytes of a record")
         .map_err(|error| Error::data(error.to_string()))
 }
 

@@ -1,7 +1,7 @@
 //! Data from JSON. Unlike Java's converter, it refuses values that their schema cannot hold,
 //! instead of turning them into zeros or cutting them off.
 
-use ::schema::json::{Json, Number, Value as JsonValue};
+use ::schema::json::{Number, View};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use connector::{Decimal, Kind, Schema, Value, logical};
@@ -12,7 +12,7 @@ use crate::{Allowance, Error};
 /// Returns the value that JSON stands for; `None` is a field that is missing.
 pub(crate) fn value(
     schema: Option<&Schema>,
-    json: Option<&Json>,
+    json: Option<&View<'_>>,
     options: Options,
 ) -> Result<Value, Error> {
     within(schema, json, options, &mut Allowance::default())
@@ -20,14 +20,14 @@ pub(crate) fn value(
 
 fn within(
     schema: Option<&Schema>,
-    json: Option<&Json>,
+    json: Option<&View<'_>>,
     options: Options,
     memory: &mut Allowance,
 ) -> Result<Value, Error> {
     memory.take(1)?;
     let Some(schema) = schema else { return Ok(json.map_or(Value::Null, schemaless)) };
     let json = match json {
-        Some(json) if json.value != JsonValue::Null => json,
+        Some(json) if !json.is_null() => json,
         _ => {
             return null(schema, json.is_some(), options)
                 .ok_or_else(|| Error::data("Invalid null value for required field"));
@@ -35,32 +35,33 @@ fn within(
     };
     let wrong =
         || Error::data(format!("found {} where the schema has {:?}", json.kind(), schema.kind));
-    let found = match (&schema.kind, &json.value) {
-        (Kind::Boolean, JsonValue::Bool(value)) => Some(Value::Boolean(*value)),
-        (Kind::String, JsonValue::Text(text)) => Some(Value::text(text.as_str())),
-        (Kind::Int8, JsonValue::Number(number)) => whole(number).map(Value::Int8),
-        (Kind::Int16, JsonValue::Number(number)) => whole(number).map(Value::Int16),
-        (Kind::Int32, JsonValue::Number(number)) => whole(number).map(Value::Int32),
-        (Kind::Int64, JsonValue::Number(number)) => whole(number).map(Value::Int64),
+    let found = match (&schema.kind, json) {
+        (Kind::Boolean, View::Bool(value)) => Some(Value::Boolean(*value)),
+        (Kind::String, View::Text(text)) => Some(Value::text(&**text)),
+        (Kind::Int8, View::Number(number)) => whole(number).map(Value::Int8),
+        (Kind::Int16, View::Number(number)) => whole(number).map(Value::Int16),
+        (Kind::Int32, View::Number(number)) => whole(number).map(Value::Int32),
+        (Kind::Int64, View::Number(number)) => whole(number).map(Value::Int64),
         // Rounding is what the schema asks for.
         #[allow(clippy::cast_possible_truncation)]
         (Kind::Float32, _) => float(json).map(|number| Value::Float32(number as f32)),
         (Kind::Float64, _) => float(json).map(Value::Float64),
-        (Kind::Bytes, JsonValue::Text(text)) => base64(text),
-        (Kind::Bytes, JsonValue::Number(number)) => decimal(schema, number),
-        (Kind::Array(element), JsonValue::Array(values)) => {
+        (Kind::Bytes, View::Text(text)) => base64(text),
+        (Kind::Bytes, View::Number(number)) => decimal(schema, number),
+        (Kind::Array(element), View::Array(values)) => {
             let values =
                 values.iter().map(|json| within(Some(element), Some(json), options, memory));
             Some(Value::Array(values.collect::<Result<_, _>>()?))
         }
         (Kind::Map(key, element), _) => Some(map(key, element, json, options, memory)?),
-        (Kind::Struct(fields), JsonValue::Object(object)) => {
-            let values = fields.iter().map(|field| {
-                let json = object.get(&*field.name);
-                within(Some(&field.schema), json, options, memory)
-                    .map_err(|error| error.inside(&field.name))
-            });
-            Some(Value::Struct(values.collect::<Result<_, _>>()?))
+        (Kind::Struct(fields), View::Object(object)) => {
+            let mut values = Vec::with_capacity(fields.len());
+            for (at, field) in fields.iter().enumerate() {
+                let json = object.get_near(at, &field.name);
+                let value = within(Some(&field.schema), json, options, memory);
+                values.push(value.map_err(|error| error.inside(&field.name))?);
+            }
+            Some(Value::Struct(values))
         }
         _ => None,
     };
@@ -68,7 +69,7 @@ fn within(
 }
 
 /// Returns what stands for `null`, or for a missing field; `None` if a value is required.
-pub(super) fn null(schema: &Schema, is_explicit: bool, options: Options) -> Option<Value> {
+fn null(schema: &Schema, is_explicit: bool, options: Options) -> Option<Value> {
     let is_kept = is_explicit && options.keeps_explicit_null && schema.optional;
     match &schema.default {
         Some(default) if options.replace_null && !is_kept => Some(default.clone()),
@@ -76,28 +77,25 @@ pub(super) fn null(schema: &Schema, is_explicit: bool, options: Options) -> Opti
     }
 }
 
-pub(super) fn base64(text: &str) -> Option<Value> {
+fn base64(text: &str) -> Option<Value> {
     BASE64_STANDARD.decode(text).ok().map(|bytes| Value::Bytes(bytes.into()))
 }
 
 fn map(
     key: &Schema,
     element: &Schema,
-    json: &Json,
+    json: &View<'_>,
     options: Options,
     memory: &mut Allowance,
 ) -> Result<Value, Error> {
-    let pairs = match (&json.value, &key.kind) {
-        (JsonValue::Object(object), Kind::String) => object
+    let pairs = match (json, &key.kind) {
+        (View::Object(object), Kind::String) => object
             .iter()
             .map(|(name, json)| {
-                Ok((
-                    Value::text(name.as_str()),
-                    within(Some(element), Some(json), options, memory)?,
-                ))
+                Ok((Value::text(name), within(Some(element), Some(json), options, memory)?))
             })
             .collect::<Result<_, Error>>()?,
-        (JsonValue::Array(pairs), _) if key.kind != Kind::String => pairs
+        (View::Array(pairs), _) if key.kind != Kind::String => pairs
             .iter()
             .map(|pair| match pair.as_array() {
                 Some([name, json]) => {
@@ -116,20 +114,18 @@ fn map(
     Ok(Value::Map(pairs))
 }
 
-fn schemaless(json: &Json) -> Value {
-    match &json.value {
-        JsonValue::Null => Value::Null,
-        JsonValue::Bool(value) => Value::Boolean(*value),
-        JsonValue::Text(text) => Value::text(text.as_str()),
-        JsonValue::Number(Number::Int(number)) => Value::Int64(*number),
-        JsonValue::Number(Number::Big(text) | Number::Decimal(text)) => Value::number(text),
-        JsonValue::Number(Number::Float(number)) => Value::Float64(*number),
-        JsonValue::Array(values) => Value::Array(values.iter().map(schemaless).collect()),
-        JsonValue::Object(object) => {
+fn schemaless(json: &View<'_>) -> Value {
+    match json {
+        View::Null => Value::Null,
+        View::Bool(value) => Value::Boolean(*value),
+        View::Text(text) => Value::text(&**text),
+        View::Number(Number::Int(number)) => Value::Int64(*number),
+        View::Number(Number::Big(text) | Number::Decimal(text)) => Value::number(text),
+        View::Number(Number::Float(number)) => Value::Float64(*number),
+        View::Array(values) => Value::Array(values.iter().map(schemaless).collect()),
+        View::Object(object) => {
             let pairs = object.iter();
-            Value::Map(
-                pairs.map(|(name, it)| (Value::text(name.as_str()), schemaless(it))).collect(),
-            )
+            Value::Map(pairs.map(|(name, it)| (Value::text(name), schemaless(it))).collect())
         }
     }
 }
@@ -143,10 +139,10 @@ fn whole<T: TryFrom<i64>>(number: &Number) -> Option<T> {
     T::try_from(number).ok()
 }
 
-fn float(json: &Json) -> Option<f64> {
-    match &json.value {
-        JsonValue::Number(number) => Some(number.as_f64()),
-        JsonValue::Text(text) => match text.as_str() {
+fn float(json: &View<'_>) -> Option<f64> {
+    match json {
+        View::Number(number) => Some(number.as_f64()),
+        View::Text(text) => match &**text {
             "NaN" => Some(f64::NAN),
             "Infinity" => Some(f64::INFINITY),
             "-Infinity" => Some(f64::NEG_INFINITY),

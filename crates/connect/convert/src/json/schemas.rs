@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ::schema::json::{Json, Value as JsonValue};
+use ::schema::json::{Json, Value as JsonValue, View};
 use connector::{Field, Kind, Schema};
 
 use super::write::write_text;
@@ -132,7 +132,7 @@ pub(super) fn read(json: &Json, options: Options) -> Result<Option<Arc<Schema>>,
         schema.parameters.insert(name.clone(), value.to_owned());
     }
     if let Some(default) = json.get("default").filter(|json| json.value != JsonValue::Null) {
-        schema.default = Some(read::value(Some(&schema), Some(default), options)?);
+        schema.default = Some(read::value(Some(&schema), Some(&View::from(default)), options)?);
     }
     Ok(Some(Arc::new(schema)))
 }

@@ -5,7 +5,6 @@ use base64::prelude::BASE64_STANDARD;
 use connector::{Kind, Schema, Value};
 
 use super::Options;
-use super::direct::plain_length;
 use crate::Error;
 use crate::text::{decimal, plain};
 
@@ -84,6 +83,8 @@ pub(crate) fn value(
 fn schemaless(out: &mut String, value: &Value) -> Result<(), Error> {
     match value {
         Value::String(text) => write_text(out, text),
+        Value::Int32(number) => ::schema::json::write_i64(out, (*number).into()),
+        Value::Int64(number) => ::schema::json::write_i64(out, *number),
         Value::Float32(number) => ::schema::json::write_f32(out, *number),
         Value::Float64(number) => ::schema::json::write_f64(out, *number),
         Value::Bytes(bytes) => base64(out, bytes),
@@ -148,7 +149,7 @@ fn object(
 /// Writes a string as Kafka's converter does, which escapes characters beyond U+FFFF. The bytes
 /// matter, because a key's bytes select its partition.
 pub(super) fn write_text(out: &mut String, text: &str) {
-    if plain_length(text.as_bytes()) == text.len() && text.is_ascii() {
+    if ::schema::json::is_plain(text) && text.is_ascii() {
         out.push('"');
         out.push_str(text);
         out.push('"');

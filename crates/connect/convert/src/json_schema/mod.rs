@@ -24,8 +24,8 @@ use crate::registered::{
 };
 use crate::subject::{KEY_STRATEGY, VALUE_STRATEGY};
 use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, SchemaType, Side};
+pub use payload::json_schema_text;
 pub(crate) use payload::payload;
-pub use payload::{json_schema_text, parse_record};
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
     class: "io.confluent.connect.json.JsonSchemaConverter",

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use ::schema::json::{Dialect, Json, read_at_most};
-use ::schema::limits::MAX_RECORD_BYTES;
+use ::schema::json::Dialect;
 use bytes::Bytes;
 use connector::{Schema, Value};
 
 use super::{Options, parse, read, read_schema, table, write, write_schema};
 use crate::payload::Purpose;
+use crate::table::view_json;
 use crate::{Error, Payload};
 
 const OPTIONS: Options = Options {
@@ -49,7 +49,7 @@ impl Payload for JsonPayload {
     }
 
     fn read_with_rest(&self, bytes: &Bytes) -> Result<(Value, Option<String>), Error> {
-        let json = parse_record(bytes, Dialect::Verbatim)?;
+        let json = view_json(bytes, Dialect::Verbatim)?;
         let value = read::value(&self.0, Some(&json), OPTIONS.json)?;
         let rest = table::undeclared(&self.0, &json, &value).map(|rest| rest.to_string());
         Ok((value, rest))
@@ -67,20 +67,9 @@ pub(super) fn read_json(
     bytes: &[u8],
     options: crate::json::Options,
 ) -> Result<Value, Error> {
-    let json = parse_record(bytes, Dialect::Plain)?;
-    if json.value == ::schema::json::Value::Null {
+    let json = view_json(bytes, Dialect::Plain)?;
+    if json.is_null() {
         return Ok(Value::Null);
     }
     read::value(schema, Some(&json), options)
-}
-
-/// Parses the JSON of a record.
-///
-/// # Errors
-/// The bytes are not valid JSON, or too many.
-pub fn parse_record(bytes: &[u8], dialect: Dialect) -> Result<Json, Error> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
-    read_at_most(text, dialect, MAX_RECORD_BYTES, "bytes of a record")
-        .map_err(|error| Error::data(error.to_string()))
 }

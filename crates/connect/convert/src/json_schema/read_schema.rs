@@ -283,6 +283,7 @@ fn with_details(mut schema: Schema, json: &Json) -> Schema {
         keeps_explicit_null: false,
     };
     let default = json.get("default").filter(|json| json.value != JsonValue::Null);
-    schema.default = default.and_then(|json| read::value(&schema, Some(json), options).ok());
+    schema.default =
+        default.and_then(|json| read::value(&schema, Some(&json.into()), options).ok());
     schema
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ::schema::json::{Json, Object, Value as JsonValue};
+use ::schema::json::{Json, Members, Value as JsonValue, View};
 use connector::{Field, Kind, Schema, Value};
 
 use super::classify::Form;
@@ -60,10 +60,10 @@ fn union(branches: &[Field]) -> Schema {
 }
 
 /// Whether an object has a string that this branch of a union does not allow.
-pub(super) fn excludes(branch: &Schema, json: &Json) -> bool {
+pub(super) fn excludes(branch: &Schema, json: &View<'_>) -> bool {
     let differs = |field: &Field| {
         let symbols = &field.schema.parameters;
-        let text = json.get(&field.name).and_then(Json::as_text);
+        let text = json.get(&field.name).and_then(View::as_text);
         symbols.contains_key(ENUM)
             && text.is_some_and(|text| !symbols.contains_key(&format!("{ENUM}.{text}")))
     };
@@ -71,35 +71,39 @@ pub(super) fn excludes(branch: &Schema, json: &Json) -> bool {
 }
 
 /// The part of `json` that is not in the `value` that was read from it, in its own structure.
-pub(super) fn undeclared(schema: &Schema, json: &Json, value: &Value) -> Option<Json> {
-    let object = |rest: Object| (!rest.is_empty()).then(|| JsonValue::Object(rest.into()).into());
-    match (&schema.kind, &json.value, value) {
+pub(super) fn undeclared<'a>(
+    schema: &Schema,
+    json: &'a View<'a>,
+    value: &Value,
+) -> Option<View<'a>> {
+    let object = |rest: Members<'a, View<'a>>| (!rest.is_empty()).then_some(View::Object(rest));
+    match (&schema.kind, json, value) {
         (Kind::Struct(fields), _, Value::Struct(values)) if is_union(schema) => {
             fields.iter().zip(values).find_map(|(it, value)| undeclared(&it.schema, json, value))
         }
-        (Kind::Struct(_), JsonValue::Object(properties), Value::Struct(values)) => {
-            let rest = properties.iter().filter_map(|(name, json)| {
-                let rest = match schema.field(name) {
+        (Kind::Struct(fields), View::Object(properties), Value::Struct(values)) => {
+            let rest = properties.iter().enumerate().filter_map(|(at, (name, json))| {
+                let in_order = fields.get(at).filter(|it| *it.name == *name).map(|it| (at, it));
+                let rest = match in_order.or_else(|| schema.field(name)) {
                     Some((at, field)) => undeclared(&field.schema, json, values.get(at)?)?,
                     None => json.clone(),
                 };
-                Some((name.clone(), rest))
+                Some((name.into(), rest))
             });
             object(rest.collect())
         }
-        (Kind::Map(_, item), JsonValue::Object(properties), Value::Map(pairs)) => {
+        (Kind::Map(_, item), View::Object(properties), Value::Map(pairs)) => {
             let rest = properties.iter().zip(pairs).filter_map(|((name, json), (_, value))| {
-                undeclared(item, json, value).map(|rest| (name.clone(), rest))
+                undeclared(item, json, value).map(|rest| (name.into(), rest))
             });
             object(rest.collect())
         }
-        (Kind::Array(item), JsonValue::Array(items), Value::Array(values)) => {
-            let rest = items.iter().zip(values).map(|(json, value)| {
-                undeclared(item, json, value).unwrap_or_else(|| JsonValue::Null.into())
-            });
-            let rest: Vec<Json> = rest.collect();
-            let has_any = rest.iter().any(|json| json.value != JsonValue::Null);
-            has_any.then(|| JsonValue::Array(rest).into())
+        (Kind::Array(item), View::Array(items), Value::Array(values)) => {
+            let rest = items.iter().zip(values);
+            let rest: Vec<_> = rest
+                .map(|(json, value)| undeclared(item, json, value).unwrap_or(View::Null))
+                .collect();
+            rest.iter().any(|json| !json.is_null()).then_some(View::Array(rest))
         }
         _ => None,
     }

@@ -145,9 +145,17 @@ struct ProtobufConverter {
     options: Options,
     written: Compiled<Arc<Written>>,
     /// Schemas of the registry by their ids.
-    known: HashMap<SchemaRequest, Arc<ProtobufSchema>>,
-    /// Messages by the address of their schema in `known`, and their place in it.
+    known: HashMap<SchemaRequest, Parsed>,
+    learned: usize,
+    /// Messages by the number of their schema, and their place in it.
     records: HashMap<(usize, Vec<usize>), Arc<Record>>,
+}
+
+#[derive(Clone)]
+struct Parsed {
+    /// Counts the schemas that were learned. An ID has several, one in each context.
+    number: usize,
+    schema: Arc<ProtobufSchema>,
 }
 
 fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingError> {
@@ -181,6 +189,7 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
         options,
         written: Compiled::default(),
         known: HashMap::new(),
+        learned: 0,
         records: HashMap::new(),
     }))
 }
@@ -214,11 +223,12 @@ impl Converter for ProtobufConverter {
         header: Option<&[u8]>,
     ) -> Result<Data, Error> {
         let Some(bytes) = bytes else { return Ok(Data::NULL) };
-        let (schema, frame) = self.registered.known(&self.known, topic, (bytes, header))?;
+        let (Parsed { number, schema }, frame) =
+            self.registered.known(&self.known, topic, (bytes, header))?;
         let (place, rest) = frame
             .protobuf_payload()
             .ok_or_else(|| Error::data("the record has no valid Protobuf message indexes"))?;
-        let key = (Arc::as_ptr(&schema).addr(), place);
+        let key = (number, place);
         let record = match self.records.get(&key) {
             Some(record) => Arc::clone(record),
             None => {
@@ -239,9 +249,9 @@ impl Converter for ProtobufConverter {
         }
         self.registered.check(&response)?;
         let schema = parse(&response.schema, &response.references)?;
-        // This may drop schemas, whose addresses can then be used again.
-        self.records.clear();
-        remember(&mut self.known, response.request, Arc::new(schema));
+        self.learned += 1;
+        let parsed = Parsed { number: self.learned, schema: Arc::new(schema) };
+        remember(&mut self.known, response.request, parsed);
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ use super::read_schema::{self, Count, Record};
 use super::write::{Field, Message, Of};
 use super::{Nulls, Options, parse, read, write, write_schema};
 use crate::payload::Purpose;
-use crate::{Error, Payload};
+use crate::{Error, Item, Payload, Projection};
 
 const OPTIONS: Options = Options {
     full_names: false,
@@ -61,6 +61,17 @@ impl Payload for ProtobufPayload {
 
     fn read(&self, bytes: &Bytes) -> Result<Value, Error> {
         read::record(&self.record, bytes)
+    }
+
+    fn project<'a>(
+        &self,
+        bytes: &'a [u8],
+        projection: &Projection,
+        items: &mut [Item<'a>],
+    ) -> Result<(), Error> {
+        let wanted = &projection.root;
+        wanted.pick(read::part(&self.record, &Bytes::copy_from_slice(bytes), wanted)?, items);
+        Ok(())
     }
 
     fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), Error> {

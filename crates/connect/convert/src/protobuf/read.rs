@@ -9,10 +9,19 @@ use connector::Value;
 use super::NULL_FIELDS;
 use super::read_schema::{Count, Field, Message, Of, Record};
 use super::scalar::Scalar;
+use crate::projection::Wanted;
 use crate::{Allowance, Error};
 
 pub(super) fn record(record: &Record, message: &Bytes) -> Result<Value, Error> {
     value(&record.of, message, &mut Allowance::default())
+}
+
+/// As [`record`], but the fields that are not wanted keep their empty values.
+pub(super) fn part(record: &Record, source: &Bytes, wanted: &Wanted) -> Result<Value, Error> {
+    let (Of::Message(of), Some(_)) = (&record.of, &wanted.fields) else {
+        return self::record(record, source);
+    };
+    message(of, source, Some(wanted), &mut Allowance::default()).map(Value::Struct)
 }
 
 fn no_message() -> Error {
@@ -22,7 +31,7 @@ fn no_message() -> Error {
 /// Reads a message of any kind.
 pub(super) fn value(of: &Of, bytes: &Bytes, memory: &mut Allowance) -> Result<Value, Error> {
     match of {
-        Of::Message(message) => Ok(Value::Struct(self::message(message, bytes, memory)?)),
+        Of::Message(message) => Ok(Value::Struct(self::message(message, bytes, None, memory)?)),
         Of::Special(special, scale) => special.read(bytes, Some(*scale)),
         Of::Exact(special) => special.read(bytes, None),
         Of::Json(schema, name) => {
@@ -42,7 +51,12 @@ pub(super) fn value(of: &Of, bytes: &Bytes, memory: &mut Allowance) -> Result<Va
     }
 }
 
-fn message(message: &Message, source: &Bytes, memory: &mut Allowance) -> Result<Vec<Value>, Error> {
+fn message(
+    message: &Message,
+    source: &Bytes,
+    wanted: Option<&Wanted>,
+    memory: &mut Allowance,
+) -> Result<Vec<Value>, Error> {
     memory.take(message.empty.len())?;
     let mut values = message.empty.clone();
     // A message that comes in parts is what all the parts say: it is read once they are together.
@@ -59,6 +73,9 @@ fn message(message: &Message, source: &Bytes, memory: &mut Allowance) -> Result<
             continue;
         };
         let field = &message.fields[at];
+        if wanted.is_some_and(|it| it.field(field.at).is_none()) {
+            continue;
+        }
         let slot = &mut values[field.at];
         match (field.count, raw, slot) {
             (Count::One, Raw::Bytes(bytes), _)

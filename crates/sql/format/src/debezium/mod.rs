@@ -34,7 +34,7 @@ pub fn registered_columns(schema: &RegistrySchema, is_value: bool) -> Result<Vec
 /// # Errors
 /// The schema is invalid, or not that of a change event.
 pub fn described_columns(schema: &str, is_value: bool) -> Result<Vec<Field>> {
-    registry::columns(row_schema(&JsonPayload::parse(schema)?.0, is_value)?.0, types::logical)
+    registry::columns(row_schema(&JsonPayload::parse(schema)?.schema, is_value)?.0, types::logical)
 }
 
 /// Returns whether an event without a schema has a member for each column of its table. `JsonConverter`

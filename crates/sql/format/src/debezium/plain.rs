@@ -1,7 +1,6 @@
 //! Change events as JSON without a schema, which only the columns' types can interpret.
 
 use base64::Engine as _;
-use serde_json::value::RawValue;
 use sql_types::{SqlType, Value};
 use topic_rows::debezium::{Changes, json_row, no_row};
 
@@ -58,17 +57,16 @@ fn require_columns(target: Target<'_>, object: &str) -> Result<()> {
 pub(crate) fn value(raw: &str, ty: &SqlType) -> Result<Value> {
     match (raw.bytes().next(), ty) {
         (Some(b'['), SqlType::Array(item)) => {
-            let items =
-                json::parse::<Vec<&RawValue>>(raw)?.into_iter().map(|raw| value(raw.get(), item));
+            let items = json::items(raw)?.into_iter().map(|raw| value(raw, item));
             items.collect::<Result<_>>().map(Value::Array)
         }
         (Some(b'{'), SqlType::Decimal { .. } | SqlType::Double) => {
             let [scale, unscaled] =
                 json::members(raw, ["scale", "value"])?.map(Option::unwrap_or_default);
-            decimal(&json::parse::<String>(unscaled)?, json::parse(scale)?, ty)
+            decimal(&json::string(unscaled)?, json::parse(scale)?, ty)
         }
         (Some(b'"'), SqlType::Decimal { scale, .. }) => {
-            let text: String = json::parse(raw)?;
+            let text = json::string(raw)?;
             if !text.len().is_multiple_of(4) || text.contains(['.', '-']) {
                 return from_decimal(&parse_decimal(&text).ok_or_else(invalid_decimal)?, ty);
             }
@@ -79,7 +77,7 @@ pub(crate) fn value(raw: &str, ty: &SqlType) -> Result<Value> {
             }
             decimal(&text, scale.cast_signed(), ty)
         }
-        (Some(b'"'), _) if ty.is_time() => types::time_of_text(&json::parse::<String>(raw)?, ty),
+        (Some(b'"'), _) if ty.is_time() => types::time_of_text(&json::string(raw)?, ty),
         (Some(b'"'), _) => json::value(raw, ty, Strictness::Lenient),
         (Some(b'-' | b'0'..=b'9'), SqlType::Time | SqlType::Timestamp) => {
             types::time_without_unit(json::parse(raw)?, ty)

@@ -40,6 +40,10 @@ impl EventReader {
         EventReader { schemas, decoders: Decoders::new(RegistrySchema::is_protobuf) }
     }
 
+    pub(crate) fn event<'a>(&self, bytes: &'a [u8], header: Option<&'a [u8]>) -> Result<Event<'a>> {
+        self.decoders.event(bytes, header)
+    }
+
     /// Returns false for a delete. A key that is one STRUCT column holds all of the key's fields.
     pub(crate) fn read(
         &self,
@@ -86,7 +90,7 @@ impl EventReader {
                     let mut payload = schema.payload(message)?;
                     if schema.schema_type == "JSON" {
                         // Its own codec would replace a NULL with the column's default.
-                        payload = Box::new(JsonPayload(Arc::clone(payload.schema())));
+                        payload = Box::new(JsonPayload::new(Arc::clone(payload.schema())));
                     }
                     Decoder::new(target, payload)
                 };

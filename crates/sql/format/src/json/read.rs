@@ -2,9 +2,8 @@
 
 use std::borrow::Cow;
 
-use serde_json::value::RawValue;
 use sql_types::{Field, Rounding, SqlType, Value, time};
-use topic_rows::json::{each_member, parse};
+use topic_rows::json::{self, each_member, string};
 
 use crate::number::{from_integer, from_text, mismatch, parse_decimal, unread};
 use crate::{Error, Layout, Result, Strictness};
@@ -22,11 +21,11 @@ pub(crate) fn read_row(
 ) -> Result<bool> {
     let bytes = schema::framing::Frame::read(bytes, None).map_or(bytes, |frame| frame.payload());
     let text =
-        std::str::from_utf8(bytes).map_err(|_| Error::invalid("the JSON is not valid UTF-8"))?;
+        schema::json::utf8(bytes).ok_or_else(|| Error::invalid("the JSON is not valid UTF-8"))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text).trim_ascii();
     match layout.unwrapped() {
         _ if text == "null" => return Ok(false),
-        Some(ty) => row[0] = value(parse::<&RawValue>(text)?.get(), ty, strictness)?,
+        Some(ty) => row[0] = value(json::raw(text)?, ty, strictness)?,
         None if !text.starts_with('{') => {
             return Err(Error::invalid("the record is not a JSON object"));
         }
@@ -40,7 +39,7 @@ pub(crate) fn read_row(
 /// # Errors
 /// The text is not JSON, or cannot be converted.
 pub fn read_json(text: &str, ty: &SqlType) -> Result<Value> {
-    value(parse::<&RawValue>(text)?.get(), ty, Strictness::Lenient)
+    value(json::raw(text)?, ty, Strictness::Lenient)
 }
 
 /// Converts `raw`, which is one valid JSON value without white space around it.
@@ -56,9 +55,7 @@ pub(crate) fn value(raw: &str, ty: &SqlType, strictness: Strictness) -> Result<V
         (first @ (b't' | b'f'), SqlType::Boolean) => Ok(Value::Boolean(first == b't')),
         (b't' | b'f', _) => Err(mismatch("boolean", ty)),
         (b'[', SqlType::Array(item)) => {
-            let items = parse::<Vec<&RawValue>>(raw)?
-                .into_iter()
-                .map(|raw| value(raw.get(), item, strictness));
+            let items = json::items(raw)?.into_iter().map(|raw| value(raw, item, strictness));
             items.collect::<Result<_>>().map(Value::Array)
         }
         (b'[' | b'{', SqlType::Map(key, item)) => map(raw, key, item, strictness),
@@ -70,14 +67,6 @@ pub(crate) fn value(raw: &str, ty: &SqlType, strictness: Strictness) -> Result<V
         }
         (b'{', _) => Err(mismatch("object", ty)),
         _ => from_number(raw, ty, strictness),
-    }
-}
-
-pub(crate) fn string(raw: &str) -> Result<Cow<'_, str>> {
-    if raw.contains('\\') {
-        parse::<String>(raw).map(Cow::Owned)
-    } else {
-        Ok(raw[1..raw.len() - 1].into())
     }
 }
 
@@ -128,9 +117,9 @@ fn map(raw: &str, key: &SqlType, item: &SqlType, strictness: Strictness) -> Resu
     let mut entries = Vec::new();
     if raw.starts_with('[') {
         let fields = [Field::new("key", key.clone()), Field::new("value", item.clone())];
-        for entry in parse::<Vec<&RawValue>>(raw)? {
+        for entry in json::items(raw)? {
             let mut pair = [Value::Null, Value::Null];
-            read_fields(entry.get(), &fields, 0..2, &mut pair, strictness)?;
+            read_fields(entry, &fields, 0..2, &mut pair, strictness)?;
             entries.push(pair.into());
         }
     } else {
@@ -204,7 +193,7 @@ fn as_json(raw: &str, depth: u32) -> Result<String> {
 
 fn items(raw: &str, depth: u32, write: fn(&str, u32) -> Result<String>) -> Result<Vec<String>> {
     let depth = deeper(depth)?;
-    parse::<Vec<&RawValue>>(raw)?.iter().map(|item| write(item.get(), depth)).collect()
+    json::items(raw)?.into_iter().map(|item| write(item, depth)).collect()
 }
 
 fn deeper(depth: u32) -> Result<u32> {

@@ -52,6 +52,21 @@ pub trait Schemas: Send + Sync {
         Ok(Arc::default())
     }
 
+    /// Whether [`Schemas::apply_rules`] may change or reject the keys or values that name the same schema
+    /// as this one. If not, a reader skips it for a batch of them.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    fn has_rules(
+        &self,
+        _topic: &str,
+        _part: Part,
+        _bytes: &[u8],
+        _header: Option<&[u8]>,
+    ) -> Result<bool> {
+        Ok(true)
+    }
+
     /// Applies the rules for readers to a key or value, and returns its replacement if they have
     /// changed it. `header` is the value of the record's [`Part::header`].
     ///

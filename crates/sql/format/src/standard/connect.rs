@@ -7,6 +7,7 @@ use sql_scalar::{Field, Type};
 use sql_types::Value;
 
 use super::json_read::{self, Target};
+use super::member_order::MemberOrder;
 use super::schema_read::Members;
 use super::{Convention, avro_schema, json_write, schema_write};
 use crate::{Error, RegistrySchema, Result};
@@ -80,12 +81,22 @@ impl ConnectRows {
                 let json =
                     str::from_utf8(bytes).map_err(|_| Error::invalid("the value is not JSON"))?;
                 let others = super::OtherMembers::default();
-                json_read::object(json.trim_ascii(), target, Convention::Own, others, &mut row)?;
+                let order = &MemberOrder::default();
+                json_read::object(
+                    json.trim_ascii(),
+                    target,
+                    order,
+                    Convention::Own,
+                    others,
+                    &mut row,
+                )?;
             }
             (connector::Value::Struct(values), Some(schema)) => {
-                self.members.take_if(|it| !Arc::ptr_eq(&it.0, schema));
+                self.members.take_if(|(known, _)| {
+                    !Arc::ptr_eq(known, schema) && !known.is_identical(schema)
+                });
                 let make = || (Arc::clone(schema), Members::new(schema, target, false));
-                self.members.get_or_insert_with(make).1.read(values, &mut row)?;
+                self.members.get_or_insert_with(make).1.read(&values[..], &mut row)?;
             }
             _ => return Err(Error::invalid("use ByteArrayConverter for JSON, or AvroConverter")),
         }

@@ -1,13 +1,14 @@
 //! Reads JSON by the types of the columns. What no column wants is only skipped.
 
 use base64::Engine as _;
-use serde_json::value::RawValue;
+use schema::json::Reader;
 use sql_scalar::{Field, Type};
-use sql_types::{Decimal, Value};
+use sql_types::{Decimal, SmolStr, Value};
 
+use super::member_order::MemberOrder;
 use super::text::{self, Unit, invalid};
 use super::{Convention, EpochUnit, OtherMembers, find_name, ksql_type};
-use crate::json::{each_member, members, parse, string};
+use crate::json::{items, members, parse, string};
 use crate::number::{BASE64, parse_decimal, unread, unscaled_decimal};
 use crate::{Error, Result, debezium};
 
@@ -43,35 +44,73 @@ impl<'a> Target<'a> {
 pub(super) fn object(
     json: &str,
     target: Target<'_>,
+    order: &MemberOrder,
     convention: Convention,
     others: OtherMembers,
     row: &mut [Value],
 ) -> Result<usize> {
+    let syntax = |error| topic_rows::json::invalid(error, json);
     let mut rest = others.collector(target);
-    // Members usually come in the order of the fields.
-    let (mut next, mut wanted) = (0, 0);
-    each_member(json, &mut |name, raw| {
-        let is_next = target.fields.get(next).is_some_and(|field| field.name == name);
-        let found = is_next.then_some(next).or_else(|| target.find(name));
-        let Some(at) = found.filter(|at| Some(*at) != others.field) else {
-            return if target.is_key { Err(unread(name)) } else { rest.add(name, raw) };
-        };
-        next = at + 1;
-        let field = &target.fields[at];
-        if let Some(slot) =
-            target.slot(at).filter(|slot| row[*slot].is_null() || field.name == name)
-        {
-            let read = match (&field.ty, convention) {
-                (Type::Jsonb, Convention::Own) => text::parse(raw, &field.ty),
-                _ => value(raw, &field.ty, convention, target.unit),
+    let mut reader = Reader::new(json);
+    reader.begin_object().map_err(syntax)?;
+    // One more than the position of the last member's field.
+    let mut after = 0;
+    let mut wanted = 0;
+    loop {
+        let predicted = order.predict(after).filter(|at| reader.take_key(&target.fields[*at].name));
+        let (at, is_exact) = if let Some(at) = predicted {
+            (at, true)
+        } else {
+            let Some(name) = reader.next_key().map_err(syntax)? else { break };
+            let name: &str = &name;
+            let is_next = target.fields.get(after).is_some_and(|field| field.name == name);
+            let found = is_next.then_some(after).or_else(|| target.find(name));
+            let Some(at) = found.filter(|at| Some(*at) != others.field) else {
+                let raw = reader.raw().map_err(syntax)?;
+                if target.is_key {
+                    return Err(unread(name));
+                }
+                rest.add(name, raw)?;
+                continue;
             };
-            row[slot] = read.map_err(|error| error.inside(&field.name))?;
-            wanted += 1;
-        }
-        Ok(())
-    })?;
+            let is_exact = target.fields[at].name == name;
+            if is_exact {
+                order.learn(after, at, name);
+            }
+            (at, is_exact)
+        };
+        after = at + 1;
+        let Some(slot) = target.slot(at).filter(|slot| is_exact || row[*slot].is_null()) else {
+            reader.skip().map_err(syntax)?;
+            continue;
+        };
+        let field = &target.fields[at];
+        row[slot] = match usual(&mut reader, &field.ty) {
+            Some(value) => value,
+            None => {
+                let raw = reader.raw().map_err(syntax)?;
+                let read = match (&field.ty, convention) {
+                    (Type::Jsonb, Convention::Own) => text::parse(raw, &field.ty),
+                    _ => value(raw, &field.ty, convention, target.unit),
+                };
+                read.map_err(|error| error.inside(&field.name))?
+            }
+        };
+        wanted += 1;
+    }
+    reader.finish().map_err(syntax)?;
     rest.finish(row)?;
     Ok(wanted)
+}
+
+/// Takes a value that needs no conversion in one pass, and nothing otherwise.
+#[inline]
+fn usual(reader: &mut Reader<'_>, ty: &Type) -> Option<Value> {
+    match ty {
+        Type::Text => reader.plain_text().map(|text| Value::String(SmolStr::new(text))),
+        Type::Int8 => reader.integer().map(Value::Bigint),
+        _ => None,
+    }
 }
 
 /// Converts `raw`, which is one valid JSON value without white space around it.
@@ -97,23 +136,22 @@ pub(super) fn value(
         }
         (b'"', _) => text::parse(&string(raw)?, ty),
         (first @ (b't' | b'f'), Type::Bool) => Ok(Value::Boolean(first == b't')),
-        (b'[', Type::Array(item)) => {
-            let items = parse::<Vec<&RawValue>>(raw)?.into_iter();
-            items
-                .map(|raw| value(raw.get(), item, convention, unit))
-                .collect::<Result<_>>()
-                .map(Value::Array)
-        }
+        (b'[', Type::Array(item)) => items(raw)?
+            .into_iter()
+            .map(|raw| value(raw, item, convention, unit))
+            .collect::<Result<_>>()
+            .map(Value::Array),
         (b'{', Type::Record(fields)) => {
             let mut values = vec![Value::Null; fields.len()];
             let target = Target { unit, ..Target::all(fields) };
-            object(raw, target, convention, OtherMembers::default(), &mut values)?;
+            let order = &MemberOrder::default();
+            object(raw, target, order, convention, OtherMembers::default(), &mut values)?;
             Ok(Value::Struct(values.into()))
         }
         (b'{', Type::Numeric(_)) if is_debezium => {
             let [scale, unscaled] =
                 members(raw, ["scale", "value"])?.map(Option::unwrap_or_default);
-            let bytes = BASE64.decode(parse::<String>(unscaled)?).map_err(|_| invalid(ty))?;
+            let bytes = BASE64.decode(&*string(unscaled)?).map_err(|_| invalid(ty))?;
             text::from_decimal(
                 unscaled_decimal(&bytes, parse(scale)?).ok_or_else(|| invalid(ty))?,
                 ty,

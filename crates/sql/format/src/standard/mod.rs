@@ -15,6 +15,7 @@ mod key;
 mod ksql;
 mod lineage;
 mod logical;
+mod member_order;
 mod other_members;
 mod reader;
 mod schema_read;
@@ -36,7 +37,7 @@ pub use self::key::canonical;
 pub use self::ksql::{from_standard, ksql_type, sql_error, standard_type, to_ksql, to_standard};
 pub use self::lineage::{SourceColumn, is_not_loaded, is_schema_change};
 pub use self::other_members::{OtherMembers, REST};
-pub use self::reader::{Image, Reading, RowReader};
+pub use self::reader::{Image, Reading, Recent, RowReader};
 pub use self::writer::RowWriter;
 use crate::FormatKind;
 

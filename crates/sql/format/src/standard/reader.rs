@@ -3,20 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use connector::Value as Data;
-use convert::{JsonPayload, Payload};
+use convert::{Item, JsonPayload, Payload, Projection};
 use schema::framing::{Frame, prefix};
-use serde_json::value::RawValue;
+use smallvec::SmallVec;
 use sql_scalar::{Field, Type};
 use sql_types::Value;
-use topic_rows::debezium::{Changes, Envelope, json_row, no_envelope};
-use topic_rows::decoders::Decoders;
+use topic_rows::debezium::{
+    Changes, Envelope, has_projected_image, has_projected_row, json_row, no_envelope,
+};
+use topic_rows::decoders::{self, Decoders};
 use topic_rows::detect::is_unframed;
 
 use super::json_read::{self, Target};
 use super::lineage::{self, SourceColumn};
-use super::schema_read::{Conversion, Members};
+use super::member_order::MemberOrder;
+use super::schema_read::{Conversion, Members, Source as _};
 use super::{Codec, Convention, EpochUnit, Form, OtherMembers, text};
 use crate::debezium::{self, Event};
 use crate::{Error, RegistrySchema, Result, Schemas, json};
@@ -34,6 +35,7 @@ pub struct RowReader {
     /// As `fields`.
     columns: Vec<SourceColumn>,
     others: OtherMembers,
+    order: MemberOrder,
     schemas: Arc<dyn Schemas>,
     /// An application's JSON Schema has no decoder: it says nothing that reading needs.
     decoders: Decoders<RegistrySchema, Option<Decoder>>,
@@ -62,9 +64,19 @@ pub struct Reading {
     pub timestamp: i64,
 }
 
+/// What [`RowReader::read_next`] remembers of the last record.
+#[derive(Default)]
+pub struct Recent(decoders::Recent<Option<Decoder>>);
+
+/// So many wanted fields need no allocation.
+const ITEMS_INLINE: usize = 24;
+
 struct Decoder {
     payload: Box<dyn Payload>,
     content: Content,
+    projection: Projection,
+    /// The same for [`Image::Before`], if the schema has that row. Its items have the same positions.
+    before: Option<Projection>,
 }
 
 enum Content {
@@ -87,6 +99,7 @@ impl RowReader {
             unit: None,
             unframed: None,
             columns: vec![SourceColumn::default(); fields.len()],
+            order: MemberOrder::new(&fields, None),
             fields,
             slots,
             required: Vec::new(),
@@ -114,7 +127,7 @@ impl RowReader {
 
     /// Sets what becomes of the members of JSON that have no column.
     pub fn with_other_members(self, others: OtherMembers) -> Self {
-        RowReader { others, ..self }
+        RowReader { others, order: MemberOrder::new(&self.fields, others.field), ..self }
     }
 
     /// Sets what the numbers of JSON mean as timestamps.
@@ -150,14 +163,29 @@ impl RowReader {
         schema_header: Option<&[u8]>,
         row: &mut [Value],
     ) -> Result<bool> {
+        self.read_next(&mut Recent::default(), how, bytes, schema_header, row)
+    }
+
+    /// As [`Self::read_as`], for one of many records. `recent` must be used with no other reader.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn read_next(
+        &self,
+        recent: &mut Recent,
+        how: Reading,
+        bytes: &[u8],
+        schema_header: Option<&[u8]>,
+        row: &mut [Value],
+    ) -> Result<bool> {
         let Codec { form, convention, .. } = self.codec;
-        let has_row = match (form, self.frame(bytes, schema_header)?, convention) {
+        let has_row = match (form, self.frame(recent, bytes, schema_header)?, convention) {
             (Form::Text, ..) => self.set_only(row, &|ty| text::parse(utf8(bytes)?, ty)),
             (Form::Binary, ..) => self.set_only(row, &|ty| binary(bytes, ty)),
-            (_, Some(frame), _) => self.framed(how, &frame, row),
+            (_, Some(frame), _) => self.framed(recent, how, &frame, row),
             (.., Convention::Plain | Convention::Own) => self.json(how, utf8(bytes)?, row),
-            _ => match Event::parse(bytes, None)? {
-                Event::Registered(frame) => self.framed(how, &frame, row),
+            _ => match self.decoders.event(bytes, None)? {
+                Event::Registered(frame) => self.framed(recent, how, &frame, row),
                 Event::Plain(json) => self.json(how, json, row),
                 Event::Described { schema, payload } => {
                     let decoder =
@@ -181,13 +209,16 @@ impl RowReader {
         Ok(has_row)
     }
 
-    fn frame<'a>(&'a self, bytes: &'a [u8], header: Option<&'a [u8]>) -> Result<Option<Frame<'a>>> {
+    fn frame<'a>(
+        &'a self,
+        recent: &mut Recent,
+        bytes: &'a [u8],
+        header: Option<&'a [u8]>,
+    ) -> Result<Option<Frame<'a>>> {
         if let Some(frame) = self.unframed.as_ref().and_then(|it| Frame::read(bytes, Some(&it[..])))
         {
-            let fetch = |id| self.schemas.by_id(id);
-            let (decoder, _) =
-                self.decoders.registered(&frame, fetch, |it, message| self.compile(it, message))?;
-            if (*decoder).as_ref().is_some_and(|it| is_unframed(&*it.payload, bytes, header)) {
+            let (decoder, _) = self.registered(recent, &frame)?;
+            if decoder.as_ref().is_some_and(|it| is_unframed(&*it.payload, bytes, header)) {
                 return Ok(Some(frame));
             }
         }
@@ -216,7 +247,7 @@ impl RowReader {
         let Codec { form, convention, .. } = self.codec;
         let mut text = text.strip_prefix('\u{feff}').unwrap_or(text).trim_ascii();
         if form == Form::Bare {
-            let raw = json::parse::<&RawValue>(text)?.get();
+            let raw = json::raw(text)?;
             return self.set_only(row, &|ty| json_read::value(raw, ty, convention, self.unit));
         }
         if text == "null" {
@@ -234,7 +265,8 @@ impl RowReader {
         if !text.starts_with('{') {
             return Err(Error::invalid("the record has no schema ID, and is not a JSON object"));
         }
-        let found = json_read::object(text, self.target(), convention, self.others, row)?;
+        let found =
+            json_read::object(text, self.target(), &self.order, convention, self.others, row)?;
         if self.required.iter().any(|it| how.timestamp > it.1)
             && how.image != Image::Before
             && found < self.slots.iter().flatten().flatten().count()
@@ -274,11 +306,25 @@ impl RowReader {
         }
     }
 
-    fn framed(&self, how: Reading, frame: &Frame<'_>, row: &mut [Value]) -> Result<bool> {
+    fn framed(
+        &self,
+        recent: &mut Recent,
+        how: Reading,
+        frame: &Frame<'_>,
+        row: &mut [Value],
+    ) -> Result<bool> {
+        let (decoder, payload) = self.registered(recent, frame)?;
+        self.decode(how, decoder, payload, row)
+    }
+
+    fn registered<'r, 'a>(
+        &self,
+        recent: &'r mut Recent,
+        frame: &Frame<'a>,
+    ) -> Result<(&'r Option<Decoder>, &'a [u8])> {
         let fetch = |id| self.schemas.by_id(id);
-        let (decoder, payload) =
-            self.decoders.registered(frame, fetch, |it, message| self.compile(it, message))?;
-        self.decode(how, &decoder, payload, row)
+        let compile = |schema: &RegistrySchema, message: &[usize]| self.compile(schema, message);
+        self.decoders.registered_after(&mut recent.0, frame, fetch, compile)
     }
 
     fn compile(&self, schema: &RegistrySchema, message: &[usize]) -> Result<Option<Decoder>> {
@@ -286,7 +332,7 @@ impl RowReader {
             "JSON" if !schema.schema.contains("\"connect.") => return Ok(None),
             // Its own codec would replace a NULL with the column's default.
             "JSON" if self.codec.form.is_envelope() => {
-                Box::new(JsonPayload(Arc::clone(schema.payload(&[])?.schema())))
+                Box::new(JsonPayload::new(Arc::clone(schema.payload(&[])?.schema())))
             }
             _ => schema.payload(message)?,
         };
@@ -294,24 +340,32 @@ impl RowReader {
     }
 
     fn decoder(&self, payload: Box<dyn Payload>) -> Result<Decoder> {
-        let (schema, is_debezium) =
-            (payload.schema(), self.codec.convention == Convention::Debezium);
-        let content = match (self.codec.form, &self.fields[..]) {
-            (Form::Bare, [only]) => Content::Bare(Conversion::new(schema, &only.ty, is_debezium)),
-            (form, _) => {
-                let envelope =
-                    form.is_envelope().then(|| Envelope::detect(schema).ok_or_else(no_envelope));
-                let envelope = envelope.transpose()?;
-                let row = envelope.map_or(schema, |envelope| envelope.row_schema(schema));
-                let members = if envelope.is_some() && is_debezium {
-                    Members::of_event(row, self.target(), &self.columns, form == Form::Envelope)
-                } else {
-                    Members::new(row, self.target(), is_debezium)
-                };
-                Content::Record(members, envelope)
-            }
+        let schema = payload.schema();
+        let form = self.codec.form;
+        let is_debezium = self.codec.convention == Convention::Debezium;
+        if let (Form::Bare, [only]) = (form, &self.fields[..]) {
+            let content = Content::Bare(Conversion::new(schema, &only.ty, is_debezium));
+            return Ok(Decoder { payload, content, projection: Projection::whole(), before: None });
+        }
+        let envelope = form.is_envelope().then(|| Envelope::detect(schema).ok_or_else(no_envelope));
+        let envelope = envelope.transpose()?;
+        let row = envelope.map_or(schema, |envelope| envelope.row_schema(schema));
+        let mut members = if envelope.is_some() && is_debezium {
+            Members::of_event(row, self.target(), &self.columns, form == Form::Envelope)
+        } else {
+            Members::new(row, self.target(), is_debezium)
         };
-        Ok(Decoder { payload, content })
+        let mut project = |mut projection: Projection, row: &[usize]| {
+            members.project(&mut projection, row);
+            projection
+        };
+        let before = envelope.zip(schema.field("before"));
+        let before = before.map(|(envelope, (at, _))| project(envelope.projection(at), &[at]));
+        let projection = match envelope {
+            Some(envelope) => project(envelope.projection(envelope.after()), &[envelope.after()]),
+            None => project(Projection::of_struct(), &[]),
+        };
+        Ok(Decoder { payload, content: Content::Record(members, envelope), projection, before })
     }
 
     fn decode(
@@ -322,28 +376,37 @@ impl RowReader {
         row: &mut [Value],
     ) -> Result<bool> {
         let Some(decoder) = decoder else { return self.json(how, utf8(bytes)?, row) };
-        let data = decoder.payload.read(&Bytes::copy_from_slice(bytes))?;
-        match &decoder.content {
-            Content::Bare(conversion) => self.set_only(row, &|_| conversion.apply(&data)),
-            Content::Record(members, envelope) => {
-                let values = match how.image {
-                    Image::Before => before(decoder.payload.schema(), &data),
-                    _ => topic_rows::debezium::row(&data, *envelope, self.changes(how))?,
-                };
-                let Some(values) = values else { return Ok(false) };
-                self.check_columns(how, members)?;
-                let read = match how.image {
-                    Image::Whole => members.read(values, row),
-                    _ => members.read_partial(values, row),
-                };
-                read.map(|()| true).map_err(|error| {
-                    let schema = decoder.payload.schema();
-                    let schema = envelope.map_or(schema, |it| it.row_schema(schema));
-                    let misfits = members.misfits(schema, self.target(), values);
-                    self.new_type(how, &misfits).unwrap_or(error)
-                })
+        let before = decoder.before.as_ref().filter(|_| how.image == Image::Before);
+        let projection = before.unwrap_or(&decoder.projection);
+        let mut items: SmallVec<Item<'_>, ITEMS_INLINE> = SmallVec::new();
+        items.resize_with(projection.item_count(), Item::default);
+        let items = items.as_mut_slice();
+        decoder.payload.project(bytes, projection, items)?;
+        let items = &*items;
+        let (members, envelope) = match &decoder.content {
+            Content::Bare(conversion) => {
+                return self.set_only(row, &|_| items[0].convert(conversion));
             }
+            Content::Record(members, envelope) => (members, envelope),
+        };
+        let has_row = match how.image {
+            Image::Before => before.is_some() && has_projected_image(items),
+            _ => has_projected_row(items, envelope.is_some(), self.changes(how))?,
+        };
+        if !has_row {
+            return Ok(false);
         }
+        self.check_columns(how, members)?;
+        let read = match how.image {
+            Image::Whole => members.read(items, row),
+            _ => members.read_partial(items, row),
+        };
+        read.map(|()| true).map_err(|error| {
+            let schema = decoder.payload.schema();
+            let schema = envelope.map_or(schema, |it| it.row_schema(schema));
+            let misfits = members.misfits(schema, self.target(), items);
+            self.new_type(how, &misfits).unwrap_or(error)
+        })
     }
 
     /// Fails if the database has lost a wanted column, or its values.
@@ -368,14 +431,8 @@ impl RowReader {
     }
 }
 
-fn before<'a>(schema: &connector::Schema, event: &'a Data) -> Option<&'a [Data]> {
-    let Data::Struct(parts) = event else { return None };
-    let Data::Struct(values) = parts.get(schema.field("before")?.0)? else { return None };
-    Some(values)
-}
-
 fn utf8(bytes: &[u8]) -> Result<&str> {
-    str::from_utf8(bytes).map_err(|_| Error::invalid("the bytes are not valid UTF-8"))
+    schema::json::utf8(bytes).ok_or_else(|| Error::invalid("the bytes are not valid UTF-8"))
 }
 
 /// Kafka's serializers write numbers, strings and bytes as PostgreSQL's binary format does.

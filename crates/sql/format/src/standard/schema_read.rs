@@ -5,7 +5,8 @@ use std::sync::Arc;
 use connector::debezium::UNAVAILABLE;
 use connector::definition::Definition;
 use connector::{Kind, Schema, Value as Data};
-use sql_scalar::Type;
+use convert::{Item, Projection};
+use sql_scalar::{Field, Type};
 use sql_types::{Decimal, SmolStr, Value};
 
 use super::infer::inferred_type;
@@ -16,8 +17,8 @@ use super::{Convention, find_name, json_write, logical};
 use crate::Result;
 use crate::debezium::unavailable;
 use crate::json::put;
+use crate::number::unread;
 use crate::registry::infer::scale;
-use crate::registry::require_null;
 
 /// A mismatch fails only the values that meet it.
 pub(super) enum Conversion {
@@ -38,12 +39,91 @@ pub(super) struct Leaf {
     is_debezium: bool,
 }
 
+/// The value of a field: in a struct that was read whole, or an item of a projection.
+pub(super) trait Source {
+    fn convert(&self, conversion: &Conversion) -> Result<Value>;
+    fn is_null(&self) -> bool;
+    fn is_unavailable(&self) -> bool;
+}
+
+impl Source for Data {
+    fn convert(&self, conversion: &Conversion) -> Result<Value> {
+        conversion.apply(self)
+    }
+
+    fn is_null(&self) -> bool {
+        matches!(self, Data::Null)
+    }
+
+    fn is_unavailable(&self) -> bool {
+        topic_rows::debezium::is_unavailable(self)
+    }
+}
+
+impl Source for Item<'_> {
+    #[inline]
+    fn convert(&self, conversion: &Conversion) -> Result<Value> {
+        match (self, conversion) {
+            (Item::Value(data), _) => conversion.apply(data),
+            (Item::Text(text), Conversion::Scalar(leaf)) => leaf.text(text),
+            (Item::Bytes(bytes), Conversion::Scalar(leaf)) => leaf.bytes(bytes),
+            _ => conversion.apply(&self.to_value()),
+        }
+    }
+
+    fn is_null(&self) -> bool {
+        matches!(self, Item::Value(Data::Null))
+    }
+
+    fn is_unavailable(&self) -> bool {
+        topic_rows::debezium::is_unavailable_item(self)
+    }
+}
+
+/// Where a field's value is.
+#[derive(Clone, Copy)]
+struct Position {
+    in_schema: usize,
+    /// The same, unless the values are the items of a projection.
+    in_values: usize,
+}
+
+impl From<usize> for Position {
+    fn from(at: usize) -> Self {
+        Position { in_schema: at, in_values: at }
+    }
+}
+
+/// A field that a wanted column has.
+struct Member {
+    name: SmolStr,
+    position: Position,
+    /// The position in the row.
+    slot: usize,
+    conversion: Conversion,
+}
+
+impl Member {
+    fn new(column: &Field, index: usize, slot: usize, conversion: Conversion) -> Self {
+        Member { name: column.name.clone(), position: index.into(), slot, conversion }
+    }
+
+    #[inline]
+    fn read(&self, values: &[impl Source]) -> Result<Value> {
+        let Some(value) = values.get(self.position.in_values) else { return Ok(Value::Null) };
+        value.convert(&self.conversion).map_err(|error| error.inside(&self.name))
+    }
+
+    fn is_unavailable(&self, values: &[impl Source]) -> bool {
+        values.get(self.position.in_values).is_some_and(Source::is_unavailable)
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Members {
-    /// A name, its positions in the data and in the row, and its conversion.
-    read: Vec<(SmolStr, usize, usize, Conversion)>,
+    read: Vec<Member>,
     /// The fields of a key that have no column.
-    unread: Vec<(usize, String)>,
+    unread: Vec<(Position, String)>,
     /// The wanted fields that the schema lacks.
     pub(super) missing: Vec<usize>,
     /// The positions in the row of the columns that are newer than the schema, with their values.
@@ -56,7 +136,8 @@ pub(super) struct Members {
 
 impl Members {
     pub(super) fn new(schema: &Schema, target: Target<'_>, is_debezium: bool) -> Self {
-        let (mut read, mut unread) = (Vec::new(), Vec::new());
+        let mut read = Vec::new();
+        let mut unread = Vec::new();
         let names = schema.fields().iter().map(|field| &*field.name);
         for (index, source) in schema.fields().iter().enumerate() {
             let is_best =
@@ -68,14 +149,14 @@ impl Members {
             {
                 Some((field, Some(slot))) => {
                     let conversion = Conversion::new(&source.schema, &field.ty, is_debezium);
-                    read.push((field.name.clone(), index, slot, conversion));
+                    read.push(Member::new(field, index, slot, conversion));
                 }
-                None if target.is_key => unread.push((index, source.name.to_string())),
+                None if target.is_key => unread.push((index.into(), source.name.to_string())),
                 _ => {}
             }
         }
         let is_missing = |at: &usize| {
-            target.slot(*at).is_some_and(|slot| read.iter().all(|member| member.2 != slot))
+            target.slot(*at).is_some_and(|slot| read.iter().all(|member| member.slot != slot))
         };
         let missing = (0..target.fields.len()).filter(is_missing).collect();
         Members { read, unread, missing, ..Members::default() }
@@ -105,7 +186,7 @@ impl Members {
                 Location::Field(index) | Location::Namesake(index) => {
                     let conversion =
                         Conversion::new(&schema.fields()[index].schema, &field.ty, true);
-                    members.read.push((field.name.clone(), index, slot, conversion));
+                    members.read.push(Member::new(field, index, slot, conversion));
                 }
                 Location::Before(value) => members.fills.push((slot, value)),
                 Location::Missing => {}
@@ -118,19 +199,27 @@ impl Members {
         members
     }
 
+    /// Adds the fields that are read to a projection, whose items are then the values to pass. `row` is
+    /// the path of the struct that has them.
+    pub(super) fn project(&mut self, projection: &mut Projection, row: &[usize]) {
+        let read = self.read.iter_mut().map(|it| &mut it.position);
+        for position in read.chain(self.unread.iter_mut().map(|(position, _)| position)) {
+            position.in_values = projection.take(&[row, &[position.in_schema]].concat());
+        }
+    }
+
     /// Returns each wanted field whose value cannot be converted, with the type of that value.
     pub(super) fn misfits(
         &self,
         schema: &Schema,
         target: Target<'_>,
-        values: &[Data],
+        values: &[impl Source],
     ) -> Vec<(usize, Type)> {
         let mut misfits = Vec::new();
-        for (name, index, _, conversion) in &self.read {
-            let data = values.get(*index).unwrap_or(&Data::Null);
-            if !topic_rows::debezium::is_unavailable(data) && conversion.apply(data).is_err() {
-                let found = inferred_type(&schema.fields()[*index].schema).ok();
-                misfits.extend(target.find(name).zip(found));
+        for member in &self.read {
+            if !member.is_unavailable(values) && member.read(values).is_err() {
+                let found = inferred_type(&schema.fields()[member.position.in_schema].schema).ok();
+                misfits.extend(target.find(&member.name).zip(found));
             }
         }
         misfits
@@ -144,23 +233,23 @@ impl Members {
     }
 
     /// As [`Self::read`], with [`Value::unchanged`] for the placeholder of a TOASTed value.
-    pub(super) fn read_partial(&self, values: &[Data], row: &mut [Value]) -> Result<()> {
-        for (name, index, slot, conversion) in &self.read {
-            row[*slot] = match values.get(*index).unwrap_or(&Data::Null) {
-                data if topic_rows::debezium::is_unavailable(data) => Value::unchanged(),
-                data => conversion.apply(data).map_err(|error| error.inside(name))?,
-            };
+    pub(super) fn read_partial(&self, values: &[impl Source], row: &mut [Value]) -> Result<()> {
+        for member in &self.read {
+            let is_unchanged = member.is_unavailable(values);
+            row[member.slot] =
+                if is_unchanged { Value::unchanged() } else { member.read(values)? };
         }
         self.fill(row)
     }
 
-    pub(super) fn read(&self, values: &[Data], row: &mut [Value]) -> Result<()> {
-        for (name, index, slot, conversion) in &self.read {
-            let data = values.get(*index).unwrap_or(&Data::Null);
-            row[*slot] = conversion.apply(data).map_err(|error| error.inside(name))?;
+    pub(super) fn read(&self, values: &[impl Source], row: &mut [Value]) -> Result<()> {
+        for member in &self.read {
+            row[member.slot] = member.read(values)?;
         }
         self.fill(row)?;
-        require_null(&self.unread, values)
+        let has_value = |at: usize| values.get(at).is_some_and(|value| !value.is_null());
+        let found = self.unread.iter().find(|(position, _)| has_value(position.in_values));
+        found.map_or(Ok(()), |(_, name)| Err(unread(name)))
     }
 }
 
@@ -191,7 +280,7 @@ impl Conversion {
             }
             (Conversion::Record(members, count), Data::Struct(values)) => {
                 let mut row = vec![Value::Null; *count];
-                members.read(values, &mut row)?;
+                members.read(&values[..], &mut row)?;
                 Ok(Value::Struct(row.into()))
             }
             (Conversion::Json(schema, ty @ (Type::Json | Type::Jsonb | Type::Text)), _) => {
@@ -210,23 +299,41 @@ impl Leaf {
         Leaf { from, to, unit: Unit::of(schema), scale: scale(schema), is_debezium }
     }
 
+    fn text(&self, text: &str) -> Result<Value> {
+        if self.is_debezium && text == UNAVAILABLE {
+            return Err(unavailable());
+        }
+        text::parse(text, &self.to)
+    }
+
+    fn bytes(&self, bytes: &[u8]) -> Result<Value> {
+        if self.from != Type::Bytea {
+            return self.decimal(bytes, self.scale);
+        }
+        self.cast(Value::Bytes(bytes.into()))
+    }
+
+    fn decimal(&self, bytes: &[u8], scale: i32) -> Result<Value> {
+        let number = Decimal::from_bytes(bytes, scale).ok_or_else(|| invalid(&self.to))?;
+        text::from_decimal(number, &self.to)
+    }
+
+    /// Converts a value of the schema's type to the column's.
+    fn cast(&self, value: Value) -> Result<Value> {
+        let Leaf { from, to, .. } = self;
+        if from == to { Ok(value) } else { text::parse(&text::show(&value, from), to) }
+    }
+
     fn apply(&self, data: &Data) -> Result<Value> {
         let Leaf { from, to, .. } = self;
-        let decimal = |bytes: &[u8], scale| {
-            text::from_decimal(Decimal::from_bytes(bytes, scale).ok_or_else(|| invalid(to))?, to)
-        };
         let value = match data {
-            Data::String(text) if self.is_debezium && **text == *UNAVAILABLE => {
-                return Err(unavailable());
-            }
-            Data::String(text) if *to == Type::Text => return Ok(Value::string(Arc::clone(text))),
-            Data::String(text) => return text::parse(text, to),
-            Data::Bytes(bytes) if *from != Type::Bytea => return decimal(bytes, self.scale),
+            Data::Int64(number) if matches!(to, Type::Int8) => return Ok(Value::Bigint(*number)),
+            Data::String(text) => return self.text(text),
+            Data::Bytes(bytes) => return self.bytes(bytes),
             Data::Struct(parts) => match &parts[..] {
-                [Data::Int32(scale), Data::Bytes(bytes)] => return decimal(bytes, *scale),
+                [Data::Int32(scale), Data::Bytes(bytes)] => return self.decimal(bytes, *scale),
                 _ => return Err(invalid(to)),
             },
-            Data::Bytes(bytes) => Value::Bytes(bytes[..].into()),
             Data::Boolean(value) => Value::Boolean(*value),
             Data::Float32(number) => Value::Double(f64::from(*number)),
             Data::Float64(number) => Value::Double(*number),
@@ -238,7 +345,7 @@ impl Leaf {
                 text::from_integer(number, self.unit, from)?
             }
         };
-        if from == to { Ok(value) } else { text::parse(&text::show(&value, from), to) }
+        self.cast(value)
     }
 }
 

@@ -42,9 +42,9 @@ pub(super) fn data(value: &Value, ty: &Type, schema: &Arc<Schema>) -> Result<Dat
             Some(Data::text(iso_interval(parts)))
         }
         (.., Kind::String) => Some(Data::text(text::show(value, ty))),
-        (Value::String(json), Type::Json | Type::Jsonb, _) => {
-            Some(JsonPayload(Arc::clone(schema)).read(&Bytes::copy_from_slice(json.as_bytes()))?)
-        }
+        (Value::String(json), Type::Json | Type::Jsonb, _) => Some(
+            JsonPayload::new(Arc::clone(schema)).read(&Bytes::copy_from_slice(json.as_bytes()))?,
+        ),
         _ => scalar(value, ty, schema),
     };
     converted.ok_or_else(unfit)

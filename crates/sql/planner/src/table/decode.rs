@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use schema::framing::Part;
+use schema::framing::{Frame, Part, SchemaId};
 use smallvec::SmallVec;
 use sql_dataflow::Unreadable;
 use sql_format::debezium::{DEFINITION, DELETES_FOLLOW};
-use sql_format::standard::{Form, Image, Reading, RowReader};
+use sql_format::standard::{Form, Image, Reading, Recent, RowReader};
 use sql_format::{Error as ReadError, FormatKind, Schemas};
 use sql_types::{SqlType, Value};
 
@@ -34,6 +34,49 @@ pub struct Decoded {
     pub row: Option<Vec<Value>>,
 }
 
+/// What a record does to its relation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    Nothing,
+    Row,
+    /// Deletes the row of its key.
+    Delete,
+}
+
+/// Decodes the records of one batch, which mostly have the same schema.
+pub struct BatchDecoder<'a> {
+    decoder: &'a Decoder,
+    keys: Last,
+    values: Last,
+}
+
+/// What the last key or value has shown.
+#[derive(Default)]
+struct Last {
+    recent: Recent,
+    /// Its schema, which needs neither rules for readers nor the check for dropped fields.
+    cleared: Option<SchemaId>,
+    /// For how many more records that counts. A new rule must not wait for the end of a long batch.
+    cleared_for: usize,
+}
+
+const CLEARED_RECORDS: usize = 1_024;
+
+impl Last {
+    /// `id` is `None` for a key or value that names no schema.
+    fn is_cleared(&mut self, id: Option<SchemaId>) -> bool {
+        let is_cleared = self.cleared_for > 0 && self.cleared == id;
+        self.cleared_for -= usize::from(is_cleared);
+        is_cleared
+    }
+
+    /// Takes a schema that has read a record. Until then, it may be unknown, and so seem to have no rules.
+    fn clear(&mut self, id: Option<SchemaId>) {
+        self.cleared = id;
+        self.cleared_for = CLEARED_RECORDS;
+    }
+}
+
 enum PartReader {
     Standard(Box<RowReader>),
     Ksql(Reader),
@@ -58,6 +101,8 @@ pub struct Decoder {
     value_slots: Vec<Option<usize>>,
     /// The wanted parts of the key, with their positions in the row.
     key_slots: Vec<(usize, usize)>,
+    /// The positions in the row of the columns that are neither in the key nor in the value.
+    outside_slots: Vec<usize>,
 }
 
 impl<'a> RecordRef<'a> {
@@ -120,29 +165,46 @@ impl KeyDecoder {
         RecordRef::with_input(record, |record| self.decode(record))
     }
 
-    /// Fails if a rule for readers rejects a key, or would change it.
-    fn check_rules(&self, bytes: &[u8], schema_id: Option<&[u8]>) -> Result<(), ReadError> {
+    /// Fails if a rule for readers rejects a key, or would change it. Returns whether there are rules.
+    fn check_rules(&self, bytes: &[u8], schema_id: Option<&[u8]>) -> Result<bool, ReadError> {
         // A number only looks like a schema ID.
         let is_primitive = match self.shape.codecs {
             Some([codec, _]) => matches!(codec.form, Form::Text | Form::Binary),
             None => self.source.key.format.kind == FormatKind::Kafka,
         };
-        if !is_primitive {
-            self.schemas.apply_rules(&self.source.topic, Part::Key, bytes, schema_id)?;
+        let topic = &self.source.topic;
+        if is_primitive || !self.schemas.has_rules(topic, Part::Key, bytes, schema_id)? {
+            return Ok(false);
         }
-        Ok(())
+        self.schemas.apply_rules(topic, Part::Key, bytes, schema_id).map(|_| true)
     }
 
     fn decode(&self, record: &RecordRef<'_>) -> Result<Option<Vec<Value>>, ReadError> {
-        let Some(bytes) = record.key else { return Ok(None) };
-        let (mut key, schema_id) =
-            (vec![Value::Null; self.count], record.header(Part::Key.header()));
+        let mut key = Vec::new();
+        Ok(self.decode_into(&mut Last::default(), record, &mut key)?.then_some(key))
+    }
+
+    /// Returns whether the record has a key. `key` must be empty.
+    fn decode_into(
+        &self,
+        last: &mut Last,
+        record: &RecordRef<'_>,
+        key: &mut Vec<Value>,
+    ) -> Result<bool, ReadError> {
+        let Some(bytes) = record.key else { return Ok(false) };
+        let schema_id = record.header(Part::Key.header());
+        key.resize(self.count, Value::Null);
         let reader = match &self.reader {
             PartReader::Standard(reader) => {
                 let follows_inference = self.shape.follows_inference(record.timestamp);
                 let how = Reading { follows_inference, ..Reading::default() };
-                self.check_rules(bytes, schema_id)?;
-                return Ok(reader.read_as(how, bytes, schema_id, &mut key)?.then_some(key));
+                let id = Frame::read(bytes, schema_id).map(|frame| frame.id);
+                let is_clear = !last.is_cleared(id) && !self.check_rules(bytes, schema_id)?;
+                let has_key = reader.read_next(&mut last.recent, how, bytes, schema_id, key)?;
+                if is_clear {
+                    last.clear(id);
+                }
+                return Ok(has_key);
             }
             PartReader::Ksql(reader) => reader,
         };
@@ -150,14 +212,86 @@ impl KeyDecoder {
             Suffix(self.source.window).split(bytes).map_err(ReadError::Invalid)?;
         self.check_rules(bytes, schema_id)?;
         key.truncate(self.source.key_count());
-        if !reader.read(bytes, schema_id, &mut key)? || matches!(&key[..], [Value::Null]) {
-            return Ok(None);
+        if !reader.read(bytes, schema_id, key)? || matches!(&key[..], [Value::Null]) {
+            return Ok(false);
         }
         for (value, field) in key.iter_mut().zip(&*self.source.key.fields) {
             *value = converted(std::mem::take(value), &field.ty)?;
         }
         key.extend(window.iter().flat_map(|window| [window.start, window.end].map(Value::Bigint)));
-        Ok(Some(key))
+        Ok(true)
+    }
+}
+
+impl BatchDecoder<'_> {
+    /// # Errors
+    /// As [`Decoder::decode`].
+    pub fn decode(&mut self, record: &RecordRef<'_>) -> Result<Option<Decoded>, ReadError> {
+        let mut key = Vec::new();
+        let mut row = vec![Value::Null; self.decoder.wanted.len()];
+        Ok(match self.decode_into(record, &mut row, &mut key)? {
+            Change::Nothing => None,
+            Change::Row => Some(Decoded { key, row: Some(row) }),
+            Change::Delete => Some(Decoded { key, row: None }),
+        })
+    }
+
+    /// As [`Self::decode`], without allocating a row or a key. `row` has room for the wanted columns, and
+    /// has them after [`Change::Row`]. `key` becomes [`Decoded::key`].
+    ///
+    /// # Errors
+    /// As [`Decoder::decode`].
+    pub fn decode_into(
+        &mut self,
+        record: &RecordRef<'_>,
+        row: &mut [Value],
+        key: &mut Vec<Value>,
+    ) -> Result<Change, ReadError> {
+        let decoder = self.decoder;
+        let Decoder { shape, key_slots, .. } = decoder;
+        key.clear();
+        let is_keyed = shape.key.is_some();
+        if is_keyed && record.key.is_none() && record.header(DELETES_FOLLOW).is_some() {
+            return Ok(Change::Nothing);
+        }
+        // A copy announces a migration by repeating its last row, or with the delete of a made-up key.
+        let is_announcement =
+            shape.is_captured() && record.headers.iter().any(|(name, _)| *name == DEFINITION);
+        if is_announcement && !is_keyed {
+            return Ok(Change::Nothing);
+        }
+        let has_row = match record.value {
+            Some(bytes) => {
+                decoder.value_into(&mut self.values, Image::Whole, bytes, record, row)?
+            }
+            None => false,
+        };
+        if is_announcement && !has_row {
+            return Ok(Change::Nothing);
+        }
+        let has_key = (is_keyed || !key_slots.is_empty())
+            && decoder.keys.decode_into(&mut self.keys, record, key)?;
+        if has_row && has_key {
+            for &(part, slot) in key_slots {
+                // The key decides. An equal value is kept for its own form, such as 1.50 for 1.5.
+                let ty = &shape.columns[decoder.wanted[slot]].ty;
+                if row[slot] != key[part] && sql_scalar::compare(&row[slot], &key[part], ty).is_ne()
+                {
+                    row[slot] = key[part].clone();
+                }
+            }
+        }
+        if !is_keyed {
+            key.clear();
+            return Ok(if has_row { Change::Row } else { Change::Nothing });
+        }
+        match (has_key, has_row) {
+            (true, true) => Ok(Change::Row),
+            (true, false) => Ok(Change::Delete),
+            // As in ksqlDB's own queries.
+            _ if shape.codecs.is_none() => Ok(Change::Nothing),
+            _ => Err(ReadError::Invalid("the record has no key".to_owned())),
+        }
     }
 }
 
@@ -193,6 +327,9 @@ impl Decoder {
             .filter_map(|(part, at)| Some((part, slot(at)?)))
             .collect();
         let keys = KeyDecoder::new(source, schemas)?;
+        let is_outside =
+            |slot: &usize| !matches!(shape.columns[wanted[*slot]].place, Place::Value | Place::Key);
+        let outside_slots = (0..wanted.len()).filter(is_outside).collect();
         Ok(Decoder {
             shape,
             wanted: wanted.to_vec(),
@@ -201,7 +338,13 @@ impl Decoder {
             schema_check,
             value_slots,
             key_slots,
+            outside_slots,
         })
+    }
+
+    /// Begins to decode many records, for less than [`Self::decode`] takes for each.
+    pub fn batch(&self) -> BatchDecoder<'_> {
+        BatchDecoder { decoder: self, keys: Last::default(), values: Last::default() }
     }
 
     /// # Errors
@@ -215,43 +358,7 @@ impl Decoder {
     /// # Errors
     /// The record does not fit the columns, or Schema Registry is unavailable.
     pub fn decode(&self, record: &RecordRef<'_>) -> Result<Option<Decoded>, ReadError> {
-        let is_keyed = self.shape.key.is_some();
-        if is_keyed && record.key.is_none() && record.header(DELETES_FOLLOW).is_some() {
-            return Ok(None);
-        }
-        // A copy announces a migration by repeating its last row, or with the delete of a made-up key.
-        let is_announcement =
-            self.shape.is_captured() && record.headers.iter().any(|it| it.0 == DEFINITION);
-        if is_announcement && !is_keyed {
-            return Ok(None);
-        }
-        let mut row = record
-            .value
-            .map(|bytes| self.value(Image::Whole, bytes, record))
-            .transpose()?
-            .flatten();
-        if is_announcement && row.is_none() {
-            return Ok(None);
-        }
-        let key =
-            if is_keyed || !self.key_slots.is_empty() { self.keys.decode(record)? } else { None };
-        if let Some((row, key)) = row.as_mut().zip(key.as_ref()) {
-            for &(part, slot) in &self.key_slots {
-                // The key decides. An equal value is kept for its own form, such as 1.50 for 1.5.
-                let ty = &self.shape.columns[self.wanted[slot]].ty;
-                if row[slot] != key[part] && sql_scalar::compare(&row[slot], &key[part], ty).is_ne()
-                {
-                    row[slot] = key[part].clone();
-                }
-            }
-        }
-        match key {
-            _ if !is_keyed => Ok(row.is_some().then(|| Decoded { key: Vec::new(), row })),
-            Some(key) => Ok(Some(Decoded { key, row })),
-            // As in ksqlDB's own queries.
-            None if self.shape.codecs.is_none() => Ok(None),
-            None => Err(ReadError::Invalid("the record has no key".to_owned())),
-        }
+        self.batch().decode(record)
     }
 
     /// # Errors
@@ -337,13 +444,53 @@ impl Decoder {
         bytes: &[u8],
         record: &RecordRef<'_>,
     ) -> Result<Option<Vec<Value>>, ReadError> {
-        let (source, schema_id) = (&self.keys.source, record.header(Part::Value.header()));
-        let changed =
-            self.keys.schemas.apply_rules(&source.topic, Part::Value, bytes, schema_id)?;
+        let mut row = vec![Value::Null; self.wanted.len()];
+        Ok(self.value_into(&mut Last::default(), image, bytes, record, &mut row)?.then_some(row))
+    }
+
+    /// Returns whether the value has a row.
+    fn value_into(
+        &self,
+        last: &mut Last,
+        image: Image,
+        bytes: &[u8],
+        record: &RecordRef<'_>,
+        row: &mut [Value],
+    ) -> Result<bool, ReadError> {
+        let schema_id = record.header(Part::Value.header());
+        let id = Frame::read(bytes, schema_id).map(|frame| frame.id);
+        if last.is_cleared(id) {
+            return self.read(&mut last.recent, image, bytes, record, row);
+        }
+        let KeyDecoder { source, schemas, .. } = &self.keys;
+        let has_rules = schemas.has_rules(&source.topic, Part::Value, bytes, schema_id)?;
+        let changed = if has_rules {
+            schemas.apply_rules(&source.topic, Part::Value, bytes, schema_id)?
+        } else {
+            None
+        };
         let bytes = changed.as_deref().unwrap_or(bytes);
         if let Some(check) = &self.schema_check {
-            check.check(bytes, schema_id, &*self.keys.schemas)?;
+            check.check(bytes, schema_id, &**schemas)?;
         }
+        let has_row = self.read(&mut last.recent, image, bytes, record, row)?;
+        if !has_rules {
+            last.clear(id);
+        }
+        Ok(has_row)
+    }
+
+    /// Reads a value that has passed the rules and checks.
+    fn read(
+        &self,
+        recent: &mut Recent,
+        image: Image,
+        bytes: &[u8],
+        record: &RecordRef<'_>,
+        row: &mut [Value],
+    ) -> Result<bool, ReadError> {
+        let source = &self.keys.source;
+        let schema_id = record.header(Part::Value.header());
         let outside = |at: &usize| match self.shape.columns[*at].place {
             Place::Value | Place::Key => Value::Null,
             Place::Header if self.shape.columns[*at].is_hidden => headers::object(record),
@@ -357,12 +504,15 @@ impl Decoder {
             Place::Partition => Value::Integer(record.partition),
             Place::Offset => Value::Bigint(record.offset),
         };
-        let mut row: Vec<_> = self.wanted.iter().map(outside).collect();
-        let has_row = match &self.values {
+        row.fill_with(Value::default);
+        for slot in &self.outside_slots {
+            row[*slot] = outside(&self.wanted[*slot]);
+        }
+        Ok(match &self.values {
             PartReader::Standard(reader) => {
                 let follows_inference = self.shape.follows_inference(record.timestamp);
                 let how = Reading { image, follows_inference, timestamp: record.timestamp };
-                reader.read_as(how, bytes, schema_id, &mut row)?
+                reader.read_next(recent, how, bytes, schema_id, row)?
             }
             PartReader::Ksql(reader) => {
                 let mut values: SmallVec<Value, 16> =
@@ -377,8 +527,7 @@ impl Decoder {
                 }
                 has_row
             }
-        };
-        Ok(has_row.then_some(row))
+        })
     }
 }
 

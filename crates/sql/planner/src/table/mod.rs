@@ -23,7 +23,7 @@ pub use sql_format::standard::{ksql_type, standard_type, to_ksql, to_standard};
 pub(crate) use self::collations::{Collations, has_text};
 pub use self::comparisons::LabelCheck;
 pub(crate) use self::comparisons::ordered_enums;
-pub use self::decode::{Decoded, Decoder, KeyDecoder, RecordRef};
+pub use self::decode::{BatchDecoder, Change, Decoded, Decoder, KeyDecoder, RecordRef};
 pub(crate) use self::define::{
     Defined, Definition, add_column, define, finish, has_same_records, inherit_options,
 };

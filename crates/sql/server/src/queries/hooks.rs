@@ -88,6 +88,24 @@ impl WriterSchemas {
         fetched.recv_timeout(timeout).map_err(|_| unavailable(&format!("schema {id} timed out")))?
     }
 
+    fn rules_of(&self, records: Records<'_>) -> Result<Option<Arc<RecordRules>>, Error> {
+        if self.own.registry.is_none() || (records.part == Part::Key && records.id.is_none()) {
+            return Ok(None);
+        }
+        Ok(match (self.rules.cached(records, None), records.id) {
+            (CachedRules::Current(rules), _) => rules,
+            (CachedRules::Missing, Some(id)) => self.fetch_rules(records, id)?,
+            (CachedRules::Missing, None) => {
+                self.refresh_in_background(records);
+                None
+            }
+            (CachedRules::Outdated(rules), _) => {
+                self.refresh_in_background(records);
+                rules
+            }
+        })
+    }
+
     #[cold]
     fn fetch_rules(
         &self,
@@ -167,6 +185,16 @@ impl Schemas for WriterSchemas {
         Ok(versions)
     }
 
+    fn has_rules(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<bool, Error> {
+        Ok(self.rules_of(Records::like(topic, part, bytes, header))?.is_some())
+    }
+
     fn apply_rules(
         &self,
         topic: &str,
@@ -174,22 +202,7 @@ impl Schemas for WriterSchemas {
         bytes: &[u8],
         header: Option<&[u8]>,
     ) -> Result<Option<Bytes>, Error> {
-        let records = Records::like(topic, part, bytes, header);
-        if self.own.registry.is_none() || (part == Part::Key && records.id.is_none()) {
-            return Ok(None);
-        }
-        let rules = match (self.rules.cached(records, None), records.id) {
-            (CachedRules::Current(rules), _) => rules,
-            (CachedRules::Missing, Some(id)) => self.fetch_rules(records, id)?,
-            (CachedRules::Missing, None) => {
-                self.refresh_in_background(records);
-                None
-            }
-            (CachedRules::Outdated(rules), _) => {
-                self.refresh_in_background(records);
-                rules
-            }
-        };
+        let rules = self.rules_of(Records::like(topic, part, bytes, header))?;
         rules.map_or(Ok(None), |it| it.apply(bytes, header)).map_err(read_error)
     }
 }
