@@ -71,9 +71,18 @@ impl BodyStream {
     }
 
     /// Cuts the body off when `event` completes. The client then sees a failed transfer, and cannot
-    /// take what it has for the whole.
+    /// take what it has for the whole. Earlier events still count.
     pub fn abort_on(&mut self, event: impl Future<Output = ()> + Send + 'static) {
-        self.abort = Some(Box::pin(event));
+        self.abort = Some(match self.abort.take() {
+            None => Box::pin(event),
+            Some(earlier) => Box::pin(async move {
+                tokio::select! {
+                    biased;
+                    () = earlier => {}
+                    () = event => {}
+                }
+            }),
+        });
     }
 
     /// Keeps a value until the body is dropped.

@@ -1,6 +1,7 @@
 //! `ottla job`: the jobs of all services.
 
 use clap::Subcommand;
+use client_core::Cluster;
 use job_status::{Fault, Health, JobList, JobStatus, MAX_LAG_MS, Resume};
 use kafka_tools::error::Error;
 use serde_json::{Value, json};

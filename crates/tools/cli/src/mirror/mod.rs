@@ -267,7 +267,7 @@ pub(super) async fn run(command: MirrorCommand, context: &mut Context<'_>) -> Re
             note(context, &format!("paused mirror link {name}"))
         }
         MirrorCommand::Resume { name } => {
-            crate::job::end_hold(context, "link", &name).await?;
+            crate::job::end_hold(context.admin.cluster(), "link", &name).await?;
             links.command(&name, Command::Resume).await.map_err(failed)?;
             note(context, &format!("resumed mirror link {name}"))
         }

@@ -169,7 +169,7 @@ pub(super) async fn run(command: PushCommand, context: &mut Context<'_>) -> Resu
         PushCommand::Resume { name } => {
             changes.insert("push.paused".to_owned(), None);
             let queue = pushed(context, &name).await?;
-            crate::job::end_hold(context, "push", &name).await?;
+            crate::job::end_hold(context.admin.cluster(), "push", &name).await?;
             (queue, "resumed")
         }
         PushCommand::Secret { name, secret_file } => {
