@@ -244,7 +244,7 @@ pub(super) const STEPS: &[Step] = &[
     short("client-groups", "broker/test_clients.py -k recorded and group").during(Phase::Timed).takes(2),
     short("connect-rebalances", "connect/test_rebalances.py").during(Phase::Timed),
     short("slow-disk", "broker/test_slow_disk.py").during(Phase::Timed),
-    xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire records schema sql-syntax sql-binder amqp-codec iceberg fuzz/").seeded(1, "--seed {to}"),
+    xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire pipe records schema sql-syntax sql-binder amqp-codec iceberg fuzz/").seeded(1, "--seed {to}"),
     xtask(Tier::Full, "sim", "sim").takes(20).tests("sim").seeded(1000, "--from {from}"),
     xtask(Tier::Full, "sim-cluster", "sim --cluster").takes(10).tests("sim").seeded(1000, "--from {from}"),
     xtask(Tier::Full, "sim-damage", "sim --damage --seeds 300").takes(10).tests("sim").seeded(300, "--from {from}"),

@@ -42,6 +42,7 @@ mod share_groups;
 mod share_members;
 mod silent_broker;
 mod silent_host;
+mod socketless;
 mod start;
 mod stored_settings;
 mod support;

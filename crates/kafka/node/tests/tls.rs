@@ -8,6 +8,7 @@ use env::Env;
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 
+use crate::socketless::within_node;
 use crate::support::*;
 
 /// Who signs the certificates of the test.
@@ -86,7 +87,8 @@ fn the_name_in_a_certificate_counts() {
             ("controller.quorum.bootstrap.servers", ""),
             ("controller.quorum.voters", "1@broker:9093"),
         ];
-        let _node = start_with(&broker.start(), &settings).await;
+        let env = broker.start();
+        let _node = start_with(&env, &settings).await;
         let user = user.start();
         let trusting =
             [("security.protocol", "SSL"), ("ssl.truststore.certificates", &*authority.pem)];
@@ -120,6 +122,12 @@ fn the_name_in_a_certificate_counts() {
         let false_alice =
             [("ssl.keystore.key", &*key), ("ssl.keystore.certificate.chain", &*chain)];
         let false_alice = connect(&user, &[&trusting[..], &false_alice].concat());
+        assert!(false_alice.any().await.is_err());
+        // The same holds for a client without a socket.
+        let [alice, nobody, false_alice] =
+            [alice, nobody, false_alice].map(|client| within_node(&env, "broker", client.config()));
+        assert_eq!(alice.metadata(None).await.expect("an answer").topics.len(), 1);
+        assert_eq!(nobody.metadata(None).await.expect("an answer").topics, []);
         assert!(false_alice.any().await.is_err());
     });
 }
