@@ -35,7 +35,7 @@ const SALES: &str = "
     INSERT INTO sales VALUES (1, 'north', 7);
     REFRESH MATERIALIZED VIEW totals;";
 
-async fn start_host(env: Env, index: usize, more: &[(&str, &str)]) -> World {
+pub(super) async fn start_host(env: Env, index: usize, more: &[(&str, &str)]) -> World {
     let (id, address) = ((index + 1).to_string(), format!("CLIENTS://{}:9092", HOSTS[index]));
     let mut settings = OF_USERS.to_vec();
     settings.extend([
@@ -63,7 +63,7 @@ async fn start_host(env: Env, index: usize, more: &[(&str, &str)]) -> World {
 }
 
 /// The test also gets a function that starts a new process on a host.
-fn on_three_hosts(
+pub(super) fn on_three_hosts(
     more: &[(&str, &str)],
     test: impl AsyncFnOnce(Vec<World>, &dyn Fn(usize) -> Env),
 ) {

@@ -13,6 +13,7 @@ mod dependents;
 mod exactly_once;
 mod expired_groups;
 mod forwarding;
+mod held_jobs;
 mod hidden_settings;
 mod history;
 mod hosting;
