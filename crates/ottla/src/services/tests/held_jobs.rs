@@ -66,7 +66,7 @@ fn each_kind_of_job_that_the_guard_stops_is_held_until_its_own_command_resumes_i
         let cluster = super_user(&world.env);
         let configs = vec![("iceberg.enable".into(), "true".into())];
         let topic = NewTopic { name: "t".into(), configs, ..NewTopic::default() };
-        Admin::new(&cluster).create_topic(topic).await.unwrap();
+        Admin::new(&cluster).create_topics(vec![topic]).await.unwrap();
         append(&cluster, "t", r#"{"a": 1}"#).await;
         create_sink(&world).await;
         let view = "CREATE MATERIALIZED VIEW v AS SELECT max(a) FROM t";
