@@ -1,17 +1,15 @@
 //! What planning needs to know about Kafka and Schema Registry, as data.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use sql_format::RegistrySchema;
 
-use crate::InputRecord;
 use crate::error::{Error, Result};
-
-/// The most records in a sample.
-pub const SAMPLE_RECORDS: usize = 100;
+use crate::{InputRecord, Sample};
 
 /// A fact that the planner lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,18 +43,8 @@ pub struct Facts {
     pub topics: BTreeMap<String, Option<TopicFacts>>,
     pub subjects: BTreeMap<String, Option<RegistrySchema>>,
     pub schemas: BTreeMap<i32, Option<RegistrySchema>>,
-    /// These are users' data, so they are never stored.
     #[serde(skip)]
-    pub samples: BTreeMap<String, Vec<InputRecord>>,
-    /// The topics whose samples have a key in another partition than murmur2 chooses.
-    #[serde(skip)]
-    pub misplaced: BTreeSet<String>,
-    /// The sampled topics whose `cleanup.policy` has `compact`.
-    #[serde(skip)]
-    pub compacted: BTreeSet<String>,
-    /// The sampled topics whose first records were deleted.
-    #[serde(skip)]
-    pub trimmed: BTreeSet<String>,
+    pub samples: BTreeMap<String, Arc<Sample>>,
     /// By ID, whether a persistent query has failed.
     #[serde(skip)]
     pub failures: BTreeMap<String, bool>,
@@ -109,21 +97,56 @@ impl<'a> FactReader<'a> {
         Ok(found.as_ref())
     }
 
-    pub(crate) fn sample(&self, topic: &str) -> Result<&'a [InputRecord]> {
-        let found = self.facts.samples.get(topic).map(Vec::as_slice);
+    pub(crate) fn sampled(&self, topic: &str) -> Result<&'a Sample> {
+        let found = self.facts.samples.get(topic).map(|it| &**it);
         found.ok_or_else(|| Error::Needs(Need::Sample(topic.to_owned())))
     }
 
+    pub(crate) fn sample(&self, topic: &str) -> Result<&'a [InputRecord]> {
+        Ok(&self.sampled(topic)?.records)
+    }
+
     pub(crate) fn has_misplaced_keys(&self, topic: &str) -> Result<bool> {
-        self.sample(topic).map(|_| self.facts.misplaced.contains(topic))
+        Ok(self.sampled(topic)?.has_misplaced_keys)
     }
 
     pub(crate) fn is_trimmed(&self, topic: &str) -> Result<bool> {
-        self.sample(topic).map(|_| self.facts.trimmed.contains(topic))
+        Ok(self.sampled(topic)?.is_trimmed)
     }
 
     pub(crate) fn is_compacted(&self, topic: &str) -> Result<bool> {
-        self.sample(topic).map(|_| self.facts.compacted.contains(topic))
+        Ok(self.sampled(topic)?.is_compacted)
+    }
+
+    /// Also returns the subjects and schemas that `find` has used, which is all that it may use besides
+    /// samples.
+    pub(crate) fn recording<T>(&self, find: impl FnOnce() -> Result<T>) -> Result<(T, Facts)> {
+        let before =
+            self.used.replace(Facts { has_registry: self.has_registry(), ..Facts::default() });
+        let found = find();
+        let recorded = self.used.replace(before);
+        let mut used = self.used.borrow_mut();
+        used.subjects.extend(recorded.subjects.clone());
+        used.schemas.extend(recorded.schemas.clone());
+        Ok((found?, recorded))
+    }
+
+    /// Whether the result of a [recording](Self::recording) still holds.
+    pub(crate) fn are_current(&self, recorded: &Facts) -> Result<bool> {
+        if recorded.has_registry != self.has_registry() {
+            return Ok(false);
+        }
+        for (name, schema) in &recorded.subjects {
+            if self.subject(name)? != schema.as_ref() {
+                return Ok(false);
+            }
+        }
+        for (id, schema) in &recorded.schemas {
+            if self.schema(*id)? != schema.as_ref() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub(crate) fn has_failed(&self, query_id: &str) -> Result<bool> {

@@ -21,6 +21,7 @@ mod pull;
 mod query;
 mod results;
 mod run;
+mod sample;
 mod schemas;
 mod settings;
 mod source;
@@ -37,7 +38,7 @@ pub use catalog::{
 pub use command::{Command, CommandPlan, NewTopic, Registration};
 pub use error::{Error, RunError};
 pub use explain::Explanation;
-pub use facts::{Facts, Need, SAMPLE_RECORDS, TopicFacts};
+pub use facts::{Facts, Need, TopicFacts};
 pub use insert::{InsertPlan, OutputRecord};
 pub use local::{Event, Input, InputRecord, LocalPlan, LocalQuery};
 pub use names::{local_name, source_names};
@@ -49,6 +50,7 @@ pub use run::{
     Comparison, DUE_ENTRY, EPOCH_ENTRIES, Hooks, Ledger, ProcessingLog, ReadPosition, RecordError,
     RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules, UpgradeCheck, ViewStopped,
 };
+pub use sample::{Inferences, SAMPLE_RECORDS, Sample};
 pub use settings::{SETTINGS, Setting, Settings};
 pub use source::{Column, Role, Source, WindowInfo, WindowType};
 pub use sql_syntax::SourceKind;

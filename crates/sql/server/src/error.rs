@@ -187,6 +187,12 @@ impl From<sql_scalar::Error> for ApiError {
     }
 }
 
+impl From<budget::Exhausted> for ApiError {
+    fn from(cause: budget::Exhausted) -> Self {
+        sql_scalar::Error::from(cause).into()
+    }
+}
+
 impl From<sql_syntax::SyntaxError> for ApiError {
     fn from(error: sql_syntax::SyntaxError) -> Self {
         Self::statement(error)

@@ -2,25 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{Admin, Cluster, Isolation, TOPIC_RESOURCE, check, partition_of_key};
+use client_core::{Admin, Cluster, TOPIC_RESOURCE, check};
 use schema_client::{RequestError, Schema, SchemaId};
-use security::Operation;
-use sorting::CollectMap as _;
 use sql::{Facts, Need, TopicFacts};
 use sql_format::RegistrySchema;
 use system_topics::origin::{self, Gaps};
-use wire::offset_spec::EARLIEST;
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error::{ApiError, Result};
-use crate::queries::{offsets, sample};
+use crate::layout::{Layout, Offsets};
 use crate::schema_rules::RecordRules;
 use crate::session::Session;
-use crate::statements::example_of_copy;
 use crate::user::User;
 
 /// The topics and schemas that one request may refer to.
 const FACTS_MAX: usize = 10_000;
+/// Those of [`TopicConfigs`]. A broker takes several times as long to describe all.
+const CONFIGS: [&str; 4] = ["cleanup.policy", "retention.ms", "delete.retention.ms", origin::KEY];
 
 pub(crate) fn empty(user: &User) -> Facts {
     Facts { has_registry: user.registry.is_some(), ..Facts::default() }
@@ -54,60 +52,11 @@ pub(crate) async fn fetch(session: &Session, need: Need, facts: &mut Facts) -> R
             facts.failures.insert(id, has_failed);
         }
         Need::Sample(topic) => {
-            user.check_secrets(&topic)?;
-            // A script is checked before its topics are created.
-            let partitions = layout(&user.cluster, &topic)
-                .await?
-                .map_or(0, |(count, _)| count.unsigned_abs() as usize);
-            let records =
-                if partitions == 0 { Ok(Vec::new()) } else { sample(&user.cluster, &topic).await };
-            if records.is_err() {
-                // The brokers' denial names neither the topic nor the operation.
-                user.require_by_name(Operation::Read, &topic).await?;
-            }
-            let mut records = records?;
-            let mut keys =
-                records.iter().filter_map(|record| Some((record.key.as_ref()?, record.partition)));
-            if keys.any(|(key, partition)| partition_of_key(key, partitions) != partition) {
-                facts.misplaced.insert(topic.clone());
-            }
-            // A topic must be the same relation for a user without DescribeConfigs.
-            if partitions > 0 {
-                let configs = TopicConfigs::fetch(&session.server.own.cluster, &topic).await?;
-                if configs.has_policy("compact") {
-                    facts.compacted.insert(topic.clone());
-                }
-                if Box::pin(is_trimmed(&user.cluster, &topic, &configs)).await? {
-                    facts.trimmed.insert(topic.clone());
-                }
-                let keeps_rows =
-                    configs.has_policy("compact") || configs.text("retention.ms") == Some("-1");
-                if records.is_empty() && keeps_rows {
-                    records.extend(Box::pin(example_of_copy(session, &topic)).await);
-                }
-            }
-            facts.samples.insert(topic, records);
+            let sample = Box::pin(session.sample(&topic)).await?;
+            facts.samples.insert(topic, sample);
         }
     }
     Ok(())
-}
-
-/// Returns whether a topic's first records were deleted. One that is only compacted may begin later
-/// and still have every key.
-pub(crate) async fn is_trimmed(
-    cluster: &Cluster,
-    topic: &str,
-    configs: &TopicConfigs,
-) -> Result<bool> {
-    if configs.has_policy("compact") && !configs.has_policy("delete") {
-        return Ok(false);
-    }
-    let Some((count, _)) = layout(cluster, topic).await? else { return Ok(false) };
-    let partitions: BTreeMap<_, _> =
-        (0..count).map(|index| ((Str::copy_from(topic), index), ())).collect_map();
-    let firsts = offsets(cluster, &partitions, (EARLIEST, Isolation::ReadCommitted)).await?;
-    let gaps = Gaps::of(configs.text(origin::KEY).unwrap_or_default());
-    Ok((0..).zip(firsts).any(|(index, first)| first > 0 && !gaps.lead_to_start(index, 0, first)))
 }
 
 /// Turns the registry's 404 into `None`.
@@ -145,21 +94,7 @@ pub(crate) async fn with_references(
 
 /// Returns the partitions and the replication factor of a topic, if it exists.
 pub(crate) async fn layout(cluster: &Cluster, name: &str) -> Result<Option<(i32, i16)>> {
-    let names = [Str::copy_from(name)];
-    let response = cluster.metadata(Some(&names)).await?;
-    let Some(topic) = response.topics.first() else { return Ok(None) };
-    match ErrorCode::from_code(topic.error_code) {
-        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException) => {
-            return Ok(None);
-        }
-        Some(ErrorCode::TopicAuthorizationFailed) => {
-            return Err(ApiError::hidden_topic(name));
-        }
-        _ => check(topic.error_code, None)?,
-    }
-    let replicas = topic.partitions.first().map_or(1, |partition| partition.replica_nodes.len());
-    let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-    Ok(Some((partitions, i16::try_from(replicas).unwrap_or(i16::MAX))))
+    Ok(Layout::fetch(cluster, name).await?.map(|it| (it.partitions(), it.replicas)))
 }
 
 /// Returns the IDs of the topics that exist.
@@ -181,21 +116,23 @@ async fn topic(user: &User, name: &str) -> Result<Option<TopicFacts>> {
     Ok(Some(TopicFacts { partitions, replicas, retention_ms }))
 }
 
-/// The names and values of a topic's configs; none if the client may not describe them.
+/// The names and values of a topic's [`CONFIGS`]; none if the client may not describe them.
 pub(crate) struct TopicConfigs(Vec<(Str, Str)>);
 
 impl TopicConfigs {
     pub(crate) async fn fetch(cluster: &Cluster, topic: &str) -> Result<Self> {
         let (admin, names) = (Admin::new(cluster), [Str::copy_from(topic)]);
-        let configs =
-            match admin.describe_configs(TOPIC_RESOURCE, &names).await?.pop().map(|(_, it)| it) {
-                None
-                | Some(Err(client_core::Error::Refused {
-                    code: ErrorCode::TopicAuthorizationFailed,
-                    ..
-                })) => Vec::new(),
-                Some(configs) => configs?,
-            };
+        let keys = CONFIGS.map(Str::from_static);
+        let mut described =
+            admin.describe_named_configs(None, TOPIC_RESOURCE, &names, &keys).await?;
+        let configs = match described.pop().map(|(_, it)| it) {
+            None
+            | Some(Err(client_core::Error::Refused {
+                code: ErrorCode::TopicAuthorizationFailed,
+                ..
+            })) => Vec::new(),
+            Some(configs) => configs?,
+        };
         Ok(Self(configs.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect()))
     }
 
@@ -209,5 +146,17 @@ impl TopicConfigs {
 
     pub(crate) fn has_policy(&self, policy: &str) -> bool {
         self.text("cleanup.policy").is_some_and(|policies| policies.contains(policy))
+    }
+
+    /// Returns whether the topic's first records were deleted. One that is only compacted may begin
+    /// later and still have every key.
+    pub(crate) fn is_trimmed(&self, offsets: &[Offsets]) -> bool {
+        if self.has_policy("compact") && !self.has_policy("delete") {
+            return false;
+        }
+        let gaps = Gaps::of(self.text(origin::KEY).unwrap_or_default());
+        (0..)
+            .zip(offsets)
+            .any(|(index, it)| it.start > 0 && !gaps.lead_to_start(index, 0, it.start))
     }
 }

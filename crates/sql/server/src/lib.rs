@@ -4,7 +4,8 @@
 //! statement against a `Snapshot` of the catalog. Statements that change the catalog go through the
 //! command topic (`commands`), and every server then starts and stops its persistent queries to
 //! match (`queries`). Push and pull queries run only while their client reads.
-//! `standard` runs standard SQL on the same catalog, and `postgres` serves PostgreSQL's protocol.
+//! `standard` runs standard SQL on the same catalog, whose ad hoc queries read topics with `scan`.
+//! `postgres` serves PostgreSQL's protocol.
 
 mod authors;
 mod commands;
@@ -16,13 +17,17 @@ mod extensions;
 mod facts;
 mod hidden_topics;
 mod http;
+mod layout;
 mod limits;
+mod memory;
 mod peers;
 mod postgres;
 mod processing_log;
 mod queries;
 mod read_rules;
 mod roster;
+mod samples;
+mod scan;
 mod schema_rules;
 mod server;
 mod session;

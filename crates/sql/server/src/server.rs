@@ -24,9 +24,11 @@ use crate::peers::{Peers, address_text};
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
 use crate::roster::Roster;
+use crate::samples::Samples;
 use crate::schema_rules::WritableSchemas;
 use crate::session::Session;
 use crate::spill::SpillDirectory;
+use crate::standard::Plans;
 use crate::tables::Tables;
 use crate::temporary_memory::TemporaryMemory;
 use crate::tenancy::TenantNames;
@@ -110,6 +112,8 @@ pub(crate) struct Server {
     /// Held from planning a command until it is applied, so that only other servers can be first.
     pub(crate) command_lock: Mutex<()>,
     pub(crate) queries: Queries,
+    pub(crate) samples: Samples,
+    pub(crate) plans: Plans,
     pub(crate) tables: Tables,
     pub(crate) temporary: TemporaryMemory,
     pub(crate) epochs: Epochs,
@@ -278,6 +282,8 @@ impl Server {
             env: env.clone(),
             command_lock: Mutex::new(()),
             queries: Queries::new(&config),
+            samples: Samples::new(env),
+            plans: Plans::default(),
             tables: Tables::default(),
             temporary: TemporaryMemory::default(),
             epochs: Epochs::default(),
@@ -329,6 +335,7 @@ impl Server {
     async fn watch_command_topic(&self) {
         let mut retry = RETRY_INTERVAL;
         loop {
+            self.samples.expire(self.env.now());
             if self.commands.latest().await.is_err() {
                 self.env.sleep(retry).await;
                 retry = (retry * 2).min(POLL_INTERVAL);

@@ -28,6 +28,11 @@ impl TopicWatch {
         Self { cluster: cluster.clone(), ids: vec![None; names.len()], names }
     }
 
+    /// Whether one of the topics was first seen with this ID.
+    pub(crate) fn has_id(&self, id: Uuid) -> bool {
+        self.ids.contains(&Some(id))
+    }
+
     /// Asks the brokers once, and returns the topics in their order.
     pub(crate) async fn check(&mut self) -> Vec<(Str, TopicState)> {
         let response = self.cluster.metadata(Some(&self.names)).await;

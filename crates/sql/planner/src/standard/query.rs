@@ -14,7 +14,7 @@ use super::resolver::Resolved;
 use crate::error::{Result, fail};
 use crate::planner::Context;
 use crate::settings::{FAIL_ON_DESERIALIZATION, PULL_QUERIES, STREAM_PULL_QUERIES, TABLE_SCAN};
-use crate::table::{RecordFilter, Shape, ordered_enums, record_keys};
+use crate::table::{RecordFilter, Shape, Shortcut, ordered_enums, record_keys};
 use crate::{Catalog, PullPlan, Setting, Settings, Source};
 
 /// What the names of a statement stand for.
@@ -55,6 +55,7 @@ pub struct QueryInput {
     pub keys: Option<Vec<Vec<Value>>>,
     /// If set, no scan needs the records that it excludes.
     pub filter: Option<RecordFilter>,
+    pub shortcut: Option<Shortcut>,
     /// If set, no scan needs the records whose key has other bytes.
     pub record_keys: Option<Vec<Bytes>>,
     /// A temporal join needs every record, not only the current rows.
@@ -175,6 +176,9 @@ impl Scope {
         let mut plan = self.plan(query, env)?;
         for input in &mut plan.inputs {
             self.require(&PULL_QUERIES)?;
+            // Only decoding tells which records are to be skipped.
+            input.shortcut = Shortcut::new(&plan.query, input.id, &Shape::of(&input.source), env)
+                .filter(|it| !(plan.skips_unreadable && matches!(it, Shortcut::Count(_))));
             match input.source.kind {
                 crate::SourceKind::Stream => self.require(&STREAM_PULL_QUERIES)?,
                 crate::SourceKind::Table if input.keys.is_none() => self.require(&TABLE_SCAN)?,
@@ -233,6 +237,7 @@ impl Scope {
             Ok(QueryInput {
                 id,
                 filter: RecordFilter::new(&query.rel, id, &Shape::of(&source), env),
+                shortcut: None,
                 record_keys: record_keys(&query.rel, id, &source),
                 source,
                 keys: keys(&scans),

@@ -13,6 +13,22 @@ use crate::InputRecord;
 const PLACES: [Place; 4] =
     [Place::Partition, Place::Offset, Place::Timestamp, Place::TimestampMillis];
 
+const ANY: RangeInclusive<i64> = i64::MIN..=i64::MAX;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordBounds {
+    pub partitions: RangeInclusive<i64>,
+    pub offsets: RangeInclusive<i64>,
+    /// The records' timestamps.
+    pub times_ms: RangeInclusive<i64>,
+}
+
+impl Default for RecordBounds {
+    fn default() -> Self {
+        Self { partitions: ANY, offsets: ANY, times_ms: ANY }
+    }
+}
+
 #[derive(Clone)]
 pub struct RecordFilter {
     /// A record is needed if it meets all conditions of one scan.
@@ -31,13 +47,8 @@ impl RecordFilter {
                 && scan.relation.id == id
                 && scan.relation.append_only
             {
-                let parts = match &predicate.kind {
-                    Kind::And(parts) => &parts[..],
-                    _ => std::slice::from_ref(predicate),
-                };
-                scans.push(Vec::from_iter(
-                    parts.iter().filter_map(|it| over_places(it, scan, shape)),
-                ));
+                let parts = conjuncts(predicate).iter();
+                scans.push(Vec::from_iter(parts.filter_map(|it| over_places(it, scan, shape))));
             }
         }
         scans.retain(|conditions| !conditions.is_empty());
@@ -47,41 +58,68 @@ impl RecordFilter {
 
     /// Whether the query has no use for the record. A condition that fails excludes nothing.
     pub fn excludes(&self, record: &InputRecord) -> bool {
-        let micros = record.timestamp.checked_mul(1_000).filter(|it| *it >= 0);
-        let row = [
-            Value::Integer(record.partition),
-            Value::Bigint(record.offset),
-            micros.map_or(Value::Null, Value::Bigint),
-            Value::Bigint(record.timestamp),
-        ];
+        let InputRecord { partition, offset, timestamp, .. } = *record;
+        let row = PLACES.map(|place| place_value(place, partition, offset, timestamp));
         let is_false = |condition: &Scalar| matches!(condition.test(&row, &self.env), Ok(false));
         self.scans.iter().all(|conditions| conditions.iter().any(is_false))
     }
 
-    pub fn partitions(&self) -> RangeInclusive<i64> {
-        self.range(Place::Partition)
-    }
-
-    pub fn offsets(&self) -> RangeInclusive<i64> {
-        self.range(Place::Offset)
-    }
-
-    /// Returns a timestamp before which no record is needed.
-    pub fn since_ms(&self) -> Option<i64> {
-        let first = |place| *self.range(place).start();
-        let ms = first(Place::TimestampMillis).max(first(Place::Timestamp) / 1_000);
-        (ms > 0).then_some(ms)
-    }
-
-    fn range(&self, place: Place) -> RangeInclusive<i64> {
-        let (mut first, mut last) = (i64::MAX, i64::MIN);
-        for conditions in &self.scans {
-            let ranges = || conditions.iter().filter_map(|it| compared_range(it, place));
-            first = first.min(ranges().map(|it| *it.start()).max().unwrap_or(i64::MIN));
-            last = last.max(ranges().map(|it| *it.end()).min().unwrap_or(i64::MAX));
+    /// No record outside these is needed.
+    pub fn bounds(&self) -> RecordBounds {
+        let hull = |range_of: &dyn Fn(&[Scalar]) -> RangeInclusive<i64>| {
+            let ranges = || self.scans.iter().map(|conditions| range_of(conditions));
+            let first = ranges().map(|it| *it.start()).min().unwrap_or(i64::MIN);
+            first..=ranges().map(|it| *it.end()).max().unwrap_or(i64::MAX)
+        };
+        RecordBounds {
+            partitions: hull(&|it| range(it, Place::Partition).unwrap_or(ANY)),
+            offsets: hull(&|it| range(it, Place::Offset).unwrap_or(ANY)),
+            times_ms: hull(&times_ms),
         }
-        first..=last
     }
+}
+
+/// Returns a hidden column of a record.
+pub(super) fn place_value(place: Place, partition: i32, offset: i64, timestamp: i64) -> Value {
+    match place {
+        Place::Partition => Value::Integer(partition),
+        Place::Offset => Value::Bigint(offset),
+        Place::Timestamp => {
+            timestamp.checked_mul(1_000).filter(|it| *it >= 0).map_or(Value::Null, Value::Bigint)
+        }
+        Place::TimestampMillis => Value::Bigint(timestamp),
+        Place::Value | Place::Key | Place::Header => Value::Null,
+    }
+}
+
+/// Whether a scan's filter is true for all records within its [`RecordBounds`].
+pub(super) fn is_only_bounds(predicate: &Scalar, scan: &Scan, shape: &Shape) -> bool {
+    let is_bound = |it: Scalar| PLACES.iter().any(|place| compared_range(&it, *place).is_some());
+    conjuncts(predicate).iter().all(|it| over_places(it, scan, shape).is_some_and(is_bound))
+}
+
+fn conjuncts(predicate: &Scalar) -> &[Scalar] {
+    match &predicate.kind {
+        Kind::And(parts) => parts,
+        _ => std::slice::from_ref(predicate),
+    }
+}
+
+fn intersect(one: RangeInclusive<i64>, other: RangeInclusive<i64>) -> RangeInclusive<i64> {
+    *one.start().max(other.start())..=*one.end().min(other.end())
+}
+
+/// Returns `None` if no condition bounds the column.
+fn range(conditions: &[Scalar], place: Place) -> Option<RangeInclusive<i64>> {
+    conditions.iter().filter_map(|it| compared_range(it, place)).reduce(intersect)
+}
+
+fn times_ms(conditions: &[Scalar]) -> RangeInclusive<i64> {
+    let millis = range(conditions, Place::TimestampMillis).unwrap_or(ANY);
+    let Some(micros) = range(conditions, Place::Timestamp) else { return millis };
+    // The column is NULL for a negative timestamp, and for one that it cannot hold.
+    let first = (*micros.start()).max(0).unsigned_abs().div_ceil(1_000) as i64;
+    intersect(millis, first..=micros.end().div_euclid(1_000))
 }
 
 /// Returns a condition of a scan as one over [`PLACES`], if it depends on nothing else.

@@ -15,6 +15,7 @@ mod ksql;
 mod options;
 mod record_keys;
 mod shape;
+mod shortcut;
 mod topic;
 mod watermark;
 
@@ -30,10 +31,11 @@ pub(crate) use self::define::{
 pub(crate) use self::encode::Encoder;
 pub use self::encode::WritePlan;
 pub(crate) use self::evolution::SchemaCheck;
-pub use self::filter::RecordFilter;
+pub use self::filter::{RecordBounds, RecordFilter};
 pub(crate) use self::headers::{HEADERS, with_headers};
 pub(crate) use self::record_keys::record_keys;
 pub use self::shape::{Attribute, Observed, Shape};
+pub use self::shortcut::{Counting, Shortcut, Top, TopKey};
 pub(crate) use self::topic::topic;
 
 fn error(code: &'static str, message: impl Into<String>) -> crate::Error {

@@ -8,6 +8,7 @@ use super::shape::Place;
 use super::{Attribute, Shape, captured, error, ksql};
 use crate::error::Result;
 use crate::planner::Context;
+use crate::sample::{Inferred, Variant};
 use crate::{Source, undeclared};
 
 /// Returns the topic as a relation, if it exists. A stored view keeps the columns that it found.
@@ -25,9 +26,13 @@ pub(crate) fn topic(context: &Context<'_>, topic: &str) -> Result<Option<Source>
         || error(code::INTERNAL_ERROR, format!("the columns of topic \"{topic}\" are invalid"));
     let mut shape = match chosen {
         Some(shape) if is_given => shape,
+        // Only a command stores what it has found.
+        chosen if context.command.is_none() && !context.is_definition.get() => {
+            chosen.map_or_else(|| inferred(context, topic), Ok)?
+        }
         chosen => {
             let find = || {
-                let shape = chosen.map_or_else(|| infer(context, topic), Ok)?;
+                let shape = chosen.map_or_else(|| inferred(context, topic), Ok)?;
                 serde_json::to_string(&shape).map_err(|_| broken())
             };
             let found = context.facts.finding(&format!("{topic} relation"), find)?;
@@ -40,6 +45,23 @@ pub(crate) fn topic(context: &Context<'_>, topic: &str) -> Result<Option<Source>
         read_only: true,
         ..ksql::source(topic.into(), topic.to_owned(), shape, codecs)
     }))
+}
+
+/// Infers the columns, unless that was done with the same sample and schemas.
+fn inferred(context: &Context<'_>, topic: &str) -> Result<Shape> {
+    let known = &context.facts.sampled(topic)?.inferred;
+    let variant = Variant {
+        reads_unframed: context.reads_unframed.get(),
+        is_definition: context.is_definition.get(),
+    };
+    if let Some(last) = known.get(variant)
+        && context.facts.are_current(&last.facts)?
+    {
+        return Ok(last.shape);
+    }
+    let (shape, facts) = context.facts.recording(|| infer(context, topic))?;
+    known.set(Inferred { variant, facts, shape: shape.clone() });
+    Ok(shape)
 }
 
 fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {

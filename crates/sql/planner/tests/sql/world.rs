@@ -197,7 +197,9 @@ impl World {
                         .rev()
                         .map(|record| input(&name, record))
                         .collect();
-                    facts.samples.insert(name, records);
+                    facts
+                        .samples
+                        .insert(name, sql::Sample { records, ..Default::default() }.into());
                 }
                 planned => return planned.map_err(text),
             }

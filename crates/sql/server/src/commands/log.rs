@@ -6,22 +6,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use client_core::{Cluster, ConsumerConfig, Follow, Follower, NewTopic, Offsets, StateTopic};
+use client_core::{
+    Cluster, ConsumerConfig, Follow, Follower, Isolation, NewTopic, Offsets, StateTopic,
+};
 use connector::JobRecord;
 use parking_lot::Mutex;
 use sorting::CollectMap as _;
 use tokio::sync::{OnceCell, watch};
 use wire::Str;
+use wire::extensions::SummaryRequest;
 
 use super::state::{SERVER_KEY, State};
 use super::{Accepted, Entry, Note, Snapshot, TopicIds};
 use crate::config::Config;
 use crate::error::{ApiError, Code, Result};
+use crate::layout::{Found, Layout, Lookup};
 use crate::peers::Servers;
 use crate::topic_watch::{TopicState, TopicWatch};
 
 /// How long an append, or catching up with the topic, may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the known leader may take to answer, before the brokers are asked for the current one.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Attempts to migrate old commands. One that is too large with its effect is planned at each replay.
 const MIGRATIONS_MAX: u32 = 10;
 /// A broker may not know a new topic yet, so the topic is deleted only if it is missing this long.
@@ -44,6 +50,16 @@ struct Replay {
     watch: Option<tokio::sync::Mutex<TopicWatch>>,
     /// Set once the topic exists and has been replayed.
     follower: OnceCell<Follower>,
+    leader: Mutex<Leader>,
+}
+
+/// The leader of the topic, which can tell its end and check its ID in one request.
+#[derive(Clone)]
+enum Leader {
+    Unknown,
+    Known(Arc<Layout>),
+    /// It is Apache Kafka's, or an earlier release's.
+    Unable,
 }
 
 impl Replay {
@@ -54,11 +70,40 @@ impl Replay {
             watch,
             migrations: AtomicU32::new(0),
             follower: OnceCell::new(),
+            leader: Mutex::new(Leader::Unknown),
         })
     }
 
     async fn topic_state(&self) -> Option<TopicState> {
         Some(self.watch.as_ref()?.lock().await.check().await.pop()?.1)
+    }
+
+    async fn find_leader(&self, topic: &StateTopic) {
+        if matches!(*self.leader.lock(), Leader::Unknown)
+            && let Some(watch) = &self.watch
+            && let Ok(Some(layout)) = Layout::fetch(topic.cluster(), topic.name()).await
+            && watch.lock().await.has_id(layout.id)
+        {
+            *self.leader.lock() = Leader::Known(Arc::new(layout));
+        }
+    }
+
+    /// Returns the end offset, if the known leader confirms that the topic is still the same.
+    async fn confirmed_end(&self, topic: &StateTopic) -> Option<i64> {
+        let leader = self.leader.lock().clone();
+        let Leader::Known(layout) = leader else { return None };
+        let (lookup, mut found) =
+            ((0, Lookup::Summary(SummaryRequest::default())), BTreeMap::new());
+        let (broker, asked) = (layout.leader(0).broker, [&lookup]);
+        let listing =
+            layout.list(topic.cluster(), broker, &asked, Isolation::ReadUncommitted, &mut found);
+        _ = tokio::time::timeout(LEADER_TIMEOUT, Box::pin(listing)).await;
+        *self.leader.lock() = match found.remove(&0) {
+            Some(Found { offset, summary: Some(_) }) => return Some(offset),
+            Some(_) => Leader::Unable,
+            None => Leader::Unknown,
+        };
+        None
     }
 }
 
@@ -188,12 +233,13 @@ impl CommandLog {
     /// Returns a state with every command that any server has confirmed. Creates nothing.
     pub(crate) async fn latest(&self) -> Result<Arc<Snapshot>> {
         if let Some(topic) = &self.topic {
-            self.check_topic(topic).await;
             let replay = self.replay();
-            match replay.follower.get() {
-                Some(follower) if self.fault().is_none() => catch_up(topic, follower).await?,
-                None if topic.exists().await? => _ = self.follow(topic, &replay).await?,
-                _ => {}
+            if let Some(follower) = replay.follower.get().filter(|_| self.fault().is_none())
+                && let Some(end) = replay.confirmed_end(topic).await
+            {
+                reach(follower, &Offsets::from([(0, end)])).await?;
+            } else {
+                Box::pin(self.check_and_catch_up(topic)).await?;
             }
         }
         let snapshot = self.snapshot();
@@ -202,6 +248,20 @@ impl CommandLog {
             Some(fault) if snapshot.version == 0 => Err(ApiError::new(Code::NotReady, fault)),
             _ => Ok(snapshot),
         }
+    }
+
+    async fn check_and_catch_up(&self, topic: &StateTopic) -> Result<()> {
+        self.check_topic(topic).await;
+        let replay = self.replay();
+        match replay.follower.get() {
+            Some(follower) if self.fault().is_none() => {
+                catch_up(topic, follower).await?;
+                replay.find_leader(topic).await;
+            }
+            None if topic.exists().await? => _ = self.follow(topic, &replay).await?,
+            _ => {}
+        }
+        Ok(())
     }
 
     async fn follow<'a>(&self, topic: &StateTopic, replay: &'a Replay) -> Result<&'a Follower> {

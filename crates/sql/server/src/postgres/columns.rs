@@ -1,14 +1,20 @@
 //! The columns of a result, and its rows as messages.
 
 use bytes::{BufMut, BytesMut};
-use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
-use sql_scalar::{Env, Type, Value};
+use pgwire::messages::data::{FieldDescription, RowDescription};
+use sql_scalar::{Env, Type, Value, code};
 
-use super::error::c_string;
+use super::error::{PgError, Result, c_string};
 use crate::standard::{self, write_json};
 
 /// A format code that PostgreSQL lacks: each value is JSON, as in the responses of the REST API.
 const JSON: i16 = i16::from_be_bytes(*b"JS");
+
+/// As in PostgreSQL.
+const ROW_BYTES_MAX: usize = 1 << 30;
+
+/// For the text or the bytes of one value at a time.
+pub(super) type Buffers = (String, Vec<u8>);
 
 /// Format codes: none for text, one for all values, or one for each.
 #[derive(Clone, Default)]
@@ -61,26 +67,52 @@ impl Columns {
         self.all.iter().map(|(_, ty)| ty.oid()).collect()
     }
 
-    pub(super) fn row(&self, values: &[Value], formats: &Formats) -> DataRow {
-        let mut data = BytesMut::new();
-        let mut text = String::new();
-        let mut bytes = Vec::new();
+    /// Appends a DataRow message.
+    pub(super) fn write_row(
+        &self,
+        values: &[Value],
+        formats: &Formats,
+        buffers: &mut Buffers,
+        out: &mut BytesMut,
+    ) -> Result<()> {
+        let start = out.len();
+        out.put_slice(b"D\0\0\0\0");
+        self.write_fields(values, formats, buffers, out).inspect_err(|_| out.truncate(start))?;
+        let length = (out.len() - start - 1) as u32;
+        out[start + 1..start + 5].copy_from_slice(&length.to_be_bytes());
+        Ok(())
+    }
+
+    /// Appends the number of the values, and each with its length.
+    pub(super) fn write_fields(
+        &self,
+        values: &[Value],
+        formats: &Formats,
+        (text, bytes): &mut Buffers,
+        out: &mut BytesMut,
+    ) -> Result<()> {
+        let start = out.len();
+        out.put_i16(values.len().min(self.all.len()) as i16);
         for (index, (value, (_, ty))) in values.iter().zip(&self.all).enumerate() {
             if value.is_null() {
-                data.put_i32(-1);
+                out.put_i32(-1);
                 continue;
             }
             text.clear();
             bytes.clear();
             match formats.code(index) {
-                0 => sql_scalar::write_text(value, ty, &self.env, &mut text),
-                JSON => write_json(&mut bytes, value, ty),
-                _ => sql_scalar::write_binary(value, ty, &mut bytes),
+                0 => sql_scalar::write_text(value, ty, &self.env, text),
+                JSON => write_json(bytes, value, ty),
+                _ => sql_scalar::write_binary(value, ty, bytes),
             }
-            data.put_i32((text.len() + bytes.len()) as i32);
-            data.put_slice(text.as_bytes());
-            data.put_slice(&bytes);
+            let field = if bytes.is_empty() { text.as_bytes() } else { &bytes[..] };
+            if out.len() - start + field.len() >= ROW_BYTES_MAX {
+                let message = format!("a row of a result has at most {ROW_BYTES_MAX} bytes");
+                return Err(PgError::new(code::PROGRAM_LIMIT_EXCEEDED, message));
+            }
+            out.put_i32(field.len() as i32);
+            out.put_slice(field);
         }
-        DataRow::new(data, values.len().min(self.all.len()) as i16)
+        Ok(())
     }
 }

@@ -10,7 +10,7 @@ use sql_binder::{SessionCommand as C, Statement as S};
 use sql_scalar::code;
 
 use super::client::Client;
-use super::columns::Formats;
+use super::columns::{Buffers, Formats};
 use super::error::{PgError, Result};
 use super::portal::{Portal, Work};
 use super::prepared::planned_columns;
@@ -225,7 +225,7 @@ async fn send_rows(
     limit: u64,
     wait: Wait,
 ) -> Result<u64> {
-    let mut count = 0;
+    let (mut count, mut buffers) = (0, Buffers::default());
     while count < limit {
         let goes_on = match wait {
             Wait::FirstRow if portal.is_idle() => count == 0,
@@ -240,9 +240,10 @@ async fn send_rows(
         }
         let Some(values) = portal.next(client).await? else { break };
         if let Some((columns, formats)) = portal.columns.as_ref().zip(formats) {
-            let row = columns.row(&values, formats);
-            portal.count_sent(row.data.len());
-            client.wire.send(&row)?;
+            let bytes = client
+                .wire
+                .send_with(|out| columns.write_row(&values, formats, &mut buffers, out))?;
+            portal.count_sent(bytes);
             client.wire.flush_if_full().await?;
         }
         count += 1;

@@ -272,6 +272,15 @@ impl Wire {
         Ok(message.encode(&mut self.output).inspect_err(|_| self.output.truncate(length))?)
     }
 
+    /// Sends the message that `write` appends. Returns its size.
+    pub(super) fn send_with(
+        &mut self,
+        write: impl FnOnce(&mut BytesMut) -> Result<()>,
+    ) -> Result<usize> {
+        let length = self.output.len();
+        write(&mut self.output).map(|()| self.output.len() - length)
+    }
+
     pub(super) fn has_output(&self) -> bool {
         !self.output.is_empty()
     }

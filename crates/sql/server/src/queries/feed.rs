@@ -1,19 +1,17 @@
 //! Reads topics for a query without a group, and merges their partitions by time.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use budget::{Account, Reservation};
 use client_core::{
-    Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, Search,
-    TopicPartition,
+    Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, TopicPartition,
 };
 use sorting::{CollectMap as _, SharedSort as _};
-use sql::table::RecordFilter;
-use sql::{InputRecord, SAMPLE_RECORDS};
+use sql::InputRecord;
 use system_topics::commit_marks::EPOCH_HEADER;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -21,7 +19,7 @@ use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::topic_watch::{TopicState, TopicWatch};
 
-/// One fetch response, and the part of one partition. They bound a query's memory.
+/// One fetch response, and the part of one partition. The merge holds a part of each partition.
 const FETCH_BYTES_MAX: i32 = 2 << 20;
 const PARTITION_BYTES_MAX: i32 = 256 << 10;
 /// How long a backlog may make no progress.
@@ -36,8 +34,6 @@ const METADATA_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) enum Start {
     Beginning,
     End,
-    /// This many offsets before the end of each partition.
-    Last(i64),
 }
 
 /// The records of a topic up to a logical time.
@@ -58,13 +54,6 @@ impl Bound {
     pub(crate) fn is_later(label: Option<&[u8]>, epoch: i64) -> bool {
         label.and_then(|it| str::from_utf8(it).ok()?.parse::<i64>().ok()) > Some(epoch)
     }
-}
-
-/// The partitions in which a scan is continued.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Extent {
-    All,
-    Compacted,
 }
 
 /// The smallest is read first: a time, and what decides a tie.
@@ -110,8 +99,8 @@ pub(crate) struct Feed<T = InputRecord> {
     parked: Option<Vec<usize>>,
     /// How long a backlog has been waited for in vain.
     stalled: Duration,
-    /// Present for a scan: the partitions in which it has met compaction.
-    pub(crate) compacted: Option<BTreeSet<usize>>,
+    /// For the queued records.
+    memory: Reservation,
 }
 
 struct Partition<T> {
@@ -126,9 +115,16 @@ struct Partition<T> {
     end: i64,
     /// That of its [`Bound`].
     epoch: Option<i64>,
+    /// About the memory of the records that were queued since the queue was empty. They share buffers.
+    bytes: usize,
 }
 
 impl<T> Partition<T> {
+    fn new(id: TopicPartition, next: i64, end: i64) -> Self {
+        let (topic, queue) = (Arc::from(&*id.0), VecDeque::new());
+        Self { id, topic, queue, head: None, next, end, epoch: None, bytes: 0 }
+    }
+
     fn is_empty(&self) -> bool {
         self.head.is_none() && self.queue.is_empty()
     }
@@ -144,8 +140,21 @@ impl<T> Partition<T> {
     }
 
     fn dequeue(&mut self) -> Option<InputRecord> {
-        Some(input_record(&self.topic, self.id.1, self.queue.pop_front()?))
+        let record = self.queue.pop_front()?;
+        if self.queue.is_empty() {
+            (self.queue, self.bytes) = (VecDeque::new(), 0);
+        }
+        Some(input_record(&self.topic, self.id.1, record))
     }
+}
+
+fn bytes_of(record: &Record) -> usize {
+    let headers = record
+        .headers
+        .iter()
+        .map(|it| size_of_val(it) + it.value.as_ref().map_or(0, |it| it.len()));
+    let parts = [&record.key, &record.value].into_iter().flatten().map(|it| it.len());
+    size_of::<Record>() + headers.chain(parts).sum::<usize>()
 }
 
 pub(crate) fn input_record(topic: &Arc<str>, partition: i32, record: Record) -> InputRecord {
@@ -163,10 +172,9 @@ pub(crate) fn last_header<'a>(record: &'a Record, name: &str) -> Option<&'a [u8]
 
 impl Feed {
     /// Returns a topic's records only up to a bound, until the next call. All topics need one then.
-    /// That of a bounded feed must have been stable when the feed was opened.
     pub(crate) async fn set_bound(&mut self, topic: &str, bound: &Bound) -> Result<()> {
         let deadline = self.env.now() + STALL_MAX;
-        while !self.is_bounded && self.partition_count(topic) < bound.ends.len() {
+        while self.partition_count(topic) < bound.ends.len() {
             if self.env.now() > deadline {
                 return Err(ApiError::server(format!("Timed out: {topic} lacks a partition")));
             }
@@ -179,81 +187,6 @@ impl Feed {
         }
         self.starved = self.partitions.iter().filter(|it| it.is_starved()).count();
         Ok(())
-    }
-
-    /// Leaves out the partitions and offsets that a filter excludes. The feed must be bounded, and
-    /// not read yet.
-    pub(crate) async fn narrow(&mut self, filter: &RecordFilter) -> Result<()> {
-        let firsts = match filter.since_ms() {
-            Some(ms) => offsets(&self.cluster, &self.indexes, (ms, self.isolation)).await?,
-            None => vec![0; self.indexes.len()],
-        };
-        let (numbers, wanted) = (filter.partitions(), filter.offsets());
-        for (index, first) in self.indexes.values().zip(firsts) {
-            let partition = &mut self.partitions[*index];
-            let next = partition.next.max(first).max(*wanted.start());
-            let end = partition.end.min(wanted.end().saturating_add(1));
-            // The first offset is negative if all records are older.
-            if first >= 0 && next < end && numbers.contains(&i64::from(partition.id.1)) {
-                (partition.next, partition.end) = (next, end);
-                self.consumer.seek(&partition.id, next);
-            } else {
-                partition.next = partition.end;
-                self.consumer.release(&partition.id);
-            }
-        }
-        self.starved = self.partitions.iter().filter(|it| it.is_starved()).count();
-        Ok(())
-    }
-
-    /// Lets the brokers leave out the records of other keys, unless the scan needs those to notice
-    /// compaction or the end of an epoch. The feed must not be read yet.
-    pub(crate) fn search(&mut self, keys: &[Bytes]) {
-        if self.compacted.is_none() && self.partitions.iter().all(|it| it.epoch.is_none()) {
-            let mut search = Search::default();
-            search.require_key(keys.to_vec());
-            self.consumer.set_search(&search);
-        }
-    }
-
-    /// Returns a scan of the records after the bound, if this one has met compaction. The feed must
-    /// have one topic, and be caught up.
-    async fn after_bound(&mut self, extent: Extent) -> Result<Option<Box<Self>>> {
-        let compacted = self.compacted.take().unwrap_or_default();
-        let Some(first) = compacted.first() else { return Ok(None) };
-        let start = [(&*self.partitions[*first].topic, Start::Beginning)];
-        let mut rest = Box::pin(Self::open(&self.cluster, &start, (true, self.isolation))).await?;
-        for partition in &mut rest.partitions {
-            let index = self.indexes.get(&partition.id);
-            if extent == Extent::Compacted && index.is_none_or(|it| !compacted.contains(it)) {
-                partition.next = partition.end;
-            } else if let Some(index) = index {
-                let read = &self.partitions[*index];
-                partition.next = read.queue.front().map_or(read.end, |it| it.offset);
-            }
-            if partition.is_starved() {
-                rest.consumer.seek(&partition.id, partition.next);
-            } else {
-                rest.consumer.release(&partition.id);
-            }
-        }
-        rest.starved = rest.partitions.iter().filter(|it| it.is_starved()).count();
-        rest.compacted = Some(BTreeSet::new());
-        Ok((rest.starved > 0).then(|| Box::new(rest)))
-    }
-
-    /// Continues a scan that has met compaction. All partitions move on, so that no commit is split.
-    pub(crate) async fn extended(&mut self) -> Result<Option<Box<Self>>> {
-        self.after_bound(Extent::All).await
-    }
-
-    /// Of the first records after the bound in the compacted partitions, returns the oldest.
-    pub(crate) async fn first_after_bound(&mut self) -> Result<Option<InputRecord>> {
-        let Some(mut rest) = self.after_bound(Extent::Compacted).await? else { return Ok(None) };
-        while rest.starved > 0 {
-            rest.fill(Duration::from_secs(1)).await?;
-        }
-        Ok(rest.pop())
     }
 
     /// Returns the next record by timestamp, or `None` if [`fill`](Self::fill) must be called first.
@@ -269,6 +202,7 @@ impl<T> Feed<T> {
         cluster: &Cluster,
         topics: &[(&str, Start)],
         (is_bounded, isolation): (bool, Isolation),
+        account: &Account,
     ) -> Result<Self> {
         let mut starts = BTreeMap::new();
         let mut watch = TopicWatch::new(cluster, topics.iter().map(|(topic, _)| *topic));
@@ -299,11 +233,9 @@ impl<T> Feed<T> {
             let next = match start {
                 Start::Beginning => first,
                 Start::End => end,
-                Start::Last(count) => first.max(end - count),
             };
             if next < end || !is_bounded {
-                let (topic, queue) = (Arc::from(&*id.0), VecDeque::new());
-                partitions.push(Partition { id, topic, queue, head: None, next, end, epoch: None });
+                partitions.push(Partition::new(id, next, end));
             }
         }
         partitions
@@ -332,13 +264,8 @@ impl<T> Feed<T> {
             is_bounded,
             parked: None,
             stalled: Duration::ZERO,
-            compacted: None,
+            memory: account.reservation(),
         })
-    }
-
-    /// The offsets that are yet to be fetched, up to the listed ends.
-    pub(crate) fn backlog(&self) -> i64 {
-        self.partitions.iter().map(|it| (it.end - it.next).max(0)).sum()
     }
 
     /// Whether every record up to the listed end offsets was returned.
@@ -436,16 +363,7 @@ impl<T> Feed<T> {
                 if !self.indexes.contains_key(&id) {
                     self.consumer.add_partitions(std::slice::from_ref(&id));
                     self.indexes.insert(id.clone(), self.partitions.len());
-                    let (topic, queue) = (Arc::from(&*topic), VecDeque::new());
-                    self.partitions.push(Partition {
-                        id,
-                        topic,
-                        queue,
-                        head: None,
-                        next: 0,
-                        end: 0,
-                        epoch: None,
-                    });
+                    self.partitions.push(Partition::new(id, 0, 0));
                 }
             }
         }
@@ -477,9 +395,6 @@ impl<T> Feed<T> {
         for mut batch in polled {
             let Some(&index) = self.indexes.get(&batch.partition) else { continue };
             let partition = &mut self.partitions[index];
-            if let Some(compacted) = self.compacted.as_mut().filter(|_| batch.has_holes) {
-                compacted.insert(index);
-            }
             if self.is_bounded {
                 batch.records.retain(|record| record.offset < partition.end);
             }
@@ -491,12 +406,19 @@ impl<T> Feed<T> {
                     self.consumer.pause(&partition.id);
                 }
             }
+            partition.bytes += batch.records.iter().map(bytes_of).sum::<usize>();
             partition.queue.extend(batch.records);
+        }
+        let bytes = self.partitions.iter().map(|it| it.bytes).sum();
+        if bytes > FETCH_BYTES_MAX as usize {
+            self.memory.try_resize(bytes)?;
+        } else if bytes != self.memory.bytes() {
+            // A full pool must not end a query that only follows its topics.
+            self.memory.resize_anyway(bytes);
         }
         for partition in &mut self.partitions {
             // The position also moves when retention has deleted the rest of a backlog.
             let next = self.consumer.position(&partition.id).unwrap_or(partition.next);
-            // A search can go on for long without finding a record.
             if next > partition.next {
                 self.stalled = Duration::ZERO;
             }
@@ -528,28 +450,4 @@ pub(crate) async fn offsets(
         found.into_values().map(|result| Ok(result?.offset)).collect()
     };
     Ok(cluster.retrying(list).await?)
-}
-
-/// Returns some of the newest records of a topic, or else of the oldest: its last offsets may be those of
-/// a restore's gap, or of aborted records.
-pub(crate) async fn sample(cluster: &Cluster, topic: &str) -> Result<Vec<InputRecord>> {
-    let mut records = VecDeque::new();
-    for start in [Start::Last(SAMPLE_RECORDS as i64), Start::Beginning] {
-        let is_from_beginning = matches!(start, Start::Beginning);
-        let start = [(topic, start)];
-        let mut feed: Feed = Feed::open(cluster, &start, (true, Isolation::ReadCommitted)).await?;
-        while !(feed.is_caught_up() || is_from_beginning && records.len() == SAMPLE_RECORDS) {
-            match feed.pop() {
-                Some(record) => records.push_back(record),
-                None => feed.fill(Duration::from_secs(1)).await?,
-            }
-            if records.len() > SAMPLE_RECORDS {
-                records.pop_front();
-            }
-        }
-        if !records.is_empty() {
-            break;
-        }
-    }
-    Ok(records.into())
 }

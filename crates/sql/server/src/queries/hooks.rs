@@ -12,7 +12,7 @@ use schema_client::{CachedRules, Part, ReadError, ReadRules, RecordRules, Record
 use sql::{Hooks, Host};
 use sql_format::{Error, RegistrySchema, SchemaId, Schemas};
 
-use super::VersionCache;
+use super::{QueryThread, VersionCache};
 use crate::facts;
 use crate::processing_log::QueryLog;
 use crate::server::Server;
@@ -45,7 +45,17 @@ pub(super) fn hooks(server: &Server, user: &Arc<User>, log: &Arc<QueryLog>) -> H
 }
 
 pub(crate) fn writer_schemas(server: &Server, user: &Arc<User>) -> Arc<dyn Schemas> {
+    query_schemas(server, user, None)
+}
+
+/// Until a query has left the connections' thread, what is not cached is unavailable to it.
+pub(crate) fn query_schemas(
+    server: &Server,
+    user: &Arc<User>,
+    thread: Option<QueryThread>,
+) -> Arc<dyn Schemas> {
     Arc::new(WriterSchemas {
+        thread,
         env: server.env.clone(),
         user: Arc::clone(user),
         own: Arc::clone(&server.own),
@@ -66,6 +76,7 @@ pub(crate) enum Lookup {
 /// Deserializers are synchronous. They run on the queries' threads, and wait for the API's thread.
 struct WriterSchemas {
     env: Env,
+    thread: Option<QueryThread>,
     user: Arc<User>,
     /// Looks up the rules for readers and the versions of schemas, so that they also bind a user who may
     /// not see them.
@@ -81,6 +92,9 @@ impl WriterSchemas {
         id: SchemaId,
         request: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Error> {
+        if self.thread.as_ref().is_some_and(|it| !it.has_left()) {
+            return Err(unavailable(&format!("schema {id} is not fetched yet")));
+        }
         let (sender, fetched) = mpsc::sync_channel(1);
         drop(self.env.spawn("sql schema", async move { _ = sender.send(request.await) }));
         // A simulation has one thread. There the restarted query finds the schema in the cache.

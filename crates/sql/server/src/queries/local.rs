@@ -8,10 +8,11 @@ use env::Env;
 use security::Operation;
 use sql::{Event, LocalPlan, LocalQuery, ResultRow, RunError};
 
+use super::QueryThread;
 use super::application::{CACHE_BYTES, COMMIT_INTERVAL_MS, limit_event_time, property};
 use super::feed::{Feed, Listing, Start};
 use super::hooks::hooks;
-use super::rows::{BATCH_BYTES, Batches, Ending, Rows, RowsKind};
+use super::rows::{BATCH_BYTES, Batches, BoxedWork, Ending, Rows, RowsKind};
 use super::transient::{PREFIX, SCALABLE_PREFIX};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
@@ -71,8 +72,8 @@ pub(super) async fn start(
         |input: &sql::Input| if input.from_beginning { Start::Beginning } else { Start::End };
     let topics: Vec<_> = plan.inputs.iter().map(|input| (&*input.topic, start(input))).collect();
     let cluster = Cluster::new(&env, user.cluster.config().clone());
-    let mut feed =
-        Feed::open(&cluster, &topics, (plan.bounded, isolation(session, snapshot)?)).await?;
+    let how = (plan.bounded, isolation(session, snapshot)?);
+    let mut feed = Feed::open(&cluster, &topics, how, &registration.query.account).await?;
     let log = QueryLog::new(&server.log, &registration.query.id);
     let mut hooks = hooks(server, user, &log);
     if !plan.bounded && (plan.is_ordered() || plan.has_idle_timeout()) {
@@ -87,9 +88,9 @@ pub(super) async fn start(
     let query = plan.start(&hooks, cache_bytes.unwrap_or(CACHE_BYTES), env.clock().wall_ms())?;
     let query = (query, plan.bounded, Duration::from_millis(interval));
     let kind = if plan.bounded { RowsKind::Stream } else { RowsKind::Push };
-    Ok(Rows::task(session, (kind, registration, admission), |batches| {
-        session.spawn(&env, Box::pin(run(env.clone(), query, feed, batches)))
-    }))
+    let thread = QueryThread::new(env.clone(), true);
+    let work: BoxedWork = Box::new(move |batches| Box::pin(run(env, query, feed, batches)));
+    Ok(Rows::start(session, (kind, registration, admission), &thread, work).await)
 }
 
 /// The merged updates are sent when the input is read to its end, or else after `flush_interval`.

@@ -19,6 +19,7 @@ mod row_codec;
 mod rows;
 mod scans;
 mod standby;
+mod thread;
 mod topics;
 mod transient;
 mod versions;
@@ -30,13 +31,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-pub(crate) use feed::{Bound, Feed, Start, input_record, last_header, offsets, sample};
-pub(crate) use hooks::{SchemaCache, host, writer_schemas};
+pub(crate) use feed::{Bound, Feed, Start, input_record, last_header, offsets};
+pub(crate) use hooks::{SchemaCache, host, query_schemas, writer_schemas};
 pub(crate) use persistent::Running;
 pub(crate) use placement::OBSERVED_AGE_MAX;
 pub(crate) use pull::{Pull, Subject, serve_chunk};
 pub(crate) use report::{ClusterReport, HostReport, QueryReport};
-pub(crate) use rows::{Batches, Ending, Rows, RowsKind, not_a_query};
+pub(crate) use rows::{Batches, BoxedWork, Ending, Rows, RowsKind, not_a_query};
+pub(crate) use thread::QueryThread;
 pub(crate) use topics::written_topics;
 pub(crate) use transient::{PREFIX, Transient, Transients, is_transient_id};
 pub(crate) use versions::VersionCache;

@@ -11,8 +11,9 @@ use sql::{InputRecord, ResultColumn, ResultRow, WindowInfo, WindowType};
 use sql_format::ProtobufText;
 use sql_types::{SqlType, Value, time};
 
+use super::QueryThread;
 use super::feed::{Feed, Start};
-use super::rows::{Batches, Ending, Rows, RowsKind};
+use super::rows::{Batches, BoxedWork, Ending, Rows, RowsKind};
 use super::transient::PREFIX;
 use crate::error::{ApiError, Result};
 use crate::facts;
@@ -55,7 +56,8 @@ pub(super) async fn start(
     let start = [(topic, if options.from_beginning { Start::Beginning } else { Start::End })];
     let isolation = super::local::isolation(session, &server.commands.snapshot())?;
     let cluster = Cluster::new(&env, user.cluster.config().clone());
-    let feed = Feed::open(&cluster, &start, (false, isolation)).await?;
+    let feed =
+        Feed::open(&cluster, &start, (false, isolation), &registration.query.account).await?;
     let client = || (server.make_registry)(&env, user.authorization()).ok().flatten();
     let registry = client().map(Registry::from).zip(client());
     let snapshot = server.commands.snapshot();
@@ -64,9 +66,10 @@ pub(super) async fn start(
         .sources()
         .filter(|source| source.topic == topic)
         .find_map(|source| source.window);
-    Ok(Rows::task(session, (RowsKind::Print, registration, Admission::default()), |batches| {
-        session.spawn(&env, Box::pin(run(feed, registry, window, options, batches)))
-    }))
+    let work: BoxedWork =
+        Box::new(move |batches| Box::pin(run(feed, registry, window, options, batches)));
+    let listed = (RowsKind::Print, registration, Admission::default());
+    Ok(Rows::start(session, listed, &QueryThread::new(env, true), work).await)
 }
 
 async fn run(

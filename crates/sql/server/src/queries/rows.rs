@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use budget::Service;
+use client_core::BoxFuture;
 use env::Task;
 use sql::{Plan, ResultColumn, ResultRow};
 use sql_scalar::code::QUERY_CANCELED;
@@ -10,11 +12,12 @@ use tokio::sync::mpsc;
 
 use super::pull::Pull;
 use super::transient::{Registration, Transient};
-use super::{local, print};
+use super::{QueryThread, local, print};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
 use crate::http::Kind;
 use crate::limits::Admission;
+use crate::memory::metered;
 use crate::session::{Session, statements};
 
 /// A batch ends once its rows take this much memory, since the response is a second copy of them.
@@ -61,21 +64,30 @@ enum Source {
     Ended,
 }
 
-/// A task on the queries' threads. It waits while one batch is unread.
+/// A query whose work waits while one batch is unread.
 struct Producing {
     batches: mpsc::Receiver<Vec<ResultRow>>,
-    task: Task<Result<Ending>>,
+    work: Work,
     registration: Registration,
+}
+
+enum Work {
+    /// On the queries' threads.
+    Running(Task<Result<Ending>>),
+    Done(Box<Result<Ending>>),
 }
 
 impl Drop for Producing {
     fn drop(&mut self) {
-        self.task.abort();
+        if let Work::Running(task) = &self.work {
+            task.abort();
+        }
     }
 }
 
 /// Where a query's task sends its rows.
 pub(crate) type Batches = mpsc::Sender<Vec<ResultRow>>;
+pub(crate) type BoxedWork = Box<dyn FnOnce(Batches) -> BoxFuture<'static, Result<Ending>> + Send>;
 
 impl Rows {
     pub(super) fn pull(
@@ -99,15 +111,33 @@ impl Rows {
         }
     }
 
-    pub(crate) fn task(
+    /// Starts the work of a query, which ends when its account is stopped or its user's password is revoked.
+    pub(crate) async fn start(
         session: &Session,
         (kind, registration, admission): (RowsKind, Registration, Admission),
-        start: impl FnOnce(Batches) -> Task<Result<Ending>>,
+        thread: &QueryThread,
+        work: BoxedWork,
     ) -> Self {
-        let (sender, batches) = mpsc::channel(1);
-        let Transient { id, columns, .. } = &*registration.query;
+        let (sender, mut batches) = mpsc::channel(1);
+        let Transient { id, columns, account, .. } = &*registration.query;
         let (id, columns) = (id.clone(), columns.clone());
-        let source = Source::Task(Producing { batches, task: start(sender), registration });
+        let mut work = metered(&session.server.env, account.clone(), work(sender));
+        let (first, ending) = thread.begin(&mut work, &mut batches).await;
+        session.server.counters.rows_returned.add(first.len() as u64);
+        let work = match ending {
+            Some(ending) => Work::Done(Box::new(ending)),
+            None => {
+                let (server, user) = (Arc::clone(&session.server), Arc::clone(&session.user));
+                Work::Running(thread.workers.spawn("sql transient query", async move {
+                    tokio::select! {
+                        biased;
+                        error = server.session_ended(&user) => Err(error),
+                        ending = work => ending,
+                    }
+                }))
+            }
+        };
+        let source = Source::Task(Producing { batches, work, registration });
         Self {
             id,
             kind,
@@ -118,7 +148,7 @@ impl Rows {
             source,
             is_standard: false,
             standard_types: None,
-            unsent: Default::default(),
+            unsent: first.into_iter(),
         }
     }
 
@@ -128,7 +158,7 @@ impl Rows {
             let Some(rows) = self.produce().await? else { return Ok(None) };
             self.unsent = rows.into_iter();
         }
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let (mut rows, mut bytes) = (Vec::with_capacity(self.unsent.len().min(1_024)), 0);
         while bytes < BATCH_BYTES
             && let Some(row) = self.unsent.next()
         {
@@ -153,11 +183,14 @@ impl Rows {
         let rows = match &mut self.source {
             Source::Ended => return Ok(None),
             Source::Pull(pull) => pull.next(&self.session).await,
-            Source::Task(Producing { batches, task, registration }) => {
+            Source::Task(Producing { batches, work, registration }) => {
                 let batch = async {
                     let batch = batches.recv().await;
                     if batch.is_none() {
-                        self.ending = task.await.map_err(ApiError::server)??;
+                        self.ending = match work {
+                            Work::Running(task) => task.await.map_err(ApiError::server)?,
+                            Work::Done(ending) => (**ending).clone(),
+                        }?;
                     }
                     Ok(batch)
                 };
@@ -273,29 +306,15 @@ impl Session {
         let name = sources.first().map_or("", String::as_str);
         let name: String =
             name.chars().filter(|it| it.is_ascii_alphanumeric() || *it == '_').collect();
+        let id = format!("{prefix}{name}_{}", self.server.env.random().u64() >> 1);
         Transient {
-            id: format!("{prefix}{name}_{}", self.server.env.random().u64() >> 1),
+            account: self.server.env.memory_pool().account(Service::Sql, &id),
+            id,
             statement: statement.to_owned(),
             columns,
             sources,
             user: self.user.name().map(str::to_owned),
             closed: tokio::sync::Notify::new(),
         }
-    }
-
-    /// Runs a query's work on the queries' threads, until the user's password is revoked.
-    pub(crate) fn spawn(
-        &self,
-        env: &env::Env,
-        work: client_core::BoxFuture<'static, Result<Ending>>,
-    ) -> Task<Result<Ending>> {
-        let (server, user) = (Arc::clone(&self.server), Arc::clone(&self.user));
-        env.spawn("sql transient query", async move {
-            tokio::select! {
-                biased;
-                error = server.session_ended(&user) => Err(error),
-                ending = work => ending,
-            }
-        })
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use budget::Account;
 use parking_lot::Mutex;
 use serde_json::json;
 use sql::ResultColumn;
@@ -27,6 +28,7 @@ pub(crate) struct Transient {
     pub(crate) statement: String,
     pub(crate) columns: Vec<ResultColumn>,
     pub(crate) sources: Vec<String>,
+    pub(crate) account: Account,
     pub(super) user: Option<String>,
     pub(super) closed: Notify,
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use budget::{Account, Service};
 use client_core::BoxFuture;
 use security::Operation;
 use sql::standard::{Bound, Request};
@@ -16,6 +17,7 @@ use crate::commands::Snapshot;
 use crate::error::{ApiError, Cause, Code, Result};
 use crate::facts;
 use crate::hidden_topics::NameUse;
+use crate::memory::metered;
 use crate::session::Session;
 
 /// A statement, and what its meaning depends on besides the catalog.
@@ -29,7 +31,11 @@ pub(crate) struct Call {
     pub(crate) system: Arc<System>,
     /// The topic config that the table which it creates inherits from the source of its rows.
     pub(super) encryption: Option<(String, String)>,
-    zone: String,
+    /// For all its memory but that of a running query.
+    pub(crate) account: Account,
+    pub(super) zone: String,
+    /// Whether its names mean the same in every session of its database.
+    pub(super) is_sessionless: bool,
 }
 
 pub(crate) struct Planned {
@@ -59,7 +65,9 @@ impl Session {
         (now_ms, zone): (i64, &str),
     ) -> Result<Call> {
         let parsed = self.without_database(parsed, &identity.database).await?;
-        let objects = if self.may_read_objects(parsed.text()) {
+        let reads_objects = self.may_read_objects(parsed.text());
+        let is_sessionless = !reads_objects && identity.temporary.is_empty();
+        let objects = if reads_objects {
             let path = identity.settings.iter().find(|it| it.0 == "search_path");
             Box::pin(self.objects(parsed.text(), path.map(|it| it.1.as_str()))).await?
         } else {
@@ -68,6 +76,8 @@ impl Session {
         let system = System::new(identity, Box::new(move || objects.clone()));
         let env = Env::new(now_ms.saturating_mul(1_000), self.server.env.random().u64());
         let env = env.with_zone(zone)?.with_catalog(Arc::clone(&system) as _);
+        let account = self.server.env.memory_pool().account(Service::Sql, "a statement");
+        let env = env.with_account(account.clone());
         Ok(Call {
             parsed,
             values: Vec::new(),
@@ -75,7 +85,9 @@ impl Session {
             env,
             system,
             encryption: None,
+            account,
             zone: zone.to_owned(),
+            is_sessionless,
         })
     }
 
@@ -112,7 +124,7 @@ impl Session {
     }
 
     pub(crate) fn bind(&self, call: Call) -> BoxFuture<'_, Result<Box<Planned>>> {
-        Box::pin(self.bind_in_database(call))
+        metered(&self.server.env, call.account.clone(), Box::pin(self.bind_in_database(call)))
     }
 
     /// A query of materialized views asks no broker whether the catalog is the newest.
@@ -129,7 +141,8 @@ impl Session {
                 matches!(it.bound.statement, Statement::Query(_))
                     && it.bound.scope.sources().iter().all(|it| it.is_materialized_view())
             });
-            if is_replayed && is_look_up {
+            let names_nothing = planned.as_ref().is_ok_and(|it| it.bound.relations.is_empty());
+            if is_look_up && (is_replayed || names_nothing) {
                 return planned;
             }
             let latest = commands.latest().await?;
@@ -146,9 +159,7 @@ impl Session {
         call: &Call,
         facts: &mut Facts,
     ) -> Result<Box<Planned>> {
-        let settings = self.settings(snapshot)?;
-        let bind = |planner: &Planner<'_>| planner.bind(&call.request());
-        let bound = self.plan((&snapshot.catalog, &settings), facts, bind).await?;
+        let bound = self.bind_or_reuse(snapshot, call, facts).await?;
         let planned =
             Box::new(Planned { call: call.clone(), bound, snapshot: Arc::clone(snapshot) });
         if self.user.credentials.is_some() {

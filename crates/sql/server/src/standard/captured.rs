@@ -12,7 +12,8 @@ use sql_scalar::{Datum as _, Env, Error, Type, code, from_text};
 use super::progress::Pace;
 use super::{Planned, Severity};
 use crate::error::{ApiError, Result};
-use crate::facts::{TopicConfigs, is_trimmed};
+use crate::facts::TopicConfigs;
+use crate::layout::Layout;
 use crate::session::Session;
 use crate::staleness::{Asked, CapturedTables, TableFault};
 
@@ -49,8 +50,10 @@ impl Session {
 
     /// Fails if a CDC topic has lost rows of its table. `alternative` is a further way out.
     async fn check_unexpired(&self, topic: &str, alternative: &str) -> Result<()> {
-        let configs = TopicConfigs::fetch(&self.server.own.cluster, topic).await?;
-        if !is_trimmed(&self.server.own.cluster, topic, &configs).await? {
+        let cluster = &self.server.own.cluster;
+        let configs = TopicConfigs::fetch(cluster, topic).await?;
+        let Some(mut layout) = Layout::fetch(cluster, topic).await? else { return Ok(()) };
+        if !configs.is_trimmed(&layout.offsets(cluster).await?) {
             return Ok(());
         }
         let message = format!(

@@ -187,6 +187,7 @@ impl Session {
             return Ok(None);
         }
         call.parsed = call.parsed.with_short_names(names);
+        call.is_sessionless = false;
         let mut planned = self.bind_to_latest(call).await?;
         Box::pin(self.warn_of_hidden_tables(&planned)).await;
         if is_command(&planned.bound.statement) {

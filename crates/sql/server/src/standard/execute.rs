@@ -151,13 +151,15 @@ fn audited(statement: &S) -> Option<(&'static str, String)> {
 }
 
 impl Session {
-    /// `copied` has the rows of `COPY FROM`.
+    /// `copied` has the rows of `COPY FROM`. A write is not dropped when its account is stopped, since
+    /// its outcome would be unknown: it checks the account itself.
     pub(crate) fn execute(
         &self,
         planned: Box<Planned>,
         copied: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<Done>> {
-        Box::pin(async move {
+        let account = planned.call.account.clone();
+        Box::pin(self.server.env.metered(&account, async move {
             let statement = &planned.bound.statement;
             let mut entry = audited(statement);
             let parsed = planned.call.parsed.clone();
@@ -181,7 +183,7 @@ impl Session {
             audit::finish(&result);
             self.server.counters.count(kind, result.is_ok());
             result
-        })
+        }))
     }
 
     pub(super) async fn change_catalog(&self, planned: Box<Planned>) -> Result<Done> {

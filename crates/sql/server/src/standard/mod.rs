@@ -1,7 +1,7 @@
 //! Statements in standard SQL, from any port.
 //!
-//! A [`Call`] is bound to the catalog (`call`), and `execute` carries out the result. Queries run on
-//! the queries' threads (`query`, `runner`), after the views that they read have caught up
+//! A [`Call`] is bound to the catalog (`call`), and `execute` carries out the result. Queries run
+//! (`query`, `runner`) after the views that they read have caught up
 //! (`freshness`). `http` serves the requests that choose this dialect, and `languages` finds a
 //! statement that was sent in the wrong one.
 
@@ -18,6 +18,7 @@ mod languages;
 mod named_tables;
 mod notices;
 mod objects;
+mod plans;
 mod progress;
 mod query;
 mod quotes;
@@ -38,6 +39,7 @@ pub(crate) use freshness::Writes;
 pub(crate) use json::write_json;
 pub(crate) use notices::{Notices, Severity};
 pub(crate) use objects::{is_listing, kind_name};
+pub(crate) use plans::Plans;
 pub(crate) use reads::Position;
 pub(crate) use replacement::{Step, drive_replacement};
 pub(crate) use serials::Serials;

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use budget::{Account, Reservation};
 use client_core::{BoxFuture, Cluster, Isolation};
 use security::Operation;
 use sorting::SharedSort as _;
-use sql::ResultColumn;
 use sql::standard::{QueryPlan, Scope};
 use sql::table::{Shape, ksql_type};
+use sql::{ResultColumn, ResultRow};
 use sql_algebra::Query;
 use sql_binder::Statement as S;
+use sql_dataflow::Executor;
 use sql_scalar::{Env, Error, Type, Value, code};
 
 use super::captured::LOAD_WAIT;
@@ -19,14 +21,17 @@ use super::runner::{Reader, Runner};
 use super::{Planned, columns};
 use crate::error::Result;
 use crate::limits::Admission;
-use crate::queries::{Feed, PREFIX, Rows, RowsKind, Start, Transient};
+use crate::memory::metered;
+use crate::queries::{BoxedWork, Feed, PREFIX, QueryThread, Rows, RowsKind, Start, Transient};
+use crate::scan::{SCAN_BYTES, Scan};
 use crate::session::Session;
 use crate::staleness::Asked;
 
 impl Session {
     /// Starts a query or a subscription.
     pub(crate) fn open(&self, planned: Box<Planned>) -> BoxFuture<'_, Result<Rows>> {
-        Box::pin(async move {
+        let account = planned.call.account.clone();
+        let opening = Box::pin(async move {
             let Planned { call, bound, .. } = *planned;
             let typed = columns(&bound.statement).unwrap_or_default();
             let columns = result_columns(&typed);
@@ -37,6 +42,7 @@ impl Session {
                 }
                 _ => return Err(crate::queries::not_a_query()),
             };
+            call.env.check_memory()?;
             let admission = if plan.is_subscription || plan.inputs.is_empty() {
                 Admission::default()
             } else {
@@ -46,7 +52,8 @@ impl Session {
             let mut rows = self.start(plan, (listed, admission), Purpose::Read).await?;
             rows.standard_types = Some(typed.into_iter().map(|(_, ty)| ty).collect());
             Ok(rows)
-        })
+        });
+        metered(&self.server.env, account, opening)
     }
 
     /// Runs the query of a write to its end.
@@ -57,16 +64,19 @@ impl Session {
         env: &Env,
     ) -> Result<Vec<Vec<Value>>> {
         let plan = scope.query(query, env)?;
-        let (mut room, mut all) = (plan.bytes_max, Vec::new());
+        env.check_memory()?;
+        let (bytes_max, mut all) = (plan.bytes_max, Vec::new());
         let listed = self.transient((PREFIX, "(the query of a write)"), Vec::new(), names(&plan));
+        let mut memory = listed.account.reservation();
         let mut rows = self.start(plan, (listed, Admission::default()), Purpose::Write).await?;
         while let Some(batch) = rows.next().await? {
-            for row in batch {
+            let bytes = memory.bytes() + batch.iter().map(ResultRow::bytes).sum::<usize>();
+            if bytes > bytes_max {
                 let message = "the statement's rows exceed ksql.query.transient.state.max.bytes";
-                let rest = room.checked_sub(row.bytes());
-                room = rest.ok_or_else(|| Error::new(code::OUT_OF_MEMORY, message))?;
-                all.push(row.values);
+                return Err(Error::new(code::OUT_OF_MEMORY, message).into());
             }
+            memory.try_resize(bytes)?;
+            all.extend(batch.into_iter().map(|row| row.values));
         }
         Ok(all)
     }
@@ -102,7 +112,7 @@ impl Session {
                 }
             }
             let workers = self.server.workers().await?;
-            let env = workers.env.clone();
+            let account = listed.account.clone();
             let transients = &self.server.queries.transient;
             let scans = plan.inputs.iter().any(|it| it.pull.is_none() && it.keys.is_none());
             let registration = if scans || plan.is_subscription {
@@ -110,27 +120,38 @@ impl Session {
             } else {
                 transients.unlisted(listed)
             };
+            let memory = Box::pin(self.memory_to_begin(&plan, &account)).await?;
             let mut readers = if plan.is_subscription {
-                Box::pin(self.followed_inputs(&env, &plan)).await?
+                Box::pin(self.followed_inputs(&workers.env, &plan, &account)).await?
             } else {
-                Box::pin(self.inputs_between_loads(&env, &mut plan, purpose)).await?
+                Box::pin(self.inputs_between_loads(&mut plan, purpose)).await?
             };
-            let runner = Runner::new(self, &plan)?.spilling(&workers.spill, plan.bytes_max);
+            let thread = QueryThread::new(workers.env.clone(), plan.is_subscription);
+            let runner = Runner::new(self, &plan, thread.clone(), memory)?.spilling(&workers.spill);
             // A join need not keep the rows of the input that comes last.
             readers.shared_sort_by_key(Reader::size);
             let kind = if plan.is_subscription { RowsKind::Push } else { RowsKind::Stream };
-            let mut rows = Rows::task(self, (kind, registration, admission), |batches| {
-                self.spawn(&env, Box::pin(runner.run(readers, batches)))
-            });
+            let work: BoxedWork = Box::new(move |batches| Box::pin(runner.run(readers, batches)));
+            let mut rows = Rows::start(self, (kind, registration, admission), &thread, work).await;
             rows.is_standard = true;
             Ok(rows)
         })
     }
 
+    /// Waits for the memory with which a query can always go on. A look-up by key needs none.
+    async fn memory_to_begin(&self, plan: &QueryPlan, account: &Account) -> Result<Reservation> {
+        if plan.is_subscription {
+            self.reserve(account, Executor::MEMORY_MIN).await
+        } else if plan.inputs.iter().any(|it| it.keys.is_none()) {
+            self.reserve(account, Executor::MEMORY_MIN + SCAN_BYTES).await
+        } else {
+            Ok(account.reservation())
+        }
+    }
+
     /// Fixes the rows of each input at a time at which no source was loading one of them.
     async fn inputs_between_loads(
         &self,
-        env: &env::Env,
         plan: &mut QueryPlan,
         purpose: Purpose,
     ) -> Result<Vec<Reader>> {
@@ -140,7 +161,7 @@ impl Session {
         let bytes_max = plan.bytes_max;
         loop {
             let before = Box::pin(server.captured_tables(&sources, Asked::Lately)).await.versions;
-            let readers = Box::pin(self.inputs(env, plan, purpose)).await?;
+            let readers = Box::pin(self.inputs(plan, purpose)).await?;
             let tables = Box::pin(self.current_tables(&sources)).await?;
             let block = self.snapshot.as_ref().and_then(|it| it.get());
             if tables.are_current_since(block.map_or(&before, |it| &it.table_versions)) {
@@ -161,44 +182,25 @@ impl Session {
     }
 
     /// Fixes the rows of each input of a query.
-    async fn inputs(
-        &self,
-        env: &env::Env,
-        plan: &mut QueryPlan,
-        purpose: Purpose,
-    ) -> Result<Vec<Reader>> {
+    async fn inputs(&self, plan: &mut QueryPlan, purpose: Purpose) -> Result<Vec<Reader>> {
         let is_repeated = self.snapshot.as_ref().is_some_and(|it| it.get().is_some());
         let (origins, room) = reads::open(self, plan, purpose).await?;
         plan.bytes_max = room;
-        let (mut readers, mut cluster) = (Vec::new(), None);
+        let mut readers = Vec::new();
         for (index, origin) in origins.into_iter().enumerate() {
             let reader = match origin {
                 Origin::Store(rows) => Reader::Store(index, rows),
                 Origin::Records(records) => Reader::Records(index, records),
                 Origin::Topic(bound) => {
-                    let cluster = cluster.get_or_insert_with(|| {
-                        Cluster::new(env, self.user.cluster.config().clone())
-                    });
-                    let (input, how) = (&plan.inputs[index], (true, Isolation::ReadCommitted));
-                    let starts = [(&*input.source.topic, Start::Beginning)];
-                    let mut feed: Box<Feed> =
-                        Box::new(Box::pin(Feed::open(cluster, &starts, how)).await?);
-                    if let Some(bound) = &bound {
-                        Box::pin(feed.set_bound(&input.source.topic, bound)).await?;
-                    }
+                    let input = &plan.inputs[index];
                     // Without a key, a compacted record is simply no row any more.
                     let is_keyed = Shape::of(&input.source).key.is_some();
+                    let notices_compaction = is_keyed || is_repeated && bound.is_some();
                     let policy =
                         if bound.is_some() { OnCompaction::Fail } else { OnCompaction::ReadOn };
-                    feed.compacted =
-                        (is_keyed || is_repeated && bound.is_some()).then(BTreeSet::new);
-                    if let Some(filter) = &input.filter {
-                        Box::pin(feed.narrow(filter)).await?;
-                    }
-                    if let Some(keys) = &input.record_keys {
-                        feed.search(keys);
-                    }
-                    Reader::Scan(index, feed, policy)
+                    let opening =
+                        Scan::open(&self.user.cluster, input, bound.as_ref(), notices_compaction);
+                    Reader::Scan(index, Box::pin(opening).await?, policy)
                 }
             };
             readers.push(reader);
@@ -207,7 +209,12 @@ impl Session {
     }
 
     /// A subscription reads all its topics at once.
-    async fn followed_inputs(&self, env: &env::Env, plan: &QueryPlan) -> Result<Vec<Reader>> {
+    async fn followed_inputs(
+        &self,
+        env: &env::Env,
+        plan: &QueryPlan,
+        account: &Account,
+    ) -> Result<Vec<Reader>> {
         if plan.inputs.is_empty() {
             return Ok(Vec::new());
         }
@@ -215,7 +222,8 @@ impl Session {
         let topics: BTreeSet<_> = plan.inputs.iter().map(|it| &*it.source.topic).collect();
         let starts: Vec<_> = topics.into_iter().map(|it| (it, Start::Beginning)).collect();
         let feed: Feed =
-            Box::pin(Feed::open(&cluster, &starts, (false, Isolation::ReadCommitted))).await?;
+            Box::pin(Feed::open(&cluster, &starts, (false, Isolation::ReadCommitted), account))
+                .await?;
         let timeline = Box::pin(Timeline::open(self, plan)).await?;
         Ok(vec![Reader::Topics((0..plan.inputs.len()).collect(), Box::new(feed), timeline)])
     }

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use super::{World, simulate};
-use crate::queries::sample;
 use crate::session::Session;
 use crate::tables::{self, Pending};
+use crate::tests::sample;
 
 /// The committed values of a topic with few records.
 async fn published(world: &World, topic: &str) -> Vec<Json> {

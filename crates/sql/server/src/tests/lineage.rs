@@ -151,7 +151,7 @@ fn a_view_stops_without_a_retraction_at_a_change_that_it_cannot_follow() {
                 world.put(changed, 1, row.clone()).await;
                 let failures = failures(&api).await;
                 assert!(failures.contains(reason), "{relation} {row}: {failures}");
-                let written = crate::queries::sample(&world.cluster, "v").await.unwrap();
+                let written = super::sample(&world.cluster, "v").await.unwrap();
                 assert!(matches!(&written[..], [only] if only.value.is_some()), "{relation} {row}");
             });
         }

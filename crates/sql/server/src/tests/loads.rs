@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use super::{World, simulate};
-use crate::queries::sample;
+use crate::tests::sample;
 
 const COUNT: &str = "WITH r AS (SELECT a FROM t) SELECT count(*) FROM r;";
 

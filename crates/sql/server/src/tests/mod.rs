@@ -347,6 +347,13 @@ impl Api {
     }
 }
 
+/// The newest records of a topic.
+async fn sample(cluster: &Cluster, topic: &str) -> crate::error::Result<Vec<sql::InputRecord>> {
+    let mut layout = crate::layout::Layout::fetch(cluster, topic).await?.unwrap();
+    let offsets = layout.offsets(cluster).await?;
+    Box::pin(crate::scan::sample(cluster, layout, &offsets)).await
+}
+
 fn names_standard_sql(response: &Json) -> bool {
     response["message"].as_str().is_some_and(|message| message.contains(IS_STANDARD))
 }

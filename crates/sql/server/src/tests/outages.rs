@@ -5,7 +5,7 @@ use serde_json::json;
 use wire::Str;
 
 use super::{World, simulate};
-use crate::queries::sample;
+use crate::tests::sample;
 
 const SEGMENT: &str = "/data/ann-0/00000000000000000000.log";
 

@@ -168,7 +168,7 @@ fn a_failing_row_fails_the_views_above_on_every_server_until_it_is_corrected() {
             let error = server.query_error("SELECT * FROM whole;").await;
             assert!(error.contains("view shares has a failing row: division by zero"), "{error}");
         }
-        assert!(crate::queries::sample(&world.cluster, "shares").await.unwrap().is_empty());
+        assert!(super::sample(&world.cluster, "shares").await.unwrap().is_empty());
         api.execute("UPDATE t SET n = 10 WHERE id = 1;").await;
         assert_eq!(api.warnings("SELECT * FROM whole;").await, "null");
         assert_eq!(api.rows("SELECT * FROM whole;").await, json!([[12]]));
@@ -192,7 +192,7 @@ fn a_view_stops_at_a_row_that_cannot_be_corrected_until_it_skips_that() {
         }
         api.execute(&format!("{skip};")).await;
         assert_eq!(api.rows("SELECT * FROM shares;").await, json!([[2]]));
-        let letters = crate::queries::sample(&world.cluster, "shares_dead_letters").await.unwrap();
+        let letters = super::sample(&world.cluster, "shares_dead_letters").await.unwrap();
         assert!(matches!(&letters[..], [only] if only.value.is_some()));
     });
 }

@@ -54,9 +54,7 @@ pub(super) async fn send(
     }
     while let Some(values) = portal.next(client).await? {
         if is_binary {
-            let row = all.row(&values, &formats);
-            data.extend_from_slice(&row.field_count.to_be_bytes());
-            data.extend_from_slice(&row.data);
+            all.write_fields(&values, &formats, &mut Default::default(), &mut data)?;
         } else {
             let texts = (values.iter().zip(columns)).map(|(value, (_, ty))| {
                 (!value.is_null()).then(|| sql_scalar::to_text(value, ty, env))

@@ -11,7 +11,7 @@ use sql_scalar::{Error, code};
 use wire::Str;
 
 use crate::error::Result;
-use crate::queries::Feed;
+use crate::scan::Scan;
 use crate::server::Server;
 use crate::session::Session;
 
@@ -32,8 +32,8 @@ pub(crate) enum OnCompaction {
 }
 
 /// Fails if compaction may have removed a row of a scan that has reached its bound.
-pub(crate) async fn check_compaction(session: &Session, feed: &mut Feed) -> Result<()> {
-    let Some(next) = feed.first_after_bound().await? else { return Ok(()) };
+pub(crate) async fn check_compaction(session: &Session, scan: &mut Scan) -> Result<()> {
+    let Some(next) = scan.first_after_bound().await? else { return Ok(()) };
     let server = &session.server;
     let age_ms = server.env.clock().wall_ms().saturating_sub(next.timestamp).max(0);
     let topic = &*next.topic;

@@ -102,7 +102,7 @@ impl Draft {
                 facts.topics.insert(name.clone(), own.topics[name]);
             }
             Need::Sample(name) if own.topics.contains_key(name) => {
-                facts.samples.insert(name.clone(), Vec::new());
+                facts.samples.insert(name.clone(), Default::default());
             }
             Need::Subject(name) if own.subjects.contains_key(name) => {
                 facts.subjects.insert(name.clone(), own.subjects[name].clone());
