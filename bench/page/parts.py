@@ -19,6 +19,7 @@ import programs
 import real_clients
 import real_configuration
 import request_costs
+import schema_costs
 import sql_server
 import startup
 import streams
@@ -127,6 +128,7 @@ PARTS = {
     "loaders": Part(loaders, 90),
     "copies": Part(copies, 240),
     "rest": Part(lambda _, quick: request_costs.measure("rest", 50_000 if quick else None), 30),
+    "schemas": Part(lambda _, quick: schema_costs.measure(50_000 if quick else 500_000), 60),
     "changes": Part(lambda _, quick: changes.measure(quick), 80),
     "amqp": Part(lambda _, quick: amqp_load.compare(1, quick), 60),
     "amqp_single": Part(lambda _, quick: amqp_single.compare(quick), 180),

@@ -1,4 +1,4 @@
-//! Writes the corpora of `connect_json` and `connect_text`.
+//! Writes the corpora of `connect_json`, `connect_projection`, `connect_text` and `json_reader`.
 
 use std::fs;
 
@@ -33,7 +33,30 @@ const TEXTS: [&str; 9] = [
     "YYYY-ww W F K\x002025-01 5 1 0",
 ];
 
+/// An Avro and a Protobuf schema, each with a record.
+const BINARY: [(&str, &[u8]); 2] = [
+    (
+        r#"{"type":"record","name":"R","fields":[{"name":"a","type":["null","string"]},
+            {"name":"b","type":{"type":"map","values":"long"}},{"name":"c","type":["null","R"]}]}"#,
+        b"\x02\x02a\x02\x02k\x06\x00\x02\x00\x00\x00",
+    ),
+    (
+        r#"syntax = "proto3"; message R { string a = 1; repeated int32 b = 2; R c = 3; }"#,
+        b"\x0a\x01a\x12\x02\x01\x02\x1a\x02\x10\x03",
+    ),
+];
+
+fn write_seed(target: &str, name: &str, parts: &[&[u8]]) -> std::io::Result<()> {
+    let folder = crate::corpus(target);
+    fs::create_dir_all(&folder)?;
+    fs::write(folder.join(format!("seed-{name}")), parts.concat())
+}
+
 pub(crate) fn write_corpus() -> std::io::Result<()> {
+    for (format, (schema, record)) in (0_u8..).zip(BINARY) {
+        let parts: [&[u8]; 4] = [&[format, 0b101], schema.as_bytes(), b"\0", record];
+        write_seed("connect_projection", &format.to_string(), &parts)?;
+    }
     write_records()?;
     let folder = crate::corpus("connect_text");
     fs::create_dir_all(&folder)?;
@@ -56,7 +79,15 @@ fn write_records() -> std::io::Result<()> {
         write("array", array, format!("[{payload},{payload}]"))?;
         let fields = format!(r#"{{"field":"a",{members}}},{{"field":"b",{members}}}"#);
         let row = format!(r#"{{"type":"struct","fields":[{fields}]}}"#);
-        write("struct", row, format!(r#"{{"a":{payload},"b":{payload}}}"#))?;
+        let object = format!(r#"{{"a":{payload},"b":{payload}}}"#);
+        let name = format!("struct-{index}");
+        write_seed(
+            "connect_projection",
+            &name,
+            &[&[2, 0b10], row.as_bytes(), b"\0", object.as_bytes()],
+        )?;
+        write_seed("json_reader", &name, &[format!("[ {row},\n{object} ]").as_bytes()])?;
+        write("struct", row, object)?;
     }
     Ok(())
 }

@@ -27,10 +27,12 @@ mod targets {
     mod amqp_frames;
     mod config_server;
     mod connect_json;
+    mod connect_projection;
     mod connect_text;
     mod connector_protocols;
     mod group_load;
     mod iceberg_metadata;
+    mod json_reader;
     mod log_directory;
     mod log_files;
     mod log_search;

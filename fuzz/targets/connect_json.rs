@@ -4,13 +4,16 @@
 
 use convert::JsonCodec;
 use libfuzzer_sys::fuzz_target;
+use schema::limits::MAX_NESTING;
 
 /// Returns the value as text, since NaN does not equal itself.
-fn read(schema: &str, payload: &str) -> Option<String> {
+fn read(schema: &str, payload: &str, is_known: bool) -> Option<String> {
     let record = |payload| format!(r#"{{"schema":{schema},"payload":{payload}}}"#).into();
     let mut codec = JsonCodec::new(true);
     // Only a schema that the codec has seen before gets the direct reader.
-    _ = codec.read(&record("null"));
+    if is_known {
+        _ = codec.read(&record("null"));
+    }
     let data = codec.read(&record(payload)).ok()?;
     _ = codec.write(&data);
     Some(format!("{:?}", data.value))
@@ -20,6 +23,9 @@ fn read(schema: &str, payload: &str) -> Option<String> {
 fuzz_target!(|data: &[u8]| {
     let Ok(text) = str::from_utf8(data) else { return };
     let Some((schema, payload)) = text.split_once('\0') else { return };
-    // After white space, the general reader takes the whole payload.
-    assert_eq!(read(schema, payload), read(schema, &format!(" {payload}")));
+    let [direct, general] = [true, false].map(|is_known| read(schema, payload, is_known));
+    // The envelope counts as a level of nesting only the first time.
+    if payload.matches(['[', '{']).count() < MAX_NESTING {
+        assert_eq!(direct, general);
+    }
 });

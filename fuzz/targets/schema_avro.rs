@@ -29,7 +29,9 @@ fuzz_target!(|data: &[u8]| {
     let other = other.unwrap_or_else(|| schema.clone());
     let reads = other.cannot_read(&schema).is_ok_and(|reasons| reasons.is_empty());
     let _ = schema.record_to_json(record, Style::Readable);
+    let is_valid = schema.check_record(record).is_ok();
     if let Ok(json) = schema.record_to_json(record, Style::Standard) {
+        assert!(is_valid);
         let bytes = schema.record_from_json(&json, Style::Standard).expect("a record we wrote");
         assert_eq!(
             schema.record_to_json(&bytes, Style::Standard).expect("a record we wrote"),

@@ -27,6 +27,7 @@ fuzz_target!(|data: &[u8]| {
     else {
         return;
     };
+    let _ = schema.check_record(&name, record);
     let _ = schema.record_to_json(&name, record, Style::Readable);
     if let Ok(json) = schema.record_to_json(&name, record, Style::Standard) {
         // Reading adds defaults, which may be more than a second message can hold.

@@ -3,3 +3,4 @@
 mod confluent;
 mod debezium;
 mod nulls;
+mod projection;

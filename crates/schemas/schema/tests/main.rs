@@ -2,6 +2,7 @@
 
 mod avro;
 mod depth;
+mod json_reader;
 mod json_schema;
 mod protobuf;
 mod random;

@@ -9,7 +9,7 @@ pub(crate) mod write;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use ::schema::json::{Dialect, Json, View, read_at_most, view_at_most};
+use ::schema::json::{Dialect, Json, Reader, View, read_at_most, view_at_most};
 use ::schema::limits::MAX_RECORD_BYTES;
 use bytes::Bytes;
 use connector::{Data, Importance, Schema, SchemaMap, Setting, SettingError, Settings};
@@ -102,12 +102,16 @@ impl EnvelopePrefix {
     /// `None` if the record begins otherwise, or has more than a payload. It is then read as a whole.
     fn read(&self, record: &[u8], options: Options) -> Option<Result<Data, Error>> {
         let rest = ::schema::json::utf8(record.strip_prefix(self.text.as_bytes())?)?;
-        let payload = rest.trim_end().strip_suffix('}')?;
+        let payload = rest.trim_ascii_end().strip_suffix('}')?;
         let schema = self.schema.as_deref();
         let direct = schema.filter(|_| self.is_direct);
         let value = match direct.and_then(|it| direct::value(it, payload, options)) {
             Some(value) => Ok(value),
-            None => read::value(schema, Some(&view(payload).ok()?), options),
+            None => {
+                let mut reader = Reader::new(payload);
+                let json = reader.view(Dialect::Plain).ok().filter(|_| reader.finish().is_ok())?;
+                read::value(schema, Some(&json), options)
+            }
         };
         Some(value.map(|value| Data { schema: self.schema.clone(), value }))
     }

@@ -127,6 +127,12 @@ fn a_schema_that_is_compatible_reads_every_record() {
             let record = generate::record(&mut random, &writer).to_string();
             let bytes = written.record_from_json(&record, Style::Standard).expect(&record);
             let same = written.record_to_json(&bytes, Style::Standard).expect(&record);
+            for at in 0..bytes.len().min(12) {
+                let mut damaged = bytes.clone();
+                damaged[at] ^= [0x01, 0x06, 0xC0][at % 3];
+                let read = written.record_to_json(&damaged, Style::Standard).map(drop);
+                assert_eq!(written.check_record(&damaged), read, "{record}, byte {at}");
+            }
             let readable = written.record_to_json(&bytes, Style::Readable).expect(&record);
             for json in [readable, written.example().expect("an example")] {
                 written.record_from_json(&json, Style::Readable).expect(&json);

@@ -18,6 +18,8 @@ mod logical;
 mod member_order;
 mod other_members;
 mod reader;
+#[cfg(test)]
+mod scan_tests;
 mod schema_read;
 mod schema_write;
 #[cfg(test)]

@@ -1,11 +1,15 @@
 //! A field that a later version of a schema lacks is an error for those who read it, in both languages.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
+use bytes::Bytes;
+use schema::framing::Part;
 use serde_json::{Value as Json, json};
 use sql::table::{Decoder, RecordRef};
-use sql_format::Schemas;
 use sql_format::standard::is_schema_change;
+use sql_format::{Error, RegistrySchema, SchemaId, Schemas};
+use sql_types::Value;
 use streams_core::RawRecord;
 
 use crate::standard::define;
@@ -104,6 +108,57 @@ fn a_view_cannot_decode_such_a_version_of_a_topic_or_of_a_stream() {
             assert!(is_schema_change(&error) && error.to_string().contains(DROPPED), "{error}");
         }
     }
+}
+
+/// Its schema `masked` has a rule for readers that makes every total 0.
+struct Masking {
+    registry: Arc<dyn Schemas>,
+    masked: u8,
+    lookups: AtomicUsize,
+}
+
+impl Schemas for Masking {
+    fn by_id(&self, id: SchemaId) -> Result<RegistrySchema, Error> {
+        self.registry.by_id(id)
+    }
+
+    fn has_rules(&self, _: &str, _: Part, bytes: &[u8], _: Option<&[u8]>) -> Result<bool, Error> {
+        self.lookups.fetch_add(1, Ordering::Relaxed);
+        Ok(bytes[4] == self.masked)
+    }
+
+    fn apply_rules(
+        &self,
+        _: &str,
+        _: Part,
+        bytes: &[u8],
+        _: Option<&[u8]>,
+    ) -> Result<Option<Bytes>, Error> {
+        Ok(Some([&bytes[..6], &[0][..]].concat().into()))
+    }
+}
+
+#[test]
+fn a_batch_looks_for_rules_once_for_a_schema_without_any_and_skips_none() {
+    let (world, _) = sales();
+    let [plain, masked] = ["Plain", "Masked"]
+        .map(|name| register(&world, "sales-value", &avro(name, &["shop", "total"])) as u8);
+    let world = define(world, &[VIEW]);
+    let registry = world.registry.clone();
+    let masking = Arc::new(Masking { registry, masked, lookups: AtomicUsize::new(0) });
+    let schemas: Arc<dyn Schemas> = masking.clone();
+    let source = &world.catalog.queries().next().expect("the view").sources[0];
+    let decoder = Decoder::new(source, &[1], &schemas).expect("a decoder");
+    let mut batch = decoder.batch();
+    for id in [plain, plain, plain, masked, masked, plain, masked] {
+        let bytes = [0, 0, 0, 0, id, 2, 10];
+        let value = Some(&bytes[..]);
+        let record =
+            RecordRef { key: None, value, timestamp: 0, partition: 0, offset: 0, headers: &[] };
+        let row = batch.decode(&record).expect("a sale").and_then(|it| it.row);
+        assert_eq!(row, Some(vec![Value::Bigint(if id == masked { 0 } else { 5 })]));
+    }
+    assert_eq!(masking.lookups.load(Ordering::Relaxed), 4);
 }
 
 #[test]

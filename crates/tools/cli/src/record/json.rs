@@ -2,12 +2,16 @@
 //!
 //! Bytes that are not UTF-8 get a second field, such as `value_base64`, beside the lossy text.
 
+use core::fmt::NumBuffer;
+use std::borrow::Cow;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use client_core::{ConsumedRecord, ProducerRecord};
 use kafka_tools::error::Error;
 use records::Header;
+use schema::json::{Reader, utf8};
 use schema_client::Part;
 use serde_json::{Value, json};
 
@@ -17,40 +21,72 @@ const PAIR: [&str; 4] = ["key", "key_base64", "value", "value_base64"];
 pub(super) const HOW_TO_COPY: &str =
     "to copy records exactly, pipe `record read --raw --format json` to `record write --from-json`";
 
-pub(super) fn of(record: &ConsumedRecord, decoded: &[Part]) -> Value {
-    let mut object =
-        json!({"partition": record.partition, "offset": record.offset, "time": record.timestamp});
-    put(&mut object, "key", record.key.as_deref());
-    put(&mut object, "value", record.value.as_deref());
-    // A list, because a name may occur more than once.
-    let headers = record.headers.iter().map(|header| {
-        let mut pair = json!({});
-        put(&mut pair, "key", Some(&header.key[..]));
-        put(&mut pair, "value", header.value.as_deref());
-        pair
-    });
-    object["headers"] = headers.collect();
-    if !decoded.is_empty() {
-        object["decoded"] = decoded.iter().map(|part| Value::from(part.name())).collect();
+/// Appends a record, with its fields in alphabetical order.
+pub(super) fn write(out: &mut Vec<u8>, record: &ConsumedRecord, decoded: &[Part]) {
+    out.push(b'{');
+    for (at, part) in decoded.iter().enumerate() {
+        out.extend_from_slice(if at == 0 { b"\"decoded\":[" } else { b"," });
+        put_text(out, part.name());
     }
-    object
+    if !decoded.is_empty() {
+        out.extend_from_slice(b"],");
+    }
+    // A list, because a name may occur more than once.
+    out.extend_from_slice(b"\"headers\":[");
+    for (at, header) in record.headers.iter().enumerate() {
+        out.extend_from_slice(if at == 0 { b"{" } else { b",{" });
+        put(out, "key", Some(&header.key[..]));
+        out.push(b',');
+        put(out, "value", header.value.as_deref());
+        out.push(b'}');
+    }
+    out.extend_from_slice(b"],");
+    put(out, "key", record.key.as_deref());
+    let partition = i64::from(record.partition);
+    for (name, number) in [
+        (",\"offset\":", record.offset),
+        (",\"partition\":", partition),
+        (",\"time\":", record.timestamp),
+    ] {
+        out.extend_from_slice(name.as_bytes());
+        out.extend_from_slice(number.format_into(&mut NumBuffer::new()).as_bytes());
+    }
+    out.push(b',');
+    put(out, "value", record.value.as_deref());
+    out.push(b'}');
 }
 
 /// Returns a value alone as one line of JSON. A value that is JSON keeps its text, and so its digits.
-pub(super) fn of_value(bytes: Option<&[u8]>) -> String {
-    let Some(bytes) = bytes else { return "null".to_owned() };
-    match std::str::from_utf8(bytes) {
-        Ok(text) if serde_json::from_str::<Value>(text).is_ok() => text.replace(['\n', '\r'], " "),
-        Ok(text) => json!(text).to_string(),
-        Err(_) => json!({"value_base64": BASE64_STANDARD.encode(bytes)}).to_string(),
+pub(super) fn of_value(bytes: Option<&[u8]>) -> Cow<'_, str> {
+    let Some(bytes) = bytes else { return "null".into() };
+    let Some(text) = utf8(bytes) else {
+        return json!({"value_base64": BASE64_STANDARD.encode(bytes)}).to_string().into();
+    };
+    let mut reader = Reader::new(text);
+    if reader.skip().and_then(|()| reader.finish()).is_err() {
+        json!(text).to_string().into()
+    } else if bytes.contains(&b'\n') || bytes.contains(&b'\r') {
+        text.replace(['\n', '\r'], " ").into()
+    } else {
+        text.into()
     }
 }
 
-fn put(object: &mut Value, name: &str, bytes: Option<&[u8]>) {
-    object[name] = json!(bytes.map(String::from_utf8_lossy));
-    if let Some(bytes) = bytes.filter(|it| std::str::from_utf8(it).is_err()) {
-        object[format!("{name}_base64")] = BASE64_STANDARD.encode(bytes).into();
+fn put(out: &mut Vec<u8>, name: &str, bytes: Option<&[u8]>) {
+    put_text(out, name);
+    out.push(b':');
+    let Some(bytes) = bytes else { return out.extend_from_slice(b"null") };
+    if let Some(text) = utf8(bytes) {
+        return put_text(out, text);
     }
+    put_text(out, &String::from_utf8_lossy(bytes));
+    out.push(b',');
+    put(out, &format!("{name}_base64"), Some(BASE64_STANDARD.encode(bytes).as_bytes()));
+}
+
+fn put_text(out: &mut Vec<u8>, text: &str) {
+    // Writing a string to a vector cannot fail.
+    _ = serde_json::to_writer(out, text);
 }
 
 /// Reads a line into `record`, whose own headers come last. The caller serializes `with_schema`.

@@ -489,8 +489,12 @@ fn show(
             context.terminal.print("")?;
         }
     } else if context.format == Format::Json {
+        let mut line = Vec::new();
         for Printable { record, decoded } in records {
-            context.terminal.print(super::json::of(record, decoded).to_string())?;
+            line.clear();
+            super::json::write(&mut line, record, decoded);
+            line.push(b'\n');
+            context.terminal.out().write_all(&line)?;
         }
     } else if !records.is_empty() {
         let format = DateFormat::new("yyyy-MM-dd HH:mm:ss.SSS")?;

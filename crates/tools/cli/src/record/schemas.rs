@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use client_core::ConsumedRecord;
 use kafka_tools::error::Error;
-use schema_client::{Client, Decoder, ParsedSchema, Part, Registry, Style};
+use schema_client::{Client, Decoder, Format, ParsedSchema, Part, Registry, Style};
 use system_topics::{REGISTRY, SCHEMAS};
 use web::Authorization;
 use wire::Str;
@@ -256,7 +256,11 @@ impl<'a> Decoding<'a> {
             self.decoder(context).await.map_err(|why| Undecoded::Stored(why.to_owned()))?;
         let decoded = Box::pin(decoder.decode(&record.topic, part, bytes, &record.headers)).await;
         match decoded {
-            Ok(decoded) => Ok(decoded.map(|it| schema_client::compact(&it.json))),
+            // Only a JSON Schema's records keep the white space of their producer.
+            Ok(Some(it)) if it.schema.format() == Format::JsonSchema => {
+                Ok(Some(schema_client::compact(&it.json)))
+            }
+            Ok(decoded) => Ok(decoded.map(|it| it.json)),
             Err(error) if error.is_of_rule() => Err(Undecoded::Forbidden(error.message)),
             Err(error) => Err(Undecoded::Stored(error.message)),
         }
