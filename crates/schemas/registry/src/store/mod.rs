@@ -18,7 +18,7 @@ use env::{Env, Instant};
 use parking_lot::{RwLock, RwLockReadGuard};
 use system_topics::origin::has_room_for_gap;
 use system_topics::schema_ids::range_start;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, Semaphore, watch};
 use wire::Str;
 
 use crate::error::Error;
@@ -44,6 +44,8 @@ pub(crate) struct Store {
     /// Held while something is decided and written.
     writer: Mutex<Writer>,
     follower: Follower,
+    /// One permit for each call of [`Store::look`] that may run at once.
+    looks: Arc<Semaphore>,
 }
 
 #[derive(Default)]
@@ -88,6 +90,10 @@ const LEASE: Duration = Duration::from_millis(500);
 /// If this many leases in a row expire while they are taken, the cause is a slow cluster, not a pause.
 const LEASE_ATTEMPTS: usize = 3;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// The memory that a comparison of two large JSON Schemas can take. It cannot be stopped half way.
+const LOOK_BYTES_MAX: usize = 192 << 20;
+/// With fewer, one slow comparison would delay every producer that looks its schema up.
+const LOOKS_MIN: usize = 2;
 
 impl Store {
     /// Creates the topic if it is not there, and reads all of it.
@@ -126,6 +132,7 @@ impl Store {
         });
         let reader = Reader { topic, state: Arc::clone(&state), applied: sender };
         let follower = reader.follow(&stored);
+        let looks = (env.memory_pool().limit() / LOOK_BYTES_MAX).max(LOOKS_MIN);
         let store = Self {
             env,
             topic: stored,
@@ -136,6 +143,7 @@ impl Store {
             applied,
             writer: Mutex::default(),
             follower,
+            looks: Arc::new(Semaphore::new(looks)),
         };
         let mut writer = store.writer.lock().await;
         match store.catch_up(&mut writer, FIRST_READING_MAX).await {
@@ -185,7 +193,15 @@ impl Store {
         look: impl FnOnce(&State) -> T + Send + 'static,
     ) -> T {
         let state = Arc::clone(&self.state);
-        self.env.blocking(move || look(&state.read())).await
+        let env = self.env.clone();
+        let account = env::current_account();
+        let permit = Arc::clone(&self.looks).acquire_owned().await;
+        let work = move || {
+            // The work goes on if the request is dropped, so it holds the permit itself.
+            let _permit = permit;
+            env.metered_call(&account, || look(&state.read()))
+        };
+        self.env.blocking(work).await
     }
 
     /// Decides on the newest state, and writes what is decided. Returns when the state has it.
