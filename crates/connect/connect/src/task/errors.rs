@@ -303,7 +303,8 @@ impl ErrorPolicy {
         }
         if !self.has_delivered.load(Ordering::Relaxed) {
             // A tombstone passes any converter.
-            let values = records.iter().filter(|it| !it.record.value.value.is_null()).count();
+            let values = records.iter().filter(|it| !it.record.value.value.is_null());
+            let values: usize = values.map(SinkRecord::count).sum();
             self.has_delivered.store(values as u64 > self.tolerated() - earlier, Ordering::Relaxed);
         }
     }

@@ -28,6 +28,8 @@ pub(super) const POLL_TIMEOUT: std::time::Duration = std::time::Duration::from_m
 
 /// A database copy's lag and verification go by its sink's committed offsets.
 const COPY_COMMIT_DELAY: std::time::Duration = std::time::Duration::from_secs(2);
+/// After a template has fitted no record, so many go without an attempt.
+const RECORDS_AFTER_MISS: usize = 64;
 
 fn is_announced_delete(record: &Original) -> bool {
     let mut headers = record.headers.iter();
@@ -218,7 +220,9 @@ impl<'a> SinkRun<'a> {
                 commit_due = commit_due.min(env.now() + COPY_COMMIT_DELAY);
             }
             self.positions.note(&records);
-            let mut batch = self.convert(records, task.takes_rows()).await?;
+            // A resync looks at the key of each record.
+            let takes_rows = task.takes_rows() && self.resync.is_none();
+            let mut batch = self.convert(records, takes_rows).await?;
             super::distortions::screen(task, &*self.errors, &mut batch.records)?;
             if let Some(resync) = &mut self.resync {
                 resync.filter(&mut batch.records);
@@ -407,6 +411,7 @@ impl<'a> SinkRun<'a> {
         let mut batch = Batch { records: converted, ends: BTreeMap::new(), interruption: None };
         let mut noted: Option<Arc<str>> = None;
         let mut index = 0;
+        let mut next_run = 0;
         while let Some(record) = records.get_mut(index) {
             let Some(origin) = self.opened.get(&(record.topic.clone(), record.partition)).cloned()
             else {
@@ -435,8 +440,11 @@ impl<'a> SinkRun<'a> {
                     let offset = record.offset;
                     let mut first =
                         SinkRecord { record: read, origin, offset, original, rows: Vec::new() };
-                    if takes_rows {
+                    if takes_rows && index >= next_run {
                         let rows = self.pipeline.read_rows(&first, &mut records[index + 1..]);
+                        if rows.as_ref().is_some_and(Vec::is_empty) {
+                            next_run = index + RECORDS_AFTER_MISS;
+                        }
                         first.rows = rows.unwrap_or_default();
                     }
                     index += first.rows.len();

@@ -40,6 +40,8 @@ pub(crate) struct ChunkRequest {
     pub(crate) order: Option<String>,
     pub(crate) range: KeyRange,
     pub(crate) limit: usize,
+    /// The chunk ends after the row that exceeds this.
+    pub(crate) bytes_max: usize,
     /// Whether the rest of the range should come back as two, for another connection.
     pub(crate) splits: bool,
     /// The PostgreSQL transactions that were streamed and may still be hidden from queries.

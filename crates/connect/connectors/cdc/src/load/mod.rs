@@ -264,12 +264,12 @@ impl Loads {
             let Some(job) = waiting.min_by_key(|job| job.last_turn) else { return };
             // A wait for memory would hold up the stream, and with it the chunks that have some.
             let mut memory = options.account.lock().reservation();
-            let mut limit = job.limit;
+            let mut divisor = 1;
             if memory.try_grow_spare(CHUNK_BYTES_MAX).is_err() {
                 if flights > 0 {
                     return;
                 }
-                limit = limit.div_ceil(SHORTAGE_DIVISOR);
+                divisor = SHORTAGE_DIVISOR;
             }
             self.turns += 1;
             job.last_turn = self.turns;
@@ -281,7 +281,8 @@ impl Loads {
                 path: job.path.clone(),
                 generation: self.generation,
                 order: job.order.clone(),
-                limit: limit.min(limits.chunk_rows),
+                limit: job.limit.div_ceil(divisor).min(limits.chunk_rows),
+                bytes_max: CHUNK_BYTES_MAX / divisor,
                 splits: has_room && range.until.is_empty(),
                 range,
                 streamed: streamed.to_vec(),

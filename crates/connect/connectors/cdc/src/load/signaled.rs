@@ -8,7 +8,9 @@ use std::time::Duration;
 use env::{Env, Instant};
 
 use super::Loads;
-use super::chunk::{Chunk, ChunkError, ChunkRequest, KeyRange, LogMark, SignalRequest};
+use super::chunk::{
+    CHUNK_BYTES_MAX, Chunk, ChunkError, ChunkRequest, KeyRange, LogMark, SignalRequest,
+};
 use super::job::Flight;
 use super::turn::{self, HIDDEN, OUTDATED, RETRY_PAUSE, Turn, Unreadable, WAIT_WARNING};
 use super::window::Window;
@@ -104,6 +106,7 @@ impl SignalChunks {
             order: None,
             range: KeyRange { after: job.after.clone(), until: Vec::new() },
             limit: options.chunk,
+            bytes_max: CHUNK_BYTES_MAX,
             splits: false,
             streamed: turn.streamed.to_vec(),
             horizon: None,

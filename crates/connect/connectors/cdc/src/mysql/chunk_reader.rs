@@ -17,7 +17,7 @@ use super::position::coordinates;
 use super::server::{self, Current};
 use super::visibility::wait_for_commits;
 use crate::load::chunk::{
-    CHUNK_BYTES_MAX, CHUNKS_PER_RANGE, Chunk, ChunkError, ChunkReader, ChunkRequest, KeyRange,
+    CHUNKS_PER_RANGE, Chunk, ChunkError, ChunkReader, ChunkRequest, KeyRange,
 };
 use crate::progress::fingerprint;
 use crate::records::RowValues;
@@ -192,7 +192,7 @@ impl Scan<'_> {
     }
 
     async fn read(self, connection: &mut Conn) -> Result<Fetched, MySqlError> {
-        let ChunkRequest { range, limit, splits, .. } = self.request;
+        let ChunkRequest { range, limit, splits, bytes_max, .. } = self.request;
         let names = self.mapped.select_list().join(", ");
         let query = format!("SELECT {names}, {} LIMIT {limit}", self.ordered(range));
         if self.request.condition().is_some() {
@@ -204,21 +204,20 @@ impl Scan<'_> {
         let mut result = connection.query_iter(query).await?;
         // The protocol cannot skip the rest of a result, so its rows are dropped one by one.
         while let Some(row) = result.next().await? {
-            if bytes > CHUNK_BYTES_MAX {
+            if bytes > *bytes_max {
                 continue;
             }
             let size =
                 |at| if let Some(Raw::Bytes(it)) = row.as_ref(at) { it.len() + 32 } else { 32 };
             bytes += (0..width).map(size).sum::<usize>();
             // A signal's notification has the key of a table's last row, too.
-            if bytes > CHUNK_BYTES_MAX || rows.len() + 1 == *limit || self.request.signal.is_some()
-            {
+            if bytes > *bytes_max || rows.len() + 1 == *limit || self.request.signal.is_some() {
                 last = (width..row.len()).filter_map(|at| text(&row, at)).collect();
             }
             rows.push(self.mapped.selected(&self.config.forms, &row.unwrap()[..width])?);
         }
         drop(result);
-        if bytes <= CHUNK_BYTES_MAX && rows.len() < *limit {
+        if bytes <= *bytes_max && rows.len() < *limit {
             return Ok(Fetched { rows, bytes, last, rest: Vec::new() });
         }
         let mut boundary = None;

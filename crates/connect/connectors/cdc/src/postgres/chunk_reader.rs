@@ -360,7 +360,7 @@ impl Scan<'_> {
         }
         let (rows, texts) = self.ordered(range);
         let query = format!("SELECT {} FROM {rows} LIMIT {limit}", list(&names));
-        let mut fetched = self.fetch(&query, &texts, CHUNK_BYTES_MAX).await?;
+        let mut fetched = self.fetch(&query, &texts, self.request.bytes_max).await?;
         let last = Vec::from_iter(places.iter().filter_map(|at| catalog::text(&fetched.last, *at)));
         fetched.last_key.clone_from(&last);
         if fetched.rows.len() < *limit && !self.session.is_abandoned {
@@ -425,7 +425,7 @@ impl Scan<'_> {
             self.captured.table.rows(),
             self.captured.condition()
         );
-        let bytes_max = if count == 1 { usize::MAX } else { CHUNK_BYTES_MAX };
+        let bytes_max = if count == 1 { usize::MAX } else { self.request.bytes_max };
         let fetched = self.fetch(&query, &[], bytes_max).await?;
         if self.session.is_abandoned {
             // This size of a row halves the pages of the next attempt.
@@ -450,7 +450,8 @@ impl Scan<'_> {
         self.session.connection.begin_query(query, texts).await?;
         let mut last = None;
         while let Some(row) = self.session.connection.next_data_row().await? {
-            fetched.bytes += row.len() + self.mapped.names.len() * size_of::<Value>();
+            // One more value stands for the row's own allocation.
+            fetched.bytes += row.len() + (self.mapped.names.len() + 1) * size_of::<Value>();
             fetched.rows.push(self.mapped.selected_cells(&self.config.forms, cells(&row))?);
             last = Some(row);
             if fetched.bytes > bytes_max {
