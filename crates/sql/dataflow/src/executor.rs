@@ -3,10 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use budget::Reservation;
 use sql_algebra::Query;
 use sql_scalar::{Env, Error, Result, code};
 
+use crate::batch::{BATCH_BYTES, BATCH_ROWS, Batch};
 use crate::graph::Graph;
+use crate::memory::{MEMORY_MIN, Memory};
 use crate::operators::check_memory;
 use crate::spill::{Disk, SpillStore};
 use crate::time::Watermarks;
@@ -14,8 +17,8 @@ use crate::{Change, Input, Plan, Row, Unreadable, Upsert, row_bytes};
 
 /// The most steps of one call of [`Executor::run`].
 const STEPS_MAX: usize = 16;
-/// The most rows of one call of [`Executor::run`].
-const ROWS_MAX: usize = 1_024;
+/// Less is not spilled for the sake of the pool, unless the query would fail.
+const RUN_BYTES_MIN: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -50,8 +53,11 @@ pub struct Executor {
     inputs: Vec<Input>,
     graph: Graph,
     store: SpillStore,
-    /// With the memory above which it is used.
-    disk: Option<(Arc<dyn Disk>, usize)>,
+    memory: Memory,
+    disk: Option<Arc<dyn Disk>>,
+    /// State beyond this spills even if the pool has room. The other half of the limit stays for what
+    /// cannot be spilled.
+    pub(crate) spill_above_bytes: usize,
     mode: Mode,
     results: VecDeque<Change>,
     knows_time: bool,
@@ -68,10 +74,20 @@ pub fn explain(query: &Query, mode: Mode) -> Result<Vec<String>> {
 }
 
 impl Executor {
-    /// Starts an optimized query.
-    pub fn new(query: &Query, mode: Mode, env: Env, memory_bytes_max: usize) -> Result<Self> {
+    /// What a query should wait for before it starts. With that much, it can sort, group and join any
+    /// number of ordinary rows however full the pool becomes.
+    pub const MEMORY_MIN: usize = MEMORY_MIN;
+
+    /// Starts an optimized query. It grows `memory` as needed, and its state has at most `bytes_max`.
+    pub fn new(
+        query: &Query,
+        mode: Mode,
+        env: Env,
+        memory: Reservation,
+        bytes_max: usize,
+    ) -> Result<Self> {
         let plan = Plan::local(query, mode)?;
-        let mut graph = Graph::new(&plan, 0, env, memory_bytes_max);
+        let mut graph = Graph::new(&plan, 0, env, memory.account(), bytes_max);
         graph.seed();
         graph.books.time.set_clock(graph.env.now / 1_000);
         Ok(Self {
@@ -81,7 +97,9 @@ impl Executor {
             inputs: plan.inputs,
             graph,
             store: SpillStore::default(),
+            memory: Memory::new(memory),
             disk: None,
+            spill_above_bytes: bytes_max / 2,
             mode,
             results: VecDeque::new(),
             is_flushing: false,
@@ -89,9 +107,14 @@ impl Executor {
         })
     }
 
-    /// Moves state to the disk whenever it takes more memory than `above_bytes`.
-    pub fn spill_to(&mut self, disk: Arc<dyn Disk>, above_bytes: usize) {
-        self.disk = Some((disk, above_bytes));
+    /// Lets it move state to a disk, when that nears its limit or the pool has little to spare.
+    pub fn spill_to(&mut self, disk: Arc<dyn Disk>) {
+        self.disk = Some(disk);
+    }
+
+    #[cfg(test)]
+    pub(crate) fn set_slice_work(&mut self, work: usize) {
+        self.graph.slice_work = work;
     }
 
     pub fn inputs(&self) -> &[Input] {
@@ -103,6 +126,21 @@ impl Executor {
         let input = &self.inputs[input];
         if let Some(node) = input.rows {
             self.graph.push(node, (input.narrow(row), 1));
+        }
+    }
+
+    /// Queues rows that will not change, and have only [`Input::columns`]. They are the records of an
+    /// input that [takes batches](Input::takes_batches), or the current rows of a table.
+    pub fn push_batch(&mut self, input: usize, batch: Batch) {
+        if let Some(node) = self.inputs[input].rows.filter(|_| !batch.is_empty()) {
+            self.graph.push_batch(node, batch);
+        }
+    }
+
+    /// Queues so many copies of a row, as [`Self::push_batch`] would.
+    pub fn push_copies(&mut self, input: usize, row: Row, count: i64) {
+        if let Some(node) = self.inputs[input].rows.filter(|_| count > 0) {
+            self.graph.push(node, (row, count));
         }
     }
 
@@ -200,12 +238,13 @@ impl Executor {
         self.is_finished = true;
     }
 
-    /// Does a slice of the queued work, and appends its results to `out`.
+    /// Does a slice of the queued work, and appends its results to `out`, also if it is then done.
     pub fn run(&mut self, out: &mut Vec<Change>) -> Result<Status> {
         for _ in 0..STEPS_MAX {
             if !self.results.is_empty() {
                 self.hand_over(out);
-                return Ok(Status::Busy);
+                let is_done = self.results.is_empty() && self.graph.is_complete();
+                return Ok(if is_done { Status::Done } else { Status::Busy });
             }
             if self.graph.is_complete() {
                 return Ok(Status::Done);
@@ -214,7 +253,7 @@ impl Executor {
                 continue;
             }
             let is_idle = !self.graph.step(&mut self.store)?;
-            self.results.extend(self.graph.outputs.drain(..).flat_map(|(_, changes)| changes));
+            self.results.extend(self.graph.outputs.drain(..).flat_map(|(_, it)| it.into_changes()));
             if is_idle
                 && self.is_flushing
                 && let Some(moment) = self.next_time.take()
@@ -230,55 +269,86 @@ impl Executor {
                     return Err(error.unwrap_or_else(|| Error::internal("an expression failed")));
                 }
             }
-            self.spill()?;
-            check_memory(self.memory_bytes(), self.graph.bytes_max)?;
+            self.fit_memory()?;
             if is_idle {
+                if self.mode == Mode::Changes {
+                    self.memory.rest(self.memory_bytes());
+                }
                 return Ok(if self.is_finished { Status::Done } else { Status::Idle });
             }
         }
         Ok(Status::Busy)
     }
 
-    /// Spills the largest parts of the state, as far as they can be spilled.
-    fn spill(&mut self) -> Result<()> {
-        let Some((disk, above_bytes)) = &self.disk else { return Ok(()) };
-        while self.memory_bytes() > *above_bytes {
+    /// Spills until the state is within its limit and the pool covers it, or fails.
+    fn fit_memory(&mut self) -> Result<()> {
+        loop {
             // Tiny runs would only slow down a query whose memory is held by something else.
-            let is_urgent = self.memory_bytes() > self.graph.bytes_max;
-            let least = if is_urgent { 0 } else { *above_bytes / 8 };
-            if self.graph.spill(self.store.gathered_bytes.max(least), disk)? {
-                continue;
-            }
-            if self.store.gathered_bytes <= least {
+            let least = if self.state_bytes() > self.spill_above_bytes {
+                self.spill_above_bytes / 8
+            } else if !self.memory.has_room(self.memory_bytes()) {
+                RUN_BYTES_MIN
+            } else {
+                break;
+            };
+            if !self.spill_largest(least)? {
                 break;
             }
-            self.store.spill(disk)?;
         }
-        Ok(())
+        loop {
+            let fits = check_memory(self.state_bytes(), self.graph.bytes_max)
+                .and_then(|()| self.memory.cover(self.memory_bytes()).map_err(Error::from));
+            if fits.is_ok() || !self.spill_largest(0)? {
+                return fits;
+            }
+        }
+    }
+
+    /// Spills the largest part of the state that can be spilled. Returns false unless that exceeds
+    /// `least` bytes.
+    fn spill_largest(&mut self, least: usize) -> Result<bool> {
+        let Some(disk) = &self.disk else { return Ok(false) };
+        if self.graph.spill(self.store.gathered_bytes.max(least), disk)? {
+            return Ok(true);
+        }
+        if self.store.gathered_bytes <= least {
+            return Ok(false);
+        }
+        self.store.spill(disk).map(|()| true)
     }
 
     fn hand_over(&mut self, out: &mut Vec<Change>) {
-        for _ in 0..ROWS_MAX {
-            match self.results.front_mut() {
-                None => break,
-                Some((row, weight)) if *weight > 1 && self.mode == Mode::Once => {
-                    *weight -= 1;
-                    out.push((row.clone(), 1));
-                }
-                Some(_) => out.extend(self.results.pop_front()),
+        let (end, mut bytes) = (out.len() + BATCH_ROWS, 0);
+        while out.len() < end
+            && bytes < BATCH_BYTES
+            && let Some((row, weight)) = self.results.front_mut()
+        {
+            bytes += row_bytes(row);
+            if *weight > 1 && self.mode == Mode::Once {
+                *weight -= 1;
+                out.push((row.clone(), 1));
+            } else {
+                out.extend(self.results.pop_front());
             }
         }
     }
 
-    pub fn memory_bytes(&self) -> usize {
+    /// Returns the memory that counts against its limit.
+    fn state_bytes(&self) -> usize {
         self.store.memory_bytes() + self.graph.bytes
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.state_bytes() + self.store.buffer_bytes() + self.graph.buffer_bytes
     }
 
     /// Ends all inputs and returns the remaining rows, which count against the memory limit.
     pub fn collect(mut self) -> Result<Vec<Row>> {
         let (mut rows, mut changes, mut bytes) = (Vec::new(), Vec::new(), 0);
         self.finish();
-        while self.run(&mut changes)? != Status::Done {
+        let mut status = Status::Busy;
+        while status != Status::Done {
+            status = self.run(&mut changes)?;
             bytes += changes.iter().map(|(row, _)| row_bytes(row)).sum::<usize>();
             check_memory(bytes, self.graph.bytes_max)?;
             rows.extend(changes.drain(..).map(|(row, _)| row));

@@ -138,6 +138,11 @@ impl Input {
         inputs
     }
 
+    /// Whether its records are only rows, so that [`crate::Executor::push_batch`] can take them.
+    pub fn takes_batches(&self) -> bool {
+        self.scan.relation.append_only && self.records.is_none() && self.watermark.is_none()
+    }
+
     /// Reduces a whole row to the wanted columns.
     pub(crate) fn narrow(&self, mut row: Row) -> Row {
         let mut wanted = self.wanted.iter();

@@ -17,6 +17,8 @@ pub(crate) const EPOCHS: &[u8] = &[0, 0, 5];
 pub(crate) const WAITING: &[u8] = &[0, 0, 6];
 pub(crate) const HELD: &[u8] = &[0, 0, 7];
 pub(crate) const FAILURES: &[u8] = &[0, 0, 8];
+pub(crate) const QUEUED: &[u8] = &[0, 0, 9];
+pub(crate) const SUSPENDED: &[u8] = &[0, 0, 10];
 pub(crate) const TIME: &[u8] = &[0, 0, 48];
 pub(crate) const INDEXES: &[u8] = &[0, 0, 32];
 pub(crate) const INDEX_ENTRIES: &[u8] = &[0, 0, 33];
@@ -44,6 +46,7 @@ pub(crate) fn partition(key: &[u8], partitions: usize) -> usize {
 }
 
 /// Bounds the length of the part of `key` from `start` on.
+#[inline]
 pub(crate) fn shorten(key: &mut Vec<u8>, start: usize) {
     if key.len() > start + PLAIN_BYTES_MAX {
         let rest = digest(&key[start + PLAIN_BYTES_MAX..]);

@@ -14,16 +14,22 @@
 //! - Operators gather changes by key, and use the store once per key and flush. After a flush, all
 //!   of their state is in the store.
 //! - Work comes in slices, and the last operator with work runs first. So the rows between
-//!   operators take bounded memory, whatever the fan-out of a change.
+//!   operators take bounded memory, whatever the fan-out of a change. A task can commit between two
+//!   slices, so its writes do too.
+//! - All state and buffers are reserved from the node's memory pool. A refusal is never the error of
+//!   a row: the query spills or fails, and the task commits early or fails.
 //! - A query that runs once has no retractions: an operator that would need them waits for the end
 //!   of its input.
 //! - Stored entries and exchanged batches are stored formats: see [`Plan::fingerprint`].
 
+mod batch;
 mod executor;
 mod failures;
 mod graph;
 mod input;
+mod key_table;
 mod keys;
+mod memory;
 mod operators;
 mod pending;
 mod plan;
@@ -35,6 +41,7 @@ mod task;
 mod tests;
 mod time;
 
+pub use batch::Batch;
 pub use executor::{Executor, Mode, Moment, Status, explain};
 pub use input::{Input, SplitKey, Unreadable, Upsert};
 pub use keys::SCANNED_END;

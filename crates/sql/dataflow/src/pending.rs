@@ -2,8 +2,9 @@
 
 use hashbrown::DefaultHashBuilder;
 use indexmap::IndexMap;
-use indexmap::map::{Entry, IntoIter};
+use indexmap::map::Entry;
 
+use crate::key_table::{Key, KeyTable};
 use crate::{Change, Row, row_bytes};
 
 /// The memory of a map's entry beside its key and value.
@@ -11,37 +12,50 @@ pub(crate) const ENTRY_BYTES: usize = 64;
 
 /// What has arrived for each key. A flush yields the keys in the order of their arrival.
 pub(crate) struct Pending<T> {
-    gathered: IndexMap<Vec<u8>, T, DefaultHashBuilder>,
-    flushed: IntoIter<Vec<u8>, T>,
+    keys: KeyTable,
+    gathered: Vec<T>,
+    flushed_keys: KeyTable,
+    flushed: std::vec::IntoIter<T>,
     /// The owner adds the memory that the values refer to.
     pub(crate) bytes: usize,
 }
 
 impl<T> Default for Pending<T> {
     fn default() -> Self {
-        Self { gathered: IndexMap::default(), flushed: IntoIter::default(), bytes: 0 }
+        Self {
+            keys: KeyTable::default(),
+            gathered: Vec::new(),
+            flushed_keys: KeyTable::default(),
+            flushed: Vec::new().into_iter(),
+            bytes: 0,
+        }
     }
 }
 
 impl<T: Default> Pending<T> {
     /// Also returns [`Self::bytes`].
+    #[inline]
     pub(crate) fn entry(&mut self, key: &[u8]) -> (&mut T, &mut usize) {
-        let index = self.gathered.get_index_of(key).unwrap_or_else(|| {
+        let (index, is_new) = self.keys.insert(key);
+        if is_new {
             self.bytes += ENTRY_BYTES + key.len() + size_of::<T>();
-            self.gathered.insert_full(key.to_vec(), T::default()).0
-        });
+            self.gathered.push(T::default());
+        }
         (&mut self.gathered[index], &mut self.bytes)
     }
 
     /// Returns what waits for a flush.
     pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
-        self.gathered.values()
+        self.gathered.iter()
     }
 
     /// All keys of the last flush must have been taken.
     pub(crate) fn flush(&mut self) {
         debug_assert_eq!(self.flushed.len(), 0);
-        self.flushed = std::mem::take(&mut self.gathered).into_iter();
+        if !self.gathered.is_empty() {
+            self.flushed_keys = std::mem::take(&mut self.keys);
+            self.flushed = std::mem::take(&mut self.gathered).into_iter();
+        }
     }
 
     /// Returns the memory of the keys that wait for a flush, for an owner that gathers nothing
@@ -51,18 +65,31 @@ impl<T: Default> Pending<T> {
     }
 
     /// Removes those keys, and returns them in their order.
-    pub(crate) fn take_sorted(&mut self) -> IntoIter<Vec<u8>, T> {
+    pub(crate) fn take_sorted(&mut self) -> impl Iterator<Item = (Key, T)> + use<T> {
         self.bytes = 0;
-        std::mem::take(&mut self.gathered).sorted_unstable_by(|a, _, b, _| a.cmp(b))
+        let keys = std::mem::take(&mut self.keys);
+        let mut values = std::mem::take(&mut self.gathered);
+        let order = keys.sorted().into_iter();
+        order.map(move |index| (Key::from(keys.key(index)), std::mem::take(&mut values[index])))
     }
 
-    pub(crate) fn next(&mut self) -> Option<(Vec<u8>, T)> {
-        self.bytes -= self.bytes.checked_div(self.flushed.len())?;
-        let next = self.flushed.next();
-        if self.flushed.len() == 0 {
-            self.flushed = IntoIter::default();
+    /// Removes the values of all keys, the flushed ones first.
+    pub(crate) fn take_values(&mut self) -> impl Iterator<Item = T> + use<T> {
+        let Self { flushed, gathered, .. } = std::mem::take(self);
+        flushed.chain(gathered)
+    }
+
+    #[inline]
+    pub(crate) fn next(&mut self) -> Option<(Key, T)> {
+        let left = self.flushed.len();
+        self.bytes -= self.bytes.checked_div(left)?;
+        let key = Key::from(self.flushed_keys.key(self.flushed_keys.len() - left));
+        let value = self.flushed.next()?;
+        if left == 1 {
+            self.flushed_keys = KeyTable::default();
+            self.flushed = Vec::new().into_iter();
         }
-        next
+        Some((key, value))
     }
 }
 

@@ -4,13 +4,16 @@ use bytes::Bytes;
 use sql_scalar::{Datum, Error, Result};
 use sql_types::{Value, binary};
 
+use crate::batch::BATCH_BYTES;
 use crate::time::Time;
-use crate::{Row, Store, keys};
+use crate::{Change, Row, Store, keys};
 
 /// Stands for a value in pieces. No encoded row begins with this byte.
 const IN_PIECES: &[u8] = &[0xff];
 /// The most entries that a cursor reads at once.
 const CHUNK_MAX: usize = 128;
+/// What the host needs for a write beside its key and value.
+const WRITE_BYTES: usize = 64;
 
 /// What a task remembers about its store.
 #[derive(Default)]
@@ -20,6 +23,8 @@ pub(crate) struct Bookkeeping {
     /// Whether any value was ever stored in pieces. Until then, a write needs no read.
     pub(crate) has_pieces: bool,
     pub(crate) last_id: i64,
+    /// What the task has written since its last flush, to the store or to its topics.
+    pub(crate) written_bytes: usize,
     pub(crate) time: Time,
     /// The warning about the first key whose older row remains in another partition. Not stored.
     pub(crate) split_key: Option<String>,
@@ -38,6 +43,15 @@ pub(crate) fn corrupt() -> Error {
 /// Removes the number at the end of a stored row.
 pub(crate) fn pop_number(row: &mut Row) -> i64 {
     row.pop().map_or(0, |value| value.int())
+}
+
+/// Returns changes as one stored row.
+pub(crate) fn encode_changes(changes: &[Change]) -> Row {
+    changes.iter().flat_map(|it| [Value::Struct(it.0[..].into()), Value::Bigint(it.1)]).collect()
+}
+
+pub(crate) fn decode_changes(stored: &[Value]) -> Vec<Change> {
+    stored.as_chunks().0.iter().map(|[row, count]| (row.items().to_vec(), count.int())).collect()
 }
 
 /// Returns the copies of a row after a change.
@@ -82,9 +96,11 @@ impl State<'_> {
     /// Stores the parts as one row.
     pub(crate) fn put(&mut self, key: &[u8], parts: &[&[Value]]) -> Result<()> {
         self.delete_pieces(key)?;
-        let Bookkeeping { buffer, has_pieces, value_bytes_max, .. } = &mut *self.books;
+        let Bookkeeping { buffer, has_pieces, value_bytes_max, written_bytes, .. } =
+            &mut *self.books;
         buffer.clear();
         parts.iter().for_each(|part| binary::write(part, buffer));
+        *written_bytes += WRITE_BYTES + key.len() + buffer.len();
         let Some(size) = value_bytes_max.filter(|size| buffer.len() > *size) else {
             return self.store.put(key, Some(buffer));
         };
@@ -97,6 +113,7 @@ impl State<'_> {
 
     pub(crate) fn delete(&mut self, key: &[u8]) -> Result<()> {
         self.delete_pieces(key)?;
+        self.books.written_bytes += WRITE_BYTES + key.len();
         self.store.put(key, None)
     }
 
@@ -162,12 +179,29 @@ impl Cursor {
         Self::range(prefix.to_vec(), [prefix, suffix].concat(), true)
     }
 
+    /// Returns the range that a cursor in ascending order has yet to read.
+    pub(crate) fn rest(&self) -> [Value; 2] {
+        let from = match self.chunk.as_slice().first() {
+            Some((key, _)) => &key[..],
+            None if self.limit == 0 => &self.to[..],
+            None => &self.from[..],
+        };
+        [from, &self.to[..]].map(|key| Value::Bytes(key.into()))
+    }
+
+    /// The inverse of [`Self::rest`].
+    pub(crate) fn of_rest(from: &Value, to: &Value) -> Self {
+        Self::range(from.bytes().to_vec(), to.bytes().to_vec(), false)
+    }
+
     pub(crate) fn next(&mut self, state: &mut State<'_>) -> Result<Option<(Bytes, Row)>> {
         if self.chunk.len() == 0 && self.limit > 0 && self.from < self.to {
             let limit = std::mem::take(&mut self.limit);
             let chunk = state.store.scan((&self.from, &self.to), self.reverse, limit)?;
             if let Some((last, _)) = chunk.get(limit - 1) {
-                self.limit = (limit * 2).min(CHUNK_MAX);
+                let bytes: usize = chunk.iter().map(|(_, value)| value.len()).sum();
+                let fitting = BATCH_BYTES / (bytes / limit + 1);
+                self.limit = (limit * 2).min(fitting).clamp(1, CHUNK_MAX);
                 if self.reverse {
                     self.to = last.to_vec();
                 } else {

@@ -47,8 +47,8 @@ pub use pull::{IndexLookup, LookupText, PreparedLookup, PullKey, PullPlan, ScanP
 pub use query::PersistentQuery;
 pub use results::{Merger, ResultColumn, ResultRow};
 pub use run::{
-    Comparison, DUE_ENTRY, EPOCH_ENTRIES, Hooks, Ledger, ProcessingLog, ReadPosition, RecordError,
-    RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules, UpgradeCheck, ViewStopped,
+    BEHIND_ENTRY, Comparison, DUE_ENTRY, EPOCH_ENTRIES, Hooks, Ledger, ProcessingLog, ReadPosition,
+    RecordError, RecordErrorKind, RowSerde, STALLED_ENTRY, SinkRules, UpgradeCheck, ViewStopped,
 };
 pub use sample::{Inferences, SAMPLE_RECORDS, Sample};
 pub use settings::{SETTINGS, Setting, Settings};

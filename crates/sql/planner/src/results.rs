@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use budget::{Account, Exhausted, Reservation};
 use sql_expr::{compare, deep_size};
 use sql_syntax::Query;
 use sql_types::{SqlType, Value};
@@ -68,6 +69,33 @@ impl PartialEq for DistinctRow {
 
 impl Eq for DistinctRow {}
 
+/// What a query holds of the memory pool. A copy of a plan's merger begins without an account.
+#[derive(Debug, Default)]
+struct Reserved {
+    reservation: Option<Reservation>,
+    refusal: Option<Exhausted>,
+}
+
+impl Clone for Reserved {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl Reserved {
+    /// Returns false if the pool refuses, or has stopped the query.
+    fn cover(&mut self, bytes: usize) -> bool {
+        const STEP_BYTES: usize = 256 << 10;
+        let Some(reservation) = &mut self.reservation else { return true };
+        let mut result = reservation.account().check();
+        if bytes.abs_diff(reservation.bytes()) > STEP_BYTES {
+            result = result.and_then(|()| reservation.try_resize(bytes));
+        }
+        self.refusal = result.err();
+        self.refusal.is_none()
+    }
+}
+
 /// Applies DISTINCT, ORDER BY, OFFSET and LIMIT to rows that end with their sort keys.
 #[derive(Clone, Debug, Default)]
 pub struct Merger {
@@ -84,6 +112,7 @@ pub struct Merger {
     kept_bytes: usize,
     /// The memory limit of the whole query.
     pub(crate) bytes_max: usize,
+    reserved: Reserved,
 }
 
 impl Merger {
@@ -112,6 +141,16 @@ impl Merger {
     /// Returns one that passes every row on.
     pub(crate) fn unordered(settings: &Settings) -> Self {
         Merger { bytes_max: settings.transient_bytes_max(), ..Self::default() }
+    }
+
+    /// Makes [`Self::check_memory`] reserve from the memory pool.
+    pub fn set_account(&mut self, account: &Account) {
+        self.reserved.reservation = Some(account.reservation());
+    }
+
+    /// Whether it keeps rows, and has no account for them yet.
+    pub fn needs_account(&self) -> bool {
+        self.reserved.reservation.is_none() && self.kept_bytes + self.seen_bytes > 0
     }
 
     /// Takes a row of [`crate::PullPlan`], and appends it to `out` unless it has to be sorted.
@@ -159,7 +198,7 @@ impl Merger {
     /// Returns the memory that is left, if the rest of the query takes `other_bytes`.
     ///
     /// # Errors
-    /// The query needs more than `ksql.query.transient.state.max.bytes`.
+    /// The query needs more than `ksql.query.transient.state.max.bytes`, or than the pool has.
     pub fn check_memory(&mut self, other_bytes: usize) -> Result<usize, RunError> {
         let other_bytes = other_bytes + self.seen_bytes;
         if self.kept_bytes + other_bytes > self.bytes_max {
@@ -169,10 +208,16 @@ impl Merger {
                 return Err(self.exceeded());
             }
         }
+        if !self.reserved.cover(self.kept_bytes + other_bytes) {
+            return Err(self.exceeded());
+        }
         Ok(self.bytes_max - self.kept_bytes - other_bytes)
     }
 
     pub(crate) fn exceeded(&self) -> RunError {
+        if let Some(refusal) = &self.reserved.refusal {
+            return RunError(refusal.to_string());
+        }
         RunError(format!(
             "The state of the query exceeds {} ({} bytes). Use CREATE TABLE AS SELECT or CREATE STREAM AS \
              SELECT, which keep their state on disk.",

@@ -72,6 +72,12 @@ impl Error {
     }
 }
 
+impl From<budget::Exhausted> for Error {
+    fn from(cause: budget::Exhausted) -> Self {
+        Error::new(code::OUT_OF_MEMORY, cause.to_string())
+    }
+}
+
 impl Deref for Error {
     type Target = Report;
 

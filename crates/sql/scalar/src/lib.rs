@@ -32,7 +32,7 @@ mod tree;
 mod types;
 mod wire;
 
-pub use aggregates::{Aggregate, AggregateClass, aggregate};
+pub use aggregates::{Aggregate, AggregateClass, Running, aggregate};
 pub use collation::{Collation, CollationMark};
 pub use datetime::interval_with_fields;
 pub use datum::{Datum, VALUE_BYTES_MAX, check_size};

@@ -84,20 +84,29 @@ fn write_key(value: &Value, ty: &Type, out: &mut Vec<u8>) {
 }
 
 /// Writes a byte for the sign and length, then the significant bytes.
+#[inline]
 pub(crate) fn integer_key(number: i64, out: &mut Vec<u8>) {
     let length = 8 - (number ^ (number >> 63)).leading_zeros() as u8 / 8;
     out.push(if number < 0 { 0x7f - length } else { 0x80 + length });
-    out.extend_from_slice(&number.to_be_bytes()[usize::from(8 - length)..]);
+    // A copy of a fixed size needs no call.
+    let end = out.len() + usize::from(length);
+    out.extend_from_slice(&number.wrapping_shl(64 - 8 * u32::from(length)).to_be_bytes());
+    out.truncate(end);
 }
 
 /// Writes a zero byte as `00 01`, and ends with `00 00`.
 fn bytes_key(bytes: &[u8], out: &mut Vec<u8>) {
-    for part in bytes.split(|byte| *byte == 0) {
-        out.extend_from_slice(part);
-        out.extend_from_slice(&[0, 1]);
+    let mut rest = bytes;
+    // `contains` is much faster than `position`.
+    while rest.contains(&0)
+        && let Some(zero) = rest.iter().position(|byte| *byte == 0)
+    {
+        out.extend_from_slice(&rest[..=zero]);
+        out.push(1);
+        rest = &rest[zero + 1..];
     }
-    out.pop();
-    out.push(0);
+    out.extend_from_slice(rest);
+    out.extend_from_slice(&[0, 0]);
 }
 
 /// NaN is the greatest number. Adding zero turns -0 into 0.

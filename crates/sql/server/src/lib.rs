@@ -36,7 +36,6 @@ mod staleness;
 mod standard;
 mod statements;
 mod tables;
-mod temporary_memory;
 mod tenancy;
 #[cfg(test)]
 mod tests;

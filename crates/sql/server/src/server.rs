@@ -30,7 +30,6 @@ use crate::session::Session;
 use crate::spill::SpillDirectory;
 use crate::standard::Plans;
 use crate::tables::Tables;
-use crate::temporary_memory::TemporaryMemory;
 use crate::tenancy::TenantNames;
 use crate::user::User;
 
@@ -115,7 +114,6 @@ pub(crate) struct Server {
     pub(crate) samples: Samples,
     pub(crate) plans: Plans,
     pub(crate) tables: Tables,
-    pub(crate) temporary: TemporaryMemory,
     pub(crate) epochs: Epochs,
     pub(crate) limits: Limits,
     pub(crate) peers: Peers,
@@ -285,7 +283,6 @@ impl Server {
             samples: Samples::new(env),
             plans: Plans::default(),
             tables: Tables::default(),
-            temporary: TemporaryMemory::default(),
             epochs: Epochs::default(),
             limits: Limits::new(env, &config),
             peers: Peers::new(

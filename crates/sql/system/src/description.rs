@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use budget::Reservation;
 use sql_scalar::{Type, Value};
 
 #[derive(Clone, Debug, Default)]
@@ -24,6 +25,8 @@ pub struct TemporaryTable {
     pub rows: Vec<Vec<Value>>,
     /// The topic config that encrypts the source of its rows.
     pub encryption: Option<(String, String)>,
+    /// What its rows take of the memory pool.
+    pub memory: Reservation,
 }
 
 impl Session {

@@ -47,6 +47,7 @@ impl Value {
         matches!(self, Value::Map(_))
     }
 
+    #[inline]
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
@@ -62,18 +63,30 @@ impl Value {
     /// Returns roughly the memory that it takes, with all that it contains.
     #[inline]
     pub fn memory_bytes(&self) -> usize {
-        let entry = |(key, value): &(Value, Value)| key.memory_bytes() + value.memory_bytes();
         let content = match self {
             Value::String(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),
-            Value::Decimal(number) => number.unscaled().bits() as usize / 64 * 8,
-            Value::Array(items) | Value::Struct(items) => {
-                items.iter().map(Value::memory_bytes).sum()
+            Value::Decimal(number) => {
+                let digits = number.unscaled().magnitude().iter_u64_digits().len();
+                size_of::<Decimal>() + 8 * (1 + digits)
             }
-            Value::Map(entries) => entries.iter().map(entry).sum(),
+            Value::Array(_) | Value::Struct(_) | Value::Map(_) => self.nested_bytes(),
             _ => 0,
         };
         size_of::<Value>() + content
+    }
+
+    /// The recursion is apart, so that [`Self::memory_bytes`] can be inlined.
+    fn nested_bytes(&self) -> usize {
+        match self {
+            Value::Array(items) | Value::Struct(items) => {
+                items.iter().map(Value::memory_bytes).sum()
+            }
+            Value::Map(entries) => {
+                entries.iter().map(|(key, value)| key.memory_bytes() + value.memory_bytes()).sum()
+            }
+            _ => 0,
+        }
     }
 
     pub fn as_str(&self) -> Option<&str> {

@@ -4,9 +4,10 @@ use sql_algebra::AggregateCall;
 use sql_scalar::{AggregateClass, Datum, Error, Result, sort_key};
 use sql_types::Value;
 
-use super::{Context, Sorted, check_memory};
+use super::Context;
+use crate::key_table::Key;
 use crate::state::{Cursor, add_copies, pop_number};
-use crate::{Row, keys, row_bytes};
+use crate::{Change, Row, keys, row_bytes};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Method {
@@ -28,11 +29,15 @@ pub(crate) struct Accumulator {
     pub(crate) method: Method,
 }
 
+/// The changes of a call's entries in one group, in the order of their keys. None has the weight 0.
+pub(super) type Entries = Vec<(Key, Change)>;
+
 /// What one row contributes to a call.
 #[derive(Clone, Default)]
 pub(super) struct Contribution {
     pub(super) counts: bool,
-    pub(super) args: Row,
+    /// See [`Accumulator::args`].
+    args: Row,
     pub(super) key: Vec<u8>,
 }
 
@@ -47,6 +52,26 @@ impl Accumulator {
         Self { call: call.clone(), method }
     }
 
+    /// Returns the only argument if it is a column, which then needs no copy.
+    #[inline]
+    fn column<'a>(&self, row: &'a [Value]) -> Option<&'a [Value]> {
+        let [only] = &self.call.args[..] else { return None };
+        row.get(only.as_column()?).map(std::slice::from_ref)
+    }
+
+    /// Returns the arguments of a row that was [evaluated](Self::evaluate).
+    #[inline]
+    pub(super) fn args<'a>(&self, row: &'a [Value], given: &'a Contribution) -> &'a [Value] {
+        self.column(row).unwrap_or(&given.args)
+    }
+
+    /// Whether its entries need no arguments, since they are only counted.
+    #[inline]
+    pub(super) fn counts_entries(&self, is_once: bool) -> bool {
+        is_once && self.method == Method::Distinct && self.call.function.is_count()
+    }
+
+    #[inline]
     pub(super) fn evaluate(
         &self,
         row: &[Value],
@@ -58,13 +83,17 @@ impl Accumulator {
         if !*counts {
             return Ok(());
         }
-        args.clear();
-        key.clear();
-        for arg in &call.args {
-            args.push(arg.eval(row, cx.env)?);
+        let column = self.column(row);
+        if column.is_none() {
+            args.clear();
+            for arg in &call.args {
+                args.push(arg.eval(row, cx.env)?);
+            }
         }
+        let args = column.unwrap_or(args);
+        key.clear();
         match self.method {
-            Method::Running => {}
+            Method::Running => return Ok(()),
             Method::Extreme => {
                 *counts = !args[0].is_null();
                 let descending = matches!(call.function.class(), AggregateClass::Max);
@@ -73,6 +102,7 @@ impl Accumulator {
             }
             Method::Recomputed if !call.distinct => *key = cx.position(&call.order, row)?,
             Method::Distinct | Method::Recomputed => {
+                *counts = !(self.counts_entries(cx.is_once) && args.iter().any(Value::is_null));
                 keys::append_order(&call.order, row, cx.env, key)?;
                 keys::append_values(args.iter().zip(call.args.iter().map(|arg| &arg.ty)), key);
             }
@@ -81,21 +111,21 @@ impl Accumulator {
     }
 
     /// Applies changes to the entries under `prefix`, and to the state. Returns the error of a
-    /// recomputed result.
+    /// recomputed result. In a query that runs once, only such a call has any entries left.
     pub(super) fn apply(
         &self,
         prefix: &[u8],
-        changes: Sorted,
+        changes: Entries,
         state: &mut Value,
         cx: &mut Context<'_>,
     ) -> Result<Option<Error>> {
-        cx.work += changes.0.len();
+        cx.work += changes.len();
         if cx.is_once {
-            return Ok(self.fold(&changes.0.into_values().collect::<Vec<_>>(), state, cx));
+            return Ok(self.fold(&Vec::from_iter(changes.into_iter().map(|it| it.1)), state, cx));
         }
         let mut is_best_deleted = false;
-        for (suffix, (args, weight)) in changes.into_changes() {
-            let key = [prefix, &suffix].concat();
+        for (suffix, (args, weight)) in changes {
+            let key = [prefix, &suffix[..]].concat();
             // The stored spelling of a distinct value is the one that the state has.
             let (old, args) =
                 cx.state.get(&key)?.map_or((0, args), |mut it| (pop_number(&mut it), it));
@@ -121,7 +151,7 @@ impl Accumulator {
         let (mut cursor, mut all, mut bytes) = (Cursor::all(prefix.to_vec()), Vec::new(), 0);
         while let Some((_, mut args)) = cursor.next(&mut cx.state)? {
             bytes += row_bytes(&args);
-            check_memory(bytes, cx.bytes_max)?;
+            cx.load(bytes)?;
             let copies = pop_number(&mut args);
             all.push((args, copies));
         }
@@ -134,10 +164,6 @@ impl Accumulator {
         let AggregateCall { function, distinct, .. } = &self.call;
         let mut rows =
             all.iter().map(|(args, copies)| (&args[..], if *distinct { 1 } else { *copies }));
-        if self.method == Method::Distinct {
-            rows.for_each(|(args, copies)| function.add(state, args, copies));
-            return None;
-        }
         let result = function.fold(&mut rows, cx.env);
         *state = match &result {
             Ok(value) => Value::Struct([value.clone()].into()),

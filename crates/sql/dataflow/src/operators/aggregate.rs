@@ -3,13 +3,17 @@
 //! The entry of a group has its key, the state of each call, and the number of its rows. A partial
 //! aggregate sends rows of the same form through the exchange.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
-use sql_scalar::{Result, Scalar};
+use sql_scalar::{Datum, Result, Scalar, sort_key};
 use sql_types::Value;
 
-use super::accumulator::{Accumulator, Contribution, Method};
-use super::{Context, Operator, Sorted, check_memory};
-use crate::pending::Pending;
+use super::accumulator::{Accumulator, Contribution, Entries, Method};
+use super::groups::{Delta, Groups};
+use super::{Context, Operator, check_memory};
+use crate::key_table::Key;
+use crate::pending::ENTRY_BYTES;
 use crate::spill::{Merge, RunWriter, Spill};
 use crate::state::{add_copies, pop_number};
 use crate::{Row, keys, row_bytes};
@@ -26,16 +30,6 @@ pub(crate) enum Phase {
     Final,
 }
 
-/// The changes of a group since the last flush.
-#[derive(Default)]
-struct Delta {
-    /// The key, then a state for each call.
-    values: Row,
-    rows: i64,
-    /// By call, if any has entries.
-    entries: Vec<Sorted>,
-}
-
 /// A group that is being read from the disk.
 struct Restored {
     group: Bytes,
@@ -48,25 +42,50 @@ pub(crate) struct Aggregate {
     group: Vec<Scalar>,
     calls: Vec<Accumulator>,
     phase: Phase,
-    pending: Pending<Delta>,
+    gathered: Groups,
+    /// The groups of the last flush, and the number of the next.
+    due: Option<(Box<Groups>, usize)>,
     restored: Option<Restored>,
-    /// Of the current row.
-    key: (Row, Vec<u8>),
+    /// Of the current row: its key, and those values of the key that are no column or constant.
+    key: Vec<u8>,
+    computed: Row,
     contributions: Vec<Contribution>,
 }
 
 impl Aggregate {
     pub(crate) fn new(group: Vec<Scalar>, calls: Vec<Accumulator>, phase: Phase) -> Self {
-        let contributions = vec![Contribution::default(); calls.len()];
         Self {
+            gathered: Groups::new(group.len(), calls.len()),
+            contributions: vec![Contribution::default(); calls.len()],
             group,
             calls,
             phase,
-            pending: Pending::default(),
+            due: None,
             restored: None,
-            key: Default::default(),
-            contributions,
+            key: Vec::new(),
+            computed: Row::new(),
         }
+    }
+
+    /// Evaluates all that can fail, so that an error leaves no trace of the row.
+    #[inline]
+    fn evaluate(&mut self, row: &[Value], cx: &mut Context<'_>) -> Result<()> {
+        self.key.clear();
+        self.computed.clear();
+        for scalar in &self.group {
+            let value = scalar.eval_ref(row, cx.env)?;
+            sort_key(&value, &scalar.ty, false, false, &mut self.key);
+            if let Cow::Owned(value) = value {
+                self.computed.push(value);
+            }
+        }
+        keys::shorten(&mut self.key, 0);
+        if self.phase != Phase::Final {
+            for (call, out) in self.calls.iter().zip(&mut self.contributions) {
+                call.evaluate(row, out, cx)?;
+            }
+        }
+        Ok(())
     }
 
     fn result(&self, values: &[Value]) -> Result<Row> {
@@ -79,8 +98,30 @@ impl Aggregate {
         Ok(row)
     }
 
+    /// Passes on the next group of the last flush.
+    #[inline(never)]
+    fn resume_due(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let Some((mut groups, number)) = self.due.take() else { return Ok(false) };
+        match (number, cx.is_once) {
+            (0, true) => groups.fold_distinct(&self.calls),
+            (0, false) => groups.sort_entries(),
+            _ => {}
+        }
+        let mut delta = groups.take(number);
+        if self.phase == Phase::Partial {
+            delta.values.push(Value::Bigint(delta.rows));
+            cx.emit(delta.values, 1);
+        } else {
+            cx.reserve(2 * ENTRY_BYTES * delta.entries.iter().map(Vec::len).sum::<usize>())?;
+            self.apply(groups.keys.key(number), delta, cx)?;
+        }
+        self.due = (number + 1 < groups.keys.len()).then_some((groups, number + 1));
+        Ok(true)
+    }
+
     fn apply(&self, group: &[u8], delta: Delta, cx: &mut Context<'_>) -> Result<()> {
-        let (key, width) = (cx.key(GROUPS, group, &[]), self.group.len());
+        let key = if cx.is_once { Vec::new() } else { cx.key(GROUPS, group, &[]) };
+        let width = self.group.len();
         let (mut values, mut rows, mut old) = (delta.values, 0, None);
         if !cx.is_once
             && let Some(mut stored) = cx.state.get(&key)?
@@ -95,8 +136,7 @@ impl Aggregate {
             values = stored;
         }
         let mut error = None;
-        for (index, changes) in
-            delta.entries.into_iter().enumerate().filter(|it| !it.1.0.is_empty())
+        for (index, changes) in delta.entries.into_iter().enumerate().filter(|it| !it.1.is_empty())
         {
             let prefix = cx.key(VALUES, group, &(index as u32).to_be_bytes());
             let failed =
@@ -128,16 +168,20 @@ impl Aggregate {
 
 impl Spill for Aggregate {
     fn gathered_bytes(&self) -> usize {
-        self.pending.gathered_bytes()
+        self.gathered.memory_bytes()
     }
 
     /// The entry of a group is followed by those of its calls.
     fn write(&mut self, run: &mut RunWriter) -> Result<()> {
-        for (group, delta) in self.pending.take_sorted() {
-            run.put_row(&group, &delta.values, &[delta.rows])?;
+        let mut groups = self.gathered.take_all();
+        groups.sort_entries();
+        for number in groups.keys.sorted() {
+            let delta = groups.take(number);
+            let group = groups.keys.key(number);
+            run.put_row(group, &delta.values, &[delta.rows])?;
             for (index, entries) in (0_i64..).zip(delta.entries) {
-                for (suffix, (args, weight)) in entries.into_changes() {
-                    let key = [&group[..], &keys::number(index)[..], &suffix[..]].concat();
+                for (suffix, (args, weight)) in entries {
+                    let key = [group, &keys::number(index)[..], &suffix[..]].concat();
                     run.put_row(&key, &args, &[weight, index])?;
                 }
             }
@@ -170,12 +214,10 @@ impl Spill for Aggregate {
             if *method == Method::Distinct {
                 call.function.add(&mut delta.values[width + index], &args, 1);
             } else {
-                delta.entries.resize_with(self.calls.len(), Sorted::default);
-                *bytes += delta.entries[index].add(
-                    key[group.len() + size_of::<i64>()..].to_vec(),
-                    args,
-                    weight,
-                );
+                let suffix = Key::from(&key[group.len() + size_of::<i64>()..]);
+                *bytes += ENTRY_BYTES + suffix.len() + row_bytes(&args);
+                delta.entries.resize_with(self.calls.len(), Entries::new);
+                delta.entries[index].push((suffix, (args, weight)));
                 check_memory(*bytes, cx.bytes_max)?;
             }
         } else if let Some(complete) = self.restored.take() {
@@ -192,64 +234,71 @@ impl Operator for Aggregate {
 
     fn seed(&mut self) -> bool {
         if self.group.is_empty() && self.phase != Phase::Partial {
-            self.pending.entry(&[]).0.values.resize(self.calls.len(), Value::Null);
+            self.gathered.group(&[], std::iter::empty());
         }
         false
     }
 
-    fn push(&mut self, _: usize, mut row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        let ((values, key), width) = (&mut self.key, self.group.len());
-        values.clear();
-        key.clear();
-        for scalar in &self.group {
-            values.push(scalar.eval(&row, cx.env)?);
-        }
-        keys::append_values(values.iter().zip(self.group.iter().map(|it| &it.ty)), key);
-        if self.phase != Phase::Final {
-            for (call, out) in self.calls.iter().zip(&mut self.contributions) {
-                call.evaluate(&row, out, cx)?;
+    #[inline]
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        let row = &*row;
+        self.evaluate(row, cx)?;
+        let mut computed = self.computed.iter_mut().map(std::mem::take);
+        let values = self.group.iter().map(|scalar| {
+            let leaf =
+                scalar.as_column().and_then(|it| row.get(it)).or_else(|| scalar.as_constant());
+            leaf.cloned().or_else(|| computed.next()).unwrap_or_default()
+        });
+        let groups = &mut self.gathered;
+        let group = groups.group(&self.key, values);
+        if self.phase == Phase::Final {
+            groups.rows[group] += row.last().map_or(0, Datum::int);
+            for (index, (it, given)) in self.calls.iter().zip(&row[self.group.len()..]).enumerate()
+            {
+                groups.update(group, index, |state| it.call.function.merge(state.state(), given));
             }
+            return Ok(());
         }
-        let (delta, bytes) = self.pending.entry(key);
-        if delta.values.len() < width + self.calls.len() {
-            delta.values.reserve_exact(width + self.calls.len() + 1);
-            delta.values.append(values);
-            delta.values.resize(width + self.calls.len(), Value::Null);
-            *bytes += row_bytes(&delta.values);
-        }
-        delta.rows += if self.phase == Phase::Final { pop_number(&mut row) } else { weight };
-        for (index, (it, given)) in self.calls.iter().zip(&mut self.contributions).enumerate() {
-            let state = &mut delta.values[width + index];
-            let before = state.memory_bytes();
-            if self.phase == Phase::Final {
-                it.call.function.merge(state, &row[width + index]);
-            } else if given.counts && it.method == Method::Running {
-                it.call.function.add(state, &given.args, weight);
-            } else if given.counts {
-                delta.entries.resize_with(self.calls.len(), Sorted::default);
-                *bytes += delta.entries[index].add(given.key.clone(), given.args.clone(), weight);
+        groups.rows[group] += weight;
+        for (index, (it, given)) in self.calls.iter().zip(&self.contributions).enumerate() {
+            if !given.counts {
+                continue;
             }
-            *bytes = *bytes + state.memory_bytes() - before;
+            let args = if it.counts_entries(cx.is_once) { &[][..] } else { it.args(row, given) };
+            if it.method == Method::Running {
+                groups
+                    .update(group, index, |state| it.call.function.accumulate(state, args, weight));
+            } else {
+                groups.add_entry((group, index), &given.key, args, weight);
+            }
         }
         Ok(())
     }
 
     fn flush(&mut self) {
-        self.pending.flush();
+        debug_assert!(self.due.is_none());
+        if !self.gathered.keys.is_empty() {
+            self.due = Some((Box::new(self.gathered.take_all()), 0));
+        }
     }
 
+    #[inline]
     fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
-        let Some((group, mut delta)) = self.pending.next() else { return Ok(false) };
-        if self.phase == Phase::Partial {
-            delta.values.push(Value::Bigint(delta.rows));
-            cx.emit(delta.values, 1);
-        } else {
-            self.apply(&group, delta, cx)?;
-        }
-        Ok(true)
+        if self.due.is_none() { Ok(false) } else { self.resume_due(cx) }
     }
 
     fn bytes(&self) -> usize {
-        self.pending.bytes
+        self.gathered.memory_bytes()
+    }
+
+    fn buffer_bytes(&self) -> usize {
+        let due = self.due.as_ref().map_or(0, |(groups, _)| groups.memory_bytes());
+        due + self.restored.as_ref().map_or(0, |it| it.bytes)
     }
 }

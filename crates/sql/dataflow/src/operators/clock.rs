@@ -8,7 +8,7 @@ use sql_scalar::{Env, Result, Scalar, compare};
 use sql_types::Value;
 
 use super::timers::Timers;
-use super::{Context, Operator};
+use super::{Context, Operator, Returned};
 use crate::Row;
 
 /// Histories run from 1970 to this time in the year 2248.
@@ -102,9 +102,15 @@ impl Clocked {
 }
 
 impl Operator for Clocked {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         let now = cx.state.books.time.clock_ms;
-        let mut history = self.history(&row, cx.env.clone())?.into_iter().peekable();
+        let mut history = self.history(row, cx.env.clone())?.into_iter().peekable();
         while let Some((from, result)) = history.next() {
             let until = history.peek().map(|next| next.0);
             let Some(row) = result.filter(|_| until.is_none_or(|it| it > now)) else { continue };
@@ -136,6 +142,10 @@ impl Operator for Clocked {
         let own = self.timers.earliest().filter(|due| *due > time.clock_ms);
         time.due_ms = time.due_ms.into_iter().chain(own).min();
         Ok(false)
+    }
+
+    fn suspend(&mut self, _: &mut Returned, cx: &mut Context<'_>) -> Result<Row> {
+        self.timers.suspend(cx).map(|()| Row::new())
     }
 
     fn bytes(&self) -> usize {

@@ -1,12 +1,13 @@
 //! The operators that sum up the changes of equal rows.
 
-use sql_scalar::Result;
+use sql_scalar::{Datum, Result};
 use sql_types::{Value, binary};
 
-use super::{Context, Operator};
+use super::{Context, Operator, Returned};
+use crate::batch::take_row;
 use crate::pending::Bag;
 use crate::spill::{Merge, RunWriter, Spill, decode};
-use crate::state::pop_number;
+use crate::state::{corrupt, pop_number};
 use crate::{Change, Row, keys};
 
 /// Emits the net changes of its first side, minus those of the second if it has one.
@@ -14,6 +15,7 @@ use crate::{Change, Row, keys};
 pub(crate) struct Consolidate {
     gathered: Bag,
     due: std::vec::IntoIter<Change>,
+    due_bytes: usize,
     /// They come first, so they take a pass of their own over the runs.
     has_spilled_retractions: bool,
 }
@@ -56,12 +58,19 @@ impl Operator for Consolidate {
         Some(self)
     }
 
-    fn push(&mut self, side: usize, row: Row, weight: i64, _: &mut Context<'_>) -> Result<()> {
-        self.gathered.add(row, if side == 0 { weight } else { -weight });
+    fn push(
+        &mut self,
+        side: usize,
+        row: &mut [Value],
+        weight: i64,
+        _: &mut Context<'_>,
+    ) -> Result<()> {
+        self.gathered.add(take_row(row), if side == 0 { weight } else { -weight });
         Ok(())
     }
 
     fn flush(&mut self) {
+        self.due_bytes = self.gathered.bytes;
         self.due = self.gathered.take().into_iter();
     }
 
@@ -69,8 +78,19 @@ impl Operator for Consolidate {
         Ok(cx.emit_next(&mut self.due))
     }
 
+    /// It must not be flushed early, since one side may be ahead of the other.
+    fn suspend(&mut self, returned: &mut Returned, cx: &mut Context<'_>) -> Result<Row> {
+        while cx.emit_next(&mut self.due) {}
+        returned[0] = self.gathered.take();
+        Ok(Row::new())
+    }
+
     fn bytes(&self) -> usize {
         self.gathered.bytes
+    }
+
+    fn buffer_bytes(&self) -> usize {
+        if self.due.len() == 0 { 0 } else { self.due_bytes }
     }
 }
 
@@ -84,7 +104,13 @@ pub(crate) struct Number {
 }
 
 impl Operator for Number {
-    fn push(&mut self, side: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        side: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         self.changes.push(side, row, weight, cx)
     }
 
@@ -94,7 +120,8 @@ impl Operator for Number {
 
     fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
         if let Some(copy) = self.copies.next() {
-            cx.emit([&self.current.0[..], &[Value::Bigint(copy + 1)]].concat(), self.current.1);
+            let (row, sign) = &self.current;
+            cx.emit(row.iter().cloned().chain([Value::Bigint(copy + 1)]), *sign);
             return Ok(true);
         }
         let Some((mut row, weight)) = self.changes.due.next() else { return Ok(false) };
@@ -105,7 +132,28 @@ impl Operator for Number {
         Ok(true)
     }
 
+    fn suspend(&mut self, returned: &mut Returned, _: &mut Context<'_>) -> Result<Row> {
+        let Consolidate { due, gathered, .. } = &mut self.changes;
+        returned[0] = std::mem::take(due).chain(gathered.take()).collect();
+        if self.copies.is_empty() {
+            return Ok(Row::new());
+        }
+        let numbers = [self.current.1, self.copies.start, self.copies.end].map(Value::Bigint);
+        Ok([&self.current.0[..], &numbers].concat())
+    }
+
+    fn restore_position(&mut self, position: &[Value], _: &mut Context<'_>) -> Result<()> {
+        let [row @ .., sign, start, end] = position else { return Err(corrupt()) };
+        self.current = (row.to_vec(), sign.int());
+        self.copies = start.int()..end.int();
+        Ok(())
+    }
+
     fn bytes(&self) -> usize {
         self.changes.bytes()
+    }
+
+    fn buffer_bytes(&self) -> usize {
+        self.changes.buffer_bytes()
     }
 }

@@ -8,9 +8,10 @@ use sql_types::Value;
 
 use super::upsert::IS_DELETED;
 use super::{Context, Operator};
+use crate::batch::take_row;
 use crate::pending::Pending;
 use crate::spill::{Merge, RunWriter, Spill};
-use crate::state::pop_number;
+use crate::state::{corrupt, pop_number};
 use crate::{Row, row_bytes};
 
 const NO_ROW: &str = "a row without a key was updated or deleted, but its topic does not have the \
@@ -56,14 +57,13 @@ impl Operator for Copies {
         if is_once { Some(self) } else { None }
     }
 
-    fn push(&mut self, _: usize, mut row: Row, _: i64, _: &mut Context<'_>) -> Result<()> {
-        let key = row.pop().unwrap_or_default();
+    fn push(&mut self, _: usize, row: &mut [Value], _: i64, _: &mut Context<'_>) -> Result<()> {
+        let (key, row) = row.split_last_mut().ok_or_else(corrupt)?;
         let ((known, change), bytes) = self.pending.entry(key.bytes());
         *change += if row[self.width + IS_DELETED].bool() { -1 } else { 1 };
         if known.len() < self.width {
-            row.truncate(self.width);
-            *bytes += row_bytes(&row);
-            *known = row;
+            *known = take_row(&mut row[..self.width]);
+            *bytes += row_bytes(known);
         }
         Ok(())
     }

@@ -1,10 +1,12 @@
 //! Set-returning functions and hopping windows.
 
 use sql_algebra::SetCall;
-use sql_scalar::{Error, Result, Rows};
+use sql_scalar::{Datum, Error, Result, Rows};
 use sql_types::Value;
 
-use super::{Context, Operator};
+use super::{Context, Operator, Returned};
+use crate::batch::take_row;
+use crate::state::corrupt;
 use crate::{Change, Row};
 
 /// The most rows of one call in a view, whose tasks cannot be cancelled.
@@ -92,24 +94,33 @@ impl FlatMap {
 }
 
 impl Operator for FlatMap {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         self.results.clear();
         for call in &self.calls {
-            self.results.push(Results::of(call, &row, cx)?);
+            self.results.push(Results::of(call, row, cx)?);
         }
-        (self.current, self.emitted) = (Some((row, weight)), 0);
+        (self.current, self.emitted) = (Some((take_row(row), weight)), 0);
         Ok(())
     }
 
     fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
         let Some((row, weight)) = &self.current else { return Ok(false) };
-        let mut out = Vec::with_capacity(row.len() + 2 * self.calls.len());
-        out.extend_from_slice(row);
-        match self.results.iter_mut().try_fold(false, |any, it| Ok(it.append(&mut out)? | any)) {
+        let ordinality = self.ordinality.then_some(Value::Bigint(self.emitted + 1));
+        let added: Result<bool> = cx.out.try_add(*weight, |out, _| {
+            out.extend_from_slice(row);
+            let is_found = append_next(&mut self.results, out)?;
+            out.extend(ordinality);
+            Ok(is_found)
+        });
+        match added {
             Ok(true) => {
                 self.emitted += 1;
-                out.extend(self.ordinality.then_some(Value::Bigint(self.emitted)));
-                cx.emit(out, *weight);
                 return Ok(true);
             }
             Ok(false) => {}
@@ -118,4 +129,26 @@ impl Operator for FlatMap {
         self.current = None;
         Ok(false)
     }
+
+    fn suspend(&mut self, _: &mut Returned, _: &mut Context<'_>) -> Result<Row> {
+        let Some((row, weight)) = &self.current else { return Ok(Row::new()) };
+        Ok([&row[..], &[*weight, self.emitted].map(Value::Bigint)].concat())
+    }
+
+    fn restore_position(&mut self, position: &[Value], cx: &mut Context<'_>) -> Result<()> {
+        let [row @ .., weight, emitted] = position else { return Err(corrupt()) };
+        self.push(0, &mut row.to_vec(), weight.int(), cx)?;
+        self.emitted = emitted.int();
+        let mut skipped = Row::new();
+        for _ in 0..self.emitted {
+            skipped.clear();
+            append_next(&mut self.results, &mut skipped)?;
+        }
+        Ok(())
+    }
+}
+
+/// Appends the next result of each call. Returns false if none has one.
+fn append_next(all: &mut [Results], out: &mut Row) -> Result<bool> {
+    all.iter_mut().try_fold(false, |any, it| Ok(it.append(out)? | any))
 }

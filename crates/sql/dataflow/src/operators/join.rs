@@ -3,13 +3,16 @@
 //! The changes of one side and key are matched together against the other side's stored rows, and
 //! are then stored themselves. So each pair is found once, by the later of its rows.
 
+use bytes::Bytes;
 use sql_algebra::{JoinKey, JoinKind};
-use sql_scalar::{Error, Result, Scalar, sort_key};
+use sql_scalar::{Datum, Error, Result, Scalar, sort_key};
 use sql_types::Value;
 
-use super::{Context, Operator};
+use super::{Context, Operator, Returned};
+use crate::batch::{chunks, take_row};
+use crate::key_table::Key;
 use crate::pending::{Bag, Pending};
-use crate::state::{Cursor, pop_number};
+use crate::state::{Cursor, corrupt, decode_changes, encode_changes, pop_number};
 use crate::{Change, Row, keys, row_bytes};
 
 pub(super) const LEFT: usize = 0;
@@ -54,7 +57,7 @@ impl Condition {
     }
 
     /// If a side's rows are emitted without a partner: whether those are the ones with a match.
-    fn alone_if_matched(&self, side: usize) -> Option<bool> {
+    pub(super) fn alone_if_matched(&self, side: usize) -> Option<bool> {
         match (self.kind, side) {
             (JoinKind::Semi, LEFT) => Some(true),
             (JoinKind::Left | JoinKind::Anti, LEFT)
@@ -65,6 +68,7 @@ impl Condition {
     }
 
     /// Returns false if a null keeps the row from matching any other.
+    #[inline]
     pub(super) fn key(
         &self,
         side: usize,
@@ -86,17 +90,28 @@ impl Condition {
     }
 
     /// Returns whether two rows match, and emits them if the kind of join says so.
+    #[inline]
     pub(super) fn pair(&self, rows: [&[Value]; 2], weight: i64, cx: &mut Context<'_>) -> bool {
-        let row = rows.concat();
-        let test = self.residual.as_ref().map_or(Ok(true), |it| it.test(&row, cx.env));
-        let is_match = test.map_err(|error| cx.failures.add(error, weight)) == Ok(true);
-        if is_match && self.emits_pairs() {
-            cx.emit(row, weight);
+        let is_emitted = self.emits_pairs() && weight != 0;
+        if self.residual.is_none() && !is_emitted {
+            return true;
+        }
+        let (env, mut is_match) = (cx.env, false);
+        let added: Result<bool> = cx.out.try_add(weight, |values, start| {
+            values.extend_from_slice(rows[LEFT]);
+            values.extend_from_slice(rows[RIGHT]);
+            let row = &values[start..];
+            is_match = self.residual.as_ref().map_or(Ok(true), |it| it.test(row, env))?;
+            Ok(is_match && is_emitted)
+        });
+        if let Err(error) = added {
+            cx.failures.add(error, weight);
         }
         is_match
     }
 
     /// Emits a row without a partner, if the kind of join says so.
+    #[inline]
     pub(super) fn alone(
         &self,
         side: usize,
@@ -106,50 +121,98 @@ impl Condition {
         cx: &mut Context<'_>,
     ) {
         if self.alone_if_matched(side) == Some(is_matched) {
-            let nulls =
-                vec![Value::Null; if self.emits_pairs() { self.widths[1 - side] } else { 0 }];
-            cx.emit(in_order(side, row, &nulls).concat(), weight);
+            let width = if self.emits_pairs() { self.widths[1 - side] } else { 0 };
+            let (own, nulls) = (row.iter().cloned(), std::iter::repeat_n(Value::Null, width));
+            if side == LEFT {
+                cx.emit(own.chain(nulls), weight);
+            } else {
+                cx.emit(nulls.chain(own), weight);
+            }
         }
     }
 }
 
-fn in_order<'a>(side: usize, own: &'a [Value], other: &'a [Value]) -> [&'a [Value]; 2] {
+pub(super) fn in_order<'a>(side: usize, own: &'a [Value], other: &'a [Value]) -> [&'a [Value]; 2] {
     if side == LEFT { [own, other] } else { [other, own] }
+}
+
+#[inline]
+pub(super) fn copies_of_pair(weight: i64, copies: i64) -> Result<i64> {
+    let product = weight.checked_mul(copies).filter(|it| it.unsigned_abs() <= COPIES_MAX);
+    product.ok_or_else(|| Error::new("54000", "a join has too many equal rows"))
 }
 
 /// The changes of one side and key, on their way through the other side's rows.
 struct Probe {
     side: usize,
-    key: Vec<u8>,
+    key: Key,
     changes: Vec<Change>,
     /// By change.
     matches: Vec<i64>,
     cursor: Cursor,
-    /// What is left of an entry of [`Layout::Batches`].
-    batch: std::vec::IntoIter<Value>,
+    /// The last entry of the cursor, and where the current row begins among its values.
+    entry_key: Bytes,
+    entry: Row,
+    at: usize,
+    /// The changes that have met the current row, and what they have added to its matches.
+    met: usize,
+    gained: i64,
 }
 
 impl Probe {
-    /// Matches all changes against one stored row. Returns the change of that row's matches.
+    /// Matches the changes against the current row, which has so many values. Returns false if the
+    /// slice has ended first.
     fn meet(
         &mut self,
         on: &Condition,
-        other: &[Value],
+        width: usize,
         copies: i64,
         cx: &mut Context<'_>,
-    ) -> Result<i64> {
-        let mut gained = 0;
-        cx.work += self.changes.len();
-        for ((row, weight), matches) in self.changes.iter().zip(&mut self.matches) {
-            let product = weight.checked_mul(copies).filter(|it| it.unsigned_abs() <= COPIES_MAX);
-            let product =
-                product.ok_or_else(|| Error::new("54000", "a join has too many equal rows"))?;
-            if on.pair(in_order(self.side, row, other), product, cx) {
-                *matches += copies;
-                gained += weight;
+    ) -> Result<bool> {
+        let other = &self.entry[self.at..self.at + width];
+        while let Some((row, weight)) = self.changes.get(self.met) {
+            if on.pair(in_order(self.side, row, other), copies_of_pair(*weight, copies)?, cx) {
+                self.matches[self.met] += copies;
+                self.gained += weight;
+            }
+            self.met += 1;
+            cx.work += 1;
+            // The two halves of an update stay together.
+            if self.met.is_multiple_of(2) && self.met < self.changes.len() && cx.is_spent() {
+                return Ok(false);
             }
         }
-        Ok(gained)
+        self.met = 0;
+        Ok(true)
+    }
+
+    /// It is a stored format.
+    fn to_stored(&self) -> Row {
+        let numbers = [self.side as i64, self.at as i64, self.met as i64, self.gained];
+        let keys = [&self.key[..], &self.entry_key[..]].map(|key| Value::Bytes(key.into()));
+        let matches = self.matches.iter().copied().map(Value::Bigint).collect();
+        let rows = [self.entry.clone(), encode_changes(&self.changes), matches];
+        let parts = numbers.map(Value::Bigint).into_iter().chain(keys).chain(self.cursor.rest());
+        parts.chain(rows.map(|row| Value::Struct(row.into()))).collect()
+    }
+
+    fn from_stored(stored: &[Value]) -> Option<Self> {
+        let [side, at, met, gained, key, entry_key, from, to, entry, changes, matches] = stored
+        else {
+            return None;
+        };
+        Some(Self {
+            side: side.int() as usize,
+            key: Key::from(key.bytes()),
+            changes: decode_changes(changes.items()),
+            matches: matches.items().iter().map(Datum::int).collect(),
+            cursor: Cursor::of_rest(from, to),
+            entry_key: Bytes::copy_from_slice(entry_key.bytes()),
+            entry: entry.items().to_vec(),
+            at: at.int() as usize,
+            met: met.int() as usize,
+            gained: gained.int(),
+        })
     }
 }
 
@@ -187,7 +250,7 @@ impl Join {
     fn begin(
         &self,
         side: usize,
-        key: Vec<u8>,
+        key: Key,
         mut changes: Vec<Change>,
         cx: &mut Context<'_>,
     ) -> Result<Option<Probe>> {
@@ -214,33 +277,44 @@ impl Join {
             key,
             matches: vec![0; changes.len()],
             changes,
-            batch: Vec::new().into_iter(),
+            entry_key: Bytes::new(),
+            entry: Row::new(),
+            at: 0,
+            met: 0,
+            gained: 0,
         }))
     }
 
-    /// Meets the next stored row. Returns false after the last.
+    /// Meets the next stored row, or goes on with the current one. Returns false after the last.
     fn advance(&self, probe: &mut Probe, cx: &mut Context<'_>) -> Result<bool> {
+        if probe.at == probe.entry.len() {
+            let Some((key, entry)) = probe.cursor.next(&mut cx.state)? else { return Ok(false) };
+            probe.entry_key = key;
+            probe.entry = entry;
+            probe.at = 0;
+        }
         let other = 1 - probe.side;
-        if probe.batch.len() > 0 {
-            let mut row: Row = probe.batch.by_ref().take(self.on.widths[other] + 1).collect();
-            let copies = pop_number(&mut row);
-            probe.meet(&self.on, &row, copies, cx)?;
+        let layout = self.layouts[other];
+        // The values of the row, and those with the numbers after it.
+        let (width, size) = match layout {
+            Layout::Rows => (probe.entry.len().saturating_sub(2), probe.entry.len().max(2)),
+            Layout::Batches => (self.on.widths[other], self.on.widths[other] + 1),
+            Layout::Count => (0, 1),
+        };
+        let count = probe.entry.get(probe.at + size - 1).ok_or_else(corrupt)?.int();
+        let copies = if layout == Layout::Count { 1 } else { count };
+        if !probe.meet(&self.on, width, copies, cx)? {
             return Ok(true);
         }
-        let Some((key, mut row)) = probe.cursor.next(&mut cx.state)? else { return Ok(false) };
-        match self.layouts[other] {
-            Layout::Batches => probe.batch = row.into_iter(),
-            Layout::Count => _ = probe.meet(&self.on, &[], 1, cx)?,
-            Layout::Rows => {
-                let (copies, old) = (pop_number(&mut row), pop_number(&mut row));
-                let new = old + probe.meet(&self.on, &row, copies, cx)?;
-                if new != old && self.on.alone_if_matched(other).is_some() {
-                    cx.state.put(&key, &[&row, &[new, copies].map(Value::Bigint)])?;
-                    if old == 0 || new == 0 {
-                        self.alone(other, &row, old, -copies, cx);
-                        self.alone(other, &row, new, copies, cx);
-                    }
-                }
+        probe.at += size;
+        let gained = std::mem::take(&mut probe.gained);
+        if layout == Layout::Rows && gained != 0 && self.on.alone_if_matched(other).is_some() {
+            let (row, old) = (&probe.entry[..width], probe.entry[width].int());
+            let new = old + gained;
+            cx.state.put(&probe.entry_key, &[row, &[new, copies].map(Value::Bigint)])?;
+            if old == 0 || new == 0 {
+                self.alone(other, row, old, -copies, cx);
+                self.alone(other, row, new, copies, cx);
             }
         }
         Ok(true)
@@ -250,7 +324,7 @@ impl Join {
         let Probe { side, key, changes, matches, .. } = probe;
         let layout = (!self.has_ended[1 - side]).then_some(self.layouts[side]);
         if layout == Some(Layout::Batches) {
-            for batch in changes.chunks(BATCH_ROWS) {
+            for batch in chunks(&changes, BATCH_ROWS) {
                 let weights: Vec<_> =
                     batch.iter().map(|(_, weight)| [Value::Bigint(*weight)]).collect();
                 let parts: Vec<_> = batch
@@ -276,13 +350,19 @@ impl Join {
 }
 
 impl Operator for Join {
-    fn push(&mut self, side: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        if self.on.key(side, &row, &mut self.key, cx)? {
+    fn push(
+        &mut self,
+        side: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        if self.on.key(side, row, &mut self.key, cx)? {
             let (changes, bytes) = self.pending[side].entry(&self.key);
-            *bytes += row_bytes(&row);
-            changes.push((row, weight));
+            *bytes += row_bytes(row);
+            changes.push((take_row(row), weight));
         } else {
-            self.on.alone(side, &row, false, weight, cx);
+            self.on.alone(side, row, false, weight, cx);
         }
         Ok(())
     }
@@ -324,6 +404,18 @@ impl Operator for Join {
             self.sweep = None;
         }
         Ok(true)
+    }
+
+    fn suspend(&mut self, returned: &mut Returned, _: &mut Context<'_>) -> Result<Row> {
+        for (pending, returned) in self.pending.iter_mut().zip(returned) {
+            returned.extend(pending.take_values().flatten());
+        }
+        Ok(self.probe.as_ref().map(Probe::to_stored).unwrap_or_default())
+    }
+
+    fn restore_position(&mut self, position: &[Value], _: &mut Context<'_>) -> Result<()> {
+        self.probe = Some(Probe::from_stored(position).ok_or_else(corrupt)?);
+        Ok(())
     }
 
     fn bytes(&self) -> usize {

@@ -1,10 +1,13 @@
 //! The operators that look at one row at a time.
 
+use std::collections::BTreeSet;
+
 use sql_scalar::{Error, Result, Scalar};
 use sql_types::Value;
 
 use super::{Context, Operator};
-use crate::{Change, Row};
+use crate::Change;
+use crate::batch::{take_row, take_values};
 
 /// Each value has a limit too, but a row can have over a thousand.
 const ROW_BYTES_MAX: usize = 256 << 20;
@@ -19,8 +22,14 @@ impl Operator for Pass {}
 pub(crate) struct Separate(Change);
 
 impl Operator for Separate {
-    fn push(&mut self, _: usize, row: Row, weight: i64, _: &mut Context<'_>) -> Result<()> {
-        self.0 = (row, weight);
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        _: &mut Context<'_>,
+    ) -> Result<()> {
+        self.0 = (take_row(row), weight);
         Ok(())
     }
 
@@ -36,9 +45,15 @@ impl Operator for Separate {
 pub(crate) struct Filter(pub(crate) Scalar);
 
 impl Operator for Filter {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        if self.0.test(&row, cx.env)? {
-            cx.emit(row, weight);
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        if self.0.test(row, cx.env)? {
+            cx.emit(take_values(row), weight);
         }
         Ok(())
     }
@@ -46,40 +61,62 @@ impl Operator for Filter {
 
 pub(crate) struct Project {
     columns: Vec<Scalar>,
-    /// The allocation of the last input row, for the next output row.
-    spare: Row,
+    /// By column: the input column that it is, if no later one reads that.
+    moved: Vec<Option<usize>>,
 }
 
 impl Project {
     pub(crate) fn new(columns: Vec<Scalar>) -> Self {
-        Self { columns, spare: Row::new() }
+        let (mut moved, mut read_later) = (vec![None; columns.len()], BTreeSet::<usize>::new());
+        for (index, column) in columns.iter().enumerate().rev() {
+            moved[index] = column.as_column().filter(|it| !read_later.contains(it));
+            column.walk(&mut |part| read_later.extend(part.as_column()));
+        }
+        Self { columns, moved }
     }
 }
 
-fn evaluate(columns: &[Scalar], row: &[Value], mut out: Row, cx: &Context<'_>) -> Result<Row> {
-    out.clear();
-    out.reserve_exact(columns.len());
-    let mut bytes = 0;
-    for column in columns {
-        let value = column.eval(row, cx.env)?;
-        bytes += value.memory_bytes();
-        if bytes > ROW_BYTES_MAX {
-            let message = format!("row exceeds the maximum size of {} MiB", ROW_BYTES_MAX >> 20);
-            return Err(Error::new("54000", message));
+/// Emits the values of expressions. `moved` is that of [`Project`], or empty.
+#[inline]
+fn emit_values(
+    (columns, moved): (&[Scalar], &[Option<usize>]),
+    row: &mut [Value],
+    weight: i64,
+    cx: &mut Context<'_>,
+) -> Result<()> {
+    let env = cx.env;
+    let added = cx.out.try_add(weight, |out, _| {
+        let mut bytes = 0;
+        for (index, column) in columns.iter().enumerate() {
+            let value = match moved.get(index).copied().flatten().and_then(|it| row.get_mut(it)) {
+                Some(value) => std::mem::take(value),
+                None => {
+                    env.check_room(bytes)?;
+                    column.eval(row, env)?
+                }
+            };
+            bytes += value.memory_bytes();
+            if bytes > ROW_BYTES_MAX {
+                let message =
+                    format!("row exceeds the maximum size of {} MiB", ROW_BYTES_MAX >> 20);
+                return Err(Error::new("54000", message));
+            }
+            out.push(value);
         }
-        out.push(value);
-    }
-    Ok(out)
+        Ok(weight != 0)
+    });
+    added.map(drop)
 }
 
 impl Operator for Project {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        let out = evaluate(&self.columns, &row, std::mem::take(&mut self.spare), cx)?;
-        if row.capacity() <= 2 * self.columns.len() {
-            self.spare = row;
-        }
-        cx.emit(out, weight);
-        Ok(())
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        emit_values((&self.columns, &self.moved), row, weight, cx)
     }
 }
 
@@ -98,7 +135,9 @@ impl Operator for Values {
         let Some(columns) = self.is_seeded.then(|| self.rows.next()).flatten() else {
             return Ok(false);
         };
-        cx.emit_or_fail(evaluate(&columns, &[], Row::new(), cx), 1);
+        if let Err(error) = emit_values((&columns, &[]), &mut [], 1, cx) {
+            cx.failures.add(error, 1);
+        }
         Ok(true)
     }
 }
@@ -110,12 +149,18 @@ pub(crate) struct Limit {
 }
 
 impl Operator for Limit {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         let skipped = weight.min(self.to_skip);
         let emitted = (weight - skipped).min(self.to_emit);
         self.to_skip -= skipped;
         self.to_emit -= emitted;
-        cx.emit(row, emitted);
+        cx.emit(take_values(row), emitted);
         Ok(())
     }
 

@@ -7,6 +7,8 @@ pub(crate) mod consolidate;
 pub(crate) mod copies;
 pub(crate) mod flat_map;
 mod frames;
+mod groups;
+pub(crate) mod hash_join;
 pub(crate) mod join;
 pub(crate) mod map;
 mod neighborhood;
@@ -21,26 +23,51 @@ pub(crate) mod window;
 
 use std::collections::BTreeMap;
 
+use budget::Reservation;
 use sql_algebra::SortKey;
 use sql_scalar::{Env, Error, Result};
 use sql_types::Value;
 
+use crate::batch::{BATCH_BYTES, Batch, Unread, take_values};
 use crate::failures::Failures;
 use crate::pending::ENTRY_BYTES;
 use crate::spill::Spill;
-use crate::state::State;
+use crate::state::{State, corrupt};
 use crate::{Change, Row, keys, row_bytes};
 
-/// The units of work in a slice. A call is one, and so is a row or a KiB that is emitted.
-const SLICE: usize = 2_048;
 /// The longest sort key in a view. The store's own limit is twice that.
 const SORT_KEY_BYTES_MAX: usize = 32 << 10;
 
+/// By side: changes that an operator has taken, and wants again.
+pub(crate) type Returned = [Vec<Change>; 2];
+
 /// After any other call, [`Self::resume`] is called until it returns false.
 pub(crate) trait Operator: Send {
-    /// Takes a change, without using the store. An error is that of the row, which has no effect.
-    fn push(&mut self, _side: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        cx.emit(row, weight);
+    /// Takes a change, without using the store. It may take the values out of the row. An error is
+    /// that of the row, which has no effect.
+    fn push(
+        &mut self,
+        _side: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        cx.emit(take_values(row), weight);
+        Ok(())
+    }
+
+    /// Pushes rows until there is other work, or the slice ends. No operator replaces it: it is here
+    /// so that each has its own copy, without a virtual call for a row.
+    fn feed(&mut self, side: usize, rows: &mut Unread, cx: &mut Context<'_>) -> Result<()> {
+        while let Some((row, weight)) = rows.next_row() {
+            cx.work += 1;
+            if let Err(error) = self.push(side, row, weight, cx) {
+                cx.failures.add(error, weight);
+            }
+            if cx.is_spent() || self.resume(cx)? {
+                break;
+            }
+        }
         Ok(())
     }
 
@@ -71,8 +98,44 @@ pub(crate) trait Operator: Send {
         None
     }
 
-    /// Returns the memory that it holds outside the store.
+    /// Returns the memory that [`Self::move_to_store`] would free.
+    fn movable_bytes(&self) -> usize {
+        0
+    }
+
+    /// Makes it keep its rows in the store, which can spill, from now on.
+    fn move_to_store(&mut self) {}
+
+    /// Prepares a commit of a view in the middle of the work. All that it holds must then be in the
+    /// store, emitted, `returned`, or described by the result. It goes on with the last.
+    ///
+    /// This default does all its work. That suits an operator that may be flushed at any time, and
+    /// whose output is no larger than what it has gathered or loaded.
+    fn suspend(&mut self, _returned: &mut Returned, cx: &mut Context<'_>) -> Result<Row> {
+        for is_flushed in [false, true] {
+            if is_flushed {
+                self.flush();
+            }
+            while self.resume(cx)? {
+                cx.reserve(cx.out.bytes())?;
+            }
+        }
+        Ok(Row::new())
+    }
+
+    /// Takes up the work that a result of [`Self::suspend`] describes.
+    fn restore_position(&mut self, _position: &[Value], _cx: &mut Context<'_>) -> Result<()> {
+        Err(corrupt())
+    }
+
+    /// Returns the memory that it has gathered outside the store.
     fn bytes(&self) -> usize {
+        0
+    }
+
+    /// Returns the memory of further rows, which it is passing on. The pool counts them, but not
+    /// the limit of a query: its state spills at half of that, which leaves them room.
+    fn buffer_bytes(&self) -> usize {
         0
     }
 }
@@ -84,23 +147,41 @@ pub(crate) struct Context<'a> {
     pub(crate) prefix: [u8; 2],
     pub(crate) is_once: bool,
     pub(crate) bytes_max: usize,
-    pub(crate) out: Vec<Change>,
+    /// It is given back after the slice.
+    pub(crate) loaded: &'a mut Reservation,
+    pub(crate) out: Batch,
     pub(crate) work: usize,
+    pub(crate) work_max: usize,
 }
 
 impl Context<'_> {
+    #[inline]
     pub(crate) fn is_spent(&self) -> bool {
-        self.work >= SLICE
+        self.work >= self.work_max || self.out.is_full()
+    }
+
+    /// Reserves for memory that the operator holds in this slice and has not reported.
+    fn reserve(&mut self, bytes: usize) -> Result<()> {
+        if bytes > self.loaded.bytes() + BATCH_BYTES {
+            self.loaded.try_resize(bytes)?;
+        }
+        Ok(())
+    }
+
+    /// As [`Self::reserve`], for rows that it has to have in memory together.
+    fn load(&mut self, bytes: usize) -> Result<()> {
+        check_memory(bytes, self.bytes_max)?;
+        self.reserve(bytes)
     }
 
     fn is_view(&self) -> bool {
         self.state.books.value_bytes_max.is_some()
     }
 
-    fn emit(&mut self, row: Row, weight: i64) {
+    #[inline]
+    fn emit(&mut self, row: impl IntoIterator<Item = Value>, weight: i64) {
         if weight != 0 {
-            self.work += 1 + (row_bytes(&row) >> 10);
-            self.out.push((row, weight));
+            self.out.add(row, weight);
         }
     }
 

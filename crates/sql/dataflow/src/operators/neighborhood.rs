@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use sql_scalar::{Datum, Env, Result};
 
+use super::Context;
 use super::window::{Over, Reach};
-use super::{Context, check_memory};
 use crate::state::{Cursor, add_copies, pop_number};
 use crate::{Change, Row, row_bytes};
 
@@ -86,7 +86,11 @@ impl Loader<'_> {
         self.bytes += item.key.len() + row_bytes(&item.row) + copies * 3 * size_of::<usize>();
         self.items.push(item);
         cx.work += 1;
-        check_memory(self.bytes, cx.bytes_max)
+        if cx.is_once {
+            // The rows are the changes, which the pool counts already.
+            return super::check_memory(self.bytes, cx.bytes_max);
+        }
+        cx.load(self.bytes)
     }
 }
 

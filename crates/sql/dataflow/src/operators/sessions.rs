@@ -8,6 +8,7 @@ use sql_types::Value;
 
 use super::flat_map::time_out_of_range;
 use super::{Context, Operator};
+use crate::batch::take_row;
 use crate::pending::Pending;
 use crate::state::Cursor;
 use crate::{Row, keys, row_bytes};
@@ -60,7 +61,8 @@ impl Sessions {
 }
 
 impl Operator for Sessions {
-    fn push(&mut self, _: usize, mut row: Row, _: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(&mut self, _: usize, row: &mut [Value], _: i64, cx: &mut Context<'_>) -> Result<()> {
+        let mut row = take_row(row);
         let time = self.first(&row);
         time.checked_add(self.gap)
             .and_then(|_| time.checked_sub(self.gap))

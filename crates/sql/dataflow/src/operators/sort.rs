@@ -8,13 +8,15 @@ use sql_scalar::Result;
 use sql_types::Value;
 
 use super::{Context, Operator};
+use crate::batch::take_row;
+use crate::key_table::Key;
 use crate::pending::Pending;
 use crate::spill::{Merge, RunWriter, Spill};
 use crate::state::pop_number;
 use crate::{Row, keys, row_bytes};
 
 struct Item {
-    key: Vec<u8>,
+    key: Key,
     row: Row,
     copies: i64,
     /// Of the first copy, as of the last sort.
@@ -58,10 +60,10 @@ struct Partition {
 impl Partition {
     /// Sorts and ranks the items, and drops those after `last_rank`. Returns the memory freed.
     fn prune(&mut self, ranking: Ranking, last_rank: i64) -> usize {
-        self.items.sort_by(|a, b| a.key.cmp(&b.key));
+        self.items.sort_by(|a, b| a.key[..].cmp(&b.key[..]));
         let mut ranker = Ranker::default();
         for index in 0..self.items.len() {
-            let is_peer = index > 0 && self.items[index - 1].key == self.items[index].key;
+            let is_peer = index > 0 && self.items[index - 1].key[..] == self.items[index].key[..];
             let item = &mut self.items[index];
             item.rank = ranker.rank(ranking, is_peer, item.copies);
         }
@@ -85,6 +87,7 @@ pub(crate) struct Sort {
     pending: Pending<Partition>,
     /// The rest of the partition that is being emitted, last first.
     due: Vec<Item>,
+    due_bytes: usize,
     keys: [Vec<u8>; 2],
     /// The key of the last row from the disk, and the ranks of its partition.
     restored: (Option<Bytes>, Ranker),
@@ -96,6 +99,7 @@ impl Sort {
             top,
             pending: Pending::default(),
             due: Vec::new(),
+            due_bytes: 0,
             keys: Default::default(),
             restored: Default::default(),
         }
@@ -108,12 +112,13 @@ impl Spill for Sort {
     }
 
     fn write(&mut self, run: &mut RunWriter) -> Result<()> {
-        for (mut key, mut partition) in self.pending.take_sorted() {
+        for (group, mut partition) in self.pending.take_sorted() {
+            let mut key = group.to_vec();
             partition.prune(self.top.ranking, ranks(&self.top).1);
             let group_len = key.len();
             for item in partition.items {
                 key.truncate(group_len);
-                key.extend(item.key);
+                key.extend_from_slice(&item.key);
                 run.put_row(&key, &item.row, &[item.copies, group_len as i64])?;
             }
         }
@@ -130,7 +135,7 @@ impl Spill for Sort {
         let rank = ranker.rank(self.top.ranking, previous.as_ref() == Some(&key), copies);
         *previous = Some(key);
         if rank <= ranks(&self.top).1 {
-            self.due.push(Item { key: Vec::new(), row, copies, rank });
+            self.due.push(Item { key: Key::new(), row, copies, rank });
         }
         Ok(true)
     }
@@ -141,22 +146,32 @@ impl Operator for Sort {
         if is_once { Some(self) } else { None }
     }
 
-    fn push(&mut self, _: usize, row: Row, copies: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        copies: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         let [group, key] = &mut self.keys;
-        keys::group(&self.top.partition, &row, cx.env, group)?;
+        keys::group(&self.top.partition, row, cx.env, group)?;
         key.clear();
-        keys::append_order(&self.top.order, &row, cx.env, key)?;
+        keys::append_order(&self.top.order, row, cx.env, key)?;
         cx.check_sort_key(key)?;
         let (partition, bytes) = self.pending.entry(group);
-        if partition.is_full
-            && partition.items[..partition.sorted].last().is_none_or(|last| *key > last.key)
-        {
+        // Among peers, a query that runs once prefers the earlier row.
+        let loses_ties = cx.is_once && self.top.ranking == Ranking::RowNumber;
+        let is_beyond = |last: &Item| {
+            let order = key[..].cmp(&last.key[..]);
+            order.is_gt() || order.is_eq() && loses_ties
+        };
+        if partition.is_full && partition.items[..partition.sorted].last().is_none_or(is_beyond) {
             return Ok(());
         }
         if !cx.is_once && self.top.ranking == Ranking::RowNumber {
-            key.extend(cx.state.identity(&row));
+            key.extend(cx.state.identity(row));
         }
-        let item = Item { key: key.clone(), row, copies, rank: 0 };
+        let item = Item { key: Key::from(&key[..]), row: take_row(row), copies, rank: 0 };
         *bytes += item.bytes();
         partition.items.push(item);
         if self.top.limit.is_some() && partition.items.len() >= 2 * partition.sorted {
@@ -171,9 +186,11 @@ impl Operator for Sort {
 
     fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
         let (skipped, last) = ranks(&self.top);
-        let Some(Item { key, mut row, mut copies, rank }) = self.due.pop() else {
+        let Some(Item { key, row, mut copies, rank }) = self.due.pop() else {
+            self.due_bytes = 0;
             let Some((_, mut partition)) = self.pending.next() else { return Ok(false) };
             partition.prune(self.top.ranking, last);
+            self.due_bytes = partition.items.iter().map(Item::bytes).sum();
             self.due = partition.items;
             self.due.reverse();
             return Ok(true);
@@ -188,12 +205,17 @@ impl Operator for Sort {
         } else if rank < first {
             copies = 0;
         }
-        row.extend(self.top.with_rank.then_some(Value::Bigint(first)));
-        cx.emit(row, copies.max(0));
+        self.due_bytes = self.due_bytes.saturating_sub(row_bytes(&row));
+        let rank = self.top.with_rank.then_some(Value::Bigint(first));
+        cx.emit(row.into_iter().chain(rank), copies.max(0));
         Ok(true)
     }
 
     fn bytes(&self) -> usize {
         self.pending.bytes
+    }
+
+    fn buffer_bytes(&self) -> usize {
+        self.due_bytes
     }
 }

@@ -8,10 +8,11 @@ use sql_scalar::{Datum, Result, Scalar};
 use sql_types::Value;
 
 use super::join::{Condition, LEFT, RIGHT};
-use super::{Context, Operator};
+use super::{Context, Operator, Returned};
+use crate::batch::take_row;
 use crate::pending::ENTRY_BYTES;
 use crate::spill::{Merge, RunWriter, Spill};
-use crate::state::{Cursor, pop_number};
+use crate::state::{Cursor, corrupt, pop_number};
 use crate::{Row, keys, row_bytes};
 
 /// The positions after a version's columns.
@@ -117,7 +118,7 @@ impl Spill for TemporalJoin {
     fn restore(&mut self, runs: &mut Merge, cx: &mut Context<'_>) -> Result<bool> {
         let Some((_, mut row)) = runs.next()? else { return Ok(false) };
         let weight = pop_number(&mut row);
-        self.push(LEFT, row, weight, cx)?;
+        self.push(LEFT, &mut row, weight, cx)?;
         Ok(true)
     }
 }
@@ -127,18 +128,25 @@ impl Operator for TemporalJoin {
         if is_once { Some(self) } else { None }
     }
 
-    fn push(&mut self, side: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        side: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         let time = match side {
-            LEFT => self.time.eval(&row, cx.env)?,
+            LEFT => self.time.eval(row, cx.env)?,
             _ => row[self.on.widths[RIGHT] + TIME].clone(),
         };
         let mut key = Vec::new();
-        if !time.is_null() && self.on.key(side, &row, &mut key, cx)? {
-            let arrival = Arrival { key, time: keys::number(time.int()), row, weight };
+        if !time.is_null() && self.on.key(side, row, &mut key, cx)? {
+            let arrival =
+                Arrival { key, time: keys::number(time.int()), row: take_row(row), weight };
             self.bytes += arrival.bytes();
             self.arrivals[side].push_back(arrival);
         } else {
-            self.on.alone(side, &row, false, weight, cx);
+            self.on.alone(side, row, false, weight, cx);
         }
         Ok(())
     }
@@ -171,6 +179,27 @@ impl Operator for TemporalJoin {
             return Ok(false);
         }
         Ok(true)
+    }
+
+    fn suspend(&mut self, returned: &mut Returned, _: &mut Context<'_>) -> Result<Row> {
+        self.bytes = 0;
+        for (arrivals, returned) in self.arrivals.iter_mut().zip(returned) {
+            returned.extend(arrivals.drain(..).map(|it| (it.row, it.weight)));
+        }
+        let Some(Correction { rows, old, new }) = &self.correction else { return Ok(Row::new()) };
+        let [from, to] = rows.rest();
+        let packed = |version: &Row| Value::Struct(version[..].into());
+        Ok(vec![from, to, old.as_ref().map(packed).unwrap_or_default(), packed(new)])
+    }
+
+    fn restore_position(&mut self, position: &[Value], _: &mut Context<'_>) -> Result<()> {
+        let [from, to, old, new] = position else { return Err(corrupt()) };
+        self.correction = Some(Correction {
+            rows: Cursor::of_rest(from, to),
+            old: (!old.is_null()).then(|| old.items().to_vec()),
+            new: new.items().to_vec(),
+        });
+        Ok(())
     }
 
     fn bytes(&self) -> usize {

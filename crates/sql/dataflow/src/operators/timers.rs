@@ -65,18 +65,34 @@ impl Timers {
         Some(self.earliest).filter(|time| *time < i64::MAX)
     }
 
+    /// Stores a flushed timer. Returns false if there is none.
+    fn store_next(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let Some((key, (row, weight))) = self.pending.next() else { return Ok(false) };
+        if weight != 0 {
+            let key = cx.key(0, &key, &[]);
+            let stored = cx.state.get(&key)?.as_mut().map_or(0, pop_number);
+            cx.state.put_copies(&key, &row, stored + weight)?;
+        }
+        Ok(true)
+    }
+
+    /// Stores all timers, and leaves those that are due to the next flush.
+    pub(super) fn suspend(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        while self.store_next(cx)? {}
+        self.pending.flush();
+        while self.store_next(cx)? {}
+        self.is_flushed = false;
+        self.firing = None;
+        Ok(())
+    }
+
     /// Stores one timer, or after a flush removes the next one that is earlier than `before`.
     pub(super) fn step(
         &mut self,
         before: &dyn Fn(&Context<'_>) -> i64,
         cx: &mut Context<'_>,
     ) -> Result<Step> {
-        if let Some((key, (row, weight))) = self.pending.next() {
-            if weight != 0 {
-                let key = cx.key(0, &key, &[]);
-                let stored = cx.state.get(&key)?.as_mut().map_or(0, pop_number);
-                cx.state.put_copies(&key, &row, stored + weight)?;
-            }
+        if self.store_next(cx)? {
             return Ok(Step::Busy);
         }
         if self.pending.bytes > GATHERED_BYTES_MAX {

@@ -10,6 +10,7 @@ use sql_scalar::{Datum, Result};
 use sql_types::Value;
 
 use super::{Context, Operator, Sorted, sort};
+use crate::batch::take_row;
 use crate::pending::{Bag, Pending};
 use crate::state::{Cursor, corrupt, pop_number};
 use crate::{Change, Row, keys};
@@ -102,7 +103,7 @@ impl Partition<'_, '_> {
         }
         if self.ranking == Ranking::RowNumber {
             self.out.add(entry, sign * rows);
-            return Ok(());
+            return self.cx.reserve(self.out.bytes);
         }
         let mut peers = Cursor::all([&self.rows, &key[self.levels.len()..]].concat());
         while let Some((key, mut row)) = peers.next(&mut self.cx.state)? {
@@ -111,6 +112,7 @@ impl Partition<'_, '_> {
             if self.is_append_only {
                 self.cx.state.delete(&key)?;
             }
+            self.cx.reserve(self.out.bytes)?;
         }
         Ok(())
     }
@@ -174,11 +176,17 @@ impl Top {
 }
 
 impl Operator for Top {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        keys::group(&self.top.partition, &row, cx.env, &mut self.key)?;
-        let position = cx.position(&self.top.order, &row)?;
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        keys::group(&self.top.partition, row, cx.env, &mut self.key)?;
+        let position = cx.position(&self.top.order, row)?;
         let (changes, bytes) = self.pending.entry(&self.key);
-        *bytes += changes.add(position, row, weight);
+        *bytes += changes.add(position, take_row(row), weight);
         Ok(())
     }
 

@@ -9,8 +9,10 @@ use sql_scalar::{Datum, Error, Result, code};
 use sql_types::Value;
 
 use super::{Context, Operator};
+use crate::batch::take_row;
 use crate::pending::Pending;
 use crate::spill::{Merge, RunWriter, Spill};
+use crate::state::corrupt;
 use crate::{Row, SplitKey, row_bytes};
 
 /// The positions after a record's columns: see [`crate::Input`].
@@ -143,14 +145,14 @@ impl Operator for Upserts {
         if is_once { Some(self) } else { None }
     }
 
-    fn push(&mut self, _: usize, mut row: Row, _: i64, _: &mut Context<'_>) -> Result<()> {
-        let key = row.pop().unwrap_or_default();
+    fn push(&mut self, _: usize, row: &mut [Value], _: i64, _: &mut Context<'_>) -> Result<()> {
+        let (key, row) = row.split_last_mut().ok_or_else(corrupt)?;
         let (records, bytes) = self.pending.entry(key.bytes());
         let before = row_bytes(records);
         if records.is_empty() {
-            *records = row;
+            *records = take_row(row);
         } else {
-            merge(records, &row, self.width);
+            merge(records, row, self.width);
         }
         *bytes = *bytes + row_bytes(records) - before;
         Ok(())

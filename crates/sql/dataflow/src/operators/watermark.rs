@@ -4,7 +4,8 @@ use sql_scalar::{Datum, Result, Scalar, sort_key};
 use sql_types::Value;
 
 use super::timers::{Step, Timers};
-use super::{Context, Operator};
+use super::{Context, Operator, Returned};
+use crate::batch::{take_row, take_values};
 use crate::state::Cursor;
 use crate::time::{Bound, Marks};
 use crate::{Row, keys};
@@ -23,13 +24,19 @@ impl Gate {
 }
 
 impl Operator for Gate {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         if self.least.is_empty() {
             let time = &cx.state.books.time;
             self.least.extend(self.marks.columns.iter().map(|it| (it.0, it.1.at(time, cx.env))));
         }
         if self.least.iter().all(|it| row[it.0].int() >= it.1) {
-            cx.emit(row, weight);
+            cx.emit(take_values(row), weight);
         } else {
             let rows = row.last().filter(|_| self.marks.is_partial).map_or(weight, Datum::int);
             cx.state.books.time.late_rows += rows;
@@ -79,6 +86,16 @@ impl Expire {
         Self { expiry, prefixes, timers: Timers::new(), deleting: Vec::new(), name: Vec::new() }
     }
 
+    /// Returns false if no deletion is left of the last timer.
+    fn delete_next(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let Some(cursor) = self.deleting.last_mut() else { return Ok(false) };
+        match cursor.next(&mut cx.state)? {
+            Some((key, _)) => cx.state.delete(&key)?,
+            None => drop(self.deleting.pop()),
+        }
+        Ok(true)
+    }
+
     fn begin(&mut self, time: i64, name: &[u8], cx: &mut Context<'_>) -> Result<()> {
         for prefix in &self.prefixes {
             let from = [&prefix[..], name].concat();
@@ -98,13 +115,19 @@ impl Expire {
 }
 
 impl Operator for Expire {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
         let Expiry { time, group, extent, .. } = &self.expiry;
-        let named = keys::group(group, &row, cx.env, &mut self.name);
+        let named = keys::group(group, row, cx.env, &mut self.name);
         // The operator that stores the rows reports the same error, and stores nothing.
-        let Ok(time) = named.and_then(|()| time.eval(&row, cx.env)) else { return Ok(()) };
+        let Ok(time) = named.and_then(|()| time.eval(row, cx.env)) else { return Ok(()) };
         if *extent == Extent::Row {
-            self.name.extend(cx.state.identity(&row));
+            self.name.extend(cx.state.identity(row));
         }
         let time = if time.is_null() { i64::MIN } else { time.int() };
         self.timers.add(time, &self.name, (Row::new(), weight));
@@ -116,11 +139,7 @@ impl Operator for Expire {
     }
 
     fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
-        if let Some(cursor) = self.deleting.last_mut() {
-            match cursor.next(&mut cx.state)? {
-                Some((key, _)) => cx.state.delete(&key)?,
-                None => drop(self.deleting.pop()),
-            }
+        if self.delete_next(cx)? {
             return Ok(true);
         }
         let step =
@@ -129,6 +148,11 @@ impl Operator for Expire {
             self.begin(*time, name, cx)?;
         }
         Ok(!matches!(step, Step::Idle))
+    }
+
+    fn suspend(&mut self, _: &mut Returned, cx: &mut Context<'_>) -> Result<Row> {
+        while self.delete_next(cx)? {}
+        self.timers.suspend(cx).map(|()| Row::new())
     }
 
     fn bytes(&self) -> usize {
@@ -150,9 +174,15 @@ impl Close {
 }
 
 impl Operator for Close {
-    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
-        let (time, name) = (row[self.column].int(), cx.state.identity(&row));
-        self.timers.add(time, &name, (row, weight));
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        let (time, name) = (row[self.column].int(), cx.state.identity(row));
+        self.timers.add(time, &name, (take_row(row), weight));
         Ok(())
     }
 
@@ -162,6 +192,10 @@ impl Operator for Close {
 
     fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
         self.timers.emit(&|cx| self.bound.at(&cx.state.books.time, cx.env), cx)
+    }
+
+    fn suspend(&mut self, _: &mut Returned, cx: &mut Context<'_>) -> Result<Row> {
+        self.timers.suspend(cx).map(|()| Row::new())
     }
 
     fn bytes(&self) -> usize {

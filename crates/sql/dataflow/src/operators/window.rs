@@ -14,10 +14,11 @@ use super::flat_map::time_out_of_range;
 use super::frames::{self, Frames};
 use super::neighborhood::{self, Item};
 use super::{Context, Operator, Sorted, check_memory};
+use crate::batch::take_row;
 use crate::pending::{Bag, Pending};
 use crate::spill::{Merge, RunWriter, Spill};
 use crate::state::pop_number;
-use crate::{Change, Row, keys};
+use crate::{Change, keys, row_bytes};
 
 /// Which rows are loaded on either side of a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -108,6 +109,8 @@ pub(crate) struct Window {
     passes: Vec<(Frames, i64)>,
     difference: Bag,
     due: std::vec::IntoIter<Change>,
+    /// The memory of the changes, the neighborhood or the due rows, whichever has been most.
+    loaded_bytes: usize,
     key: Vec<u8>,
 }
 
@@ -122,6 +125,7 @@ impl Window {
             passes: Vec::new(),
             difference: Bag::default(),
             due: Vec::new().into_iter(),
+            loaded_bytes: 0,
             key: Vec::new(),
         }
     }
@@ -151,14 +155,15 @@ impl Spill for Window {
         while let Some((key, mut row)) = next {
             let (group, position) = key.split_at(pop_number(&mut row) as usize);
             let weight = pop_number(&mut row);
-            bytes += position.len() + crate::row_bytes(&row);
-            check_memory(bytes, cx.bytes_max)?;
+            bytes += position.len() + row_bytes(&row);
+            cx.load(bytes)?;
             if self.changes.is_empty() {
                 self.prefix = cx.key(0, group, &[]);
             }
             self.changes.push_back((position.to_vec(), (row, weight)));
             next = runs.next_under(group)?;
         }
+        self.loaded_bytes = bytes;
         Ok(!self.changes.is_empty())
     }
 }
@@ -168,7 +173,14 @@ impl Operator for Window {
         if is_once { Some(self) } else { None }
     }
 
-    fn push(&mut self, _: usize, mut row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+    fn push(
+        &mut self,
+        _: usize,
+        row: &mut [Value],
+        weight: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<()> {
+        let mut row = take_row(row);
         keys::group(&self.over.partition, &row, cx.env, &mut self.key)?;
         let position = cx.position(&self.over.order, &row)?;
         for call in &self.over.calls {
@@ -203,16 +215,22 @@ impl Operator for Window {
                 None => drop(self.passes.pop()),
             }
             if self.passes.is_empty() {
+                self.loaded_bytes = self.loaded_bytes.max(self.difference.bytes);
                 (self.items, self.due) = (Vec::new(), self.difference.take().into_iter());
             }
         } else if cx.emit_next(&mut self.due) {
             return Ok(true);
         } else if self.changes.is_empty() {
+            self.loaded_bytes = 0;
             let Some((group, changes)) = self.pending.next() else { return Ok(false) };
             (self.prefix, self.changes) =
                 (cx.key(0, &group, &[]), changes.into_changes().collect());
+            let sizes = self.changes.iter().map(|(key, (row, _))| key.len() + row_bytes(row));
+            self.loaded_bytes = sizes.sum();
         } else {
             self.items = neighborhood::load(&self.prefix, &self.over, &mut self.changes, cx)?;
+            let sizes = self.items.iter().map(|item| item.key.len() + row_bytes(&item.row));
+            self.loaded_bytes = self.loaded_bytes.max(sizes.sum());
             let pass = |(version, weight)| (Frames::new(&self.over, &self.items, version), weight);
             self.passes.extend([(1, 1), (0, -1)].map(pass));
         }
@@ -221,5 +239,9 @@ impl Operator for Window {
 
     fn bytes(&self) -> usize {
         self.pending.bytes + self.difference.bytes
+    }
+
+    fn buffer_bytes(&self) -> usize {
+        self.loaded_bytes
     }
 }

@@ -81,6 +81,7 @@ impl Builder<'_> {
                 has_epochs: false,
                 skips_failures: false,
                 sends_timestamps: false,
+                multiplies_records: false,
                 layout: String::new(),
             },
         }

@@ -11,6 +11,7 @@ use crate::operators::accumulator::{Accumulator, Method};
 use crate::operators::aggregate::{Aggregate, Phase};
 use crate::operators::copies::Copies;
 use crate::operators::flat_map::FlatMap;
+use crate::operators::hash_join::HashJoin;
 use crate::operators::join::{Condition, Join, Layout};
 use crate::operators::map::{Filter, Project, Separate, Values};
 use crate::operators::temporal::TemporalJoin;
@@ -237,6 +238,7 @@ impl<'a> Builder<'a> {
             }
         }
         flow.names.extend(ordinality.then(|| "ordinality".to_owned()));
+        self.plan.multiplies_records |= flow.stage == 0;
         let spec = Spec::new("FlatMap", labeled(": ", &shown));
         self.add(spec, &[&flow], move || Box::new(FlatMap::new(calls.clone(), ordinality)))
     }
@@ -286,11 +288,13 @@ impl<'a> Builder<'a> {
             _ => "the rows of both sides by key",
         };
         let spec = Spec::new("Join", detail).keeps(state).stored_as(&(on.kind, layouts));
-        let flow =
-            self.add(spec, &[&left, &right], move || Box::new(Join::new(on.clone(), layouts)));
-        if self.plan.is_once {
-            self.plan.nodes[flow.node].hold = Hold::OneBatch;
+        if !self.plan.is_once {
+            return self
+                .add(spec, &[&left, &right], move || Box::new(Join::new(on.clone(), layouts)));
         }
+        let flow =
+            self.add(spec, &[&left, &right], move || Box::new(HashJoin::new(on.clone(), layouts)));
+        self.plan.nodes[flow.node].hold = Hold::OneBatch;
         flow
     }
 

@@ -95,6 +95,8 @@ pub struct Plan {
     pub(crate) skips_failures: bool,
     /// Whether stage 0 appends the timestamp of its record to each row, for the view's topic.
     pub(crate) sends_timestamps: bool,
+    /// Whether a record can become many rows in stage 0.
+    pub(crate) multiplies_records: bool,
     reads_clock: bool,
     /// What gives stored bytes their meaning.
     layout: String,

@@ -10,6 +10,11 @@ use super::Disk;
 use super::run::{Entry, Purpose, Run, RunReader, RunWriter, decode};
 use crate::Row;
 
+/// A merge of sorted runs holds about this much of their blocks, unless the rows are huge.
+const MERGE_BYTES: usize = 1 << 20;
+const FAN_IN_MIN: usize = 4;
+const FAN_IN_MAX: usize = 48;
+
 /// Yields entries in the order of their keys, and those of one key in the order they were written.
 pub(crate) struct Merge {
     /// The oldest run first.
@@ -95,11 +100,13 @@ pub(super) struct Runs {
     /// The oldest first.
     pub(super) all: Vec<Arc<Run>>,
     compaction: Option<Compaction>,
+    /// Whether it gets no further run, so that a compaction only prepares the last merge.
+    is_complete: bool,
 }
 
 impl Runs {
     pub(super) fn new(disk: Arc<dyn Disk>, purpose: Purpose) -> Self {
-        Self { disk, purpose, all: Vec::new(), compaction: None }
+        Self { disk, purpose, all: Vec::new(), compaction: None, is_complete: false }
     }
 
     pub(super) fn writer(&self) -> Result<RunWriter> {
@@ -117,16 +124,51 @@ impl Runs {
         Merge::new(&self.all, range.as_ref(), reverse)
     }
 
+    /// Adds the last run. Once [`Self::compact`] has no more work, one merge can read all.
+    pub(super) fn complete(&mut self, run: RunWriter) -> Result<()> {
+        self.is_complete = true;
+        self.add(run)
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
+    /// Returns the memory of their lists of blocks.
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.all.iter().map(|run| run.memory_bytes).sum()
+    }
+
+    /// Returns the memory of the current compaction, or of the last merge.
+    pub(super) fn buffer_bytes(&self) -> usize {
+        let read = match &self.compaction {
+            Some(compaction) => &self.all[compaction.inputs.clone()],
+            None if self.is_complete => &self.all[..],
+            None => &[],
+        };
+        read.iter().map(|run| run.block_bytes_max).sum()
+    }
+
+    fn fan_in(&self) -> usize {
+        if self.purpose == Purpose::Store {
+            return FAN_IN_MIN;
+        }
+        let block_bytes = self.all.iter().map(|run| run.block_bytes_max).fold(1, usize::max);
+        (MERGE_BYTES / block_bytes).clamp(FAN_IN_MIN, FAN_IN_MAX)
+    }
+
     /// Chooses the newest runs once the others among them outweigh the first. So the number of
     /// runs, and of the times that an entry is written, is logarithmic.
     fn plan_compaction(&mut self) -> Result<()> {
-        let fan_in = if self.purpose == Purpose::Store { 4 } else { 48 };
-        if self.compaction.is_some() || self.all.len() < fan_in {
+        let (count, fan_in) = (self.all.len(), self.fan_in());
+        if self.compaction.is_some() || count < fan_in + usize::from(self.is_complete) {
             return Ok(());
         }
-        let inputs = self.all.len() - fan_in..self.all.len();
+        let merged = if self.is_complete { fan_in.min(count - fan_in + 1) } else { fan_in };
+        let inputs = count - merged..count;
         let runs = &self.all[inputs.start..];
-        if runs[0].disk_bytes <= runs[1..].iter().map(|run| run.disk_bytes).sum::<u64>() {
+        let later_bytes: u64 = runs[1..].iter().map(|run| run.disk_bytes).sum();
+        if self.is_complete || runs[0].disk_bytes <= later_bytes {
             let (merge, output) = (Merge::new(runs, None, false)?, self.writer()?);
             self.compaction = Some(Compaction { inputs, merge, output });
         }

@@ -70,11 +70,21 @@ impl Overflow {
         if let Some(merge) = &mut self.merge {
             return operator.restore(merge, cx);
         }
-        if !self.is_flushed {
-            return self.runs.compact(1);
+        if self.is_flushed && !self.runs.is_complete() {
+            let mut run = self.runs.writer()?;
+            operator.write(&mut run)?;
+            self.runs.complete(run)?;
         }
-        self.write(operator)?;
-        self.merge = Some(self.runs.merge(None, false)?);
-        Ok(true)
+        if self.runs.compact(1)? {
+            return Ok(true);
+        }
+        if self.is_flushed {
+            self.merge = Some(self.runs.merge(None, false)?);
+        }
+        Ok(self.is_flushed)
+    }
+
+    pub(crate) fn buffer_bytes(&self) -> usize {
+        self.runs.memory_bytes() + self.runs.buffer_bytes()
     }
 }

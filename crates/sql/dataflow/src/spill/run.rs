@@ -35,9 +35,12 @@ struct Block {
 pub(super) struct Run {
     file: Box<dyn SpillFile>,
     blocks: Vec<Block>,
+    /// Only for [`Purpose::Store`].
     first_key: Vec<u8>,
     pub(super) disk_bytes: u64,
     pub(super) memory_bytes: usize,
+    /// A reader has one block in memory.
+    pub(super) block_bytes_max: usize,
 }
 
 fn corrupt() -> Error {
@@ -91,8 +94,14 @@ pub(crate) struct RunWriter {
 
 impl RunWriter {
     pub(super) fn new(file: Box<dyn SpillFile>, purpose: Purpose) -> Self {
-        let run =
-            Run { file, blocks: Vec::new(), first_key: Vec::new(), disk_bytes: 0, memory_bytes: 0 };
+        let run = Run {
+            file,
+            blocks: Vec::new(),
+            first_key: Vec::new(),
+            disk_bytes: 0,
+            memory_bytes: 0,
+            block_bytes_max: 0,
+        };
         Self { run, purpose, block: Vec::new(), last: 0, value: Vec::new() }
     }
 
@@ -110,7 +119,7 @@ impl RunWriter {
     }
 
     pub(super) fn put(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
-        if self.block.is_empty() && self.run.blocks.is_empty() {
+        if self.purpose == Purpose::Store && self.block.is_empty() && self.run.blocks.is_empty() {
             self.run.first_key = key.to_vec();
         }
         self.last = self.block.len();
@@ -120,8 +129,8 @@ impl RunWriter {
             self.block.extend_from_slice(&len.to_le_bytes());
             self.block.extend_from_slice(part);
         }
-        // A lookup reads one block of each run.
-        let block_bytes = if self.purpose == Purpose::Store { 4 << 10 } else { 64 << 10 };
+        // A lookup reads one block of each run, and a merge holds one of each.
+        let block_bytes = if self.purpose == Purpose::Store { 4 << 10 } else { 16 << 10 };
         if self.block.len() < block_bytes { Ok(()) } else { self.end_block() }
     }
 
@@ -135,6 +144,7 @@ impl RunWriter {
         run.memory_bytes += size_of::<Block>() + last_key.len();
         run.blocks.push(Block { offset: run.disk_bytes, len, checksum, last_key });
         run.disk_bytes += len as u64;
+        run.block_bytes_max = run.block_bytes_max.max(len);
         self.block.clear();
         self.last = 0;
         Ok(())

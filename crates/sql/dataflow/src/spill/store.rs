@@ -32,8 +32,11 @@ fn unless_deleted(kept: &[u8]) -> Option<Bytes> {
 
 impl SpillStore {
     pub(crate) fn memory_bytes(&self) -> usize {
-        let runs = self.runs.iter().flat_map(|runs| &runs.all);
-        self.gathered_bytes + runs.map(|run| run.memory_bytes).sum::<usize>()
+        self.gathered_bytes + self.runs.as_ref().map_or(0, |runs| runs.memory_bytes())
+    }
+
+    pub(crate) fn buffer_bytes(&self) -> usize {
+        self.runs.as_ref().map_or(0, |runs| runs.buffer_bytes())
     }
 
     pub(crate) fn spill(&mut self, disk: &Arc<dyn Disk>) -> Result<()> {

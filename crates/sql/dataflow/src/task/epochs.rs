@@ -137,10 +137,15 @@ impl Task {
         [self.epochs.done, self.epochs.exact_since, self.epochs.stall.map_or(0, |it| it.time)]
     }
 
+    /// Whether its output lacks results of the input that it has taken, which no failing row holds back.
+    pub fn is_behind(&self) -> bool {
+        self.is_suspended() || self.epochs.writing > 0
+    }
+
     /// Whether [`Self::resume`] has work.
     pub fn is_busy(&self) -> bool {
         let mut senders = self.epochs.senders.values();
-        self.epochs.writing > 0
+        self.is_behind()
             || self.plan.skips_failures && self.has_stored_failures
             || senders.any(|it| !it.is_blocked && !it.waiting.is_empty())
     }
@@ -148,7 +153,9 @@ impl Task {
     /// Does as much of the work that needs no input as fits a transaction.
     pub fn resume(&mut self, host: &mut dyn Host) -> Result<()> {
         self.has_changed = true;
-        if self.epochs.writing > 0 {
+        if self.is_suspended() {
+            self.proceed(host)?;
+        } else if self.epochs.writing > 0 {
             self.write_held(host)?;
         }
         self.apply_waiting(host)
@@ -156,12 +163,15 @@ impl Task {
 
     /// In stage 0, the host calls this when it has pushed exactly the records up to an epoch.
     pub fn end_epoch(&mut self, barrier: Barrier, host: &mut dyn Host) -> Result<()> {
-        let Barrier { time, previous, complete, senders } = barrier;
+        self.finish_suspended(host)?;
         self.has_changed = true;
-        self.expect_epoch(time, if self.stage > 1 { 0 } else { senders });
-        self.advance_time(Some(complete), host)?;
-        self.graph.flush();
-        self.run(host)?;
+        self.suspension.ending = Some(barrier);
+        self.proceed(host)
+    }
+
+    /// Ends an epoch for which the operators are flushed.
+    pub(super) fn complete_epoch(&mut self, barrier: Barrier, host: &mut dyn Host) -> Result<()> {
+        let Barrier { time, previous, complete, senders } = barrier;
         let is_last = self.stage == self.plan.depth();
         // The rows that the topic would reject are counted as they are stored.
         if is_last
@@ -218,7 +228,10 @@ impl Task {
     }
 
     fn apply_waiting(&mut self, host: &mut dyn Host) -> Result<()> {
-        for _ in 0..RECORDS_MAX {
+        for index in 0..RECORDS_MAX {
+            if self.is_suspended() || index > 0 && self.has_filled_pieces(1) {
+                break;
+            }
             let Epochs { senders, writing: 0, .. } = &mut self.epochs else { break };
             let mut open = senders.iter_mut().filter(|it| !it.1.is_blocked);
             let next = open.find_map(|(from, it)| Some(waiting_key(*from, it.waiting.next()?)));

@@ -12,7 +12,7 @@ use super::time::REPORT;
 use super::{Host, Task};
 use crate::plan::Route;
 use crate::state::corrupt;
-use crate::{Change, keys};
+use crate::{Batch, keys};
 
 #[derive(Clone, Default)]
 struct Lane {
@@ -39,12 +39,17 @@ impl Outbox {
     }
 
     /// The first flush sends to every receiver, so that each checks what it has.
-    pub(super) fn flush(&mut self, progress: &mut Progress, host: &mut dyn Host) -> Result<()> {
+    pub(super) fn flush(
+        &mut self,
+        is_flushed: bool,
+        progress: &mut Progress,
+        host: &mut dyn Host,
+    ) -> Result<()> {
         for to in 0..self.lanes.len() {
             let link = progress.sent.get(&[self.partition.into(), to as i64]);
             let has_news = link.map_or(0, |it| it.failed_rows) != progress.failed_rows_for(to);
             if has_news || !self.lanes[to].has_sent || !self.lanes[to].changes.is_empty() {
-                self.send(to, true, progress, host)?;
+                self.send(to, is_flushed, progress, host)?;
             }
         }
         Ok(())
@@ -105,12 +110,13 @@ impl Task {
     pub(super) fn pack(
         &mut self,
         reader: usize,
-        changes: &[Change],
+        changes: &Batch,
         host: &mut dyn Host,
     ) -> Result<()> {
         let (outbox, mut key) = (&mut self.outbox, Vec::new());
         let tasks = outbox.lanes.len();
-        for (row, weight) in changes {
+        let timestamp = self.plan.sends_timestamps.then(|| Value::Bigint(host.timestamp()));
+        for (row, weight) in changes.iter() {
             let to = match &self.plan.nodes[reader].route {
                 _ if tasks == 1 => 0,
                 // The operator that needs the key reports its error.
@@ -120,10 +126,12 @@ impl Task {
                 Some(Route::Sender) | None => outbox.partition as usize % tasks,
             };
             let out = &mut outbox.lanes[to].changes;
-            binary::write(&[reader as i64, *weight, row.len() as i64].map(Value::Bigint), out);
+            let width = row.len() + usize::from(timestamp.is_some());
+            binary::write(&[reader as i64, weight, width as i64].map(Value::Bigint), out);
             binary::write(row, out);
+            binary::write(timestamp.as_slice(), out);
             // The row after a retraction is often its replacement, and should arrive with it.
-            if out.len() > outbox.record_bytes / 4 * if *weight < 0 { 3 } else { 2 } {
+            if out.len() > outbox.record_bytes / 4 * if weight < 0 { 3 } else { 2 } {
                 outbox.send(to, false, &mut self.progress, host)?;
             }
         }

@@ -3,22 +3,21 @@
 //! They stay in memory unless a commit comes first or they are many. Then they go to the store,
 //! beside the rows that readers see, so a long epoch needs neither memory nor a long transaction.
 
-use sql_scalar::{Datum, Result};
-use sql_types::Value;
+use sql_scalar::Result;
 
 use super::results::merge;
 use super::{Host, Task};
+use crate::batch::chunks;
 use crate::graph::GATHERED_BYTES_MAX;
-use crate::state::{Cursor, add_copies, pop_number};
-use crate::{Change, Row, keys, row_bytes};
+use crate::state::{Cursor, add_copies, decode_changes, encode_changes, pop_number};
+use crate::{Change, keys, row_bytes};
 
 /// An epoch with more stored results takes several transactions, since one could time out.
 const WRITTEN_ROWS_MAX: usize = if cfg!(test) { 5 } else { 50_000 };
-const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The appended rows in one entry of the store.
 const CHUNK_ROWS: usize = 64;
 
-/// Keys of the store, with their results.
+/// The suffixes of keys of the store, with their results.
 type Part = Vec<(Vec<u8>, Vec<Change>)>;
 
 #[derive(Default)]
@@ -32,12 +31,28 @@ pub(super) struct Held {
     written_to: Vec<u8>,
 }
 
-fn encode(changes: &[Change]) -> Row {
-    changes.iter().flat_map(|it| [Value::Struct(it.0[..].into()), Value::Bigint(it.1)]).collect()
+/// Returns the size of all records of a row without a key.
+fn appended_bytes((row, copies): &Change) -> usize {
+    row_bytes(row).saturating_mul(copies.unsigned_abs() as usize)
 }
 
-fn decode(stored: &[Value]) -> Vec<Change> {
-    stored.as_chunks().0.iter().map(|[row, count]| (row.items().to_vec(), count.int())).collect()
+/// Keeps the copies of appended rows that begin within `room`, and returns the others.
+fn split_off(changes: &mut Vec<Change>, room: &mut usize) -> Vec<Change> {
+    for index in 0..changes.len() {
+        if *room == 0 {
+            return changes.split_off(index);
+        }
+        let fitting = room.div_ceil(row_bytes(&changes[index].0)) as i64;
+        *room = room.saturating_sub(appended_bytes(&changes[index]));
+        if fitting < changes[index].1 {
+            let mut rest = changes[index..].to_vec();
+            rest[0].1 -= fitting;
+            changes[index].1 = fitting;
+            changes.truncate(index + 1);
+            return rest;
+        }
+    }
+    Vec::new()
 }
 
 impl Task {
@@ -51,13 +66,21 @@ impl Task {
         [keys::HELD, &keys::number(self.epochs.done), suffix].concat()
     }
 
-    pub(super) fn hold_appended(
-        &mut self,
-        changes: Vec<Change>,
-        host: &mut dyn Host,
-    ) -> Result<()> {
+    /// Publishes or holds rows of a view without a key.
+    pub(super) fn append(&mut self, changes: Vec<Change>, host: &mut dyn Host) -> Result<()> {
+        let bytes = changes.iter().map(appended_bytes).fold(0, usize::saturating_add);
+        // The copies of one row can be more than a transaction takes.
+        let copies = changes.iter().filter(|it| it.1 > 1).map(appended_bytes);
+        let copied_bytes = copies.fold(0, usize::saturating_add);
+        let is_large = copied_bytes > self.piece.bytes_max() && host.are_nodes_upgraded();
+        if !self.holds_results() && !(is_large && self.epochs.writing == 0) {
+            let written_bytes = &mut self.graph.books.written_bytes;
+            *written_bytes += copied_bytes.min(usize::MAX / 4);
+            self.charge()?;
+            return self.write_appended(changes, host);
+        }
         let held = &mut self.epochs.held;
-        held.bytes += changes.iter().map(|it| row_bytes(&it.0)).sum::<usize>();
+        held.bytes = held.bytes.saturating_add(bytes);
         held.appended.extend(changes);
         if held.bytes > 2 * GATHERED_BYTES_MAX { self.store_held(host) } else { Ok(()) }
     }
@@ -69,7 +92,7 @@ impl Task {
         while let Some((key, changes)) = pending.next() {
             let entry = self.held_key(&key);
             let mut all = self.take_unpublished(&key, host)?;
-            let held = decode(&self.graph.state(host).get(&entry)?.unwrap_or_default());
+            let held = decode_changes(&self.graph.state(host).get(&entry)?.unwrap_or_default());
             held.into_iter().chain(changes).for_each(|change| merge(&mut all, change));
             if !self.plan.skips_failures {
                 self.check_held(&key, &all, host)?;
@@ -78,14 +101,14 @@ impl Task {
             if all.is_empty() {
                 state.delete(&entry)?
             } else {
-                state.put(&entry, &[&encode(&all)])?
+                state.put(&entry, &[&encode_changes(&all)])?
             }
             self.epochs.held.spills += 1;
         }
         self.epochs.held.bytes = 0;
-        for chunk in std::mem::take(&mut self.epochs.held.appended).chunks(CHUNK_ROWS) {
+        for chunk in chunks(&std::mem::take(&mut self.epochs.held.appended), CHUNK_ROWS) {
             let key = self.held_key(&keys::number(self.epochs.held.spills));
-            self.graph.state(host).put(&key, &[&encode(chunk)])?;
+            self.graph.state(host).put(&key, &[&encode_changes(chunk)])?;
             self.epochs.held.spills += 1;
         }
         Ok(())
@@ -128,15 +151,19 @@ impl Task {
         self.write_results(true, host)?;
         let appended = std::mem::take(&mut self.epochs.held.appended);
         self.write_appended(appended, host)?;
-        let prefix = self.held_key(&[]);
-        let (part, next) = self.read_part(&prefix, host)?;
+        let mut part = Part::new();
+        let mut next = None;
+        if self.epochs.held.spills > 0 {
+            let mut room = self.piece.reserve_results();
+            next = self.take_part(&mut part, &mut room, host)?;
+            self.piece.release_results(room);
+        }
         if next.is_some() && self.plan.has_epochs {
             host.continue_epoch();
         }
-        for (key, changes) in part {
-            self.graph.state(host).delete(&key)?;
+        for (suffix, changes) in part {
             if self.plan.is_keyed() {
-                self.write_result(&[keys::RESULTS, &key[prefix.len()..]].concat(), changes, host)?;
+                self.write_result(&[keys::RESULTS, &suffix].concat(), changes, host)?;
             } else {
                 self.write_appended(changes, host)?;
             }
@@ -150,30 +177,43 @@ impl Task {
         Ok(())
     }
 
-    /// Returns the stored results of the next transaction, and the suffix of the first key after them.
-    fn read_part(&mut self, prefix: &[u8], host: &mut dyn Host) -> Result<(Part, Option<Vec<u8>>)> {
-        let (mut part, mut rows, mut bytes) = (Part::new(), 0, 0);
-        let mut cursor = Cursor::starting(prefix, &self.epochs.held.written_to);
-        while self.epochs.held.spills > 0
-            && let Some((key, stored)) = cursor.next(&mut self.graph.state(host))?
-        {
-            if rows >= WRITTEN_ROWS_MAX || bytes >= WRITTEN_BYTES_MAX {
-                return Ok((part, Some(key[prefix.len()..].to_vec())));
+    /// Moves the results of the next transaction out of the store. Returns the suffix of the first key
+    /// that has further ones.
+    fn take_part(
+        &mut self,
+        part: &mut Part,
+        room: &mut usize,
+        host: &mut dyn Host,
+    ) -> Result<Option<Vec<u8>>> {
+        let (prefix, is_keyed, mut rows) = (self.held_key(&[]), self.plan.is_keyed(), 0);
+        let mut cursor = Cursor::starting(&prefix, &self.epochs.held.written_to);
+        let state = &mut self.graph.state(host);
+        while let Some((key, stored)) = cursor.next(state)? {
+            let suffix = key[prefix.len()..].to_vec();
+            if rows >= WRITTEN_ROWS_MAX || *room == 0 {
+                return Ok(Some(suffix));
             }
-            let changes = decode(&stored);
-            bytes += row_bytes(&stored);
-            rows += if self.plan.is_keyed() { 1 } else { changes.len() };
-            part.push((key[..].into(), changes));
+            let mut changes = decode_changes(&stored);
+            if is_keyed {
+                *room = room.saturating_sub(row_bytes(&stored));
+                rows += 1;
+            } else {
+                let rest = split_off(&mut changes, room);
+                rows += changes.len();
+                if !rest.is_empty() {
+                    state.put(&key, &[&encode_changes(&rest)])?;
+                    part.push((suffix.clone(), changes));
+                    return Ok(Some(suffix));
+                }
+            }
+            state.delete(&key)?;
+            part.push((suffix, changes));
         }
-        Ok((part, None))
+        Ok(None)
     }
 
     /// Publishes rows of a view without a key.
-    pub(super) fn write_appended(
-        &mut self,
-        changes: Vec<Change>,
-        host: &mut dyn Host,
-    ) -> Result<()> {
+    fn write_appended(&mut self, changes: Vec<Change>, host: &mut dyn Host) -> Result<()> {
         for (mut row, weight) in changes {
             if self.plan.sends_timestamps {
                 host.set_timestamp(pop_number(&mut row));

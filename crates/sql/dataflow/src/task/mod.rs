@@ -10,13 +10,16 @@ mod exchange;
 mod failing;
 mod held;
 mod indexes;
+mod piece;
 mod progress;
 mod results;
+mod suspension;
 mod time;
 mod upgrade;
 
 use std::sync::Arc;
 
+use budget::Account;
 use sql_scalar::{Env, Error, Result, code};
 use sql_types::Value;
 
@@ -27,11 +30,14 @@ use self::exchange::Outbox;
 pub use self::failing::{Failing, UNKNOWN_FAILURE, first_failure};
 use self::indexes::Indexes;
 pub use self::indexes::look_up_index;
+use self::piece::Piece;
 pub use self::progress::failed_rows;
 use self::progress::{Progress, inconsistent};
 use self::results::Results;
 pub use self::results::{look_up, scan};
+use self::suspension::Suspension;
 use self::time::Timing;
+use crate::batch::BATCH_BYTES;
 use crate::graph::{GATHERED_BYTES_MAX, Graph};
 use crate::{Plan, Store, Unreadable, Upsert};
 
@@ -39,15 +45,18 @@ use crate::{Plan, Store, Unreadable, Upsert};
 const QUEUED_MAX: usize = 128;
 /// The most that is loaded to recompute one partition, session or group.
 const RECOMPUTED_BYTES_MAX: usize = 256 << 20;
-/// The most that one batch of input may produce. The host holds it in memory until the call returns.
-const PRODUCED_BYTES_MAX: u64 = 2 << 30;
 /// The size of exchanged records and of stored pieces, if records may be twice as large.
-const PIECE_BYTES: usize = 256 << 10;
+const RECORD_BYTES: usize = 256 << 10;
 
 /// What a task uses of the runtime.
 pub trait Host: Store {
     /// The wall clock in milliseconds.
     fn now_ms(&self) -> i64;
+
+    /// Returns the account from which the task reserves its memory.
+    fn account(&self) -> Account {
+        Account::unlimited()
+    }
 
     /// Sends a batch to a task of the next stage.
     fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()>;
@@ -106,6 +115,8 @@ pub struct Task {
     indexes: Indexes,
     epochs: Epochs,
     timing: Timing,
+    piece: Piece,
+    suspension: Suspension,
     queued: usize,
     has_changed: bool,
     /// False if the store is known to have no error.
@@ -123,8 +134,9 @@ impl Task {
         committed: Option<i64>,
         host: &mut dyn Host,
     ) -> Result<Self> {
-        let piece_bytes = (record_bytes_max / 2).clamp(1, PIECE_BYTES);
-        let mut graph = Graph::new(&plan, stage, env, RECOMPUTED_BYTES_MAX);
+        let piece_bytes = (record_bytes_max / 2).clamp(1, RECORD_BYTES);
+        let account = host.account();
+        let mut graph = Graph::new(&plan, stage, env, &account, RECOMPUTED_BYTES_MAX);
         graph.books.value_bytes_max = Some(piece_bytes);
         let progress = Progress::load(&mut graph.state(host))?;
         graph.failures.rows = progress.failed_rows;
@@ -146,10 +158,13 @@ impl Task {
             results: Results::default(),
             indexes: Indexes::default(),
             timing: Timing::default(),
+            piece: Piece::new(&account),
+            suspension: Suspension::default(),
             queued: 0,
             has_changed: true,
         };
         task.load_time(host)?;
+        task.load_suspension(host)?;
         if task.plan.has_epochs && readers == 0 && task.epochs.writing == 0 && task.is_blocked() {
             // Earlier releases wrote their epochs in spite of failing rows.
             task.epochs.stall.get_or_insert(Stall { time: task.epochs.done, is_current: false });
@@ -178,6 +193,7 @@ impl Task {
 
     /// Takes a record in stage 0. Its row has only [`crate::Input::columns`].
     pub fn push(&mut self, input: usize, record: Upsert, host: &mut dyn Host) -> Result<()> {
+        self.finish_suspended(host)?;
         // Sending a table's records again repairs an exchange topic that has lost them.
         if self.progress.advance(input, &record)? || self.plan.is_idempotent() {
             if self.is_timely(input, &record, host) {
@@ -185,7 +201,7 @@ impl Task {
             }
             (self.queued, self.has_changed) = (self.queued + 1, true);
         }
-        if self.queued < QUEUED_MAX { Ok(()) } else { self.run(host) }
+        self.run_if_due(host)
     }
 
     /// Counts a record that cannot be decoded as a failed row, until a later one replaces it.
@@ -197,6 +213,7 @@ impl Task {
         reason: &str,
         host: &mut dyn Host,
     ) -> Result<()> {
+        self.finish_suspended(host)?;
         let is_new = self.progress.advance(input, at)?;
         // The host reports a record that is skipped, and a change is no error yet.
         let stored = if self.plan.skips_failures || what.is_change() { "" } else { reason };
@@ -205,17 +222,26 @@ impl Task {
         {
             if is_new && !self.plan.skips_failures {
                 // The error of an earlier record comes first.
-                self.run(host)?;
+                self.run_all(host)?;
                 return Err(host.stop(Error::new(code::DATA_EXCEPTION, reason)));
             }
             self.graph.failures.rows += i64::from(is_new);
         }
         (self.queued, self.has_changed) = (self.queued + 1, true);
-        if self.queued < QUEUED_MAX { Ok(()) } else { self.run(host) }
+        self.run_if_due(host)
+    }
+
+    fn run_if_due(&mut self, host: &mut dyn Host) -> Result<()> {
+        // The host runs all queued records at once before their timestamp changes, which such a
+        // record must not wait for.
+        let is_urgent = self.plan.multiplies_records && self.plan.keeps_timestamps();
+        let is_full = self.queued >= QUEUED_MAX || self.graph.buffer_bytes >= BATCH_BYTES;
+        if is_urgent || is_full { self.run(host) } else { Ok(()) }
     }
 
     /// Takes a batch from the stage before.
     pub fn receive(&mut self, batch: &[u8], host: &mut dyn Host) -> Result<()> {
+        self.finish_suspended(host)?;
         // Until the nodes are upgraded, no batch waits in the store for dead letters to be written.
         if self.plan.has_epochs
             || self.is_busy() && (self.epochs.has_backlog() || host.are_nodes_upgraded())
@@ -235,64 +261,56 @@ impl Task {
         Ok(())
     }
 
-    /// Runs the operators on the queued records.
-    pub fn run(&mut self, host: &mut dyn Host) -> Result<()> {
-        self.queued = 0;
-        let mut produced = 0_u64;
-        while self.graph.step(host)? {
-            self.record_failures(host)?;
-            for (reader, mut changes) in std::mem::take(&mut self.graph.outputs) {
-                for (row, weight) in changes.iter().filter(|(_, weight)| *weight > 0) {
-                    let records = if reader.is_some() { 1 } else { weight.unsigned_abs() };
-                    produced = produced
-                        .saturating_add(records.saturating_mul(crate::row_bytes(row) as u64));
-                }
-                if produced > PRODUCED_BYTES_MAX {
-                    let message = format!(
-                        "one batch of input changes more than {} GiB of the view's rows",
-                        PRODUCED_BYTES_MAX >> 30
-                    );
-                    return Err(Error::new("53200", message));
-                }
-                if self.plan.sends_timestamps && reader.is_some() {
-                    changes.iter_mut().for_each(|it| it.0.push(Value::Bigint(host.timestamp())));
-                }
-                match reader {
-                    Some(reader) => self.pack(reader, &changes, host)?,
-                    None => self.add_results(changes, host)?,
-                }
+    /// Takes the errors and the output of the operators.
+    fn pass_on(&mut self, host: &mut dyn Host) -> Result<()> {
+        self.record_failures(host)?;
+        for (reader, batch) in std::mem::take(&mut self.graph.outputs) {
+            self.graph.books.written_bytes += batch.bytes();
+            match reader {
+                Some(reader) => self.pack(reader, &batch, host)?,
+                None => self.add_results(batch, host)?,
             }
         }
-        Ok(())
+        self.charge()
     }
 
-    /// Brings the results up to date with all input.
+    /// Brings the results up to date with all input, unless the task is or becomes suspended.
     fn settle(&mut self, host: &mut dyn Host) -> Result<()> {
         self.graph.flush();
         self.run(host)?;
-        self.write_results(true, host)
+        if self.is_suspended() { Ok(()) } else { self.write_results(true, host) }
     }
 
     /// Empties the outbox, and tells the next stage of the failing rows.
     fn send_all(&mut self, host: &mut dyn Host) -> Result<()> {
         self.progress.failed_rows = self.graph.failures.rows;
-        self.send_watermarks();
-        self.outbox.flush(&mut self.progress, host)
+        let is_flushed = !self.is_suspended();
+        if is_flushed {
+            self.send_watermarks();
+        }
+        self.outbox.flush(is_flushed, &mut self.progress, host)
     }
 
     /// Writes everything out before a commit. Returns a number to commit with the offsets.
     pub fn flush(&mut self, host: &mut dyn Host) -> Result<i64> {
         self.has_changed |= self.timer_ms().is_some_and(|due| due <= host.now_ms());
         if std::mem::take(&mut self.has_changed) || self.is_indexing() {
+            self.run(host)?;
             // No new result may overtake the held ones.
-            if self.plan.has_epochs || self.epochs.writing == 0 {
-                self.advance_time(None, host)?;
+            if !self.is_suspended() && (self.plan.has_epochs || self.epochs.writing == 0) {
+                self.advance_time(None, host);
             }
             self.settle(host)?;
-            self.release(host)?;
+            self.save_suspension(host)?;
+            if !self.is_suspended() {
+                self.release(host)?;
+            }
             self.save_time(host)?;
             self.record_failures(host)?;
-            self.skip_failures(host)?;
+            // In a later stage, the rest of the work may yet retract an error.
+            if self.stage == 0 || !self.is_suspended() {
+                self.skip_failures(host)?;
+            }
             self.check_upgraded(host)?;
             self.send_all(host)?;
             if self.plan.has_epochs || self.epochs.done > 0 || self.epochs.has_backlog() {
@@ -302,6 +320,7 @@ impl Task {
             self.indexes.flush(self.progress.flushes, &mut self.graph.state(host))?;
             self.progress.save(&mut self.graph.state(host))?;
         }
+        self.end_piece();
         Ok(self.progress.flushes)
     }
 

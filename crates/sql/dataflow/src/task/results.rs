@@ -7,8 +7,10 @@ use super::progress::inconsistent;
 use super::{Host, Task};
 use crate::graph::GATHERED_BYTES_MAX;
 use crate::pending::Pending;
-use crate::state::{Bookkeeping, Cursor, State, add_copies, pop_number};
-use crate::{Change, Plan, Row, Store, keys, row_bytes};
+use crate::state::{
+    Bookkeeping, Cursor, State, add_copies, decode_changes, encode_changes, pop_number,
+};
+use crate::{Batch, Change, Plan, Row, Store, keys, row_bytes};
 
 /// The last tombstones that a task can write again.
 const DELETIONS_KEPT: i64 = 1 << 16;
@@ -59,17 +61,13 @@ struct Entry {
 impl Entry {
     fn of(mut stored: Row) -> Self {
         let (flush, rejection) = (pop_number(&mut stored), stored.pop().unwrap_or_default());
-        let rows =
-            stored.as_chunks().0.iter().map(|[row, count]| (row.items().to_vec(), count.int()));
-        Self { rows: rows.collect(), rejection, flush }
+        Self { rows: decode_changes(&stored), rejection, flush }
     }
 
     fn into_row(self) -> Row {
-        let rows = self
-            .rows
-            .into_iter()
-            .flat_map(|(row, copies)| [Value::Struct(row.into()), Value::Bigint(copies)]);
-        rows.chain([self.rejection, Value::Bigint(self.flush)]).collect()
+        let mut stored = encode_changes(&self.rows);
+        stored.extend([self.rejection, Value::Bigint(self.flush)]);
+        stored
     }
 
     fn as_published(&self) -> Option<&Row> {
@@ -110,15 +108,12 @@ pub fn scan(store: &mut dyn Store, from: &[u8], out: &mut Vec<Row>) -> Result<Op
 }
 
 impl Task {
-    pub(super) fn add_results(&mut self, changes: Vec<Change>, host: &mut dyn Host) -> Result<()> {
+    pub(super) fn add_results(&mut self, batch: Batch, host: &mut dyn Host) -> Result<()> {
         let Some(columns) = &self.plan.key else {
-            if self.holds_results() {
-                return self.hold_appended(changes, host);
-            }
-            return self.write_appended(changes, host);
+            return self.append(batch.into_changes().collect(), host);
         };
         let mut key = Vec::new();
-        for (row, weight) in changes {
+        for (row, weight) in batch.into_changes() {
             keys::group(columns, &row, &self.graph.env, &mut key)?;
             self.results.add(&key, (row, weight));
         }

@@ -98,17 +98,13 @@ impl Task {
         (timing.epoch, timing.senders) = (timing.epoch.max(time), timing.senders.max(senders));
     }
 
-    /// Moves the clock and the watermarks. All operators must be flushed next. At the end of an
-    /// epoch, the task has received all that was written to the inputs before `complete_ms`.
-    pub(super) fn advance_time(
-        &mut self,
-        complete_ms: Option<i64>,
-        host: &mut dyn Host,
-    ) -> Result<()> {
+    /// Moves the clock and the watermarks. No change may be queued, and all operators must be flushed
+    /// next. At the end of an epoch, the task has received all that was written to the inputs before
+    /// `complete_ms`.
+    pub(super) fn advance_time(&mut self, complete_ms: Option<i64>, host: &dyn Host) {
         if !self.plan.knows_time() || self.stage == 0 {
-            return Ok(());
+            return;
         }
-        self.run(host)?;
         let (time, timing) = (&mut self.graph.books.time, &mut self.timing);
         time.set_clock(if self.plan.has_epochs { timing.epoch } else { host.now_ms() });
         let senders = if self.stage == 1 { timing.senders as usize } else { self.plan.parallelism };
@@ -120,7 +116,6 @@ impl Task {
         if self.stage == 1 && complete_ms.is_some() {
             timing.watermarks.pass_idle(timing.epoch, complete_ms, time);
         }
-        Ok(())
     }
 
     /// Returns when this task or one before it has work without further input.

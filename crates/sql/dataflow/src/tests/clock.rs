@@ -102,6 +102,7 @@ fn a_view_equals_its_query_at_each_time() {
 fn now_is_the_time_of_the_epoch_in_every_task() {
     for (seed, random, rel) in cases() {
         let mut model = Model::new(&random, &rel, Output::of(&rel));
+        model.set_short_of_memory(seed % 2 == 0);
         for _ in 0..6 {
             random.write(&mut model.log);
             model.add_epoch();

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use budget::{Account, Pool, Service};
 use bytes::Bytes;
 use sql_algebra::Rel;
 use sql_scalar::{Env, Error, Result};
@@ -30,6 +31,10 @@ pub(super) struct Durable {
     pub(super) has_older_node: bool,
     /// The calls of the store, and the entries that scans returned.
     pub(super) accesses: usize,
+    pool: Option<Pool>,
+    /// What it has written since its last commit, and the most in one transaction.
+    transaction_bytes: usize,
+    pub(super) transaction_bytes_max: usize,
 }
 
 pub(super) const RECORD_BYTES_MAX: usize = 1 << 20;
@@ -43,6 +48,7 @@ impl Store for Durable {
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
         assert!(key.len() < 65_000 && value.is_none_or(|value| value.len() < RECORD_BYTES_MAX));
         self.accesses += 1;
+        self.transaction_bytes += value.map_or(0, <[u8]>::len);
         self.store.put(key, value)
     }
 
@@ -61,8 +67,13 @@ impl Host for Durable {
         self.now_ms
     }
 
+    fn account(&self) -> Account {
+        self.pool.as_ref().map(|pool| pool.account(Service::Sql, "view")).unwrap_or_default()
+    }
+
     fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()> {
         assert!(batch.len() < RECORD_BYTES_MAX);
+        self.transaction_bytes += batch.len();
         self.sent.push((partition, batch));
         Ok(())
     }
@@ -70,6 +81,7 @@ impl Host for Durable {
     fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<Error>> {
         let rejection = self.rejection(row);
         if rejection.is_none() {
+            self.transaction_bytes += crate::row_bytes(row);
             self.published.push((row.to_vec(), is_deleted));
         }
         Ok(rejection)
@@ -131,6 +143,10 @@ impl Cluster {
         }
     }
 
+    pub(super) fn set_pool(&mut self, pool: &Pool) {
+        self.hosts.iter_mut().for_each(|host| host.pool = Some(pool.clone()));
+    }
+
     /// Starts the tasks again on their state.
     pub(super) fn set_skipping(&mut self, rel: &Rel, skips: bool) {
         let plan = Plan::view(rel, Output::of(rel), self.plan.parallelism as u32).unwrap();
@@ -181,6 +197,8 @@ impl Cluster {
                 task.resume(host)?;
                 host.committed = Some(task.flush(host)?);
             }
+            let bytes = std::mem::take(&mut host.transaction_bytes);
+            host.transaction_bytes_max = host.transaction_bytes_max.max(bytes);
             for (to, batch) in std::mem::take(&mut host.sent) {
                 let reader =
                     self.hosts.iter_mut().find(|it| (it.stage, it.partition) == (stage + 1, to));
@@ -196,6 +214,30 @@ impl Cluster {
         (0..count * 6).try_for_each(|_| {
             self.run(random.below(count) as usize, random.below(6) as usize, random.below(2) == 0)
         })
+    }
+
+    /// Processes all input as the runtime does, with a commit after a few records and after each
+    /// piece, and with restarts. Returns the number of commits of a suspended task.
+    pub(super) fn crawl(&mut self, random: &Random) -> Result<usize> {
+        let mut suspensions = 0;
+        for index in 0..self.hosts.len() {
+            loop {
+                self.run(index, 0, true)?;
+                let (host, task) = (&mut self.hosts[index], self.tasks[index].as_mut().unwrap());
+                let end = if host.stage == 0 { self.log.len() } else { host.batches.len() };
+                suspensions += usize::from(task.is_suspended());
+                if !task.is_busy() && host.offset == end {
+                    break;
+                } else if random.below(4) == 0 {
+                    self.tasks[index] = None;
+                } else if task.is_busy() {
+                    task.resume(host)?;
+                } else {
+                    self.run(index, 1 + random.below(20) as usize, false)?;
+                }
+            }
+        }
+        Ok(suspensions)
     }
 
     pub(super) fn settle(&mut self) -> Result<()> {

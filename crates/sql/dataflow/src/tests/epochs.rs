@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use budget::{Account, Pool, Service};
 use bytes::Bytes;
 use sql_algebra::Rel;
 use sql_scalar::{Env, Error, Result};
@@ -31,6 +32,7 @@ struct Written {
     /// With their epochs, and whether they are deleted.
     published: Vec<(i64, Row, bool)>,
     logged: String,
+    is_short_of_memory: bool,
 }
 
 impl Store for Written {
@@ -55,6 +57,11 @@ impl Store for Written {
 impl Host for Written {
     fn now_ms(&self) -> i64 {
         0
+    }
+
+    fn account(&self) -> Account {
+        Pool::new(if self.is_short_of_memory { 0 } else { usize::MAX })
+            .account(Service::Sql, "view")
     }
 
     fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()> {
@@ -124,6 +131,11 @@ impl<'a> Model<'a> {
             workers,
             record_bytes_max,
         }
+    }
+
+    /// Makes the tasks commit in the middle of their work.
+    pub(super) fn set_short_of_memory(&mut self, is_short: bool) {
+        self.workers.iter_mut().for_each(|it| it.committed.is_short_of_memory = is_short);
     }
 
     /// Starts the tasks again from their commits.
@@ -212,6 +224,7 @@ impl<'a> Model<'a> {
             open.flushes = Some(task.flush(open)?);
             let sent = std::mem::take(&mut open.sent);
             *committed = open.clone();
+            has_work |= task.is_behind();
             for (to, batch) in sent {
                 let reader = self.workers.iter_mut().find(|it| it.id == (id.0 + 1, to));
                 reader.unwrap().batches.push(batch);
@@ -277,6 +290,7 @@ fn a_view_publishes_only_its_results_at_the_ends_of_epochs() {
         let random = &Random::new(seed);
         let rel = random.rel(1 + seed % 3);
         let mut model = Model::new(random, &rel, Output::of(&rel));
+        model.set_short_of_memory(seed % 8 < 2);
         for _ in 0..EPOCHS {
             random.write(&mut model.log);
             model.add_epoch();
@@ -294,6 +308,7 @@ fn no_epoch_with_a_failing_row_is_published_unless_the_view_skips_it() {
         let random = &Random::new(seed);
         let rel = with_division(random.narrow(seed % 3));
         let mut model = Model::new(random, &rel, Output::of(&rel));
+        model.set_short_of_memory(seed % 8 < 2);
         model.set_skipping(&rel, false);
         for _ in 0..EPOCHS {
             random.write(&mut model.log);

@@ -54,16 +54,26 @@ fn a_view_leaves_out_an_endless_series() {
 }
 
 #[test]
-fn huge_rows_and_fan_outs_are_errors() {
+fn a_huge_row_is_an_error() {
     // The copies share their memory.
     let text = Scalar::text(&"x".repeat(500_000));
-    let mut cluster = Cluster::new(&series(5_000).project(vec![text.clone()]), 1, RECORD_BYTES_MAX);
-    assert_eq!(cluster.settle().unwrap_err().code, "53200");
     let wide = series(1).project(vec![text]).select(&[0; 600]);
     assert_eq!(
         executor(&wide, Mode::Once, usize::MAX).collect().err().map(|it| it.code),
         Some("54000")
     );
+}
+
+#[test]
+fn a_batch_of_results_is_bounded_in_bytes() {
+    let rel = series(1_000).project(vec![Scalar::text(&"x".repeat(100_000))]);
+    let (mut executor, mut rows) = (executor(&rel, Mode::Once, usize::MAX), 0);
+    while rows < 1_000 {
+        let mut out = Vec::new();
+        executor.run(&mut out).unwrap();
+        assert!(out.len() <= 3 && executor.memory_bytes() < 1 << 20);
+        rows += out.len();
+    }
 }
 
 #[test]

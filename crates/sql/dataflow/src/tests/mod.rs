@@ -9,18 +9,20 @@ mod generate;
 mod indexes;
 mod limits;
 mod naive;
+mod pieces;
 mod spill;
 mod watermarks;
 
 use std::collections::BTreeMap;
 
+use budget::Reservation;
 use sql_algebra::{Query, Rel};
 use sql_scalar::{Env, Result};
 
 use self::cluster::Cluster;
 use self::generate::{Log, Random};
 use crate::pending::Bag;
-use crate::{Change, Executor, Mode, Row, Status};
+use crate::{Batch, Change, Executor, Mode, Row, Status};
 
 fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("OTTLA_DATAFLOW_SEEDS").map_or(400, |count| count.parse().unwrap())
@@ -37,6 +39,10 @@ fn bag(rows: Vec<Row>) -> BTreeMap<String, i64> {
 }
 
 fn executor(rel: &Rel, mode: Mode, bytes_max: usize) -> Executor {
+    executor_in(Reservation::default(), rel, mode, bytes_max)
+}
+
+fn executor_in(memory: Reservation, rel: &Rel, mode: Mode, bytes_max: usize) -> Executor {
     let query = Query {
         rel: rel.clone(),
         names: vec![String::new(); rel.arity()],
@@ -44,7 +50,7 @@ fn executor(rel: &Rel, mode: Mode, bytes_max: usize) -> Executor {
         offset: 0,
         limit: None,
     };
-    Executor::new(&query, mode, Env::default(), bytes_max).unwrap()
+    Executor::new(&query, mode, Env::default(), memory, bytes_max).unwrap()
 }
 
 fn drain(executor: &mut Executor, out: &mut Vec<Change>) -> Result<()> {
@@ -115,6 +121,9 @@ fn ad_hoc_queries_and_subscriptions_equal_their_queries() {
         let random = Random::new(seed);
         let (rel, mut log, mut out) = (random.rel(1 + seed % 3), Log::new(), Vec::new());
         let mut executor = executor(&rel, mode, usize::MAX);
+        if seed % 5 == 0 {
+            executor.set_slice_work(3);
+        }
         for _ in 0..if mode == Mode::Once { 1 } else { 3 } {
             let (read, mut result) = (log.len(), Ok(()));
             (0..2).for_each(|_| random.write(&mut log));
@@ -122,10 +131,14 @@ fn ad_hoc_queries_and_subscriptions_equal_their_queries() {
                 executor.inputs().iter().map(|it| it.scan.relation.id).enumerate().collect();
             inputs.sort_by_cached_key(|_| random.below(9));
             for (input, id) in inputs {
-                log[read..]
-                    .iter()
-                    .filter(|it| it.0 == id)
-                    .for_each(|it| executor.upsert(input, it.1.clone()));
+                let records = log[read..].iter().filter(|it| it.0 == id).map(|it| it.1.clone());
+                if executor.inputs()[input].takes_batches() && seed % 2 == 0 {
+                    let mut batch = Batch::default();
+                    records.filter_map(|it| it.row).for_each(|row| batch.push(row));
+                    executor.push_batch(input, batch);
+                } else {
+                    records.for_each(|record| executor.upsert(input, record));
+                }
                 executor.end(input);
                 result = result.and_then(|()| drain(&mut executor, &mut out));
             }

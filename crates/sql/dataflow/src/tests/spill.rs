@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use budget::{Pool, Service};
 use sql_algebra::{JoinKind, Rel, TopN};
-use sql_scalar::Result;
+use sql_scalar::{Result, Scalar};
 use sql_types::Value;
 
 use super::generate::{Log, Random, ascending, call, column, join, relation};
 use super::limits::{count, series};
-use super::{bag, counted, drain, executor, naive, seeds};
+use super::{bag, counted, drain, executor, executor_in, naive, seeds};
 use crate::spill::SpillStore;
 use crate::store::MemoryStore;
-use crate::{Disk, Mode, SpillFile, Store, Upsert};
+use crate::{Disk, Executor, Mode, SpillFile, Status, Store, Upsert};
 
 /// A disk, and each of its files.
 #[derive(Clone, Default)]
@@ -77,7 +78,8 @@ fn generated_queries_have_the_same_rows_if_every_step_spills() {
             continue;
         }
         let mut executor = executor(&rel, mode, usize::MAX);
-        executor.spill_to(Arc::new(Memory::default()), 0);
+        executor.spill_to(Arc::new(Memory::default()));
+        executor.spill_above_bytes = 0;
         let result = log.iter().try_for_each(|(id, record)| {
             if let Some(input) = executor.inputs().iter().position(|it| it.scan.relation.id == *id)
             {
@@ -107,9 +109,9 @@ fn state_beyond_the_memory_limit_spills() {
         (count(Rel::Join(join(JoinKind::Full, rows(), series(6_000), [0, 0]))), 8_000),
     ] {
         let run = |disk: Option<Memory>| {
-            let mut executor = executor(&rel, Mode::Once, 500_000);
+            let mut executor = executor(&rel, Mode::Once, 300_000);
             if let Some(disk) = disk {
-                executor.spill_to(Arc::new(disk), 250_000);
+                executor.spill_to(Arc::new(disk));
             }
             executor.collect().map_err(|error| error.code)
         };
@@ -124,7 +126,7 @@ fn a_table_larger_than_the_memory_is_counted_with_few_files() {
     for mode in [Mode::Once, Mode::Changes] {
         let mut executor = executor(&count(Rel::scan(relation(0))), mode, 20_000);
         let (disk, mut out) = (Arc::new(Memory::default()), Vec::new());
-        executor.spill_to(disk.clone(), 10_000);
+        executor.spill_to(disk.clone());
         for offset in 0..4_000 {
             let key = vec![Value::Bigint(offset % 3_000)];
             let row = (offset < 3_500).then(|| vec![key[0].clone(); 3]);
@@ -135,4 +137,35 @@ fn a_table_larger_than_the_memory_is_counted_with_few_files() {
         assert_eq!(executor.collect(), Ok(vec![vec![Value::Bigint(2_500)]]));
         assert_eq!(Arc::strong_count(&disk.handle), 1);
     }
+}
+
+#[test]
+fn queries_that_share_a_small_pool_spill_or_fail_with_its_cause() {
+    const POOL_BYTES: usize = 20 << 20;
+    let rows = series(3_000).project(vec![column(0), Scalar::text(&"x".repeat(3_000))]);
+    let rel = rows.top(TopN::rows(vec![ascending(0)], 2_998, Some(1))).select(&[0]);
+    let pool = Pool::new(POOL_BYTES);
+    let accounts = [(); 4].map(|()| pool.account(Service::Sql, "sort"));
+    let mut executors = accounts.each_ref().map(|account| {
+        let memory = account.try_reserve(Executor::MEMORY_MIN).unwrap();
+        executor_in(memory, &rel, Mode::Once, usize::MAX)
+    });
+    executors[1..].iter_mut().for_each(|it| it.spill_to(Arc::new(Memory::default())));
+    let (mut out, mut is_busy) = (Vec::new(), true);
+    let error = loop {
+        if let Err(error) = executors[0].run(&mut out) {
+            break error;
+        }
+        assert!(out.is_empty());
+    };
+    assert!(error.code == "53200" && error.message.contains("memory pool"), "{error}");
+    while std::mem::take(&mut is_busy) {
+        for executor in &mut executors[1..] {
+            is_busy |= executor.run(&mut out).unwrap() != Status::Done;
+            assert!(accounts.iter().map(|it| it.reserved()).sum::<usize>() <= POOL_BYTES);
+        }
+    }
+    assert_eq!(out, vec![(vec![Value::Bigint(2_999)], 1); 3]);
+    drop(executors);
+    assert!(accounts.iter().all(|it| it.reserved() == 0));
 }

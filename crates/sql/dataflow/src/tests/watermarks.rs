@@ -77,6 +77,7 @@ fn results_lack_only_the_rows_that_are_late_in_their_own_partition() {
         let is_closed = seed % 2 == 0;
         let mut model =
             Model::new(random, rel, if is_closed { Output::Closed } else { Output::of(rel) });
+        model.set_short_of_memory(seed % 5 < 2);
         let (mut latest, mut late) = ([None::<i64>; 4], Vec::new());
         for index in 0..60 {
             let lane = random.below(4) as usize;

@@ -50,7 +50,9 @@ impl LocalPlan {
         cache_bytes: usize,
         now_ms: i64,
     ) -> Result<LocalQuery, crate::Error> {
-        let results = Results::new(self.merger.clone());
+        let mut merger = self.merger.clone();
+        merger.set_account(&hooks.memory);
+        let results = Results::new(merger);
         let topology = self.topology(hooks, Arc::clone(&results))?;
         let fails = self.options.fails_on_deserialization;
         let response = if fails { ErrorResponse::Fail } else { ErrorResponse::Continue };

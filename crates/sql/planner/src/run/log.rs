@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
+use budget::Account;
 use bytes::Bytes;
 use sql_expr::EvalError;
 use sql_format::Schemas;
@@ -31,6 +32,8 @@ pub struct Hooks {
     /// The sentence that tells how a materialized view can skip failing rows.
     pub skip_hint: Arc<str>,
     pub are_nodes_upgraded: UpgradeCheck,
+    /// The query's account in the memory pool.
+    pub memory: Account,
 }
 
 /// Returns whether no node of an earlier release can take over a query.
@@ -115,6 +118,7 @@ impl Hooks {
             skips_unreadable: false,
             skip_hint: Arc::default(),
             are_nodes_upgraded: Arc::new(|| true),
+            memory: Account::unlimited(),
         }
     }
 

@@ -19,7 +19,8 @@ use sql_types::Value;
 pub use self::binary::RowSerde;
 pub(crate) use self::dataflow::Dataflow;
 pub use self::dataflow::{
-    Comparison, DUE_ENTRY, EPOCH_ENTRIES, Ledger, ReadPosition, STALLED_ENTRY, ViewStopped,
+    BEHIND_ENTRY, Comparison, DUE_ENTRY, EPOCH_ENTRIES, Ledger, ReadPosition, STALLED_ENTRY,
+    ViewStopped,
 };
 pub(crate) use self::key::{Key, KeyRef, KeySerde, Suffix};
 pub(crate) use self::log::Log;

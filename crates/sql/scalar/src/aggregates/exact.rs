@@ -29,17 +29,28 @@ impl Radix {
 pub(super) fn number(value: &Value) -> Cow<'_, Decimal> {
     Cow::Owned(match value {
         Value::Decimal(number) => return Cow::Borrowed(number),
-        Value::Double(x) if x.is_finite() && *x != 0.0 => {
-            let bits = x.abs().to_bits() as i64;
-            let exponent = (bits >> 52).max(1);
-            let mantissa = bits - ((exponent - 1) << 52);
-            Decimal::new(if *x < 0.0 { -mantissa } else { mantissa }, 1075 - exponent as i32)
+        Value::Double(x) => {
+            let (mantissa, scale) = binary(*x).unwrap_or_default();
+            Decimal::new(mantissa, scale)
         }
         _ => Decimal::new(small(value).unwrap_or(0), 0),
     })
 }
 
+/// Returns the mantissa and the binary scale of a finite float.
+#[inline]
+pub(super) fn binary(x: f64) -> Option<(i64, i32)> {
+    if x == 0.0 {
+        return Some((0, 0));
+    }
+    let bits = x.abs().to_bits() as i64;
+    let exponent = (bits >> 52).max(1);
+    let mantissa = bits - ((exponent - 1) << 52);
+    x.is_finite().then_some((if x < 0.0 { -mantissa } else { mantissa }, 1075 - exponent as i32))
+}
+
 /// Returns the values that can be added without allocating.
+#[inline]
 pub(super) fn small(value: &Value) -> Option<i64> {
     match value {
         Value::Decimal(_) | Value::Double(_) => None,

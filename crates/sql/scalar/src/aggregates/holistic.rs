@@ -4,7 +4,8 @@ use std::iter::repeat_n;
 
 use crate::datum::{self, interval, interval_parts};
 use crate::{
-    Datum, Env, Error, Result, Type, Value, check_size, code, compare, datetime, json, numbers,
+    Datum, Env, Error, Result, Type, VALUE_BYTES_MAX, Value, check_size, code, compare, datetime,
+    json, numbers,
 };
 
 /// The arguments of at least one row, in order and with their weights.
@@ -25,7 +26,17 @@ impl Group<'_> {
         self.rows.iter().copied().filter(|(args, _)| !args[0].is_null())
     }
 
+    /// Fails if the memory pool has no room for a value that contains all rows.
+    fn check_room(&self) -> Result<()> {
+        let bytes = self.rows.iter().fold(0_usize, |sum, (args, weight)| {
+            let row: usize = args.iter().map(datum::size).sum();
+            sum.saturating_add(row.saturating_mul(*weight as usize))
+        });
+        self.env.check_value(bytes.min(VALUE_BYTES_MAX))
+    }
+
     pub(super) fn array(&self) -> Result<Value> {
+        self.check_room()?;
         datum::collect(&mut self.each().map(|args| Ok(args[0].clone()))).map(Value::Array)
     }
 
@@ -34,6 +45,7 @@ impl Group<'_> {
             value.as_str().map_or_else(|| value.bytes(), str::as_bytes)
         }
         let Some((first, _)) = self.present().next() else { return Ok(Value::Null) };
+        self.check_room()?;
         let mut all = Vec::new();
         for (args, weight) in self.present() {
             let (start, delimiter, value) = (all.len(), bytes(&args[1]), bytes(&args[0]));
@@ -60,6 +72,7 @@ impl Group<'_> {
     }
 
     pub(super) fn json_array(&self) -> Result<Value> {
+        self.check_room()?;
         let is_nested = matches!(self.inputs[0], Type::Array(_) | Type::Record(_));
         let mut text = "[".to_owned();
         for (index, args) in self.each().enumerate() {
@@ -73,6 +86,7 @@ impl Group<'_> {
     }
 
     pub(super) fn json_object(&self) -> Result<Value> {
+        self.check_room()?;
         let mut text = String::new();
         for args in self.each() {
             if args[0].is_null() {

@@ -2,6 +2,7 @@
 
 mod exact;
 mod holistic;
+mod running;
 mod statistics;
 mod sums;
 mod table;
@@ -9,6 +10,7 @@ mod table;
 use std::cmp::Ordering;
 
 use holistic::Group;
+pub use running::Running;
 use sums::{Sums, Terms};
 pub(crate) use table::TABLE;
 
@@ -109,8 +111,25 @@ impl Aggregate {
         if matches!(self.method(), Method::Count) { Value::Bigint(0) } else { Value::Null }
     }
 
+    /// Whether it only counts the rows without a NULL argument. It then takes no arguments as such a row.
+    pub fn is_count(&self) -> bool {
+        matches!(self.method(), Method::Count)
+    }
+
+    /// Does what [`Self::add`] does, without allocating for sums of ordinary numbers.
+    #[inline]
+    pub fn accumulate(&self, running: &mut Running, args: &[Value], weight: i64) {
+        match (self.method(), args) {
+            (Method::Summed(Terms::Values, _), [value]) if !value.is_null() => {
+                running.add_to_sum(value, weight)
+            }
+            _ => self.add(&mut running.state, args, weight),
+        }
+    }
+
     /// Adds `weight` copies of a row to a state, which starts as NULL. Only an invertible
     /// aggregate takes negative weights, and a holistic one has no state.
+    #[inline]
     pub fn add(&self, state: &mut Value, args: &[Value], weight: i64) {
         match self.method() {
             _ if args.iter().any(Value::is_null) => {}
@@ -168,6 +187,7 @@ impl Aggregate {
         }
     }
 
+    #[inline]
     fn method(&self) -> Method {
         let Body::Aggregate(method) = self.function.body() else {
             unreachable!("`aggregate` checked the body")

@@ -51,6 +51,16 @@ pub(super) fn add(state: &mut Value, terms: Terms, args: &[Value], weight: i64) 
     }
 }
 
+/// Adds rows to a sum of values, given their total and their numbers by scale from 1.
+pub(super) fn add_total(state: &mut Value, rows: i64, scales: &[i32], total: &Value, radix: Radix) {
+    let [count, tally, sum] = slots(state, 3) else { return };
+    *count = Value::Bigint(count.int().wrapping_add(rows));
+    for (scale, rows) in (1..).zip(scales).filter(|(_, rows)| **rows != 0) {
+        count_key(tally, scale, (*rows).into());
+    }
+    add_product(sum, total, None, 1, radix);
+}
+
 pub(super) fn merge(state: &mut Value, other: &Value, input: &Type) {
     let [count, tally, sums @ ..] = slots(state, other.items().len()) else { return };
     let [other_count, other_tally, other_sums @ ..] = other.items() else { return };

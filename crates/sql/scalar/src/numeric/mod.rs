@@ -15,6 +15,8 @@ const SCALE_MAX: i32 = 16_383;
 /// An inexact result has at least this many significant digits, up to [`INEXACT_SCALE_MAX`].
 const SIGNIFICANT_DIGITS: i32 = 16;
 const INEXACT_SCALE_MAX: i32 = 1000;
+/// Any number with so many digits fits an `i64`.
+const SMALL_DIGITS: usize = 18;
 
 pub(crate) fn overflow() -> Error {
     Error::new(code::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
@@ -24,7 +26,47 @@ pub(crate) fn not_finite() -> Error {
     Error::unsupported("NaN or Infinity of type numeric")
 }
 
+/// Returns the unscaled number, if it fits.
+#[inline]
+pub(crate) fn small(number: &Decimal) -> Option<i64> {
+    i64::try_from(number.unscaled()).ok()
+}
+
+#[inline]
+pub(crate) fn small_power_of_ten(exponent: i32) -> Option<i64> {
+    const POWERS: [i64; SMALL_DIGITS + 1] = {
+        let (mut powers, mut index) = ([1; SMALL_DIGITS + 1], 1);
+        while index <= SMALL_DIGITS {
+            powers[index] = powers[index - 1] * 10;
+            index += 1;
+        }
+        powers
+    };
+    POWERS.get(usize::try_from(exponent).ok()?).copied()
+}
+
+/// Reads a short number without an exponent or spaces, which is most of them.
+fn parse_small(text: &str) -> Option<Decimal> {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    if digits.len() > SMALL_DIGITS || !digits.starts_with(|it: char| it.is_ascii_digit()) {
+        return None;
+    }
+    let (mut unscaled, mut scale) = (0_i64, None);
+    for (index, byte) in digits.bytes().enumerate() {
+        match byte {
+            b'0'..=b'9' => unscaled = unscaled * 10 + i64::from(byte - b'0'),
+            b'.' if scale.is_none() => scale = Some((digits.len() - index - 1) as i32),
+            _ => return None,
+        }
+    }
+    let is_negative = digits.len() < text.len();
+    Some(Decimal::new(if is_negative { -unscaled } else { unscaled }, scale.unwrap_or(0)))
+}
+
 pub(crate) fn parse(text: &str) -> Result<Decimal> {
+    if let Some(number) = parse_small(text) {
+        return Ok(number);
+    }
     let trimmed = wire::trim(text);
     match trimmed.parse::<Decimal>() {
         Ok(number) if number.scale() > SCALE_MAX => Err(overflow()),
@@ -62,11 +104,12 @@ fn power_of_ten(exponent: i32) -> BigInt {
 }
 
 /// Returns both unscaled numbers at the larger scale, if they are small. Their sum cannot overflow.
+#[inline]
 fn align_small(a: &Decimal, b: &Decimal) -> Option<(i128, i128, i32)> {
     let scale = a.scale().max(b.scale());
     let widen = |number: &Decimal| {
-        let factor = 10_i64.checked_pow(scale.abs_diff(number.scale()))?;
-        Some(i128::from(i64::try_from(number.unscaled()).ok()?) * i128::from(factor))
+        let factor = small_power_of_ten(scale.checked_sub(number.scale())?)?;
+        Some(i128::from(small(number)?) * i128::from(factor))
     };
     Some((widen(a)?, widen(b)?, scale))
 }
@@ -137,16 +180,55 @@ pub(crate) fn trim(number: &Decimal) -> Decimal {
 
 /// Writes the sign, the exponent, and the digits without final zeros, two to a byte.
 pub(crate) fn sort_key(number: &Decimal, out: &mut Vec<u8>) {
-    out.push((number.signum() + 1) as u8);
-    if number.signum() == 0 {
-        return;
+    let Some(unscaled) = small(number) else {
+        let digits = number.unscaled().magnitude().to_radix_be(10);
+        return write_digits(&digits, number.scale(), number.signum() < 0, out);
+    };
+    if unscaled == 0 {
+        return out.push(1);
     }
-    let (start, digits) = (out.len(), number.unscaled().magnitude().to_radix_be(10));
-    order::integer_key(digits.len() as i64 - i64::from(number.scale()), out);
+    let mut digits = [0; SMALL_DIGITS + 1];
+    let (mut rest, mut first) = (unscaled.unsigned_abs(), digits.len());
+    while rest > 0 {
+        first -= 1;
+        digits[first] = (rest % 10) as u8;
+        rest /= 10;
+    }
+    write_digits(&digits[first..], number.scale(), unscaled < 0, out);
+}
+
+/// Writes the sort key of a number other than zero.
+#[inline]
+fn write_digits(digits: &[u8], scale: i32, is_negative: bool, out: &mut Vec<u8>) {
+    out.push(if is_negative { 0 } else { 2 });
+    let start = out.len();
+    order::integer_key(digits.len() as i64 - i64::from(scale), out);
     let last = digits.iter().rposition(|digit| *digit != 0).unwrap_or(0);
     out.extend(digits[..=last].chunks(2).map(|pair| 1 + pair[0] * 10 + pair.get(1).unwrap_or(&0)));
     out.push(0);
-    if number.signum() < 0 {
+    if is_negative {
         order::invert(&mut out[start..]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_numbers_are_read_and_sorted_like_long_ones() {
+        for text in
+            ["0", "-0.00", "7.", "-12.50", "007", "999999999999999999", "0.0000000000000001"]
+        {
+            let number = parse_small(text).unwrap();
+            assert_eq!(Ok(&number), text.parse::<Decimal>().as_ref());
+            let [mut short, mut long] = [Vec::new(), Vec::new()];
+            sort_key(&number, &mut short);
+            sort_key(&number.rounded(40, Rounding::Down), &mut long);
+            assert_eq!(short, long, "{text}");
+        }
+        for text in ["", "-", ".", "-.", "1.2.3", "1e3", " 1", "+1", "9223372036854775808"] {
+            assert_eq!(parse_small(text), None, "{text}");
+        }
     }
 }

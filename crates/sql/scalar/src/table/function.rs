@@ -109,6 +109,7 @@ impl Function {
         &self.0.signature
     }
 
+    #[inline]
     pub(crate) fn body(&self) -> &Body {
         &self.0.body
     }

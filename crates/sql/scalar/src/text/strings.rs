@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{count, lower, offset, string, upper};
 use crate::Body::Strict;
-use crate::{Builtin, Call, Datum, Error, Result, Value, check_size, code};
+use crate::{Builtin, Call, Datum, Error, Result, Value, code};
 
 pub(super) const FUNCTIONS: &[Builtin] = &[
     (
@@ -117,21 +117,21 @@ pub(super) const FUNCTIONS: &[Builtin] = &[
         "lpad",
         &["(text, length int4, fill text?) -> text"],
         "Fills on the left, or truncates, to the length.",
-        Strict(|a, _| pad(a).and_then(|(text, fill)| string(&(fill + text)))),
+        Strict(|a, c| pad(a, c).and_then(|(text, fill)| string(&(fill + text)))),
     ),
     (
         "rpad",
         &["(text, length int4, fill text?) -> text"],
         "Fills on the right, or truncates, to the length.",
-        Strict(|a, _| pad(a).and_then(|(text, fill)| string(&[text, &fill].concat()))),
+        Strict(|a, c| pad(a, c).and_then(|(text, fill)| string(&[text, &fill].concat()))),
     ),
     (
         "repeat",
         &["(text, count int4) -> text"],
         "Repeats the text.",
-        Strict(|a, _| {
+        Strict(|a, c| {
             let times = a[1].int().max(0) as usize;
-            check_size(a[0].text().len().saturating_mul(times))?;
+            c.env.check_value(a[0].text().len().saturating_mul(times))?;
             string(&a[0].text().repeat(times))
         }),
     ),
@@ -204,20 +204,20 @@ fn trimmed(args: &[Value]) -> impl Fn(char) -> bool {
 }
 
 /// Returns the truncated text and its padding.
-fn pad(args: &[Value]) -> Result<(&str, String)> {
+fn pad<'a>(args: &'a [Value], call: &Call<'_>) -> Result<(&'a str, String)> {
     let (text, length) =
         (cut(args[0].text(), args[1].int(), false).0, args[1].int().max(0) as usize);
     let fill = args.get(2).map_or(" ", Datum::text);
-    check_size(if fill.is_empty() { 0 } else { length })?;
+    call.env.check_value(if fill.is_empty() { 0 } else { length })?;
     Ok((text, fill.chars().cycle().take(length - text.chars().count()).collect()))
 }
 
-fn replace(args: &[Value], _: &Call<'_>) -> Result<Value> {
+fn replace(args: &[Value], call: &Call<'_>) -> Result<Value> {
     let (text, from, to) = (args[0].text(), args[1].text(), args[2].text());
     if from.is_empty() {
         return Ok(args[0].clone());
     }
-    check_size(text.matches(from).count().saturating_mul(to.len()))?;
+    call.env.check_value(text.matches(from).count().saturating_mul(to.len()))?;
     string(&text.replace(from, to))
 }
 

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use smallvec::SmallVec;
 
 use crate::{
-    Call, Comparison, Datum, Env, Error, Function, Kind, Result, Scalar, Value, ValueSet,
+    Call, Comparison, Datum, Env, Error, Function, Kind, Result, Scalar, Type, Value, ValueSet,
     check_size, compare, datum,
 };
 
@@ -31,6 +31,11 @@ impl Scalar {
 
     /// Evaluates a condition as `WHERE` does: NULL is false, also in a term of `AND`.
     pub fn test(&self, row: &[Value], env: &Env) -> Result<bool> {
+        if let Kind::Compare { op, left, right } = &self.kind
+            && let (Some(a), Some(b)) = (left.leaf(row), right.leaf(row))
+        {
+            return Ok(compared(*op, a, b, &right.ty) == Some(true));
+        }
         let truth = match &self.kind {
             Kind::And(terms) => connect(true, terms.iter().map(|it| it.test(row, env).map(Some))),
             _ => Input { row, env }.truth(self),
@@ -120,9 +125,7 @@ impl Input<'_> {
     }
 
     fn compare(&self, op: Comparison, left: &Value, right: &Scalar) -> Truth {
-        let value = right.eval_ref(self.row, self.env)?;
-        let is_known = op == Comparison::NotDistinct || !(left.is_null() || value.is_null());
-        Ok(is_known.then(|| op.holds(compare(left, &value, &right.ty))))
+        Ok(compared(op, left, &*right.eval_ref(self.row, self.env)?, &right.ty))
     }
 
     fn call(&self, function: &Function, call: &Call<'_>) -> Result<Value> {
@@ -175,6 +178,12 @@ impl Input<'_> {
         datum::collect(&mut items.chunks(1).map(|item| element.eval(item, self.env)))
             .map(Value::Array)
     }
+}
+
+#[inline]
+fn compared(op: Comparison, left: &Value, right: &Value, ty: &Type) -> Option<bool> {
+    let is_known = op == Comparison::NotDistinct || !(left.is_null() || right.is_null());
+    is_known.then(|| op.holds(compare(left, right, ty)))
 }
 
 /// Three-valued AND or OR. A term that decides the result hides the errors of the others, so the

@@ -130,6 +130,7 @@ impl Scalar {
         }
     }
 
+    #[inline]
     pub fn as_column(&self) -> Option<usize> {
         if let Kind::Column(index) = self.kind { Some(index) } else { None }
     }

@@ -1,6 +1,9 @@
 //! Temporary tables: results of queries that a connection keeps in memory. They have no topics, so
 //! they need no permissions, and nothing is left of them after a crash.
 
+use std::sync::Arc;
+
+use budget::Service;
 use sql_binder::{CreateTableAs, DropRelations, RelationKind, Statement as S};
 use sql_scalar::{Error, Value, code};
 use sql_system::TemporaryTable;
@@ -74,11 +77,11 @@ impl State {
         }
         let columns = create.query.names.iter().cloned().zip(create.query.types()).collect();
         let bytes = rows.iter().flatten().map(Value::memory_bytes).sum();
-        let table = TemporaryTable { columns, rows, encryption };
-        tables.insert(
-            create.name.last().to_owned(),
-            self.session.server.temporary.admit(table, bytes)?,
-        );
+        let account =
+            self.session.server.env.memory_pool().account(Service::Sql, "temporary table");
+        let memory = account.try_reserve(bytes).map_err(Error::from)?;
+        let table = TemporaryTable { columns, rows, encryption, memory };
+        tables.insert(create.name.last().to_owned(), Arc::new(table));
         Ok(count)
     }
 

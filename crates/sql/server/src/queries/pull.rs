@@ -328,6 +328,10 @@ impl Pull {
         }
         if let (Some(parts), Some(merger)) = (&mut self.parts, &mut self.merger) {
             rows.into_iter().for_each(|row| merger.push(row, out));
+            if merger.needs_account() {
+                let pool = session.server.env.memory_pool();
+                merger.set_account(&pool.account(budget::Service::Sql, "pull query"));
+            }
             merger.check_memory(0).map_err(ApiError::server)?;
             match (cursor, parts.front_mut()) {
                 (Some(cursor), Some(part)) => part.cursor = cursor,

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use client_core::{Admin, Isolation, TopicPartition};
 use env::Instant;
+use ottla_streams::Cuts;
 use sorting::CollectMap as _;
 use sql::QueryDefinition;
 use sql_scalar::{Error, code};
@@ -177,7 +178,14 @@ impl Wait<'_> {
         let committed = cluster.retrying(|| admin.group_offsets(&group, None)).await?;
         let positions = (ends.keys().zip(starts))
             .map(|(id, start)| committed.get(id).map_or(*start, |it| it.offset.max(*start)));
-        Ok(distance(ends, positions))
+        // A task that commits in the middle of its work counts as one offset behind.
+        let is_behind = |metadata: &str| {
+            let entries = Cuts::commit_entries(&mut std::iter::once(metadata));
+            entries.get(sql::BEHIND_ENTRY) == Some(&1)
+        };
+        let behind = ends.keys().filter_map(|id| committed.get(id));
+        let behind = behind.filter(|it| !self.query.has_epochs() && is_behind(&it.metadata));
+        Ok(distance(ends, positions) + behind.count() as i64)
     }
 
     async fn processed(&mut self, group: &str, ends: &Offsets) -> Result<()> {

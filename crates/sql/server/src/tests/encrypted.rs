@@ -78,6 +78,7 @@ fn a_copy_of_a_temporary_table_is_encrypted_and_whole_although_it_was_cancelled(
             columns: vec![("n".to_owned(), sql_scalar::Type::Int8)],
             rows: vec![vec![sql_types::Value::Bigint(7)]],
             encryption: Some(("encryption.key".to_owned(), "k".to_owned())),
+            memory: budget::Reservation::default(),
         };
         let mut identity = sql_system::Session::default();
         identity.temporary.insert("mine".to_owned(), Arc::new(table));

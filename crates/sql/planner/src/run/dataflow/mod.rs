@@ -21,7 +21,7 @@ use streams_core::{
 pub use self::comparison::Comparison;
 pub use self::ledger::{Ledger, ReadPosition};
 use self::stage::Stage;
-pub use self::stage::{DUE_ENTRY, EPOCH_ENTRIES, STALLED_ENTRY, ViewStopped};
+pub use self::stage::{BEHIND_ENTRY, DUE_ENTRY, EPOCH_ENTRIES, STALLED_ENTRY, ViewStopped};
 use self::store::Entries;
 use super::{Hooks, Key, Row};
 use crate::error::{Error, Result};

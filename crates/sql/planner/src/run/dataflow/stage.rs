@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use budget::Account;
 use bytes::Bytes;
 use sql_dataflow::{Barrier, Host, Store, Task, Unreadable, Upsert};
 use sql_format::standard::sql_error;
@@ -36,6 +37,8 @@ pub const EPOCH_ENTRIES: [&str; 2] = ["#epoch", "#exact-since"];
 pub const STALLED_ENTRY: &str = "#stalled";
 /// The entry with [`Task::due_ms`], or zero: when the view needs an epoch even without input.
 pub const DUE_ENTRY: &str = "#due";
+/// The entry that is 1 while a task's output lacks results of the input that it has committed.
+pub const BEHIND_ENTRY: &str = "#behind";
 
 /// As in the dead letters that the library writes.
 const MESSAGE_HEADER: &str = "__streams.errors.message";
@@ -59,6 +62,7 @@ struct Setup {
     skips_unreadable: bool,
     skip_hint: Arc<str>,
     are_nodes_upgraded: UpgradeCheck,
+    memory: Account,
 }
 
 pub(super) struct Stage {
@@ -80,6 +84,8 @@ pub(super) struct Stage {
     late_rows: Option<i64>,
     /// Whether [`Task::split_key`] was reported.
     has_split_key: bool,
+    /// The last value of [`BEHIND_ENTRY`].
+    is_behind: bool,
 }
 
 impl Drop for Stage {
@@ -107,6 +113,7 @@ impl Stage {
                 skips_unreadable: hooks.skips_unreadable,
                 skip_hint: Arc::clone(&hooks.skip_hint),
                 are_nodes_upgraded: Arc::clone(&hooks.are_nodes_upgraded),
+                memory: hooks.memory.clone(),
             },
             task: None,
             ledger: Ledger::default(),
@@ -117,6 +124,7 @@ impl Stage {
             timer: None,
             late_rows: None,
             has_split_key: false,
+            is_behind: false,
         }
     }
 
@@ -164,6 +172,29 @@ impl Stage {
         if is_due {
             cx.commit();
         }
+        self.regulate(cx);
+        Ok(())
+    }
+
+    /// Holds the input back until the next commit, if the task has done enough for a transaction.
+    fn regulate(&self, cx: &mut Context<'_>) {
+        if self.task.as_ref().is_some_and(Task::needs_commit) {
+            cx.commit();
+            cx.set_input_paused(true);
+        }
+    }
+
+    fn run_schedule(&mut self, schedule: Schedule, cx: &mut Context<'_>) -> Result<(), BoxError> {
+        // A commit follows every punctuation.
+        if self.timer.take_if(|own| own.1 == schedule).is_some() {
+            cx.cancel(schedule);
+        }
+        if self.resumption.take_if(|own| *own == schedule).is_some() {
+            cx.cancel(schedule);
+            self.run_in_epoch(cx, &|task, host| task.resume(host))?;
+            // The input may be paused, and only a commit lets it go on.
+            cx.commit();
+        }
         Ok(())
     }
 
@@ -178,6 +209,10 @@ impl Stage {
             }
             cx.set_commit_entry(DUE_ENTRY, task.due_ms().unwrap_or(0));
         }
+        if std::mem::replace(&mut self.is_behind, task.is_behind()) != task.is_behind() {
+            cx.set_commit_entry(BEHIND_ENTRY, self.is_behind.into());
+        }
+        cx.set_input_paused(task.is_suspended());
         if task.is_busy() && self.resumption.is_none() {
             self.resumption = Some(cx.schedule(Duration::ZERO, PunctuationType::WallClockTime));
         }
@@ -274,18 +309,9 @@ impl Stage {
             Ok(())
         }
     }
-}
 
-impl Processor<(), Arrival> for Stage {
-    type Key = Vec<u8>;
-    type Value = Vec<u8>;
-
-    fn process(
-        &mut self,
-        record: Record<(), Arrival>,
-        cx: &mut Context<'_>,
-    ) -> Result<(), BoxError> {
-        let Some(Arrival { input, record, flaw }) = record.value else { return Ok(()) };
+    fn take(&mut self, arrival: Arrival, cx: &mut Context<'_>) -> Result<(), BoxError> {
+        let Arrival { input, record, flaw } = arrival;
         if let Some(flaw) = flaw {
             return self.reject(input, record, *flaw, cx);
         }
@@ -299,6 +325,31 @@ impl Processor<(), Arrival> for Stage {
             Ok(task.take_failure())
         })?;
         failure.map_or(Ok(()), |error| Err(Error::new(ErrorKind::Processing, error).into()))
+    }
+}
+
+impl Processor<(), Arrival> for Stage {
+    type Key = Vec<u8>;
+    type Value = Vec<u8>;
+
+    fn process(
+        &mut self,
+        record: Record<(), Arrival>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), BoxError> {
+        let Some(arrival) = record.value else { return Ok(()) };
+        let result = self.take(arrival, cx);
+        self.regulate(cx);
+        result
+    }
+
+    fn punctuate(
+        &mut self,
+        schedule: Schedule,
+        _: i64,
+        cx: &mut Context<'_>,
+    ) -> Result<(), BoxError> {
+        self.run_schedule(schedule, cx)
     }
 
     fn end_cut(&mut self, end: CutEnd, cx: &mut Context<'_>) -> Result<(), BoxError> {
@@ -337,15 +388,7 @@ impl Processor<Vec<u8>, Vec<u8>> for Stage {
         _: i64,
         cx: &mut Context<'_>,
     ) -> Result<(), BoxError> {
-        // A commit follows every punctuation.
-        if self.timer.take_if(|own| own.1 == schedule).is_some() {
-            cx.cancel(schedule);
-        }
-        if self.resumption.take_if(|own| *own == schedule).is_some() {
-            cx.cancel(schedule);
-            self.run_in_epoch(cx, &|task, host| task.resume(host))?;
-        }
-        Ok(())
+        self.run_schedule(schedule, cx)
     }
 
     fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
@@ -403,7 +446,7 @@ impl Runtime<'_, '_> {
             self.ledger.time_ms = self.ledger.time_ms.max(time_ms);
         } else if self.ledger.time_ms != time_ms {
             // The queued records have the old timestamp.
-            task.run(self)?;
+            task.run_all(self)?;
             self.ledger.time_ms = time_ms;
         }
         Ok(())
@@ -471,6 +514,10 @@ impl Store for Runtime<'_, '_> {
 impl Host for Runtime<'_, '_> {
     fn now_ms(&self) -> i64 {
         self.cx.system_time()
+    }
+
+    fn account(&self) -> Account {
+        self.setup.memory.clone()
     }
 
     fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()> {

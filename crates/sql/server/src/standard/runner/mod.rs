@@ -146,7 +146,7 @@ impl Runner {
 
     pub(super) fn spilling(mut self, directory: &Arc<SpillDirectory>) -> Self {
         if directory.bytes_max > 0 {
-            self.executor.spill_to(Arc::<SpillDirectory>::clone(directory));
+            self.executor.spill_to(directory.for_query());
         }
         self
     }
