@@ -122,9 +122,15 @@ impl Input {
             ready!(reader.poll_readable(cx))?;
         }
         let total = length.map_or(0, |length| PREFIX + length);
-        self.make_room(total);
+        let is_replaced = self.buffer.is_empty() && reader.brings_buffers();
+        if !is_replaced {
+            self.make_room(total);
+        }
         let missing = total.saturating_sub(self.buffer.len());
         let read = reader.poll_read_rest(cx, &mut self.buffer, missing);
+        if is_replaced {
+            self.capacity = self.buffer.capacity();
+        }
         if self.buffer.is_empty() {
             self.release();
         }

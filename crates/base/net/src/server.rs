@@ -455,9 +455,13 @@ impl Shared {
         if excess == 0 {
             return;
         }
+        // One that is being polled is not idle. A tunnel always counts as that.
         let open = |shard: &Arc<Shard>| {
-            shard
-                .select(|member| member.has_socket && !self.admission.is_protected(member.listener))
+            shard.select(|member| {
+                member.has_socket
+                    && !member.is_polled.load(Ordering::Relaxed)
+                    && !self.admission.is_protected(member.listener)
+            })
         };
         let mut open: Vec<_> = self.shards.iter().flat_map(open).collect();
         open.shared_sort_by_key(|member| std::cmp::Reverse(member.quiet()));

@@ -71,8 +71,10 @@ impl Connector {
         Ok(config)
     }
 
-    pub fn settings(&self) -> &Settings {
-        &self.settings
+    /// It is the same for connectors with the same settings, until a file that they name changes.
+    #[must_use]
+    pub fn fingerprint(&self, files: &Files) -> Fingerprint {
+        self.settings.fingerprint(files)
     }
 
     pub(crate) fn begin(&self, files: &Files, host: &str) -> io::Result<ClientConnection> {

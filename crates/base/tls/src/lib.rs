@@ -33,5 +33,5 @@ pub use expiry::{Expiry, Validity};
 pub use export::{PemStores, java_truststore};
 pub use inspect::{Inspection, Problem, inspect};
 pub use session::Peer;
-pub use settings::{Settings, TlsError, provider};
+pub use settings::{Fingerprint, Settings, TlsError, provider};
 pub use signatures::{server_end_point, verify_tls12, verify_tls13};

@@ -28,7 +28,7 @@ impl std::fmt::Debug for Settings {
 
 /// What keys and trust were read from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fingerprint(Vec<u8>);
+pub struct Fingerprint(Vec<u8>);
 
 /// The TLS settings cannot be used.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -17,8 +17,11 @@ pub trait Layer: fmt::Debug + Send {
     /// The connection failed, or the layer refuses what came over it.
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 
-    /// May replace `buf` if it is empty, and so return more than its spare capacity.
-    ///
+    /// Whether a read replaces an empty buffer, and so can return more than its spare capacity.
+    fn brings_buffers(&self) -> bool {
+        false
+    }
+
     /// # Errors
     /// The connection failed, or the layer refuses what came over it.
     fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut BytesMut) -> Poll<io::Result<usize>>;

@@ -201,6 +201,12 @@ impl SocketReader {
         }
     }
 
+    /// Whether a read replaces an empty buffer, so that the caller need not allocate one.
+    #[must_use]
+    pub fn brings_buffers(&self) -> bool {
+        matches!(&self.0, ReaderKind::Layered(shared) if shared.lock().brings_buffers())
+    }
+
     /// Does the same as [`poll_read`](Self::poll_read), as an async function.
     ///
     /// # Errors

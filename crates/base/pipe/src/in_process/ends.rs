@@ -64,6 +64,10 @@ impl ClientEnd {
 }
 
 impl Layer for ClientEnd {
+    fn brings_buffers(&self) -> bool {
+        true
+    }
+
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.shared.state.lock();
         if state.responses.is_empty() && state.is_due_at(Place::Caller) {
@@ -187,6 +191,10 @@ impl ServerEnd {
 }
 
 impl Layer for ServerEnd {
+    fn brings_buffers(&self) -> bool {
+        true
+    }
+
     fn poll_readable(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         let state = self.shared.state.lock();
         if state.requests.is_empty() && state.has_client {

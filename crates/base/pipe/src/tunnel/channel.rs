@@ -43,15 +43,32 @@ impl ChannelEnd {
 }
 
 impl Layer for ChannelEnd {
+    fn brings_buffers(&self) -> bool {
+        true
+    }
+
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.tunnel.0.lock().poll_readable(self.id, cx).map(Ok)
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buf: &mut BytesMut) -> Poll<io::Result<usize>> {
-        ready!(self.poll_readable(cx))?;
+        self.poll_read_rest(cx, buf, 0)
+    }
+
+    fn poll_read_rest(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut BytesMut,
+        missing: usize,
+    ) -> Poll<io::Result<usize>> {
         // An empty buffer is replaced, which saves a copy.
         let max = if buf.is_empty() { usize::MAX } else { buf.capacity() - buf.len() };
-        let data = self.tunnel.change(|state| state.read(self.id, max));
+        let data = ready!(self.tunnel.change(|state| {
+            let data = state.poll_readable(self.id, cx).map(|()| state.read(self.id, max));
+            let count = if let Poll::Ready(data) = &data { data.len() } else { 0 };
+            state.grant(self.id, missing.saturating_sub(count));
+            data
+        }));
         let count = data.len();
         if buf.is_empty() {
             *buf = data;

@@ -8,8 +8,10 @@ use bytes::{Bytes, BytesMut};
 
 use super::frame::{Event, Kind, Violation, header};
 
-/// The bytes of one channel that can be on their way or unread, as in the buffers of a socket.
-pub(super) const WINDOW_BYTES: usize = 2 << 20;
+/// The bytes of one channel that can be on their way or unread. Nothing else limits their memory.
+pub(super) const WINDOW_BYTES: usize = 128 << 10;
+/// A reader that has made room for the rest of a message gets up to this much credit more.
+const EXTENSION_BYTES_MAX: usize = 2 << 20;
 /// The largest frame. With this many bytes queued for the socket, a channel's writer waits.
 const FRAME_BYTES_MAX: usize = 128 << 10;
 /// The bounds of one write to the socket.
@@ -36,8 +38,8 @@ pub(super) struct State {
 #[derive(Debug, Default)]
 struct Channel {
     input: BytesMut,
-    /// Bytes that were read, and have not been granted again.
-    consumed: usize,
+    /// Bytes that the other side was allowed to send, and that are not read yet.
+    granted: usize,
     /// Bytes that may be sent.
     credit: usize,
     /// Bytes in the tunnel's output.
@@ -50,6 +52,10 @@ struct Channel {
 }
 
 impl Channel {
+    fn new(credit: usize) -> Self {
+        Self { granted: WINDOW_BYTES, credit, ..Self::default() }
+    }
+
     fn end(&mut self, woken: &mut Vec<Waker>) {
         self.has_ended = true;
         woken.extend(self.reader.take().into_iter().chain(self.writer.take()));
@@ -76,7 +82,7 @@ impl State {
         }
         self.last_id += 1;
         self.was_used = true;
-        self.channels.insert(self.last_id, Channel::default());
+        self.channels.insert(self.last_id, Channel::new(0));
         self.signal(Kind::Open, self.last_id, WINDOW_BYTES);
         Some(self.last_id)
     }
@@ -120,7 +126,7 @@ impl State {
                 self.woken.extend(channel.writer.take());
             }
             (Event::Data(data), Some(channel)) => {
-                if channel.input.len() + channel.consumed + data.len() > WINDOW_BYTES {
+                if channel.input.len() + data.len() > channel.granted {
                     return Err(Violation::Credit(id));
                 }
                 channel.input.extend_from_slice(data);
@@ -141,7 +147,7 @@ impl State {
             return Ok(false);
         }
         self.was_used = true;
-        self.channels.insert(id, Channel { credit, ..Channel::default() });
+        self.channels.insert(id, Channel::new(credit));
         self.signal(Kind::Credit, id, WINDOW_BYTES);
         Ok(true)
     }
@@ -164,12 +170,19 @@ impl State {
         } else {
             std::mem::take(&mut channel.input)
         };
-        channel.consumed += data.len();
-        if channel.consumed >= WINDOW_BYTES / 4 && !channel.has_ended {
-            let credit = std::mem::take(&mut channel.consumed);
+        channel.granted -= data.len();
+        data
+    }
+
+    /// Renews the other side's credit, for a reader that waits for at least `missing` bytes.
+    pub(super) fn grant(&mut self, id: u32, missing: usize) {
+        let Some(channel) = self.channels.get_mut(&id) else { return };
+        let wanted = WINDOW_BYTES + missing.min(EXTENSION_BYTES_MAX);
+        let credit = wanted.saturating_sub(channel.granted);
+        if credit >= WINDOW_BYTES / 2 && !channel.has_ended {
+            channel.granted = wanted;
             self.signal(Kind::Credit, id, credit);
         }
-        data
     }
 
     /// Returns how many bytes the next frame of a channel may have; at least one.

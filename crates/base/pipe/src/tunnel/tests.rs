@@ -114,6 +114,9 @@ fn violations_of_the_protocol_are_rejected() {
     assert_eq!(state.receive(1, open(), true), Err(Violation::Open(1)));
     assert_eq!(state.receive(2, Event::Data(&vec![0; WINDOW_BYTES]), true), Ok(false));
     assert_eq!(state.receive(2, Event::Data(&[0]), true), Err(Violation::Credit(2)));
+    state.grant(2, WINDOW_BYTES);
+    assert_eq!(state.receive(2, Event::Data(&vec![0; WINDOW_BYTES]), true), Ok(false));
+    assert_eq!(state.receive(2, Event::Data(&[0]), true), Err(Violation::Credit(2)));
     assert_eq!(Decoder::default().decode(&mut &[9; 9][..]), Err(Violation::Kind(9)));
 }
 

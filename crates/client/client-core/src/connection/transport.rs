@@ -285,7 +285,7 @@ async fn read_frame(
             missing = 4 + length - buffer.len();
             // Only a read that leaves room shows that the socket is empty.
             buffer.reserve(missing + 1);
-        } else {
+        } else if !buffer.is_empty() || !reader.brings_buffers() {
             buffer.reserve((previous + FIRST_READ_MIN).min(FIRST_READ_MAX));
         }
         if std::future::poll_fn(|cx| reader.poll_read_rest(cx, buffer, missing)).await? == 0 {

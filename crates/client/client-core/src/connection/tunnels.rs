@@ -35,7 +35,7 @@ struct Tunnels(Mutex<Vec<Attempt>>);
 struct Key {
     host: String,
     port: u16,
-    tls: Option<tls::Settings>,
+    tls: Option<tls::Fingerprint>,
     uses_sasl: bool,
     silence_max: Option<Duration>,
 }
@@ -103,7 +103,7 @@ impl Dialing {
         let key = Key {
             host: host.to_owned(),
             port,
-            tls: security.tls().map(|tls| tls.settings().clone()),
+            tls: security.tls().map(|tls| tls.fingerprint(self.env.files())),
             uses_sasl: security.uses_sasl(),
             silence_max: self.silence_max,
         };

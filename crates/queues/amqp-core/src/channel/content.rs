@@ -37,14 +37,6 @@ impl Assembler {
         }
     }
 
-    /// The bytes of an incomplete message that are still to come.
-    pub fn missing(&self) -> usize {
-        match &self.0 {
-            State::Body { size, received, .. } => size - received.len(),
-            State::Method | State::Header(_) => 0,
-        }
-    }
-
     /// # Errors
     /// A message is incomplete, so no method may come.
     pub fn check_idle(&self) -> Result<(), Exception> {

@@ -93,12 +93,21 @@ impl Connection {
                 // The assembler rejects a body that is too large.
                 let body = usize::try_from(size).ok().filter(|size| *size <= size_max);
                 let bytes = body.unwrap_or(0) + properties.len();
+                self.publisher.announced = 0;
                 if !self.try_room(bytes) {
                     Box::pin(self.await_room(bytes, 0)).await?;
                 }
+                self.publisher.announced = body.unwrap_or(0);
                 self.assemble(number, |it| it.header(size, properties, size_max))
             }
-            Payload::Body(piece) => self.assemble(number, |it| it.body(piece)),
+            Payload::Body(piece) => {
+                let announced = std::mem::take(&mut self.publisher.announced);
+                if piece.len() > announced && !self.try_room(piece.len()) {
+                    Box::pin(self.await_room(piece.len(), 0)).await?;
+                }
+                self.publisher.announced = announced.saturating_sub(piece.len());
+                self.assemble(number, |it| it.body(piece))
+            }
             Payload::Heartbeat => {
                 Err(Code::UnexpectedFrame.because("a heartbeat is not on channel 0"))
             }

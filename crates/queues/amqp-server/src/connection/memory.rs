@@ -4,7 +4,7 @@
 //! number of its copies. A blocked connection is not read, but it goes on to get confirms and deliveries.
 //! Output cannot be refused, so it may overdraw the pool; its own limit stops further deliveries.
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,13 +40,8 @@ pub(super) fn out_of_memory(cause: Exhausted) -> Exception {
 }
 
 impl Connection {
-    /// What the connection holds, and the rest of its incomplete messages.
     fn held_bytes(&self) -> usize {
-        let missing = match self.publisher.buffered {
-            0 => 0,
-            _ => self.channels.values().map(|channel| channel.assembler.missing()).sum(),
-        };
-        self.publisher.held_bytes() + missing + self.output.unsent() + self.mailbox.delivery_bytes()
+        self.publisher.held_bytes() + self.output.unsent() + self.mailbox.delivery_bytes()
     }
 
     /// Reserves what the connection holds now, and gives the rest back.
@@ -79,7 +74,7 @@ impl Connection {
             if !self.publisher.has_in_flight() {
                 break;
             }
-            self.mailbox.wake.notified().await;
+            self.pause(pin!(std::future::pending::<()>())).await?;
         }
         let account = self.memory.account().clone();
         let missing = reserved_for(self.held_bytes() + bytes).saturating_sub(self.memory.bytes());
@@ -140,17 +135,8 @@ impl Connection {
         let mut waiting = pin!(waiting);
         let output = loop {
             self.serve_blocked(allocated);
-            tokio::select! {
-                biased;
-                reason = &mut self.guard.task => {
-                    return Err(reason.unwrap_or_else(|error| Code::InternalError.because(error)));
-                }
-                output = &mut waiting => break output,
-                inquiry = self.listing.next() => self.answer(inquiry)?,
-                () = self.mailbox.wake.notified() => {}
-                () = node.env.sleep(TICK) => if self.output.is_broken() {
-                    return Err(Code::ConnectionForced.because("the client is gone"));
-                },
+            if let Some(output) = self.pause(waiting.as_mut()).await? {
+                break output;
             }
         };
         self.publisher.is_blocked = false;
@@ -158,6 +144,24 @@ impl Connection {
             self.output.method(0, &Method::ConnectionUnblocked);
         }
         Ok(output)
+    }
+
+    /// Waits for the output of `waiting`. Returns `None` if the connection may have other work first.
+    async fn pause<F: Future>(&mut self, waiting: Pin<&mut F>) -> Result<Option<F::Output>> {
+        let env = self.client.node.env.clone();
+        tokio::select! {
+            biased;
+            reason = &mut self.guard.task => {
+                return Err(reason.unwrap_or_else(|error| Code::InternalError.because(error)));
+            }
+            output = waiting => return Ok(Some(output)),
+            inquiry = self.listing.next() => self.answer(inquiry)?,
+            () = self.mailbox.wake.notified() => {}
+            () = env.sleep(TICK) => if self.output.is_broken() {
+                return Err(Code::ConnectionForced.because("the client is gone"));
+            },
+        }
+        Ok(None)
     }
 
     /// Sends confirms and deliveries, and gives back the memory that this frees.

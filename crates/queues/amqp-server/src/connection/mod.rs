@@ -225,6 +225,7 @@ impl Connection {
                     if self.is_dead(heard, may_read).await {
                         break Ending::Lost;
                     }
+                    self.publisher.announced = 0;
                     self.check_consumer_timeouts();
                     self.apply_due_prefetches();
                     self.unflushed.retain(|_, (_, is_recent)| std::mem::take(is_recent));

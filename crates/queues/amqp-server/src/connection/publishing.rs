@@ -32,6 +32,9 @@ pub(super) struct Publisher {
     /// It waits for room in the memory pool.
     pub(super) is_blocked: bool,
     pub(super) buffered: usize,
+    /// The rest of the last content header's body. It is forgotten at each tick, so a client that stalls
+    /// keeps no memory for what it has not sent.
+    pub(super) announced: usize,
     pub(super) grants: Grants,
     /// When the frames that are being handled were read.
     read_at: Option<Instant>,
@@ -49,7 +52,7 @@ impl Publisher {
     }
 
     pub(super) fn held_bytes(&self) -> usize {
-        self.in_flight_bytes + self.copied_bytes + self.buffered
+        self.in_flight_bytes + self.copied_bytes + self.buffered + self.announced
     }
 
     pub(super) fn begin_batch(&mut self, now: Instant) {
