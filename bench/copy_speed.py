@@ -32,7 +32,7 @@ import duckdb
 import psycopg
 import results
 from harness.databases import Chdb
-from harness.servers import LOOPBACK, Postgres, Server, started
+from harness.servers import LOOPBACK, Postgres, started
 from harness.waiting import expect, succeed
 from histories.clusters import OneNode
 from pyiceberg.table import StaticTable
@@ -51,18 +51,6 @@ COLUMNS = [
     ("timestamptz", "timestamptz '2026-01-01Z' + (n + {at}) * interval '137 ms'"),
 ]
 OURS, THEIRS = "Ottla", "Peer"
-
-
-def cpu_seconds(server: Server) -> float:
-    """Of a server with its children, living or not."""
-    assert server.process
-    pid = server.process.pid
-    ended = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]))
-    total = nodes.cpu_seconds_of(pid) + ended / os.sysconf("SC_CLK_TCK")
-    for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
-        with contextlib.suppress(OSError):
-            total += nodes.cpu_seconds_of(int(child))
-    return total
 
 
 def client_seconds() -> float:
@@ -136,7 +124,7 @@ class Bench:
     def cost(self, side: str, case: str, count: int, action: Callable[[], object]) -> None:
         """Notes the CPU of both databases, and of the node or the peer's programs. A peer may use the node too."""
         def meters() -> dict[str, float]:
-            return {"source": cpu_seconds(self.servers[0]), "target": cpu_seconds(self.servers[1]),
+            return {"source": self.servers[0].cpu_seconds(), "target": self.servers[1].cpu_seconds(),
                     "node": self.cluster.node.cpu_seconds() if side == OURS or "JDBC source" in case else 0,
                     "programs": client_seconds() if side == THEIRS else 0}
 
@@ -216,7 +204,7 @@ def follow_pgbench(bench: Bench, side: str, target: Database) -> None:
         WHERE backend_type IN ('walsender', 'client backend') AND pid <> pg_backend_pid()""")
 
     def used() -> float:
-        seconds = cpu_seconds(target.server) - nodes.cpu_seconds_of(target.connection.info.backend_pid)
+        seconds = target.server.cpu_seconds() - nodes.cpu_seconds_of(target.connection.info.backend_pid)
         return seconds + sum(map(nodes.cpu_seconds_of, readers)) + (side == OURS) * bench.cluster.node.cpu_seconds()
 
     def lag() -> float:

@@ -105,6 +105,11 @@ def copies(_: list[Server], quick: bool) -> Columns:
     return script("copy_speed.py", "first", "changes", "analytics", "jdbc", *sizes)
 
 
+def statements(_: list[Server], quick: bool) -> Columns:
+    sizes = ("--rows", "100000", "--table-rows", "100000", "--repeats", "200") if quick else ()
+    return script("sql_speed.py", *sizes)
+
+
 PARTS = {
     "startup": Part(lambda _, quick: startup.measure(BROKERS, quick), 80),
     "real": Part(lambda _, quick: real_configuration.measure("all", quick), 360),
@@ -121,6 +126,7 @@ PARTS = {
     "transactions": Part(lambda servers, quick: transaction_load.measure(servers, 100 if quick else 1000), 55, 1),
     "tiered": Part(lambda _, quick: {kind.name: tiering.costs(kind, quick) for kind in BROKERS}, 70),
     "sql": Part(lambda _, quick: {nodes.Ottla.name: sql_server.measure(quick, "pull")}, 15),
+    "statements": Part(statements, 300),
     "keys": Part(many_keys, 15, program=programs.nexmark),
     "replicas": generated(45, workloads.REPLICATED),
     "failover": Part(failover, 115),

@@ -1,6 +1,7 @@
 """Third-party servers, each in a directory of its own and on a free port."""
 
 import base64
+import contextlib
 import hashlib
 import os
 import pwd
@@ -16,7 +17,7 @@ from typing import Any
 
 from harness import install
 from harness.certificates import Authority
-from harness.nodes import free_port
+from harness.nodes import cpu_seconds_of, free_port
 from harness.waiting import TIMEOUT_SECONDS, expect, succeed, until
 
 LOOPBACK = "127.0.0.1"
@@ -73,6 +74,17 @@ class Server:
             return self.is_ready()
 
         until(f"{self.directory.name} is ready", has_started)
+
+    def cpu_seconds(self) -> float:
+        """Includes its children, living or not."""
+        assert self.process
+        pid = self.process.pid
+        ended = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]))
+        total = cpu_seconds_of(pid) + ended / os.sysconf("SC_CLK_TCK")
+        for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+            with contextlib.suppress(OSError):
+                total += cpu_seconds_of(int(child))
+        return total
 
     def kill(self) -> None:
         if self.process:

@@ -146,6 +146,20 @@ def shared_plan(ann: Api, bob: Api, acls: Acls) -> None:
         eventually(lambda: bob.http.post("/query-stream", json={"sql": sql}).status_code, status)
 
 
+def shared_count(ann: Api, bob: Api, acls: Acls) -> None:
+    """A count fetches no record, and its plan is kept. It still needs `Read`, and a revocation holds at once."""
+    body = {"sql": "SELECT count(*) FROM orders", "dialect": "postgres"}
+    acls.change(True, "bob", AclOperation.DESCRIBE, "orders")
+    for _ in range(2):
+        assert ann.post("/query-stream", body).text.splitlines()[1:] == ["[1]"]
+    assert refusal(lambda: bob.post("/query-stream", body)) == DENIED
+    acls.change(True, "bob", AclOperation.READ, "orders")
+    eventually(lambda: bob.http.post("/query-stream", json=body).status_code, 200)
+    acls.change(False, "bob", AclOperation.READ, "orders")
+    assert str(DENIED) in bob.http.post("/query-stream", json=body).text
+    acls.change(False, "bob", AclOperation.DESCRIBE, "orders")
+
+
 @pytest.mark.requires("openssl")
 def test_permissions(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     authority = Authority(directory / "certificates")
@@ -179,6 +193,7 @@ def test_permissions(directory: pathlib.Path, stack: contextlib.ExitStack) -> No
     refusals(bob, query)
     visibility(ann, bob, acls, query)
     shared_plan(ann, bob, acls)
+    shared_count(ann, bob, acls)
     commands = admin.post(
         "/query", {"ksql": "PRINT '_confluent-ksql-default__command_topic' FROM BEGINNING LIMIT 4;"}
     ).text

@@ -62,3 +62,11 @@ def test_standalone(directory: pathlib.Path, stack: contextlib.ExitStack) -> Non
         server(directory, "headless", headless, {}),
     ):
         eventually(lambda: api.rows("SELECT word FROM LOUD;"), [["HELLO"], ["HELLO"]])
+        # These brokers have no summaries, so the records are read.
+        for sql, rows in (
+            ("SELECT count(*) FROM words", ["[2]"]),
+            ("SELECT word FROM words ORDER BY _timestamp DESC LIMIT 1", ['["hello"]']),
+            ("SELECT count(*) FROM words WHERE _timestamp BETWEEN now() - interval '1 hour' AND now()", ["[2]"]),
+            ("SELECT count(*) FROM words WHERE _timestamp < now() - interval '1 hour'", ["[0]"]),
+        ):
+            assert api.post("/query-stream", {"sql": sql, "dialect": "postgres"}).text.splitlines()[1:] == rows, sql

@@ -33,4 +33,5 @@ mod retention;
 mod roll;
 mod rot;
 mod search;
+mod summary;
 mod transactions;

@@ -61,7 +61,7 @@ pub(crate) fn search(
 }
 
 /// All records but those of aborted transactions, which it tells by the markers alone.
-fn scan(log: &Log, is_read_committed: bool) -> Vec<Record> {
+pub(crate) fn scan(log: &Log, is_read_committed: bool) -> Vec<Record> {
     let (mut records, mut open) = (Vec::new(), BTreeMap::<i64, Vec<Record>>::new());
     let mut request = ReadRequest {
         offset: log.log_start_offset(),
@@ -91,7 +91,7 @@ fn scan(log: &Log, is_read_committed: bool) -> Vec<Record> {
     records
 }
 
-fn append_bytes(log: &mut Log, bytes: &Bytes) {
+pub(crate) fn append_bytes(log: &mut Log, bytes: &Bytes) {
     append(log, StampedBatch::new(bytes).unwrap().unwrap(), 0);
 }
 

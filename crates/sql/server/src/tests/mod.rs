@@ -24,6 +24,7 @@ mod plan_cache;
 mod queries;
 mod reads;
 mod replace;
+mod scans;
 mod size;
 mod standard;
 mod statements;
