@@ -495,14 +495,10 @@ impl Decoder {
             Place::Value | Place::Key => Value::Null,
             Place::Header if self.shape.columns[*at].is_hidden => headers::object(record),
             Place::Header => header_column(record, &source.columns[*at].role),
-            Place::Timestamp => record
-                .timestamp
-                .checked_mul(1_000)
-                .filter(|it| *it >= 0)
-                .map_or(Value::Null, Value::Bigint),
-            Place::TimestampMillis => Value::Bigint(record.timestamp),
-            Place::Partition => Value::Integer(record.partition),
-            Place::Offset => Value::Bigint(record.offset),
+            Place::Timestamp | Place::TimestampMillis | Place::Partition | Place::Offset => {
+                let RecordRef { timestamp, partition, offset, .. } = *record;
+                self.shape.position_value(*at, timestamp, partition, offset).unwrap_or_default()
+            }
         };
         row.fill_with(Value::default);
         for slot in &self.outside_slots {

@@ -16,6 +16,7 @@ mod options;
 mod record_keys;
 mod shape;
 mod shortcut;
+mod stored;
 mod topic;
 mod watermark;
 
@@ -36,6 +37,7 @@ pub(crate) use self::headers::{HEADERS, with_headers};
 pub(crate) use self::record_keys::record_keys;
 pub use self::shape::{Attribute, Observed, Shape};
 pub use self::shortcut::{Counting, Shortcut, Top, TopKey};
+pub use self::stored::StoredShape;
 pub(crate) use self::topic::topic;
 
 fn error(code: &'static str, message: impl Into<String>) -> crate::Error {

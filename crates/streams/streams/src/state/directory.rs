@@ -19,6 +19,7 @@ use crate::StreamsError;
 
 /// The maximum number of processes that share a state directory.
 const SUBDIRECTORIES_MAX: usize = 64;
+const DATABASE: &str = "db";
 /// Tables with this prefix do not outlive their process.
 pub(super) const TEMPORARY: &str = "~";
 
@@ -57,6 +58,33 @@ fn instance_path(directory: &Path, application_id: &str) -> PathBuf {
     directory.join("applications").join(application_id)
 }
 
+fn subdirectories(root: &Path) -> impl Iterator<Item = PathBuf> {
+    (0..SUBDIRECTORIES_MAX).map(move |number| root.join(format!("ottla-{number}")))
+}
+
+/// Returns the subdirectories of `root` that have a database.
+pub(super) fn with_database(files: &Files, root: &Path) -> Vec<PathBuf> {
+    let exists = |path: &Path| files.exists(path).unwrap_or(false);
+    let existing = subdirectories(root).take_while(|path| exists(path));
+    existing.filter(|path| exists(&path.join(DATABASE))).collect()
+}
+
+/// Deletes the databases below `root` that nobody uses.
+pub(super) fn delete_unused(
+    files: &Files,
+    root: &Path,
+    budget: &Arc<Budget>,
+) -> Result<(), StreamsError> {
+    for path in with_database(files, root) {
+        let Some(directory) = Directory::lock(files, path, budget)? else { continue };
+        let running = directory.running.lock();
+        if running.is_empty() && directory.keyspaces.lock().is_none() {
+            directory.remove_all(&directory.database_path())?;
+        }
+    }
+    Ok(())
+}
+
 /// Finds the subdirectory of `root` for an application.
 pub(super) fn claim(
     files: &Files,
@@ -64,11 +92,10 @@ pub(super) fn claim(
     application_id: &str,
     budget: &Arc<Budget>,
 ) -> Result<Claim, StreamsError> {
-    let paths = || (0..SUBDIRECTORIES_MAX).map(|number| root.join(format!("ottla-{number}")));
     let exists = |path: &Path| files.exists(path).unwrap_or(false);
-    let existing = paths().take_while(|path| exists(path));
+    let existing = subdirectories(root).take_while(|path| exists(path));
     let used_before = existing.filter(|path| exists(&instance_path(path, application_id)));
-    for path in used_before.chain(paths()) {
+    for path in used_before.chain(subdirectories(root)) {
         if let Some(directory) = Directory::lock(files, path, budget)?
             && directory.running.lock().insert(application_id.to_owned())
         {
@@ -110,7 +137,7 @@ impl Directory {
     }
 
     fn database_path(&self) -> PathBuf {
-        self.path.join("db")
+        self.path.join(DATABASE)
     }
 
     /// Opens the database, or creates it.

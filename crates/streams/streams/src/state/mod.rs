@@ -89,12 +89,22 @@ impl LocalState {
         &self.budget
     }
 
-    /// Opens the caches of a state that no application uses. Blocks.
+    /// Whether any process has left a database in `directory`. Blocks.
+    pub fn has_database(files: &Files, directory: &Path) -> bool {
+        !directory::with_database(files, directory).is_empty()
+    }
+
+    /// Opens the caches of a state that no application uses. Deletes those of other processes that
+    /// have ended, since nobody would erase from them. Blocks.
     ///
     /// # Errors
     /// The directory cannot be used.
     pub fn caches(&self, env: &Env) -> Result<Caches, StreamsError> {
-        Caches::open(env, self.claim("caches", false)?)
+        let state = self.claim("caches", false)?;
+        if let Location::Directory { files, root, .. } = &self.location {
+            directory::delete_unused(files, root, &self.budget)?;
+        }
+        Caches::open(env, state)
     }
 
     /// Takes an application's part of the state. Blocks.
