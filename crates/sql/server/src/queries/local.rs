@@ -76,6 +76,7 @@ pub(super) async fn start(
     let mut feed = Feed::open(&cluster, &topics, how, &registration.query.account).await?;
     let log = QueryLog::new(&server.log, &registration.query.id);
     let mut hooks = hooks(server, user, &log);
+    hooks.memory = registration.query.account.clone();
     if !plan.bounded && (plan.is_ordered() || plan.has_idle_timeout()) {
         feed.listing =
             if plan.has_idle_timeout() { Listing::Always } else { Listing::AfterRecords };

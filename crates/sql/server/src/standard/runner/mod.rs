@@ -97,8 +97,8 @@ impl Runner {
     ) -> Result<Self> {
         let mode = if plan.is_subscription { Mode::Changes } else { Mode::Once };
         let scan_memory = memory.split_off(memory.bytes().saturating_sub(Executor::MEMORY_MIN));
-        let env = plan.env.clone().with_account(memory.account().clone());
-        let executor = Box::new(Executor::new(&plan.query, mode, env, memory, plan.bytes_max)?);
+        let executor =
+            Box::new(Executor::new(&plan.query, mode, plan.env.clone(), memory, plan.bytes_max)?);
         let schemas = query_schemas(&session.server, &session.user, Some(thread.clone()));
         let mut inputs = Vec::new();
         for input in &plan.inputs {
