@@ -35,6 +35,7 @@ impl SmallSum {
     fn add(&mut self, value: &Value, weight: i64) -> Option<()> {
         let (digits, scale) = match value {
             Value::Decimal(number) => (numeric::small(number)?, number.scale()),
+            Value::Double(number) if *number == 0.0 => (0, self.scale),
             Value::Double(number) => exact::binary(*number)?,
             Value::Struct(_) => return None,
             _ => (exact::small(value)?, 0),
@@ -79,7 +80,12 @@ impl Running {
     /// Adds a value that is not NULL to a sum of values.
     #[inline]
     pub(super) fn add_to_sum(&mut self, value: &Value, weight: i64) {
-        if self.recent.get_or_insert_default().add(value, weight).is_none() {
+        let recent = self.recent.get_or_insert_default();
+        if recent.add(value, weight).is_none() {
+            // It starts again, since an earlier outlier may have left no room for ordinary values.
+            if recent.count != 0 {
+                self.state();
+            }
             sums::add(&mut self.state, sums::Terms::Values, std::slice::from_ref(value), weight);
         }
     }
