@@ -91,6 +91,7 @@ impl TenantService for SqlTenants {
 
     async fn create(&self, tenant: &str, (): &()) -> Result<Self::Instance, String> {
         let names = TenantNames {
+            tenant: tenant.to_owned(),
             command_topic: system_topics::for_tenant(Self::TOPIC, tenant),
             service_user: format!("{tenant}/{}", config::tenant::SERVICE_USER),
         };

@@ -95,6 +95,8 @@ const COMPAT: &[Compat] = &[
     ),
     Compat::rejected("ksql.enable.metastore.backup", "back up the command topic with ottla backup")
         .unless(&["false"]),
+    // It bounded the memory of tables in 0.3.0. They are on the disk.
+    Compat::harmless("sql.table.index.max.bytes"),
     // What only tunes or monitors ksqlDB.
     Compat::harmless("ksql.connect.request.timeout.ms"),
     Compat::harmless("ksql.endpoint.logging.*"),

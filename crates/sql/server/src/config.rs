@@ -133,8 +133,6 @@ settings! {
     STANDARD_LISTENER "sql.postgres.listener" ""
         "`host:port` for standard SQL, in PostgreSQL's dialect and protocol, with the REST API's TLS \
          and users. Off if empty.";
-    TABLE_INDEX_BYTES "sql.table.index.max.bytes" "268435456"
-        "Memory for the indexes with which a server finds the rows of tables by key.";
 }
 
 /// The settings of this table that a request may override.
@@ -252,7 +250,6 @@ pub struct Config {
     pub(crate) pull_timeout: Duration,
     pub(crate) backoff_initial: Duration,
     pub(crate) backoff_max: Duration,
-    pub(crate) table_index_bytes_max: usize,
     pub(crate) threads: usize,
     pub(crate) spill_bytes_max: u64,
     pub(crate) command_timeout: Duration,
@@ -419,7 +416,6 @@ impl Config {
             pull_timeout: values.millis(PULL_TIMEOUT)?,
             backoff_initial: values.millis(BACKOFF_INITIAL)?,
             backoff_max: values.millis(BACKOFF_MAX)?,
-            table_index_bytes_max: values.get(TABLE_INDEX_BYTES)?,
             threads: values.get(THREADS)?,
             spill_bytes_max: values.get(SPILL_BYTES)?,
             command_timeout: values.millis(COMMAND_TIMEOUT)?,

@@ -18,7 +18,9 @@ use crate::user::User;
 /// The topics and schemas that one request may refer to.
 const FACTS_MAX: usize = 10_000;
 /// Those of [`TopicConfigs`]. A broker takes several times as long to describe all.
-const CONFIGS: [&str; 4] = ["cleanup.policy", "retention.ms", "delete.retention.ms", origin::KEY];
+const CONFIGS: [&str; 5] =
+    ["cleanup.policy", "retention.ms", "delete.retention.ms", ENCRYPTION_KEY, origin::KEY];
+const ENCRYPTION_KEY: &str = "encryption.key";
 
 pub(crate) fn empty(user: &User) -> Facts {
     Facts { has_registry: user.registry.is_some(), ..Facts::default() }
@@ -146,6 +148,11 @@ impl TopicConfigs {
 
     pub(crate) fn has_policy(&self, policy: &str) -> bool {
         self.text("cleanup.policy").is_some_and(|policies| policies.contains(policy))
+    }
+
+    /// Also true if the client may not know.
+    pub(crate) fn may_be_encrypted(&self) -> bool {
+        self.0.is_empty() || self.text(ENCRYPTION_KEY).is_some_and(|key| !key.is_empty())
     }
 
     /// Returns whether the topic's first records were deleted. One that is only compacted may begin

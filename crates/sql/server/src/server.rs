@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use budget::{JobId, Service};
 use client_core::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogins, Users};
 use env::Env;
 use ottla_streams::LocalState;
@@ -29,7 +30,7 @@ use crate::schema_rules::WritableSchemas;
 use crate::session::Session;
 use crate::spill::SpillDirectory;
 use crate::standard::Plans;
-use crate::tables::Tables;
+use crate::tables::{self, Tables};
 use crate::tenancy::TenantNames;
 use crate::user::User;
 
@@ -123,7 +124,7 @@ pub(crate) struct Server {
     pub(crate) placement_key: String,
     pub(crate) log: Arc<LogWriter>,
     pub(crate) counters: Counters,
-    pub(crate) is_of_tenant: bool,
+    tenant: Option<String>,
     /// If present, users only log in here, and are served by the servers that this returns.
     router: Option<Router>,
     pub(crate) users: Option<Arc<Users<Arc<User>>>>,
@@ -200,7 +201,12 @@ impl SqlServer {
                     _ = snapshots.changed().await;
                 }
             };
-            tokio::join!(reconciling, server.watch_command_topic(), Box::pin(epochs::run(&server)));
+            tokio::join!(
+                reconciling,
+                server.watch_command_topic(),
+                Box::pin(epochs::run(&server)),
+                Box::pin(tables::reopen(&server, &server.state_dirs)),
+            );
         })
     }
 
@@ -266,12 +272,12 @@ impl Server {
             _ => crate::queries::host(env, crate::extensions::functions(env.files(), &config)?),
         };
         let of_host = Cluster::new(env, client);
-        let (cluster, command_topic, is_of_tenant) = match &role {
-            Role::Tenant(TenantNames { command_topic, service_user }) => {
+        let (cluster, command_topic, tenant) = match &role {
+            Role::Tenant(TenantNames { tenant, command_topic, service_user }) => {
                 let inside = of_host.config().impersonating(service_user);
-                (Cluster::new(env, inside), command_topic.clone(), true)
+                (Cluster::new(env, inside), command_topic.clone(), Some(tenant.clone()))
             }
-            _ => (of_host.clone(), config.command_topic(), false),
+            _ => (of_host.clone(), config.command_topic(), None),
         };
         let own = User::new(None, cluster, registry(env, None).map_err(StartError::Invalid)?);
         let cluster = config.queries_file().is_none().then_some(&of_host);
@@ -282,14 +288,14 @@ impl Server {
             queries: Queries::new(&config),
             samples: Samples::new(env),
             plans: Plans::default(),
-            tables: Tables::default(),
+            tables: Tables::new(options.are_nodes_upgraded.clone()),
             epochs: Epochs::default(),
             limits: Limits::new(env, &config),
             peers: Peers::new(
                 env,
                 options.peer_tls,
                 options.nodes,
-                is_of_tenant.then(|| commands.servers()),
+                tenant.is_some().then(|| commands.servers()),
             ),
             roster: options.roster,
             schema_versions: Arc::default(),
@@ -302,7 +308,7 @@ impl Server {
             stopping: watch::Sender::new(None),
             users: logins.map(|logins| users(logins, &own.cluster, (&registry, &role))),
             router: None,
-            is_of_tenant,
+            tenant,
             commands,
             config,
             host,
@@ -355,7 +361,7 @@ impl Server {
 
     /// Tells the other servers of a tenant that they can trust this one's address, and brings old commands up to date.
     async fn complete_command_topic(&self) -> Result<()> {
-        if let Some(address) = self.peers.own().filter(|_| self.is_of_tenant) {
+        if let Some(address) = self.peers.own().filter(|_| self.tenant.is_some()) {
             self.commands.announce(&address_text(address)).await?;
         }
         self.commands.migrate().await;
@@ -375,6 +381,11 @@ impl Server {
             return Err(ApiError::statement(format!("Cannot {action} read-only topic: {topic}")));
         }
         Ok(())
+    }
+
+    /// Names a persistent query in the memory pool.
+    pub(crate) fn job_id(&self, query_id: &str) -> JobId {
+        JobId::new(Service::Sql, self.tenant.as_deref(), query_id)
     }
 
     pub(crate) fn check_running(&self) -> Result<()> {

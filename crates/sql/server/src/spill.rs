@@ -25,9 +25,9 @@ use crate::config::SPILL_BYTES;
 /// How much a file grows between two checks of the free space.
 const CHECK_BYTES: u64 = 16 << 20;
 const EXTENT_BYTES: u64 = if cfg!(test) { 4_096 } else { 256 << 10 };
-const DISK_FULL: &str = "53100";
+pub(crate) const DISK_FULL: &str = "53100";
 const CONFIGURATION_LIMIT_EXCEEDED: &str = "53400";
-const IO_ERROR: &str = "58030";
+pub(crate) const IO_ERROR: &str = "58030";
 
 /// Of all queries of a server.
 #[derive(Default)]

@@ -5,6 +5,7 @@
 
 /// The stored names that a tenant's server works with.
 pub struct TenantNames {
+    pub tenant: String,
     pub command_topic: String,
     pub service_user: String,
 }

@@ -30,6 +30,16 @@ impl Catalog {
         indexes.map(|index| index.columns.clone()).collect()
     }
 
+    /// Returns the topic and the columns of each index.
+    pub fn all_indexes(&self) -> Vec<(String, Vec<String>)> {
+        let mut all = Vec::new();
+        for source in self.sources() {
+            let indexes = self.declaration(&source.name).into_iter().flat_map(|it| &it.indexes);
+            all.extend(indexes.map(|index| (source.topic.clone(), index.columns.clone())));
+        }
+        all
+    }
+
     fn indexed_by(&self, schema: &str, index: &str) -> Option<&Declaration> {
         let mut all = self.sources().filter_map(|it| self.declaration(&it.name)).map(|it| &**it);
         all.find(|it| {

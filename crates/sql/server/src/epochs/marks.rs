@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client_core::{Header, ProducerRecord, Record};
+use client_core::{Header, Record};
 use env::Env;
 use sql::Ledger;
 use sql_format::standard::{Codec, Convention, Form, RowReader};
@@ -40,16 +40,16 @@ pub(super) enum Mark {
     End(Counts, i64),
 }
 
-/// Marks records as one commit. They must be sent right afterwards.
-pub(crate) fn stamp(env: &Env, records: &mut [ProducerRecord]) {
+/// Returns the header of all records of a commit, given their number in each topic. They must be sent
+/// right afterwards.
+pub(crate) fn commit_header<'a>(env: &Env, topics: impl Iterator<Item = (&'a str, i64)>) -> Header {
     let mut counts = BTreeMap::<TopicHash, i64>::new();
-    records.iter().for_each(|it| *counts.entry(topic_hash(&it.topic)).or_default() += 1);
+    topics.for_each(|(topic, count)| *counts.entry(topic_hash(topic)).or_default() += count);
     let mut text = format!("{:x} {:x}", env.clock().wall_ms(), env.random().u64() as u32);
     for (topic, count) in counts {
         _ = write!(text, " {topic:x}:{count:x}");
     }
-    let header = Header { key: COMMIT_HEADER.into(), value: Some(Bytes::from(text)) };
-    records.iter_mut().for_each(|record| record.headers.push(header.clone()));
+    Header { key: COMMIT_HEADER.into(), value: Some(Bytes::from(text)) }
 }
 
 fn row(record: &Record) -> Option<(i64, Mark)> {

@@ -28,7 +28,7 @@ pub(crate) use self::commits::Commits;
 pub(crate) use self::epoch::Epoch;
 pub(crate) use self::feed::{feed, progress};
 use self::log::Log;
-pub(crate) use self::marks::stamp;
+pub(crate) use self::marks::commit_header;
 use crate::server::Server;
 use crate::tables::on_workers;
 

@@ -143,7 +143,7 @@ async fn run(
     planned: Box<Planned>,
     portal: &mut Portal,
 ) -> Result<()> {
-    let (statement, mut copied) = (&planned.bound.statement, Vec::new());
+    let statement = &planned.bound.statement;
     if standard::is_change(statement) {
         check_writable(state, &portal.tag)?;
         check_isolation(state, statement)?;
@@ -156,10 +156,20 @@ async fn run(
         }
         return Ok(());
     }
+    let mut input = None;
     if let S::CopyFrom(copy) = statement {
-        copied = Box::pin(copy::receive(client, &state.session, &planned, copy)).await?;
+        input = Some(Box::pin(copy::Input::open(client, &state.session, &planned, copy)).await?);
     }
-    let running = state.session.execute(planned, copied);
+    let (input, copied) = input.unzip();
+    let mut running = state.session.execute(planned, copied);
+    if let Some(input) = input {
+        tokio::select! {
+            biased;
+            received = Box::pin(input.receive(client)) => received?,
+            // It cannot succeed before the input has ended.
+            Err(error) = &mut running => return Err(error.into()),
+        }
+    }
     let done = client.wait(Box::pin(async { Ok(running.await?) })).await?;
     if portal.tag.ends_with(' ') {
         portal.tag += &done.count.to_string();

@@ -51,6 +51,11 @@ impl Transaction {
             PgError::new(code::INVALID_SAVEPOINT_SPECIFICATION, message)
         })
     }
+
+    /// Follows each change of the savepoints.
+    fn announce_savepoints(&self) {
+        self.pending.lock().set_savepoints(self.savepoints.iter().map(|it| it.position).collect());
+    }
 }
 
 impl State {
@@ -126,6 +131,7 @@ impl State {
     async fn roll_back_to(&mut self, index: usize) -> Result<()> {
         let Some(transaction) = &mut self.transaction else { return Ok(()) };
         transaction.savepoints.truncate(index + 1);
+        transaction.announce_savepoints();
         transaction.has_failed = false;
         let Savepoint { settings, temporary, position, .. } = &transaction.savepoints[index];
         self.settings.clone_from(settings);
@@ -192,6 +198,7 @@ impl State {
             C::Release(name) => {
                 let block = self.block()?;
                 block.savepoints.truncate(block.find(name)?);
+                block.announce_savepoints();
                 "RELEASE"
             }
             C::RollbackTo(name) => {
@@ -212,12 +219,13 @@ impl State {
     fn save(&mut self, name: &str) -> Result<()> {
         let pending = Arc::clone(&self.block()?.pending);
         let savepoint = self.savepoint(name, &pending);
-        let savepoints = &mut self.block()?.savepoints;
-        if savepoints.len() > SAVEPOINTS_MAX {
+        let block = self.block()?;
+        if block.savepoints.len() > SAVEPOINTS_MAX {
             let message = format!("a transaction has at most {SAVEPOINTS_MAX} savepoints");
             return Err(Error::new(code::PROGRAM_LIMIT_EXCEEDED, message).into());
         }
-        savepoints.push(savepoint);
+        block.savepoints.push(savepoint);
+        block.announce_savepoints();
         Ok(())
     }
 }

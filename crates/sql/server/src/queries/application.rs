@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use budget::Account;
 use client_core::{Admin, BoxFuture, TOPIC_RESOURCE};
 use ottla_streams::{
     Cuts, Embedding, ErrorResponse, KafkaStreams, LocalState, Mode, StreamsConfig,
@@ -72,16 +73,17 @@ fn indexed_columns(
     }
 }
 
-/// Starts the tasks of a view again whenever its indexes change, as long as there is a catalog.
+/// Starts the tasks of a view again whenever its indexes change. Never returns.
 pub(super) fn follow_indexes<'a>(
     server: &Server,
     query: &PersistentQuery,
     application: &'a KafkaStreams,
 ) -> BoxFuture<'a, ()> {
-    let (mut snapshots, current) = (server.commands.subscribe(), indexed_columns(server, query));
+    let mut indexes = server.queries.indexes.subscribe();
+    let current = indexed_columns(server, query);
     let mut known = current();
     Box::pin(async move {
-        while snapshots.changed().await.is_ok() {
+        while indexes.changed().await.is_ok() {
             let before = std::mem::replace(&mut known, current());
             if before != known {
                 application.restart_tasks();
@@ -119,18 +121,25 @@ fn add_view_hooks(hooks: &mut Hooks, server: &Server, query: &PersistentQuery, o
     hooks.indexes = Arc::new(indexed_columns(server, query));
 }
 
+/// What the applications of one run of a query share with that.
+pub(super) struct Run {
+    pub(super) cuts: Arc<Cuts>,
+    pub(super) rules: Arc<QueryRules>,
+    pub(super) account: Account,
+    pub(super) is_muted: bool,
+}
+
 pub(super) async fn build(
     server: &Server,
     (query, origin): (&PersistentQuery, &Origin),
     log: &Arc<QueryLog>,
     in_memory: bool,
-    is_muted: bool,
-    cuts: &Arc<Cuts>,
-    rules: &Arc<QueryRules>,
+    Run { cuts, rules, account, is_muted }: &Run,
 ) -> Result<KafkaStreams, String> {
     let workers = server.workers().await.map_err(|error| error.message)?;
     let of_server = server.config.settings.streams_properties();
-    let mut hooks = Hooks { is_muted, ..hooks(server, &server.own, log) };
+    let mut hooks =
+        Hooks { is_muted: *is_muted, memory: account.clone(), ..hooks(server, &server.own, log) };
     hooks.rules = (query.schema_ids() != [None; 2]).then(|| Arc::clone(rules) as _);
     add_view_hooks(&mut hooks, server, query, origin);
     let has_event_time =
@@ -167,6 +176,7 @@ pub(super) async fn build(
         config.set(name, value).map_err(|error| error.to_string())?;
     }
     config.fail_at_deleted_input();
+    config.reserve_from(account.clone());
     configure_view(&mut config, query, in_memory);
     config.follow_cuts(query.has_epochs().then(|| Arc::clone(cuts)));
     config.store_warnings(Arc::<QueryLog>::clone(log));

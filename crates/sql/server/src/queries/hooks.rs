@@ -6,7 +6,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Env, Instant};
+use env::{Env, Instant, Task};
 use parking_lot::Mutex;
 use schema_client::{CachedRules, Part, ReadError, ReadRules, RecordRules, Records};
 use sql::{Hooks, Host};
@@ -23,6 +23,8 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an ID counts as unknown, so that a backlog of bad records does not cost a request each.
 const UNKNOWN_TTL: Duration = Duration::from_millis(100);
 const CACHED_MAX: usize = 1_000;
+/// The requests of one [`DeferredSchemas::decode`].
+const DEFERRED_MAX: usize = 10_000;
 
 struct EnvContext(Env);
 
@@ -54,15 +56,51 @@ pub(crate) fn query_schemas(
     user: &Arc<User>,
     thread: Option<QueryThread>,
 ) -> Arc<dyn Schemas> {
-    Arc::new(WriterSchemas {
-        thread,
-        env: server.env.clone(),
-        user: Arc::clone(user),
-        own: Arc::clone(&server.own),
-        rules: Arc::clone(&server.read_rules),
-        is_refreshing: Arc::default(),
-        versions: Arc::clone(&server.schema_versions),
-    })
+    Arc::new(WriterSchemas { thread, ..WriterSchemas::new(server, user) })
+}
+
+/// The request that a decoder has caused last.
+type Deferred = Arc<Mutex<Option<Task<Result<(), Error>>>>>;
+
+/// Schemas for a decoder that never blocks its thread. Only one task may use them at a time.
+pub(crate) struct DeferredSchemas {
+    schemas: Arc<dyn Schemas>,
+    request: Deferred,
+}
+
+impl DeferredSchemas {
+    pub(crate) fn new(server: &Server, user: &Arc<User>) -> Self {
+        let request = Deferred::default();
+        let deferred = Some(Arc::clone(&request));
+        let schemas = Arc::new(WriterSchemas { deferred, ..WriterSchemas::new(server, user) });
+        Self { schemas, request }
+    }
+
+    pub(crate) fn get(&self) -> &Arc<dyn Schemas> {
+        &self.schemas
+    }
+
+    /// Calls `decode` again whenever a schema that it has missed is fetched.
+    pub(crate) async fn decode<T>(
+        &self,
+        mut decode: impl FnMut() -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        for _ in 0..DEFERRED_MAX {
+            let reason = match decode() {
+                Err(Error::Unavailable(reason)) => reason,
+                result => return result,
+            };
+            let request = self.request.lock().take();
+            let fetched = request.ok_or(Error::Unavailable(reason))?.await;
+            // The next call finds out that a schema is unknown.
+            if let Err(error @ Error::Unavailable(_)) =
+                fetched.map_err(|it| unavailable(&it.to_string()))?
+            {
+                return Err(error);
+            }
+        }
+        decode()
+    }
 }
 
 /// The schemas that a user has fetched by ID.
@@ -77,6 +115,8 @@ pub(crate) enum Lookup {
 struct WriterSchemas {
     env: Env,
     thread: Option<QueryThread>,
+    /// If present, it gets each request, and nobody waits for that.
+    deferred: Option<Deferred>,
     user: Arc<User>,
     /// Looks up the rules for readers and the versions of schemas, so that they also bind a user who may
     /// not see them.
@@ -87,13 +127,32 @@ struct WriterSchemas {
 }
 
 impl WriterSchemas {
+    fn new(server: &Server, user: &Arc<User>) -> Self {
+        Self {
+            env: server.env.clone(),
+            thread: None,
+            deferred: None,
+            user: Arc::clone(user),
+            own: Arc::clone(&server.own),
+            rules: Arc::clone(&server.read_rules),
+            is_refreshing: Arc::default(),
+            versions: Arc::clone(&server.schema_versions),
+        }
+    }
+
     fn wait_for<T: Send + 'static>(
         &self,
         id: SchemaId,
         request: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Error> {
+        let not_yet = || unavailable(&format!("schema {id} is not fetched yet"));
         if self.thread.as_ref().is_some_and(|it| !it.has_left()) {
-            return Err(unavailable(&format!("schema {id} is not fetched yet")));
+            return Err(not_yet());
+        }
+        if let Some(deferred) = &self.deferred {
+            let task = self.env.spawn("sql schema", async move { request.await.map(drop) });
+            *deferred.lock() = Some(task);
+            return Err(not_yet());
         }
         let (sender, fetched) = mpsc::sync_channel(1);
         drop(self.env.spawn("sql schema", async move { _ = sender.send(request.await) }));

@@ -30,9 +30,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 pub(crate) use feed::{Bound, Feed, Start, input_record, last_header, offsets};
-pub(crate) use hooks::{SchemaCache, host, query_schemas, writer_schemas};
+pub(crate) use hooks::{DeferredSchemas, SchemaCache, host, query_schemas, writer_schemas};
 pub(crate) use persistent::Running;
 pub(crate) use placement::OBSERVED_AGE_MAX;
 pub(crate) use pull::{Pull, Subject, serve_chunk};
@@ -54,6 +55,8 @@ pub(crate) struct Queries {
     persistent: Mutex<Persistent>,
     plans: Mutex<plan_cache::PlanCache>,
     scans: scans::Scans,
+    /// The topic and the columns of each index. Views watch this, so that no other statement wakes them all.
+    indexes: watch::Sender<Vec<(String, Vec<String>)>>,
     pub(crate) transient: Arc<Transients>,
 }
 
@@ -73,6 +76,7 @@ impl Queries {
             persistent: Mutex::default(),
             plans: Mutex::default(),
             scans: scans::Scans::default(),
+            indexes: watch::Sender::default(),
             transient: Transients::new(config.push_queries_max),
         }
     }
@@ -106,6 +110,8 @@ impl Queries {
         if !is_replayed {
             return;
         }
+        let indexes = snapshot.catalog.all_indexes();
+        self.indexes.send_if_modified(|known| std::mem::replace(known, indexes) != *known);
         running.retain(|id, query| {
             let is_kept =
                 snapshot.queries.get(id.as_str()).is_some_and(|it| it.created == query.created);

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use metrics::Counter;
-use ottla_streams::{Cuts, KafkaStreams};
+use ottla_streams::KafkaStreams;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sql::{PersistentQuery, QueryDefinition, RunMode};
 use tokio::sync::watch;
 
-use super::application::{build, follow_indexes, with_sql_remedy};
+use super::application::{Run, build, follow_indexes, with_sql_remedy};
 use super::bad_records::{check_alignment, describe};
 use super::encrypted;
 use super::placement::{Observed, Seat};
@@ -22,7 +22,6 @@ use crate::commands::Origin;
 use crate::epochs::feed;
 use crate::peers::Address;
 use crate::processing_log::QueryLog;
-use crate::schema_rules::QueryRules;
 use crate::server::Server;
 use crate::standard::{Step, drive_replacement};
 
@@ -225,6 +224,11 @@ impl Running {
             {
                 tracing::debug!("query {} left internal topics or its group: {error}", self.id);
             }
+            let job = server.job_id(&self.id);
+            let pool = server.env.memory_pool();
+            if matches!(wanted, Desired::Terminate(_)) && pool.hold_of(&job).is_some() {
+                pool.resume_job(&job);
+            }
             let Desired::Run(query, origin, mode) = wanted else { return };
             if mode == RunMode::Held {
                 self.progress.send_replace(Progress::Settled);
@@ -271,7 +275,14 @@ impl Running {
     ) {
         let began = server.env.now();
         let mut tasks = None;
-        let result = self.run(server, query, mode == RunMode::Muted, &mut tasks).await;
+        let result = Box::pin(self.run_metered(server, query, mode, &mut tasks)).await;
+        let job = server.job_id(&self.id);
+        if let Some(hold) = server.env.memory_pool().hold_of(&job) {
+            self.fail(server, hold.to_string());
+            server.env.memory_pool().resumed(&job).await;
+            self.restarts.add(1);
+            return;
+        }
         if result == Ok(End::Moved) {
             tracing::info!("query {} has moved to other servers", self.id);
             return;
@@ -320,19 +331,43 @@ impl Running {
         self.progress.send_replace(Progress::Settled);
     }
 
+    /// As [`Self::run`], unless the query is held, and until the memory guard stops it.
+    async fn run_metered(
+        &self,
+        server: &Arc<Server>,
+        query: (&Arc<PersistentQuery>, &Origin),
+        mode: RunMode,
+        tasks: &mut Option<i32>,
+    ) -> Result<End, String> {
+        let started = server.env.memory_pool().start_job(&server.job_id(&self.id));
+        let account = started.map_err(|hold| hold.to_string())?;
+        let is_muted = mode == RunMode::Muted;
+        let run = Run { cuts: Arc::default(), rules: Arc::default(), account, is_muted };
+        let running = Box::pin(self.run(server, query, &run, tasks));
+        let cause = tokio::select! {
+            biased;
+            cause = run.account.stopped() => cause,
+            result = server.env.metered(&run.account, running) => return result,
+        };
+        let last = self.status.lock().application.clone();
+        if let Some(last) = last {
+            self.close(&last, false).await;
+        }
+        Err(cause.to_string())
+    }
+
     /// Runs the application until it fails or moves. `tasks` gets the result of
     /// [`Server::fit_input_tasks`].
     async fn run(
         &self,
         server: &Arc<Server>,
         (query, origin): (&Arc<PersistentQuery>, &Origin),
-        is_muted: bool,
+        run: &Run,
         tasks: &mut Option<i32>,
     ) -> Result<End, String> {
-        let (cuts, rules) = (Arc::new(Cuts::default()), Arc::new(QueryRules::default()));
-        let mut application = self.install(
-            build(server, (&**query, origin), &self.log, false, is_muted, &cuts, &rules).await?,
-        );
+        let Run { cuts, rules, .. } = run;
+        let mut application =
+            self.install(build(server, (&**query, origin), &self.log, false, run).await?);
         let mut seat = Seat::new(server, self, Arc::clone(&application)).await;
         Box::pin(seat.wait(|| _ = self.progress.send_replace(Progress::Settled))).await;
         // Only now, because terminating the query needs the application for its internal topics.
@@ -352,9 +387,8 @@ impl Running {
         *tasks = Some(server.fit_input_tasks(query).await.map_err(|error| error.message)?);
         let in_memory = encrypted::needs_memory(server, query).await?;
         if in_memory {
-            application = self.install(
-                build(server, (&**query, origin), &self.log, true, is_muted, &cuts, &rules).await?,
-            );
+            application =
+                self.install(build(server, (&**query, origin), &self.log, true, run).await?);
         }
         self.status.lock().has_failed = false;
         let running = async {
@@ -371,7 +405,7 @@ impl Running {
             () = Box::pin(seat.displaced(&application)) => Ok(End::Moved),
             denial = self.author.denied(server, query, origin) => Err(denial),
             () = follow_indexes(server, query, &application) => Ok(End::Stopped),
-            () = Box::pin(feed(server, &self.id, &cuts, &report)), if query.has_epochs() => {
+            () = Box::pin(feed(server, &self.id, cuts, &report)), if query.has_epochs() => {
                 // It restarts at once, even if the new partitions need no new task.
                 *tasks = Some(0);
                 Ok(End::Stopped)

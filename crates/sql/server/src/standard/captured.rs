@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use connector::debezium::has_placeholder;
-use sql::{Catalog, InputRecord, QueryDefinition, Source};
+use sql::{Catalog, QueryDefinition, Source};
 use sql_binder::Statement;
 use sql_scalar::{Datum as _, Env, Error, Type, code, from_text};
 
@@ -16,15 +16,16 @@ use crate::facts::TopicConfigs;
 use crate::layout::Layout;
 use crate::session::Session;
 use crate::staleness::{Asked, CapturedTables, TableFault};
+use crate::tables::Change;
 
 /// How long a query waits for a load. That of a small table, as after a migration, is over by then.
 pub(super) const LOAD_WAIT: Duration = Duration::from_secs(10);
 const IGNORE_EXPIRED: &str = "ignore_expired_input";
 
 /// Returns whether the newest records of some keys lack values that earlier ones may have.
-pub(super) fn need_history(source: &Source, records: &[InputRecord]) -> bool {
+pub(super) fn need_history(source: &Source, changes: &[Change]) -> bool {
     source.shape.as_ref().is_some_and(|it| it.is_captured())
-        && records.iter().any(|it| it.value.as_deref().is_some_and(has_placeholder))
+        && changes.iter().any(|it| it.record.value.as_deref().is_some_and(has_placeholder))
 }
 
 fn incomplete(message: impl Into<String>, hint: &str) -> ApiError {

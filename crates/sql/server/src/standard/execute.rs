@@ -17,7 +17,7 @@ use crate::facts;
 use crate::http::Kind;
 use crate::session::Session;
 use crate::statements::audit;
-use crate::tables::{self, Written};
+use crate::tables::{self, Copied, Written};
 
 pub(crate) type Columns = Vec<(String, Type)>;
 
@@ -156,7 +156,7 @@ impl Session {
     pub(crate) fn execute(
         &self,
         planned: Box<Planned>,
-        copied: Vec<Vec<Value>>,
+        copied: Option<Copied>,
     ) -> BoxFuture<'_, Result<Done>> {
         let account = planned.call.account.clone();
         Box::pin(self.server.env.metered(&account, async move {
@@ -217,13 +217,12 @@ impl Session {
     pub(super) async fn write(
         &self,
         planned: Box<Planned>,
-        copied: Vec<Vec<Value>>,
+        copied: Option<Copied>,
     ) -> Result<Done> {
         let Planned { call, bound, .. } = *planned;
-        let (scope, env) = (&bound.scope, &call.env);
         let Written { count, rows, topics } = match bound.statement {
-            S::CopyFrom(copy) => tables::copy(self, scope, copy, copied, env).await?,
-            statement => tables::write(self, scope, statement, env).await?,
+            S::CopyFrom(copy) => tables::copy(self, &call, &bound.scope, copy, copied).await?,
+            statement => tables::write(self, &call, &bound.scope, statement).await?,
         };
         topics.iter().for_each(|topic| self.writes.lock().note(topic));
         Ok(Done { count, rows, ..Done::default() })

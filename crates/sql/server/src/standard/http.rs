@@ -116,7 +116,7 @@ impl Session {
             S::Query(_) | S::Subscribe(..) => return Err(statements::wrong_endpoint()),
             statement => tag(statement),
         };
-        let done = self.execute(planned, Vec::new()).await?;
+        let done = self.execute(planned, None).await?;
         if let Some(accepted) = done.accepted {
             return Ok(statements::status(accepted));
         }

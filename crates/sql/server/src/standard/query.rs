@@ -56,17 +56,39 @@ impl Session {
         metered(&self.server.env, account, opening)
     }
 
-    /// Runs the query of a write to its end.
+    /// Starts the query of a write.
+    pub(crate) async fn rows_of_write(
+        &self,
+        scope: &Scope,
+        query: Query,
+        env: &Env,
+    ) -> Result<Rows> {
+        let (plan, listed) = self.plan_of_write(scope, query, env)?;
+        self.start(plan, (listed, Admission::default()), Purpose::Write).await
+    }
+
+    fn plan_of_write(
+        &self,
+        scope: &Scope,
+        query: Query,
+        env: &Env,
+    ) -> Result<(QueryPlan, Transient)> {
+        let plan = scope.query(query, env)?;
+        env.check_memory()?;
+        let listed = self.transient((PREFIX, "(the query of a write)"), Vec::new(), names(&plan));
+        Ok((plan, listed))
+    }
+
+    /// Runs the query of a write to its end, and keeps its rows in memory.
     pub(crate) async fn collect(
         &self,
         scope: &Scope,
         query: Query,
         env: &Env,
     ) -> Result<Vec<Vec<Value>>> {
-        let plan = scope.query(query, env)?;
-        env.check_memory()?;
-        let (bytes_max, mut all) = (plan.bytes_max, Vec::new());
-        let listed = self.transient((PREFIX, "(the query of a write)"), Vec::new(), names(&plan));
+        let (plan, listed) = self.plan_of_write(scope, query, env)?;
+        let bytes_max = plan.bytes_max;
+        let mut all = Vec::new();
         let mut memory = listed.account.reservation();
         let mut rows = self.start(plan, (listed, Admission::default()), Purpose::Write).await?;
         while let Some(batch) = rows.next().await? {
@@ -190,7 +212,7 @@ impl Session {
         for (index, origin) in origins.into_iter().enumerate() {
             let reader = match origin {
                 Origin::Store(rows) => Reader::Store(index, rows),
-                Origin::Records(records) => Reader::Records(index, records),
+                Origin::Table(rows) => Reader::Table(index, rows),
                 Origin::Topic(bound) => {
                     let input = &plan.inputs[index];
                     // Without a key, a compacted record is simply no row any more.

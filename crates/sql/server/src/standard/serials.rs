@@ -39,12 +39,13 @@ fn table_id(snapshot: &Snapshot, name: &str) -> Option<TableId> {
 
 impl Session {
     /// Replaces NULL in the serial columns of new rows, as often as the statement asks for their
-    /// defaults. So an explicit NULL leaves one behind, which violates NOT NULL.
+    /// defaults. So an explicit NULL leaves one behind, which violates NOT NULL. The counts fall, for the
+    /// statement's next rows.
     pub(crate) fn number_rows<'a>(
         &'a self,
         table: &'a Source,
         rows: &'a mut [Vec<Value>],
-        default_counts: &'a [usize],
+        default_counts: &'a mut [usize],
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let snapshot = self.drafted().unwrap_or_else(|| self.server.commands.snapshot());
@@ -54,15 +55,14 @@ impl Session {
             };
             let uncreated = self.pending.as_ref().filter(|_| self.is_uncreated(&table.topic));
             let shape = Shape::of(table);
-            for (at, column) in shape.columns.iter().enumerate() {
-                let mut left = default_counts.get(at).copied().unwrap_or(0);
-                if left == 0 || !declared.serials.contains_key(&column.name) {
+            for (at, (column, left)) in shape.columns.iter().zip(default_counts).enumerate() {
+                if *left == 0 || !declared.serials.contains_key(&column.name) {
                     continue;
                 }
                 let (mut all, env) = (self.server.tables.serials.0.lock().await, Env::default());
                 let reserved = all.entry((id, column.name.clone())).or_default();
                 for row in &mut *rows {
-                    if left == 0 || !row[at].is_null() {
+                    if *left == 0 || !row[at].is_null() {
                         continue;
                     }
                     let drafted = uncreated
@@ -74,7 +74,7 @@ impl Session {
                     }
                     let number = drafted.or_else(|| reserved.unused.next()).unwrap_or_default();
                     row[at] = from_text(&number.to_string(), &column.ty, &env)?;
-                    left -= 1;
+                    *left -= 1;
                 }
             }
             Ok(())

@@ -15,8 +15,10 @@ use super::{Call, Planned, Severity};
 use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::session::Session;
+use crate::tables::Copied;
 
 impl Session {
+    /// Of a temporary table.
     pub(crate) async fn initial_rows(
         &self,
         planned: &Planned,
@@ -62,7 +64,13 @@ impl Session {
             }
             _ => {}
         }
-        let rows = self.initial_rows(planned, create).await?;
+        let mut rows = None;
+        if create.has_data {
+            let Planned { call, bound, .. } = planned;
+            let query = Box::pin(self.rows_of_write(&bound.scope, create.query.clone(), &call.env));
+            let query = query.await?;
+            rows = Box::pin(Copied::spool(self, &call.account, query)).await?;
+        }
         if self.pending.is_some() {
             return Box::pin(self.create_filled(definition, &create.name.quoted(), rows)).await;
         }
@@ -71,18 +79,20 @@ impl Session {
         own.recorder = ChangeRecorder::current().map(Arc::new);
         let filling: BoxFuture<'static, Result<Done>> =
             Box::pin(async move { own.create_filled(definition, &name, rows).await });
-        self.server.env.spawn("sql create table as", filling).await.map_err(ApiError::server)?
+        let env = &self.server.env;
+        let filling = env.spawn("sql create table as", env.metered(&planned.call.account, filling));
+        filling.await.map_err(ApiError::server)?
     }
 
     async fn create_filled(
         &self,
         definition: Box<Planned>,
         name: &str,
-        rows: Vec<Vec<Value>>,
+        rows: Option<Copied>,
     ) -> Result<Done> {
         let call = definition.call.clone();
         let created = Box::pin(self.change_catalog(definition)).await?;
-        if created.accepted.is_none() && !created.is_deferred || rows.is_empty() {
+        if created.accepted.is_none() && !created.is_deferred || rows.is_none() {
             return Ok(created);
         }
         let writing = async {

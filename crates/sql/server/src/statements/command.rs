@@ -276,6 +276,9 @@ async fn finish(
 ) -> Result<Accepted> {
     let Session { server, user, .. } = session;
     plan.notices.drain(..).for_each(|it| session.notices.push(Severity::Notice, it));
+    if let Some(Statement::Control { action: QueryAction::Resume, query }) = definition.ksql() {
+        end_holds(server, &before.catalog, query.as_deref());
+    }
     server.reconcile();
     server.queries.settled(accepted.query_id.as_deref(), server.config.command_timeout).await;
     let deleting = async {
@@ -296,6 +299,21 @@ async fn finish(
         stored.await;
     }
     deleted.map(|()| accepted).map_err(|error| error.context(attempt))
+}
+
+/// Lets a query, or all, start again that the memory guard has stopped.
+fn end_holds(server: &Server, catalog: &Catalog, id: Option<&str>) {
+    let pool = server.env.memory_pool();
+    // As in the planner, other letters count only if no query has these.
+    let is_exact = id.is_some_and(|id| catalog.query(id).is_some());
+    let is_named =
+        |own: &str| id.is_none_or(|id| id == own || !is_exact && id.eq_ignore_ascii_case(own));
+    for query in catalog.queries().filter(|query| is_named(&query.id)) {
+        let job = server.job_id(&query.id);
+        if pool.hold_of(&job).is_some() {
+            pool.resume_job(&job);
+        }
+    }
 }
 
 /// ksqlDB's DELETE TOPIC means the topic of that name, whoever has created it.

@@ -19,6 +19,7 @@ use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::log::{Log, Offsets, READ_BYTES_MAX};
+use super::send::Records;
 use super::writer::{Outcome, Writer};
 use crate::error::{ApiError, Result};
 use crate::facts;
@@ -352,7 +353,8 @@ impl Audit<'_> {
             return Ok(false);
         }
         tracing::warn!("query {} repairs {} keys of its topic", self.query.id, records.len());
-        let is_committed = matches!(writer.commit(records).await?, Outcome::Committed);
+        let outcome = writer.commit(Records::Few(records), None).await?;
+        let is_committed = matches!(outcome, Outcome::Committed);
         self.topic = Extent::new(self.server, &self.view.topic).await?;
         Ok(is_committed)
     }

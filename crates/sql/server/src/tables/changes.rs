@@ -1,177 +1,308 @@
-//! Decides which records a statement writes, and enforces the table's constraints. No I/O.
+//! Decides which records a statement writes, a chunk of its rows at a time, and enforces the table's
+//! constraints.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use client_core::{Header, ProducerRecord};
-use sql::table::{Decoder, Shape, WritePlan};
+use budget::Reservation;
+use bytes::Bytes;
+use client_core::partition_of_key;
+use schema_client::Part;
+use sql::table::{Shape, WritePlan};
 use sql::{InputRecord, OutputRecord};
-use sql_binder::{OnConflict, Target};
-use sql_scalar::{Env, Error, Result, code, to_text};
+use sql_binder::{OnConflict, Table, Target};
+use sql_scalar::{Env, Error, code, to_text};
 use sql_types::Value;
-use wire::Str;
 
-use super::Row;
-use super::index::{Identity, Records};
+use super::commit::conflict;
+use super::layer::{Layer, LayerCursor, Staged};
+use super::lookup::Existing;
+use super::{Identity, Row};
+use crate::error::Result;
 use crate::schema_rules::RecordRules;
 
 /// The part of a value that an error repeats, as in PostgreSQL.
 const SHOWN_BYTES_MAX: usize = 64;
+/// The rows of an append-only table go to the next partition after so many.
+const PARTITION_ROWS: i64 = 4_096;
+/// The reservation for `RETURNING` grows in these steps.
+const STEP_BYTES: usize = 64 << 10;
+
+/// What a statement has decided so far.
+pub(super) struct Effect {
+    pub(super) layer: Layer,
+    /// Of the rows that it has changed.
+    pub(super) count: u64,
+    /// The positions that its records have taken.
+    pub(super) positions: i64,
+    pub(super) returned: Vec<Row>,
+    returned_bytes: usize,
+    memory: Reservation,
+    /// The keys with a [`Staged::collision`].
+    pub(super) collisions: u64,
+}
+
+/// Where the new records of a statement go.
+pub(super) struct Destination {
+    pub(super) topic: Arc<str>,
+    /// By partition, the offset after the rows that the statement may have read.
+    pub(super) ends: Vec<i64>,
+    /// Whether it holds no lock, so that a row from there on is a conflict.
+    pub(super) is_in_block: bool,
+    /// For the first row without a key.
+    pub(super) first_partition: usize,
+}
 
 pub(super) struct Changes<'a> {
-    pub(super) topic: &'a Str,
     pub(super) shape: &'a Shape,
-    pub(super) target: &'a Target,
     pub(super) plan: &'a WritePlan,
     pub(super) rules: &'a RecordRules,
     pub(super) env: &'a Env,
-    /// The table's records for all keys that the statement touches.
-    pub(super) existing: Records,
-    pub(super) effect: Effect,
-}
-
-#[derive(Default)]
-pub(super) struct Effect {
-    pub(super) records: Vec<ProducerRecord>,
-    pub(super) count: u64,
-    pub(super) returned: Vec<Row>,
-    pub(super) bytes: usize,
-    /// In a transaction block: the partitions and offsets of the rows that it found.
-    pub(super) versions: BTreeMap<Identity, (i32, i64)>,
+    pub(super) destination: &'a Destination,
+    pub(super) now_ms: i64,
+    /// The records of the keys that the chunk touches, from before the statement.
+    pub(super) existing: BTreeMap<Identity, Existing>,
+    pub(super) effect: &'a mut Effect,
 }
 
 pub(super) fn identity(shape: &Shape, row: &[Value]) -> Identity {
     shape.identity(shape.key.iter().flatten().map(|at| &row[*at]))
 }
 
-/// Returns the tombstone of a record. Compaction needs the same bytes in the same partition, whoever
-/// chose them.
-pub(super) fn tombstone(topic: &Str, old: &InputRecord) -> ProducerRecord {
-    let schema_id =
-        old.headers.iter().filter(|(name, _)| name == schema_client::Part::Key.header());
-    ProducerRecord {
-        topic: topic.clone(),
-        partition: Some(old.partition),
-        key: old.key.clone(),
-        headers: schema_id
-            .map(|(name, id)| Header { key: name.clone().into(), value: id.clone() })
-            .collect(),
-        ..ProducerRecord::default()
+pub(super) fn unique_violation(table: &Table) -> Error {
+    let name = table.primary_key_name.clone();
+    let name = name.unwrap_or_else(|| format!("{}_pkey", table.relation.name));
+    let message = format!("duplicate key value violates unique constraint \"{name}\"");
+    Error::new(code::UNIQUE_VIOLATION, message)
+}
+
+fn duplicate(target: &Target, key: &str) -> Error {
+    unique_violation(&target.table).with_detail(format!("Key {key} already exists."))
+}
+
+/// Returns the error of an UPDATE whose layer has a collision that no later row has resolved.
+pub(super) async fn first_collision(target: &Target, layer: Arc<Layer>) -> Result<Error> {
+    let mut cursor = LayerCursor::new(vec![layer]);
+    while let Some(chunk) = cursor.next()? {
+        if let Some(key) = chunk.into_iter().find_map(|(_, staged)| staged.collision) {
+            return Ok(duplicate(target, &key));
+        }
+        tokio::task::yield_now().await;
+    }
+    Ok(unique_violation(&target.table))
+}
+
+impl Effect {
+    pub(super) fn new(layer: Layer, memory: Reservation) -> Self {
+        let returned = Vec::new();
+        Self { layer, count: 0, positions: 0, returned, returned_bytes: 0, memory, collisions: 0 }
+    }
+
+    fn next_position(&mut self) -> i64 {
+        self.positions += 1;
+        self.layer.first + self.positions - 1
     }
 }
 
 impl Changes<'_> {
+    fn live(&self, identity: &Identity) -> Option<&Existing> {
+        self.existing.get(identity).filter(|it| it.is_live)
+    }
+
+    /// `identities` are those of the rows, unless the table has no key.
     pub(super) fn insert(
         &mut self,
+        target: &Target,
         rows: Vec<Row>,
+        identities: Vec<Identity>,
         on_conflict: Option<&OnConflict>,
-        decoder: &Decoder,
     ) -> Result<()> {
-        let mut written = HashSet::new();
+        let mut identities = identities.into_iter();
         for row in rows {
-            self.check(&row)?;
-            let key = identity(self.shape, &row);
-            let is_written = self.shape.key.is_some() && written.contains(&key);
-            let row = match (on_conflict, self.existing.get(&key)) {
+            self.check(target, &row)?;
+            let Some(key) = identities.next() else {
+                let staged = self.write(target, None, &row)?;
+                self.effect.layer.put(&staged.record.offset.to_be_bytes(), &staged);
+                continue;
+            };
+            let is_written = self.effect.layer.has(&key)?;
+            let row = match (on_conflict, self.live(&key)) {
                 (_, None) if !is_written => row,
-                (None, _) => return Err(self.duplicate(&row)),
+                (None, _) => return Err(duplicate(target, &self.key_text(&row)).into()),
                 (Some(OnConflict::Nothing), _) => continue,
-                (Some(OnConflict::Update { row: new, condition }), Some(old)) if !is_written => {
-                    // A record that queries leave out is replaced, or nothing could repair its key.
-                    let Some(mut both) = readable(decoder, old)? else {
-                        self.put(&key, &row)?;
-                        written.insert(key);
-                        continue;
-                    };
-                    both.extend(row);
+                // A record that queries leave out is replaced, or nothing could repair its key.
+                (Some(OnConflict::Update { .. }), Some(Existing { row: None, .. }))
+                    if !is_written =>
+                {
+                    row
+                }
+                (
+                    Some(OnConflict::Update { row: new, condition }),
+                    Some(Existing { row: Some(old), .. }),
+                ) if !is_written => {
+                    let both = Vec::from_iter(old.iter().cloned().chain(row));
                     if !condition.as_ref().map_or(Ok(true), |it| it.test(&both, self.env))? {
                         continue;
                     }
-                    let new: Row =
-                        new.iter().map(|it| it.eval(&both, self.env)).collect::<Result<_>>()?;
-                    self.check(&new)?;
+                    let new = new.iter().map(|it| it.eval(&both, self.env));
+                    let new = new.collect::<Result<Row, Error>>()?;
+                    self.check(target, &new)?;
                     if identity(self.shape, &new) != key {
-                        return Err(Error::unsupported(
-                            "changing the primary key in ON CONFLICT DO UPDATE",
-                        ));
+                        let what = "changing the primary key in ON CONFLICT DO UPDATE";
+                        return Err(Error::unsupported(what).into());
                     }
                     new
                 }
                 _ => {
                     let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
-                    return Err(Error::new(code::CARDINALITY_VIOLATION, message));
+                    return Err(Error::new(code::CARDINALITY_VIOLATION, message).into());
                 }
             };
-            self.put(&key, &row)?;
-            written.insert(key);
+            let staged = self.write(target, Some(&key), &row)?;
+            self.effect.layer.put(&key, &staged);
         }
         Ok(())
     }
 
-    /// Each row is an old one followed by its replacement. Keys must be unique when all are replaced.
-    pub(super) fn update(&mut self, mut rows: Vec<Row>) -> Result<()> {
-        let (shape, mut old_keys, mut new_keys) = (self.shape, HashSet::new(), HashSet::new());
-        rows.retain(|row| old_keys.insert(identity(shape, row)));
-        for row in &rows {
-            let new = &row[shape.columns.len()..];
-            self.check(new)?;
-            let key = identity(shape, new);
-            if new_keys.contains(&key)
-                || (self.existing.contains_key(&key) && !old_keys.contains(&key))
-            {
-                return Err(self.duplicate(new));
+    /// Each row is an old one followed by its replacement, and has two `identities`. Keys must be unique
+    /// only when all rows are replaced, so one that another row still has counts as a collision until
+    /// that row follows.
+    pub(super) fn update(
+        &mut self,
+        target: &Target,
+        rows: &[Row],
+        identities: &[Identity],
+    ) -> Result<()> {
+        for (row, [old_key, new_key]) in rows.iter().zip(identities.as_chunks::<2>().0) {
+            if self.destination.is_in_block && self.live(old_key).is_none() {
+                return Err(conflict().into());
             }
-            self.put(&key, new)?;
-            new_keys.insert(key);
-        }
-        let vacated = self
-            .existing
-            .iter()
-            .filter(|(key, _)| old_keys.contains(*key) && !new_keys.contains(*key));
-        self.effect.records.splice(..0, vacated.map(|(_, old)| tombstone(self.topic, old)));
-        Ok(())
-    }
-
-    pub(super) fn delete(&mut self, rows: &[Row]) -> Result<()> {
-        for row in rows {
-            if let Some(old) = self.existing.remove(&identity(self.shape, row)) {
-                self.add(tombstone(self.topic, &old), row)?;
+            let of_old = self.effect.layer.get(old_key)?;
+            // A join can have a row several times.
+            if of_old.as_ref().is_some_and(|it| it.is_updated) {
+                continue;
             }
+            let new = &row[self.shape.columns.len()..];
+            self.check(target, new)?;
+            let of_new =
+                if old_key == new_key { of_old } else { self.vacate(old_key, of_old, new_key)? };
+            if of_new.as_ref().is_some_and(|it| it.record.value.is_some()) {
+                return Err(duplicate(target, &self.key_text(new)).into());
+            }
+            let mut staged = self.write(target, Some(new_key), new)?;
+            staged.is_updated = old_key == new_key || of_new.is_some();
+            if !staged.is_updated && self.live(new_key).is_some() {
+                staged.collision = Some(self.key_text(new));
+                self.effect.collisions += 1;
+            }
+            self.effect.layer.put(new_key, &staged);
         }
         Ok(())
     }
 
-    fn put(&mut self, identity: &Identity, row: &[Value]) -> Result<()> {
+    /// Frees the key of a row that gets another, and returns what the statement has for that one.
+    fn vacate(
+        &mut self,
+        key: &Identity,
+        own: Option<Staged>,
+        new_key: &Identity,
+    ) -> Result<Option<Staged>> {
+        // The deletions come before the rows that may take their place in a sink.
+        let mut staged = match own {
+            Some(staged) => staged,
+            None => self.stage(Some(key), None, None, self.effect.layer.first)?,
+        };
+        staged.is_updated = true;
+        self.effect.collisions -= u64::from(staged.collision.take().is_some());
+        self.effect.layer.put(key, &staged);
+        self.effect.layer.get(new_key)
+    }
+
+    /// Deletes a row, unless it is gone. Returns whether it has.
+    pub(super) fn delete(&mut self, key: &Identity) -> Result<bool> {
+        if self.live(key).is_none() || self.effect.layer.has(key)? {
+            return Ok(false);
+        }
+        let position = self.effect.next_position();
+        let staged = self.stage(Some(key), None, None, position)?;
+        self.effect.layer.put(key, &staged);
+        Ok(true)
+    }
+
+    /// Returns the record of a new row, and counts it.
+    fn write(
+        &mut self,
+        target: &Target,
+        identity: Option<&Identity>,
+        row: &[Value],
+    ) -> Result<Staged> {
         let record = self.plan.record(row).map_err(sql::Error::into_sql)?;
         let record = self.rules.apply(record);
         let OutputRecord { key, value, .. } =
             record.map_err(|error| Error::new(code::CHECK_VIOLATION, error.to_string()))?;
-        let record = match self.existing.get(identity) {
-            Some(old) => ProducerRecord { value, ..tombstone(self.topic, old) },
-            None => ProducerRecord {
-                topic: self.topic.clone(),
-                key,
-                value,
-                ..ProducerRecord::default()
-            },
-        };
-        self.add(record, row)
+        self.count(target, row)?;
+        let position = self.effect.next_position();
+        self.stage(identity, key, value, position)
     }
 
-    fn add(&mut self, record: ProducerRecord, row: &[Value]) -> Result<()> {
-        self.plan.charge(&mut self.effect.bytes, row)?;
-        self.effect.records.push(record);
-        self.effect.count += 1;
-        if !self.target.returning.is_empty() {
-            let values = self.target.returning.iter().map(|(_, it)| it.eval(row, self.env));
-            let values: Row = values.collect::<Result<_>>()?;
-            self.plan.charge(&mut self.effect.bytes, &values)?;
-            self.effect.returned.push(values);
+    /// A key that has a record keeps its bytes and its partition, whoever chose them. Compaction needs
+    /// both.
+    fn stage(
+        &self,
+        identity: Option<&Identity>,
+        key: Option<Bytes>,
+        value: Option<Bytes>,
+        position: i64,
+    ) -> Result<Staged> {
+        let Destination { topic, ends, is_in_block, first_partition } = self.destination;
+        let old = identity.and_then(|it| self.existing.get(it));
+        let mut record = InputRecord {
+            topic: Arc::clone(topic),
+            partition: 0,
+            offset: position,
+            timestamp: self.now_ms,
+            key,
+            value,
+            headers: Vec::new(),
+        };
+        let count = ends.len().max(1);
+        if let Some(Existing { record: old, .. }) = old {
+            // The statement's query may have read the row before this version of it.
+            let is_later = Some(&old.offset) >= ends.get(old.partition as usize);
+            if *is_in_block && is_later && old.offset < super::pending::FIRST_OFFSET {
+                return Err(conflict().into());
+            }
+            record.partition = old.partition;
+            record.key.clone_from(&old.key);
+            let schema_id = old.headers.iter().filter(|(name, _)| name == Part::Key.header());
+            record.headers.extend(schema_id.cloned());
+        } else if let Some(key) = &record.key {
+            record.partition = partition_of_key(key, count);
+        } else {
+            let turn = ((position - self.effect.layer.first) / PARTITION_ROWS) as usize;
+            record.partition = ((first_partition + turn) % count) as i32;
+        }
+        Ok(Staged { record, base: old.and_then(|it| it.base), is_updated: false, collision: None })
+    }
+
+    /// Counts a changed row, and adds it to those of `RETURNING`.
+    pub(super) fn count(&mut self, target: &Target, row: &[Value]) -> Result<()> {
+        let effect = &mut *self.effect;
+        effect.count += 1;
+        if !target.returning.is_empty() {
+            let values = target.returning.iter().map(|(_, it)| it.eval(row, self.env));
+            let values = values.collect::<Result<Row, Error>>()?;
+            self.plan.charge(&mut effect.returned_bytes, &values)?;
+            let bytes = effect.returned_bytes / STEP_BYTES * STEP_BYTES;
+            effect.memory.try_resize(bytes).map_err(Error::from)?;
+            effect.returned.push(values);
         }
         Ok(())
     }
 
-    fn check(&self, row: &[Value]) -> Result<()> {
-        let (table, columns) = (&self.target.table.relation.name, &self.shape.columns);
+    fn check(&self, target: &Target, row: &[Value]) -> Result<(), Error> {
+        let table = &target.table.relation.name;
+        let columns = &self.shape.columns;
         let violation = |code, message: String| {
             let visible: Vec<_> = (0..columns.len()).filter(|at| !columns[*at].is_hidden).collect();
             Error::new(code, message)
@@ -186,7 +317,7 @@ impl Changes<'_> {
             );
             return Err(violation(code::NOT_NULL_VIOLATION, message));
         }
-        for (name, condition) in &self.target.checks {
+        for (name, condition) in &target.checks {
             if condition.eval(row, self.env)? == Value::Boolean(false) {
                 let message = format!(
                     "new row for relation \"{table}\" violates check constraint \"{name}\""
@@ -197,22 +328,10 @@ impl Changes<'_> {
         Ok(())
     }
 
-    fn duplicate(&self, row: &[Value]) -> Error {
-        let (table, key) = (&self.target.table, self.shape.key.as_deref().unwrap_or_default());
-        let name = table
-            .primary_key_name
-            .clone()
-            .unwrap_or_else(|| format!("{}_pkey", table.relation.name));
+    fn key_text(&self, row: &[Value]) -> String {
+        let key = self.shape.key.as_deref().unwrap_or_default();
         let names: Vec<_> = key.iter().map(|at| &*self.shape.columns[*at].name).collect();
-        Error::new(
-            code::UNIQUE_VIOLATION,
-            format!("duplicate key value violates unique constraint \"{name}\""),
-        )
-        .with_detail(format!(
-            "Key ({})=({}) already exists.",
-            names.join(", "),
-            self.show(row, key)
-        ))
+        format!("({})=({})", names.join(", "), self.show(row, key))
     }
 
     fn show(&self, row: &[Value], columns: &[usize]) -> String {
@@ -222,14 +341,5 @@ impl Changes<'_> {
             text => format!("{}...", &text[..text.floor_char_boundary(SHOWN_BYTES_MAX)]),
         };
         columns.iter().map(show).collect::<Vec<_>>().join(", ")
-    }
-}
-
-fn readable(decoder: &Decoder, record: &InputRecord) -> Result<Option<Row>> {
-    match decoder.decode_input(record) {
-        Err(sql_format::Error::Invalid(_)) => Ok(None),
-        decoded => {
-            Ok(decoded.map_err(sql_format::standard::sql_error)?.and_then(|decoded| decoded.row))
-        }
     }
 }

@@ -3,20 +3,17 @@
 //! Both queries are closed. The topic itself is compared, so a second attempt finds no difference.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use client_core::{Producer, ProducerConfig, ProducerRecord};
+use client_core::{Producer, ProducerRecord};
 use sql::{PersistentQuery, Phase};
 use wire::Str;
 
 use super::audit::{Extent, Shares};
 use super::log::Log;
+use super::send::{DEFAULT_TIMEOUT_MAX, extend_timeout};
 use super::writer::{producer_config, transactional_id};
 use crate::error::{ApiError, Result};
 use crate::server::Server;
-
-/// The default of `transaction.max.timeout.ms`.
-const TRANSACTION_TIMEOUT: Duration = Duration::from_mins(15);
 
 pub(super) async fn write(server: &Server, query: &PersistentQuery) -> Result<()> {
     let Some(view) = &query.sink else { return Ok(()) };
@@ -38,14 +35,9 @@ pub(super) async fn write(server: &Server, query: &PersistentQuery) -> Result<()
 
 /// Aborts and fences the attempt of any other server.
 async fn take_over(log: &Log, id: &Str) -> Result<Producer> {
-    let config = ProducerConfig { transaction_timeout: TRANSACTION_TIMEOUT, ..producer_config(id) };
-    let mut producer = Producer::new(&log.cluster, config);
-    if let Err(error) = producer.init_transactions().await {
-        // The brokers may have a lower limit.
-        tracing::info!("{id} falls back to the default transaction timeout: {error}");
-        producer = Producer::new(&log.cluster, producer_config(id));
-        producer.init_transactions().await?;
-    }
+    let producer = Producer::new(&log.cluster, producer_config(id));
+    producer.init_transactions().await?;
+    extend_timeout(&producer, DEFAULT_TIMEOUT_MAX).await?;
     Ok(producer)
 }
 

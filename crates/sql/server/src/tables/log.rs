@@ -17,18 +17,32 @@ use crate::queries::input_record;
 use crate::server::Server;
 
 /// How long a read may make no progress, or wait for an open transaction.
-const STALL_MAX: Duration = Duration::from_secs(30);
+pub(super) const STALL_MAX: Duration = Duration::from_secs(30);
 /// A commit's markers usually arrive within this many requests, which is sooner than any timer.
 const EAGER_POLLS: u64 = 4;
 const POLL_INTERVAL_MAX_MS: u64 = 100;
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 
-/// The memory for the records that one statement reads past the index.
+/// The memory for the records that are read at once.
 pub(super) const READ_BYTES_MAX: usize = 256 << 20;
 
 /// By partition.
 pub(super) type Offsets = BTreeMap<i32, i64>;
 pub(super) type Visit<'a> = &'a mut (dyn FnMut(Vec<InputRecord>) -> Result<ControlFlow<()>> + Send);
+
+#[derive(Clone)]
+pub(super) struct Layout {
+    pub(super) id: Uuid,
+    /// By partition.
+    pub(super) leaders: Vec<Leader>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Leader {
+    /// Negative if there is none.
+    pub(super) id: i32,
+    pub(super) epoch: i32,
+}
 
 #[derive(Clone)]
 pub(super) struct Log {
@@ -39,14 +53,28 @@ pub(super) struct Log {
 }
 
 impl Log {
+    /// For work on the queries' threads.
     pub(super) async fn new(server: &Server, topic: &str) -> Result<Self> {
         let workers = server.workers().await?;
-        let cluster = server.tables.cluster.get_or_init(|| workers.cluster.separate()).clone();
-        Ok(Log { cluster, topic: Str::copy_from(topic), leader: Arc::default() })
+        Ok(Self::on(server.tables.of_workers.get_or_init(|| workers.cluster.separate()), topic))
+    }
+
+    /// For a statement. Its own broker serves a small request on the thread of its connection.
+    pub(super) fn of_statement(server: &Server, topic: &str) -> Self {
+        Self::on(server.tables.of_statements.get_or_init(|| server.own.cluster.separate()), topic)
+    }
+
+    pub(super) fn on(cluster: &Cluster, topic: &str) -> Self {
+        Log { cluster: cluster.clone(), topic: Str::copy_from(topic), leader: Arc::default() }
     }
 
     /// Returns the topic's ID and its partitions.
     pub(super) async fn describe(&self) -> Result<(Uuid, Range<i32>)> {
+        let layout = self.layout().await?;
+        Ok((layout.id, 0..layout.leaders.len() as i32))
+    }
+
+    pub(super) async fn layout(&self) -> Result<Layout> {
         let response = self.cluster.metadata(Some(std::slice::from_ref(&self.topic))).await?;
         let topic = response
             .topics
@@ -60,7 +88,13 @@ impl Log {
         let mut leaders = topic.partitions.iter().map(|partition| partition.leader_id);
         *self.leader.lock() =
             leaders.next().filter(|first| *first >= 0 && leaders.all(|it| it == *first));
-        Ok((topic.topic_id, 0..topic.partitions.len().try_into().unwrap_or(i32::MAX)))
+        let mut all = vec![Leader { id: -1, epoch: -1 }; topic.partitions.len()];
+        for partition in &topic.partitions {
+            if let Some(leader) = all.get_mut(partition.partition_index as usize) {
+                *leader = Leader { id: partition.leader_id, epoch: partition.leader_epoch };
+            }
+        }
+        Ok(Layout { id: topic.topic_id, leaders: all })
     }
 
     /// `spec` is one of [`wire::offset_spec`].
@@ -198,6 +232,13 @@ impl Log {
         self.read(ranges, &mut visit).await?;
         Ok(found)
     }
+}
+
+/// Returns roughly the memory of a record.
+pub(super) fn record_bytes(record: &InputRecord) -> usize {
+    let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
+    let headers = record.headers.iter().map(|(name, value)| 56 + name.len() + length(value));
+    size_of::<InputRecord>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()
 }
 
 /// Copies a record's bytes, which would keep their whole fetch response in memory.

@@ -1,59 +1,107 @@
-//! Writes to tables, and reads of their rows by key.
+//! Writes to tables, and reads of their stored rows.
 //!
 //! A table is its topic. A statement takes the topic's transactional ID, reads, decides, and commits
 //! one transaction. The commit fails if another server took the ID meanwhile, and then the statement
 //! starts over, so the statements on one table are serializable.
 //! In a transaction block, its records are `pending` until the block's `commit`.
 //!
-//! The indexes and producers are shared, so they use the server's connections. Each entry point
+//! The stores and producers are shared, so they use the server's connections. Each entry point
 //! first asks the brokers what the user may do with the topic.
 
 mod audit;
 mod changes;
 mod commit;
+mod copied;
+mod decision;
 mod difference;
-mod index;
-mod indexes;
+mod disk;
+mod entry;
+mod layer;
 mod log;
+mod lookup;
+mod map;
+mod outgoing;
 mod pending;
+mod rows;
+mod send;
 mod statement;
+mod store;
 mod tail;
+mod takeover;
 mod writer;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use client_core::{BoxFuture, Cluster};
 use security::Operation;
 use sql::standard::Scope;
-use sql::table::Shape;
-use sql::{InputRecord, PersistentQuery, Source};
+use sql::{PersistentQuery, Source, UpgradeCheck};
 use sql_binder::{CopyFrom, Statement};
-use sql_scalar::Env;
 use sql_types::Value;
-use tokio::sync::oneshot;
+use tokio::sync::{OnceCell, oneshot};
 
-use self::indexes::{Indexes, Lookup};
+pub(crate) use self::copied::{Copied, CopySender};
+use self::lookup::Lookup;
+use self::outgoing::Outgoing;
 pub(crate) use self::pending::Pending;
+pub(crate) use self::rows::{TableBatch, TableRows, open};
 use self::statement::{Action, Write};
+use self::store::Stores;
 pub(crate) use self::tail::{Change, tail};
 use self::writer::Writers;
 use crate::error::{ApiError, Result};
 use crate::server::Server;
 use crate::session::Session;
+use crate::standard::Call;
 
 type Row = Vec<Value>;
+/// A key as [`sql::table::Shape::identity`] gives it.
+type Identity = Vec<u8>;
 
 /// Below the brokers' default limit. Of a commit that runs its definitions first, a topic would reject a
 /// record only after those.
 const LATE_RECORD_BYTES_MAX: usize = 1_000_000;
+const REOPEN_INTERVAL: Duration = Duration::from_secs(20);
 
 #[derive(Default)]
 pub(crate) struct Tables {
-    cluster: OnceLock<Cluster>,
-    indexes: Indexes,
+    of_statements: OnceLock<Cluster>,
+    of_workers: OnceLock<Cluster>,
+    stores: OnceCell<Arc<Stores>>,
     writers: Writers,
+    /// Only in a node.
+    are_nodes_upgraded: Option<UpgradeCheck>,
     pub(crate) serials: crate::standard::Serials,
+}
+
+impl Tables {
+    pub(crate) fn new(are_nodes_upgraded: Option<UpgradeCheck>) -> Self {
+        Self { are_nodes_upgraded, ..Self::default() }
+    }
+
+    async fn stores(&self, server: &Arc<Server>) -> Result<&Arc<Stores>> {
+        self.stores.get_or_try_init(|| Box::pin(Stores::open(server))).await
+    }
+}
+
+/// Opens the stores that an earlier process has left below these directories. Even if no statement uses
+/// them, they must lose what is erased from their topics.
+pub(crate) async fn reopen(server: &Arc<Server>, state_dirs: &[PathBuf]) {
+    let files = server.env.files();
+    let entries = state_dirs.iter().flat_map(|root| {
+        files.read_dir(root).unwrap_or_default().into_iter().map(move |entry| root.join(entry.name))
+    });
+    let paths = Vec::from_iter(entries.map(|it| it.join(store::DIRECTORY)));
+    if !paths.iter().any(|it| ottla_streams::LocalState::has_database(files, it)) {
+        return;
+    }
+    while let Err(error) = server.tables.stores(server).await {
+        tracing::warn!("cannot open the stores of tables yet: {error}");
+        server.env.sleep(REOPEN_INTERVAL).await;
+    }
 }
 
 #[derive(Default)]
@@ -67,9 +115,9 @@ pub(crate) struct Written {
 /// Runs INSERT, UPDATE, DELETE or TRUNCATE. Returns once `read_committed` consumers see the records.
 pub(crate) async fn write(
     session: &Session,
+    call: &Call,
     scope: &Scope,
     statement: Statement,
-    env: &Env,
 ) -> Result<Written> {
     let actions = match statement {
         Statement::Insert(insert) => vec![Action::Insert(insert)],
@@ -78,45 +126,37 @@ pub(crate) async fn write(
         Statement::Truncate(tables) => tables.into_iter().map(Action::Truncate).collect(),
         _ => return Err(ApiError::server("The statement writes no rows")),
     };
-    run(session, scope, actions, env).await
+    run(session, call, scope, actions, None).await
 }
 
-/// Inserts the lines of `COPY FROM`, whose fields have their columns' types.
+/// Inserts the lines of `COPY FROM`.
 pub(crate) async fn copy(
     session: &Session,
+    call: &Call,
     scope: &Scope,
     copy: CopyFrom,
-    lines: Vec<Row>,
-    env: &Env,
+    lines: Option<Copied>,
 ) -> Result<Written> {
-    run(session, scope, vec![Action::Copy(copy, lines)], env).await
+    run(session, call, scope, vec![Action::Copy(copy)], lines).await
 }
 
-async fn run(session: &Session, scope: &Scope, actions: Vec<Action>, env: &Env) -> Result<Written> {
+async fn run(
+    session: &Session,
+    call: &Call,
+    scope: &Scope,
+    actions: Vec<Action>,
+    mut lines: Option<Copied>,
+) -> Result<Written> {
     let mut writes = Vec::new();
     for action in actions {
-        writes.push(Box::pin(Write::prepare(session, scope, action, env)).await?);
+        writes.push(Arc::new(Box::pin(Write::prepare(session, call, scope, action)).await?));
     }
-    if let Some(pending) = &session.pending {
-        let mut written = Written::default();
-        for write in writes {
-            // They are added here, so a cancelled statement cannot add them after a rollback.
-            let staging = Box::pin(async move { write.stage().await });
-            let (staged, effect) = on_workers(&session.server, staging).await?;
-            pending.lock().add(staged);
-            (written.count, written.rows) = (effect.count, effect.returned);
-        }
-        return Ok(written);
+    let mut written = Written::default();
+    for write in writes {
+        written.topics.extend(session.pending.is_none().then(|| write.lookup.topic.to_string()));
+        (written.count, written.rows) = Box::pin(write.run(lines.take())).await?;
     }
-    let work = async move {
-        let mut written = Written::default();
-        for write in writes {
-            (written.count, written.rows) = write.run().await?;
-            written.topics.push(write.topic().to_owned());
-        }
-        Ok(written)
-    };
-    on_workers(&session.server, Box::pin(work)).await
+    Ok(written)
 }
 
 /// Writes the records of a transaction block, all or none.
@@ -128,26 +168,27 @@ pub(crate) async fn commit(session: &Session, pending: Pending) -> Result<()> {
         session.user.require(Operation::Write, topic).await?;
         session.writes.lock().note(topic);
     }
-    let server = Arc::clone(&session.server);
-    on_workers(&session.server, Box::pin(async move { commit::run(&server, &pending).await })).await
+    let tables = pending.tables.into_values().collect();
+    Box::pin(commit::run(&session.server, tables, &commit::conflict())).await
 }
 
 /// Fails if the commit of these records would, as far as that shows without the tables' locks.
 pub(crate) async fn check_unchanged(session: &Session, pending: &Pending) -> Result<()> {
-    let is_large = |table: &pending::Table| {
-        let mut last = table.keys.values().filter_map(|it| it.records.last());
-        last.any(|record| index::size(&[], record) > LATE_RECORD_BYTES_MAX)
-    };
-    if pending.tables.values().any(is_large) {
+    let tables = pending.tables.values().cloned().collect();
+    let outgoing = Box::pin(Outgoing::survey(&session.server, tables)).await?;
+    if outgoing.record_bytes_max > LATE_RECORD_BYTES_MAX {
         let message = "a row of this size cannot be committed together with a table's definition";
         return Err(crate::standard::uncommitted(message.to_owned()));
     }
     for table in pending.tables.values().filter(|it| it.topic_id.is_some()) {
         session.user.require(Operation::Write, &table.source.topic).await?;
         let lookup = Lookup::new(&session.server, &table.source).await?;
-        let table = table.clone();
-        let checking = async move { commit::validate(&table, &lookup).await };
-        on_workers(&session.server, Box::pin(checking)).await?;
+        let (_, check) = Box::pin(commit::compare(table, &lookup, &commit::conflict())).await?;
+        if let Some(check) = check {
+            let table = table.clone();
+            on_workers(&session.server, Box::pin(async move { check.run_on_all(&table).await }))
+                .await?;
+        }
     }
     Ok(())
 }
@@ -162,9 +203,8 @@ pub(crate) async fn commit_to_created(
     for (topic, mut table) in std::mem::take(&mut pending.tables) {
         if table.topic_id.is_none() {
             table.source = Arc::clone(created.get(&topic).ok_or_else(commit::conflict)?);
-            let log = log::Log::new(&session.server, &table.source.topic).await?;
-            let describing = async move { Ok(log.describe().await?.0) };
-            table.topic_id = Some(on_workers(&session.server, Box::pin(describing)).await?);
+            let log = log::Log::of_statement(&session.server, &table.source.topic);
+            table.topic_id = Some(log.layout().await?.id);
         }
         pending.tables.insert(table.source.topic.clone(), table);
     }
@@ -187,31 +227,6 @@ pub(crate) async fn audit(server: &Arc<Server>, query: &Arc<PersistentQuery>) ->
     }
     let (own, query) = (Arc::clone(server), Arc::clone(query));
     on_workers(server, Box::pin(async move { audit::run(&own, &query).await })).await
-}
-
-/// Returns the newest records of these keys, or of all, with their memory, which is at most
-/// `room`. `None` tells the caller to scan the topic.
-pub(crate) async fn lookup(
-    session: &Session,
-    source: &Arc<Source>,
-    keys: Option<&[Row]>,
-    room: usize,
-) -> Result<Option<(Vec<InputRecord>, usize)>> {
-    let shape = Shape::of(source);
-    // A scan of any large topic should not evict the indexes of the tables that are written.
-    if shape.key.is_none() || (keys.is_none() && source.read_only) {
-        return Ok(None);
-    }
-    session.user.require(Operation::Read, &source.topic).await?;
-    let keys: Option<Vec<_>> =
-        keys.map(|keys| keys.iter().map(|key| shape.identity(key)).collect());
-    let lookup = Lookup::new(&session.server, source).await?;
-    let notices = Arc::clone(&session.notices);
-    on_workers(
-        &session.server,
-        Box::pin(async move { lookup.records(keys.as_deref(), room, &notices).await }),
-    )
-    .await
 }
 
 /// Runs `work` on the queries' threads, where a decoder may wait for a schema, until this is dropped.

@@ -1,21 +1,23 @@
-//! The records and definitions that a transaction has yet to commit. No I/O.
+//! The records and definitions that a transaction has yet to commit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+use sql::Source;
 use sql::table::{KeyDecoder, Shape};
-use sql::{InputRecord, Source};
 use wire::Uuid;
 
 use super::Row;
-use super::index::{Identity, Records, size};
+use super::layer::{self, Layer, LayerCursor};
+use super::rows::TableRows;
+use crate::error::Result;
 use crate::standard::Draft;
 
 /// Pending records have offsets from this one on, so that they replace the committed ones.
 pub(super) const FIRST_OFFSET: i64 = 1 << 62;
-
-/// The partition and the offset of a key's committed row, if it has one.
-pub(super) type Version = Option<(i32, i64)>;
+/// The records of more keys are not copied for a query.
+const COPIED_KEYS_MAX: usize = 16;
 
 #[derive(Default)]
 pub(crate) struct Pending {
@@ -26,7 +28,8 @@ pub(crate) struct Pending {
     pub(crate) draft: Draft,
     /// Of all records and definitions that were ever added.
     count: i64,
-    pub(super) bytes: usize,
+    /// The positions that it can still roll back to, in ascending order.
+    savepoints: Vec<i64>,
 }
 
 #[derive(Clone)]
@@ -34,70 +37,96 @@ pub(super) struct Table {
     pub(super) source: Arc<Source>,
     /// `None` if only the commit will create the topic.
     pub(super) topic_id: Option<Uuid>,
-    /// A row of an append-only table has its offset as its key.
-    pub(super) keys: BTreeMap<Identity, Key>,
+    /// That of its store before the first write. While the store has it, no row needs a check.
+    pub(super) stamp: Option<u64>,
+    /// The oldest first.
+    pub(super) layers: Vec<Arc<Layer>>,
 }
 
-#[derive(Clone)]
-pub(super) struct Key {
-    /// What the block's first write of the key replaced.
-    pub(super) base: Version,
-    /// The last one counts. Savepoints need the others.
-    pub(super) records: Vec<Arc<InputRecord>>,
+/// A layer that is out of its stack until this is dropped.
+struct Lent<'a> {
+    pending: &'a Mutex<Pending>,
+    topic: &'a str,
+    index: usize,
+    layer: Option<Layer>,
 }
 
-/// The records of one statement.
-pub(super) struct Staged {
-    pub(super) source: Arc<Source>,
-    pub(super) topic_id: Option<Uuid>,
-    pub(super) records: Vec<(Option<Identity>, Version, InputRecord)>,
+impl Drop for Lent<'_> {
+    fn drop(&mut self) {
+        if let Some(table) = self.pending.lock().tables.get_mut(self.topic)
+            && let Some(layer) = self.layer.take()
+        {
+            table.layers.insert(self.index.min(table.layers.len()), Arc::new(layer));
+        }
+    }
 }
 
 impl Table {
-    /// Returns the last records of these keys, or of all.
-    fn select(&self, keys: Option<&[Identity]>) -> Vec<(&Identity, &Arc<InputRecord>)> {
-        let named = keys.into_iter().flatten().filter_map(|key| self.keys.get_key_value(key));
-        let all = keys.is_none().then_some(&self.keys).into_iter().flatten();
-        named.chain(all).filter_map(|(key, it)| Some((key, it.records.last()?))).collect()
-    }
-
     /// Whether a relation on the same topic identifies its rows as this one does.
-    pub(super) fn has_keys_of(&self, other: &Source) -> bool {
-        self.source.kind == other.kind
-            && KeyDecoder::signature(&self.source) == KeyDecoder::signature(other)
+    pub(super) fn has_keys_of(&self, other: &Arc<Source>) -> bool {
+        Arc::ptr_eq(&self.source, other)
+            || self.source.kind == other.kind
+                && KeyDecoder::signature(&self.source) == KeyDecoder::signature(other)
+    }
+}
+
+/// Adds the `count` records of a statement, and merges the layers that no savepoint separates. Only the
+/// session's own task may call this, so that no rollback runs meanwhile.
+pub(super) async fn add(pending: &Mutex<Pending>, table: Table, count: i64) -> Result<()> {
+    let source = Arc::clone(&table.source);
+    let topic = source.topic.as_str();
+    pending.lock().push(table, count);
+    loop {
+        let merged = pending.lock().merge(topic)?;
+        let Some((index, layer)) = merged else { return Ok(()) };
+        let mut lent = Lent { pending, topic, index, layer: Some(layer) };
+        if let Some(layer) = &mut lent.layer {
+            layer.make_room().await?;
+        }
     }
 }
 
 impl Pending {
-    pub(super) fn add(&mut self, Staged { source, topic_id, records }: Staged) {
-        if records.is_empty() {
-            return;
-        }
-        let table = self.tables.entry(source.topic.clone());
-        let table = table.or_insert_with(|| Table {
-            source: Arc::clone(&source),
-            topic_id,
-            keys: BTreeMap::new(),
-        });
-        // It may have a new column.
-        table.source = source;
-        for (identity, base, mut record) in records {
-            let offset = FIRST_OFFSET + self.count;
-            let identity = identity.unwrap_or_else(|| offset.to_be_bytes().into());
-            self.bytes += size(&identity, &record);
-            let key = table.keys.entry(identity).or_insert(Key { base, records: Vec::new() });
-            // Only the last record is written, so it needs the committed row's bytes and partition.
-            if let Some(first) = key.records.first() {
-                record = InputRecord { value: record.value, ..InputRecord::clone(first) };
+    fn push(&mut self, table: Table, count: i64) {
+        self.count += count;
+        match self.tables.get_mut(&table.source.topic) {
+            Some(known) => {
+                // It may have a new column.
+                known.source = table.source;
+                known.layers.extend(table.layers);
             }
-            key.records.push(Arc::new(InputRecord { offset, ..record }));
-            self.count += 1;
+            None => _ = self.tables.insert(table.source.topic.clone(), table),
         }
+    }
+
+    /// Merges two layers of a table, and takes the result out of the stack. A layer with files stays,
+    /// since a copy would cost as much as its statement.
+    fn merge(&mut self, topic: &str) -> Result<Option<(usize, Layer)>> {
+        let Some(Table { layers, .. }) = self.tables.get_mut(topic) else { return Ok(None) };
+        for index in (1..layers.len()).rev() {
+            let (earlier, later) = layers.split_at_mut(index);
+            let later = &later[0];
+            let next = self.savepoints.partition_point(|it| *it <= earlier[index - 1].first);
+            if self.savepoints.get(next).is_none_or(|it| *it > later.first)
+                && later.bytes_in_memory().is_some()
+                && let Some(layer) = Arc::get_mut(&mut earlier[index - 1])
+            {
+                layer.absorb(later)?;
+                layers.remove(index);
+                return Ok(Arc::into_inner(layers.remove(index - 1)).map(|it| (index - 1, it)));
+            }
+        }
+        Ok(None)
     }
 
     /// For [`Self::roll_back`].
     pub(crate) fn position(&self) -> i64 {
         FIRST_OFFSET + self.count
+    }
+
+    /// Tells it all the positions that [`Self::roll_back`] may get, besides its start.
+    pub(crate) fn set_savepoints(&mut self, positions: Vec<i64>) {
+        self.savepoints = positions;
     }
 
     /// Returns the position of a definition.
@@ -113,7 +142,10 @@ impl Pending {
             while let Some((_, table)) = self.dropped.pop_if(|(at, _)| *at >= position) {
                 self.tables.insert(table.source.topic.clone(), table);
             }
-            self.retain(|record| record.offset < position);
+            self.tables.retain(|_, table| {
+                table.layers.retain(|layer| layer.first < position);
+                !table.layers.is_empty()
+            });
         }
     }
 
@@ -135,7 +167,6 @@ impl Pending {
         let mut taken = Self::default();
         if self.tables.values().all(|it| test(&it.source)) {
             taken.tables = std::mem::take(&mut self.tables);
-            self.bytes = 0;
         }
         taken
     }
@@ -153,42 +184,27 @@ impl Pending {
         self.tables.values().any(|it| self.draft.reshapes(&it.source))
     }
 
-    fn retain(&mut self, is_kept: impl Fn(&InputRecord) -> bool) {
-        let dropped = self.dropped.iter().flat_map(|(_, table)| &table.keys);
-        let sizes =
-            dropped.flat_map(|(identity, key)| key.records.iter().map(|it| size(identity, it)));
-        self.bytes = sizes.sum();
-        self.tables.retain(|_, table| {
-            table.keys.retain(|identity, key| {
-                key.records.retain(|record| is_kept(record));
-                self.bytes += key.records.iter().map(|it| size(identity, it)).sum::<usize>();
-                !key.records.is_empty()
-            });
-            !table.keys.is_empty()
-        });
-    }
-
     pub(crate) fn has(&self, topic: &str) -> bool {
         self.tables.contains_key(topic)
     }
 
     /// Returns what a query of these keys, or of all, reads after the committed records.
-    pub(crate) fn records(&self, source: &Source, keys: Option<&[Row]>) -> Vec<Arc<InputRecord>> {
-        let Some(table) = self.tables.get(&source.topic) else { return Vec::new() };
-        let (shape, keys) = (Shape::of(source), keys.filter(|_| table.has_keys_of(source)));
-        let keys: Option<Vec<_>> =
-            keys.map(|keys| keys.iter().map(|key| shape.identity(key)).collect());
-        table.select(keys.as_deref()).into_iter().map(|(_, record)| Arc::clone(record)).collect()
-    }
-
-    /// Applies the records of these keys, or of all, to the committed ones.
-    pub(super) fn overlay(&self, topic: &str, keys: Option<&[Identity]>, found: &mut Records) {
-        for (key, record) in self.tables.get(topic).map(|it| it.select(keys)).unwrap_or_default() {
-            if record.value.is_some() {
-                found.insert(key.clone(), Box::new(InputRecord::clone(record)));
-            } else {
-                found.remove(key);
-            }
+    pub(crate) fn rows(
+        &self,
+        source: &Arc<Source>,
+        keys: Option<&[Row]>,
+    ) -> Result<Option<Box<TableRows>>> {
+        let Some(table) = self.tables.get(&source.topic) else { return Ok(None) };
+        let keys = keys.filter(|keys| keys.len() <= COPIED_KEYS_MAX && table.has_keys_of(source));
+        let Some(keys) = keys else {
+            return Ok(Some(TableRows::of_layers(LayerCursor::new(table.layers.clone()))));
+        };
+        let shape = Shape::of(source);
+        let mut records = Vec::new();
+        for key in keys {
+            let found = layer::find(&table.layers, &shape.identity(key))?;
+            records.extend(found.map(|it| it.record));
         }
+        Ok(Some(TableRows::of_records(records)))
     }
 }

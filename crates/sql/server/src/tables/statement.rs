@@ -1,33 +1,38 @@
-//! One statement's write to one table: its permissions, its reads, and its attempts to commit.
+//! One statement's write to one table: its permissions, and its way to the commit.
+//!
+//! A statement that reads rows does so with the table's lock, and starts over if another server takes
+//! that. Appended and copied rows depend on no others, so they are decided first, however long their
+//! input takes, and committed as a transaction block is.
 
 use std::sync::Arc;
 
-use client_core::{ProducerRecord, partition_of_key};
+use budget::Account;
+use client_core::ProducerRecord;
 use security::Operation;
+use sql::Planner;
 use sql::standard::Scope;
 use sql::table::WritePlan;
-use sql::{InputRecord, Planner, Source};
-use sql_binder::{CopyFrom, Insert, Modify, OnConflict, Table, Target};
+use sql_binder::{CopyFrom, Insert, Modify, OnConflict, Table};
 use sql_scalar::{Env, Error, code};
 
-use super::Row;
-use super::changes::{Changes, Effect, identity, tombstone};
-use super::commit::conflict;
-use super::index::{Content, Identity, Records, size};
-use super::indexes::Lookup;
-use super::pending::{FIRST_OFFSET, Pending, Staged};
+use super::changes::unique_violation;
+use super::decision::{Decided, decide};
+use super::lookup::Lookup;
+use super::outgoing::Outgoing;
+use super::pending::{self, Pending};
+use super::send::Records;
 use super::writer::{Attempts, Writer, publish};
+use super::{Copied, Row, commit};
 use crate::error::Result;
 use crate::facts;
-use crate::queries::{input_record, writer_schemas};
 use crate::schema_rules::RecordRules;
 use crate::session::Session;
-use crate::standard::uncommitted;
+use crate::standard::{Call, uncommitted};
 use crate::statements::register;
 
 pub(super) enum Action {
     Insert(Insert),
-    Copy(CopyFrom, Vec<Row>),
+    Copy(CopyFrom),
     Update(Modify),
     Delete(Modify),
     Truncate(Table),
@@ -35,10 +40,10 @@ pub(super) enum Action {
 
 impl Action {
     /// See [`Insert::default_counts`].
-    fn default_counts(&self) -> Vec<usize> {
+    pub(super) fn default_counts(&self) -> Vec<usize> {
         match self {
             Action::Insert(insert) => insert.default_counts.clone(),
-            Action::Copy(copy, _) => (0..copy.row.len())
+            Action::Copy(copy) => (0..copy.row.len())
                 .map(|at| if copy.columns.contains(&at) { 0 } else { usize::MAX })
                 .collect(),
             _ => Vec::new(),
@@ -47,16 +52,16 @@ impl Action {
 }
 
 pub(super) struct Write {
-    session: Session,
-    scope: Scope,
-    env: Env,
-    action: Action,
-    source: Arc<Source>,
-    plan: WritePlan,
-    rules: RecordRules,
-    lookup: Lookup,
+    pub(super) session: Session,
+    pub(super) scope: Scope,
+    pub(super) env: Env,
+    pub(super) account: Account,
+    pub(super) action: Action,
+    pub(super) plan: WritePlan,
+    pub(super) rules: RecordRules,
+    pub(super) lookup: Lookup,
     /// Present if only the commit will create the table's topic.
-    new_partitions: Option<i32>,
+    pub(super) new_partitions: Option<i32>,
 }
 
 /// Returns the rules of the schemas. They do not apply to tombstones.
@@ -75,13 +80,13 @@ async fn register_schemas(
 impl Write {
     pub(super) async fn prepare(
         session: &Session,
+        call: &Call,
         scope: &Scope,
         action: Action,
-        env: &Env,
     ) -> Result<Self> {
         let Session { server, user, .. } = session;
         let (table, verb) = match &action {
-            Action::Insert(Insert { target, .. }) | Action::Copy(CopyFrom { target, .. }, _) => {
+            Action::Insert(Insert { target, .. }) | Action::Copy(CopyFrom { target, .. }) => {
                 (&target.table, None)
             }
             Action::Update(update) => (&update.target.table, Some("update")),
@@ -126,9 +131,9 @@ impl Write {
         Ok(Write {
             session: session.clone(),
             scope: scope.clone(),
-            env: env.clone(),
+            env: call.env.clone(),
+            account: call.account.clone(),
             action,
-            source,
             plan,
             rules,
             lookup,
@@ -136,208 +141,81 @@ impl Write {
         })
     }
 
-    pub(super) fn topic(&self) -> &str {
-        &self.source.topic
-    }
-
-    /// Returns the number of rows, and those of `RETURNING`.
-    pub(super) async fn run(&self) -> Result<(u64, Vec<Row>)> {
-        // Appended rows depend on no others, and one record is atomic by itself.
-        let decided = if self.lookup.shape.key.is_none() {
-            Some(Box::pin(self.decide()).await?)
+    /// Returns the number of rows, and those of `RETURNING`. In a transaction block it writes nothing.
+    pub(super) async fn run(self: Arc<Self>, copied: Option<Copied>) -> Result<(u64, Vec<Row>)> {
+        let Session { server, pending, .. } = &self.session;
+        let is_copy = matches!(self.action, Action::Copy(_));
+        let mut decided;
+        if pending.is_none() && self.lookup.shape.key.is_some() && !is_copy {
+            decided = Box::pin(self.transact()).await?;
         } else {
-            None
-        };
-        let effect = match decided {
-            Some(effect) if self.append(&effect.records).await? => effect,
-            decided => Box::pin(self.transact(decided)).await?,
-        };
-        self.count(&effect);
-        Ok((effect.count, effect.returned))
-    }
-
-    fn count(&self, effect: &Effect) {
-        if matches!(self.action, Action::Insert(_) | Action::Copy(..)) {
-            self.session.server.counters.rows_inserted.add(effect.count);
-        }
-    }
-
-    /// Decides the records of a statement in a transaction block, and writes nothing.
-    pub(super) async fn stage(&self) -> Result<(Staged, Effect)> {
-        let (mut bytes, lookup) = (self.pending_bytes()?, &self.lookup);
-        let (topic_id, ends) = match self.new_partitions {
-            Some(count) => (None, (0..count).map(|it| (it, 0)).collect()),
-            None => lookup.ends().await.map(|(id, ends)| (Some(id), ends))?,
-        };
-        let mut effect = Box::pin(self.decide()).await?;
-        let (topic, timestamp) =
-            (Arc::from(self.topic()), lookup.log.cluster.env().clock().wall_ms());
-        let (partitions, mut records) = (ends.len().max(1), Vec::new());
-        let any = (self.env.random() % partitions as u64) as i32;
-        for ProducerRecord { partition, key, value, headers, .. } in
-            std::mem::take(&mut effect.records)
-        {
-            let partition = partition.or_else(|| Some(partition_of_key(key.as_ref()?, partitions)));
-            let record =
-                client_core::Record { offset: FIRST_OFFSET, timestamp, key, value, headers };
-            let record: InputRecord = input_record(&topic, partition.unwrap_or(any), record);
-            let identity =
-                if lookup.shape.key.is_some() { lookup.identity(&record)? } else { None };
-            let base = identity.as_ref().and_then(|it| effect.versions.get(it)).copied();
-            // The statement's query may have read the row before this version of it.
-            if base
-                .is_some_and(|(at, offset)| offset < FIRST_OFFSET && Some(&offset) >= ends.get(&at))
-            {
-                return Err(conflict());
+            decided = Box::pin(decide(&self, copied)).await?;
+            match (decided.table.take(), pending) {
+                (None, _) => {}
+                (Some(table), Some(all)) => {
+                    Box::pin(pending::add(all, table, decided.positions)).await?
+                }
+                (Some(table), None)
+                    if self.lookup.shape.key.is_none() && decided.positions == 1 =>
+                {
+                    Box::pin(self.append(table)).await?;
+                }
+                (Some(table), None) => {
+                    Box::pin(commit::run(server, vec![table], &self.conflict())).await?
+                }
             }
-            bytes += size(identity.as_deref().unwrap_or_default(), &record);
-            records.push((identity, base, record));
         }
-        let message = "the transaction's rows exceed ksql.query.transient.state.max.bytes";
-        self.plan.charge(&mut bytes, &[]).map_err(|error| Error::new(error.code, message))?;
-        self.count(&effect);
-        Ok((Staged { source: Arc::clone(&self.source), topic_id, records }, effect))
+        if is_copy || matches!(self.action, Action::Insert(_)) {
+            server.counters.rows_inserted.add(decided.count);
+        }
+        Ok((decided.count, decided.returned))
     }
 
-    /// Returns the memory of the block's earlier records, if this statement can add to them.
-    fn pending_bytes(&self) -> Result<usize> {
-        let Some(pending) = self.session.pending.as_ref().map(|it| it.lock()) else { return Ok(0) };
-        if pending.tables.get(self.topic()).is_some_and(|it| !it.has_keys_of(&self.source)) {
-            let what =
-                "writing to one topic through relations with different keys in a transaction";
-            return Err(Error::unsupported(what).into());
-        }
-        Ok(pending.bytes)
+    /// The error of a row that has changed before the commit. For COPY, it can only have been inserted.
+    fn conflict(&self) -> Error {
+        let Action::Copy(copy) = &self.action else { return commit::conflict() };
+        unique_violation(&copy.target.table).with_detail("Another statement has inserted the key.")
     }
 
-    /// Returns the rows of these keys, or of all, as the session sees them, and an effect without records.
-    async fn find(&self, keys: Option<&[Identity]>, content: Content) -> Result<(Records, Effect)> {
-        let mut found = match self.new_partitions {
-            Some(_) => Records::default(),
-            None => self.lookup.find(keys, content).await?,
+    /// Writes the only record of an append-only table without a transaction: it is atomic by itself.
+    async fn append(&self, table: pending::Table) -> Result<()> {
+        let Session { server, user, .. } = &self.session;
+        let outgoing = Outgoing::survey(server, vec![table.clone()]).await?;
+        let mut records: Vec<ProducerRecord> = Vec::new();
+        if let Records::Few(few) = outgoing.records(server, vec![None]).await? {
+            records = few;
+        }
+        let Some(record) = records.pop() else {
+            return Box::pin(commit::run(server, vec![table], &self.conflict())).await;
         };
-        let mut effect = Effect::default();
-        if let Some(pending) = &self.session.pending {
-            pending.lock().overlay(self.topic(), keys, &mut found);
-            effect.versions =
-                found.iter().map(|(key, it)| (key.clone(), (it.partition, it.offset))).collect();
-        }
-        Ok((found, effect))
-    }
-
-    /// Writes a single record without a transaction. Returns false if it has not tried to.
-    async fn append(&self, records: &[ProducerRecord]) -> Result<bool> {
-        let [record] = records else { return Ok(false) };
-        // The producer would wait for a deleted topic, and may remember the partitions of an older one.
-        let count = self.lookup.log.describe().await?.1.len().max(1);
-        let any = (self.env.random() % count as u64) as i32;
-        let partition = Some(record.key.as_ref().map_or(any, |key| partition_of_key(key, count)));
-        let mut record = ProducerRecord { partition, ..record.clone() };
-        crate::epochs::stamp(&self.session.server.env, std::slice::from_mut(&mut record));
-        let delivery = match self.session.user.producer().send(record).await {
-            Err(client_core::Error::NoSuchPartition { .. }) => return Ok(false),
+        let delivery = match user.producer().send(record).await {
+            // The producer remembers the partitions of an older topic.
+            Err(client_core::Error::NoSuchPartition { .. }) => {
+                return Box::pin(commit::run(server, vec![table], &self.conflict())).await;
+            }
             delivery => delivery?,
         };
         let delivered = delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
         let end = delivered.offset.map(|offset| (delivered.partition, offset + 1));
         publish(&self.lookup.log, end.into_iter().collect()).await;
-        Ok(true)
+        Ok(())
     }
 
-    async fn transact(&self, mut decided: Option<Effect>) -> Result<Effect> {
-        let mut writer = Writer::lock(&self.session.server, &self.lookup.log, &self.source).await;
+    async fn transact(self: &Arc<Self>) -> Result<Decided> {
+        let Lookup { server, log, source, .. } = &self.lookup;
+        let mut writer = Writer::lock(server, log, source).await;
         let mut attempts = Attempts::new(&writer);
         loop {
             attempts.begin(&mut writer).await?;
-            let mut effect = match decided.take() {
-                Some(effect) => effect,
-                None => self.decide().await?,
+            let mut decided = Box::pin(decide(self, None)).await?;
+            let Some(table) = decided.table.take() else { return Ok(decided) };
+            let outgoing = Box::pin(Outgoing::survey(server, vec![table])).await?;
+            let records = Box::pin(outgoing.records(server, vec![None])).await?;
+            drop(outgoing);
+            let Some(fenced) = attempts.commit(writer, records, decided.seen.take()).await? else {
+                return Ok(decided);
             };
-            let records = std::mem::take(&mut effect.records);
-            let Some(fenced) = attempts.commit(writer, records).await? else { return Ok(effect) };
             writer = fenced;
         }
-    }
-
-    async fn decide(&self) -> Result<Effect> {
-        let Write { session, scope, env, lookup, .. } = self;
-        let (target, mut rows, on_conflict) = match &self.action {
-            Action::Insert(Insert { target, rows, on_conflict, .. }) => {
-                (target, session.collect(scope, rows.clone(), env).await?, on_conflict.as_ref())
-            }
-            Action::Update(Modify { target, rows }) | Action::Delete(Modify { target, rows }) => {
-                (target, session.collect(scope, rows.clone(), env).await?, None)
-            }
-            Action::Copy(copy, lines) => {
-                let mut bytes = 0;
-                let row = |line: &Row| {
-                    let row = copy
-                        .row
-                        .iter()
-                        .map(|it| it.eval(line, env))
-                        .collect::<Result<Row, Error>>()?;
-                    self.plan.charge(&mut bytes, &row).map(|()| row)
-                };
-                (&copy.target, lines.iter().map(row).collect::<Result<Vec<Row>, Error>>()?, None)
-            }
-            Action::Truncate(_) => {
-                let (all, effect) = self.find(None, Content::Keys).await?;
-                let records = all.values().map(|old| tombstone(&lookup.log.topic, old)).collect();
-                return Ok(Effect { records, ..effect });
-            }
-        };
-        if matches!(self.action, Action::Insert(_) | Action::Copy(..)) {
-            let counts = self.action.default_counts();
-            session.number_rows(&self.source, &mut rows, &counts).await?;
-        }
-        let reads_rows = matches!(on_conflict, Some(OnConflict::Update { .. }));
-        if reads_rows {
-            Box::pin(session.server.load_read_rules(&self.source.topic)).await;
-        }
-        let mut changes = self
-            .changes(target, &rows, if reads_rows { Content::Records } else { Content::Keys })
-            .await?;
-        let is_gone = |row: &Row| !changes.existing.contains_key(&identity(&lookup.shape, row));
-        match self.action {
-            Action::Update(_) if session.pending.is_some() && rows.iter().any(is_gone) => {
-                return Err(conflict());
-            }
-            Action::Update(_) => changes.update(rows)?,
-            Action::Delete(_) => changes.delete(&rows)?,
-            _ => changes.insert(
-                rows,
-                on_conflict,
-                &self.plan.decoder(&writer_schemas(&session.server, &session.user))?,
-            )?,
-        }
-        if reads_rows || matches!(self.action, Action::Update(_)) {
-            session.server.check_rows_are_as_stored(&self.source.topic)?;
-        }
-        Ok(changes.effect)
-    }
-
-    /// Looks up the keys of the rows, which for UPDATE are two rows each.
-    async fn changes<'a>(
-        &'a self,
-        target: &'a Target,
-        rows: &[Row],
-        content: Content,
-    ) -> Result<Changes<'a>> {
-        let Write { lookup, plan, rules, env, .. } = self;
-        let shape = &*lookup.shape;
-        let mut keys = Vec::new();
-        if shape.key.is_some() {
-            keys.extend(
-                rows.iter()
-                    .flat_map(|row| row.chunks_exact(shape.columns.len()))
-                    .map(|row| identity(shape, row)),
-            );
-        }
-        let (existing, effect) = if keys.is_empty() {
-            Default::default()
-        } else {
-            self.find(Some(&keys), content).await?
-        };
-        Ok(Changes { topic: &lookup.log.topic, shape, target, plan, rules, env, existing, effect })
     }
 }

@@ -8,8 +8,7 @@ use sql::table::{Decoded, Decoder, Shape};
 use sql::{InputRecord, Source};
 use system_topics::commit_marks::EPOCH_HEADER;
 
-use super::index::size;
-use super::log::{Log, detached};
+use super::log::{Log, detached, record_bytes};
 use super::{Row, on_workers};
 use crate::error::{ApiError, Result};
 use crate::queries::{Bound, writer_schemas};
@@ -62,7 +61,7 @@ pub(crate) async fn tail(
                     Ok(Some(Decoded { key, row })) => {
                         let identity = shape.identity(&key);
                         if wanted.as_ref().is_none_or(|it| it.contains(&identity)) {
-                            bytes += size(&identity, &record);
+                            bytes += 2 * identity.len() + record_bytes(&record);
                             changes.push(Change { identity, record: detached(record), row });
                         }
                     }

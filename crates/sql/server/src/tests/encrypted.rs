@@ -96,7 +96,7 @@ fn a_copy_of_a_temporary_table_is_encrypted_and_whole_although_it_was_cancelled(
         tokio::select! {
             biased;
             () = begun => {}
-            done = session.execute(planned, Vec::new()) => panic!("not cancelled: {:?}", done.err()),
+            done = session.execute(planned, None) => panic!("not cancelled: {:?}", done.err()),
         }
         world.sim.network().set_latency(Duration::ZERO..=Duration::ZERO);
         world.sleep(10).await;

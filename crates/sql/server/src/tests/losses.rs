@@ -89,7 +89,8 @@ async fn count_while_compacted(
     let row = |id: i32| [id.to_string(), json!({"id": id, "n": 1}).to_string()];
     let all = Vec::from_iter((1..=5).map(row));
     world.append("t", &all).await;
-    let query = "VALUES ((SELECT count(*)::int FROM t));";
+    // No store has the headers for a scan.
+    let query = "VALUES ((SELECT count(coalesce(_headers::text, ''))::int FROM t));";
     let mut rows = Box::pin(session.query(query)).await.unwrap();
     api.node.pause();
     for _ in 0..2 {
@@ -114,7 +115,7 @@ fn a_scan_reads_on_if_compaction_has_displaced_its_rows() {
 #[test]
 fn a_scan_whose_bound_cannot_move_is_ahead_of_compaction_or_fails() {
     simulate(async |world| {
-        let (api, session) = world.launch("a", &[("sql.table.index.max.bytes", "1")], |_| ());
+        let (api, session) = world.launch("a", &[], |_| ());
         api.execute(
             "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (partitions = 2, format = 'json');",
         )

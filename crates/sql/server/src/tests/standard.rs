@@ -295,23 +295,6 @@ fn a_failed_statement_deletes_only_its_own_empty_topics() {
 }
 
 #[test]
-fn a_scan_copies_an_index_only_within_its_memory() {
-    simulate(async |world| {
-        let script =
-            format!("{SALES} INSERT INTO sales (id) SELECT n FROM generate_series(1, 100) AS n;");
-        world.start("a", &[]).execute(&script).await;
-        let server = world.server(&world.env, &[]).0;
-        let session = crate::session::Session::new(&server, std::sync::Arc::clone(&server.own));
-        let snapshot = server.commands.latest().await.unwrap();
-        let source = snapshot.catalog.source("SALES").unwrap();
-        let scan = async |room| crate::tables::lookup(&session, source, None, room).await.unwrap();
-        let (records, bytes) = scan(usize::MAX).await.unwrap();
-        assert_eq!(records.len(), 100);
-        assert!(scan(bytes - 1).await.is_none());
-    });
-}
-
-#[test]
 fn servers_give_distinct_serial_numbers_after_those_of_loaded_rows() {
     simulate(async |world| {
         let (a, b) = (world.start("a", &[]), world.start("b", &[]));

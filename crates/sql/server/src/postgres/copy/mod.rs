@@ -7,11 +7,10 @@ use bytes::{Bytes, BytesMut};
 use pgwire::messages::PgWireFrontendMessage as In;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
 use security::Operation;
-use sql::ResultRow;
 use sql_binder::{CopyFormat, CopyFrom, CopyOptions};
-use sql_scalar::{Env, Error, Value, code};
+use sql_scalar::{Env, Error, Type, Value, code};
 
-use self::split::{Fields, SIGNATURE, Splitter};
+use self::split::{SIGNATURE, Splitter};
 use super::client::Client;
 use super::columns::{Columns, Formats};
 use super::error::{PgError, Result};
@@ -20,9 +19,13 @@ use super::prepared::read_value;
 use crate::error::ApiError;
 use crate::session::Session;
 use crate::standard::Planned;
+use crate::tables::{Copied, CopySender};
 
-/// The memory of the rows of one `COPY FROM`, which are written all at once.
-const ROWS_BYTES_MAX: usize = 256 << 20;
+/// The rows go to the table in chunks up to these sizes.
+const CHUNK_ROWS: usize = 4_096;
+const CHUNK_BYTES: usize = 512 << 10;
+/// Far more than a record can hold.
+const LINE_BYTES_MAX: usize = 64 << 20;
 
 fn malformed(message: impl Into<String>) -> Error {
     Error::new(code::BAD_COPY_FILE_FORMAT, message)
@@ -73,46 +76,100 @@ pub(super) async fn send(
     client.wire.send(&CopyDone::new()).map(|()| count)
 }
 
-/// Returns the fields of each row, with the types of their columns.
-pub(super) async fn receive(
-    client: &mut Client<'_>,
-    session: &Session,
-    Planned { call, bound, .. }: &Planned,
-    copy: &CopyFrom,
-) -> Result<Vec<Vec<Value>>> {
-    let table = bound.scope.writable(&copy.target.table).map_err(ApiError::from)?;
-    session.user.require(Operation::Write, &table.topic).await?;
-    let (is_binary, count) = (copy.options.format == CopyFormat::Binary, copy.columns.len());
-    client.wire.send(&CopyInResponse::new(
-        is_binary.into(),
-        count as i16,
-        vec![is_binary.into(); count],
-    ))?;
-    client.wire.flush().await?;
-    let (mut splitter, mut rows, mut bytes) = (Splitter::new(&copy.options), Vec::new(), 0);
-    loop {
-        let data = next_data(client).await?;
-        splitter.push(data.as_deref());
-        let mut next = || splitter.next()?.map(|fields| row(fields, copy, &call.env)).transpose();
-        while let Some(values) = next().map_err(|error| {
-            let line = rows.len() + 1 + usize::from(copy.options.has_header);
-            PgError::from(error)
-                .within(format!("COPY {}, line {line}", copy.target.table.relation.name))
-        })? {
-            let row = ResultRow { values, tombstone: false };
-            bytes += row.bytes();
-            rows.push(row.values);
+/// The client's side of `COPY FROM`.
+pub(super) struct Input {
+    options: CopyOptions,
+    table: String,
+    /// The name and the type of each field.
+    columns: Vec<(String, Type)>,
+    env: Env,
+    sender: CopySender,
+}
+
+impl Input {
+    /// Asks the client for the rows. The statement gets them from the second result.
+    pub(super) async fn open(
+        client: &mut Client<'_>,
+        session: &Session,
+        Planned { call, bound, .. }: &Planned,
+        copy: &CopyFrom,
+    ) -> Result<(Self, Copied)> {
+        let table = bound.scope.writable(&copy.target.table).map_err(ApiError::from)?;
+        session.user.require(Operation::Write, &table.topic).await?;
+        let is_binary = copy.options.format == CopyFormat::Binary;
+        let formats = vec![is_binary.into(); copy.columns.len()];
+        client.wire.send(&CopyInResponse::new(is_binary.into(), formats.len() as i16, formats))?;
+        client.wire.flush().await?;
+        let relation = &copy.target.table.relation;
+        let column = |at: &usize| (relation.column_names[*at].clone(), relation.types[*at].clone());
+        let (sender, copied) = Copied::channel();
+        let input = Self {
+            options: copy.options.clone(),
+            table: relation.name.clone(),
+            columns: copy.columns.iter().map(column).collect(),
+            env: call.env.clone(),
+            sender,
+        };
+        Ok((input, copied))
+    }
+
+    /// Passes the rows on until their end, or until the statement takes no more.
+    pub(super) async fn receive(self, client: &mut Client<'_>) -> Result<()> {
+        let mut splitter = Splitter::new(&self.options);
+        let mut line = 1 + u64::from(self.options.has_header);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
+        loop {
+            let data = next_data(client).await?;
+            splitter.push(data.as_deref());
+            while let Some(values) = self.next_row(&mut splitter).map_err(|it| self.at(line, it))? {
+                line += 1;
+                bytes += values.iter().map(Value::memory_bytes).sum::<usize>();
+                rows.push(values);
+                if rows.len() >= CHUNK_ROWS || bytes >= CHUNK_BYTES {
+                    bytes = 0;
+                    if !self.pass(client, Some(std::mem::take(&mut rows))).await? {
+                        return Ok(());
+                    }
+                }
+            }
+            if splitter.buffered() > LINE_BYTES_MAX {
+                let message = format!("a row of COPY has at most {LINE_BYTES_MAX} bytes");
+                return Err(self.at(line, Error::new(code::PROGRAM_LIMIT_EXCEEDED, message)));
+            }
+            if data.is_none() {
+                if rows.is_empty() || self.pass(client, Some(rows)).await? {
+                    self.pass(client, None).await?;
+                }
+                return Ok(());
+            }
+            tokio::task::yield_now().await;
         }
-        if bytes + splitter.buffered() > ROWS_BYTES_MAX {
-            let message =
-                format!("the rows of one COPY take at most {ROWS_BYTES_MAX} bytes of memory");
-            let error = Error::new(code::PROGRAM_LIMIT_EXCEEDED, message);
-            return Err(error.with_hint("Split the input among several statements.").into());
+    }
+
+    /// Returns false if the statement has ended.
+    async fn pass(&self, client: &mut Client<'_>, chunk: Option<Vec<Vec<Value>>>) -> Result<bool> {
+        client.wait(Box::pin(async { Ok(self.sender.send(chunk).await.is_ok()) })).await
+    }
+
+    fn at(&self, line: u64, error: Error) -> PgError {
+        PgError::from(error).within(format!("COPY {}, line {line}", self.table))
+    }
+
+    /// Returns the fields of the next whole row, with the types of their columns.
+    fn next_row(&self, splitter: &mut Splitter<'_>) -> Result<Option<Vec<Value>>, Error> {
+        let Some(fields) = splitter.next()? else { return Ok(None) };
+        if let Some((name, _)) = self.columns.get(fields.len()) {
+            return Err(malformed(format!("missing data for column \"{name}\"")));
         }
-        if data.is_none() {
-            return Ok(rows);
+        if fields.len() > self.columns.len() {
+            return Err(malformed("extra data after last expected column"));
         }
-        tokio::task::yield_now().await;
+        let is_binary = self.options.format == CopyFormat::Binary;
+        let values = fields.into_iter().zip(&self.columns).map(|(field, (_, ty))| {
+            field.map_or(Ok(Value::Null), |it| read_value(&it, ty, is_binary, &self.env))
+        });
+        values.collect::<Result<_, Error>>().map(Some)
     }
 }
 
@@ -131,23 +188,4 @@ async fn next_data(client: &mut Client<'_>) -> Result<Option<Bytes>> {
             _ => Err(PgError::new(code::PROTOCOL_VIOLATION, "unexpected message during COPY")),
         };
     }
-}
-
-fn row(fields: Fields, copy: &CopyFrom, env: &Env) -> Result<Vec<Value>, Error> {
-    let (relation, is_binary) =
-        (&copy.target.table.relation, copy.options.format == CopyFormat::Binary);
-    if let Some(column) = copy.columns.get(fields.len()) {
-        return Err(malformed(format!(
-            "missing data for column \"{}\"",
-            relation.column_names[*column]
-        )));
-    }
-    if fields.len() > copy.columns.len() {
-        return Err(malformed("extra data after last expected column"));
-    }
-    let values = fields.into_iter().zip(&copy.columns).map(|(field, column)| {
-        field
-            .map_or(Ok(Value::Null), |it| read_value(&it, &relation.types[*column], is_binary, env))
-    });
-    values.collect()
 }

@@ -1,6 +1,6 @@
 //! Brings the inputs of a query to one logical time.
 //!
-//! Stores and indexes have no old versions. So they are copied first, then a time after all copies
+//! Stores have no old versions. So a snapshot of each is taken first, then a time after all these copies
 //! is chosen, and each copy is rolled forward from its topic. Writes cannot starve that.
 
 use std::collections::BTreeMap;
@@ -14,14 +14,15 @@ use sql_scalar::{Error, code};
 use super::origin::{Origin, StoreRows};
 use super::position::{Ends, Position, is_table, list, list_one, reaches, writer};
 use super::wait::{Stop, Wait};
+use crate::epochs;
 use crate::error::ApiError;
 use crate::queries::Bound;
 use crate::session::Session;
 use crate::standard::captured::need_history;
-use crate::{epochs, tables};
+use crate::tables::{self, TableRows};
 
-/// A copy from an index may take one part in this many of a query's memory, and so may the changes
-/// to all copies. A larger input is read from its topic.
+/// The rows of a look-up may take one part in this many of a query's memory, and so may the changes
+/// to all copies. With more changes, an input is read from its topic.
 const COPY_PARTS: usize = 8;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -100,14 +101,14 @@ impl Inputs<'_> {
         matches!(&self.origins[index], Origin::Store(it) if it.epoch().is_none_or(|it| it == epoch))
     }
 
-    /// Takes what stores and indexes have now. Returns a view that is in the middle of a change.
+    /// Takes what the stores have now. Returns a view that is in the middle of a change.
     async fn copy(&mut self) -> Result<Option<Arc<Source>>, Stop> {
         let (session, plan, mut changing) = (self.session, self.plan, None);
         (self.origins, self.room) = (Vec::new(), plan.bytes_max);
         for input in &plan.inputs {
             let (source, keys) = (&input.source, input.keys.as_deref());
             if session.is_uncreated(&source.topic) {
-                self.origins.push(Origin::Records(Vec::new()));
+                self.origins.push(Origin::Table(TableRows::empty()));
                 continue;
             }
             let stored = Box::pin(StoreRows::open(session, input)).await?;
@@ -118,12 +119,11 @@ impl Inputs<'_> {
                 Origin::Store(rows)
             } else if !input.needs_history
                 && (self.is_one_row() || self.writer(input).is_none())
-                && let Some((records, bytes)) =
-                    Box::pin(tables::lookup(session, source, keys, self.room / COPY_PARTS)).await?
-                && !need_history(source, &records)
+                && let Some((rows, bytes)) =
+                    Box::pin(tables::open(session, source, keys, self.room / COPY_PARTS)).await?
             {
                 self.room -= bytes;
-                Origin::Records(records)
+                Origin::Table(rows)
             } else {
                 Origin::Topic(None)
             };
@@ -282,9 +282,9 @@ impl Inputs<'_> {
                     rows.apply(changes);
                     true
                 }
-                (Origin::Records(records), Some(changes)) => {
-                    records.extend(changes.into_iter().map(|it| it.record));
-                    !need_history(source, records)
+                (Origin::Table(rows), Some(changes)) if !need_history(source, &changes) => {
+                    rows.apply(changes);
+                    true
                 }
                 _ => false,
             };
@@ -313,13 +313,13 @@ impl Inputs<'_> {
                 Box::pin(self.wait.turn(source, turn)).await?
             } else if let Some(ends) = at.ends.get(&source.topic) {
                 let now = list_one(&session.server, source, ReadCommitted).await?;
-                if now == *ends && matches!(self.origins[index], Origin::Records(_)) {
+                if now == *ends && matches!(self.origins[index], Origin::Table(_)) {
                     continue;
                 }
                 reaches(&now, ends).then(|| Bound { ends: ends.clone(), epoch: None })
             } else if self.is_table(source) {
                 // It was created later, and so has no rows yet, as in PostgreSQL.
-                self.origins[index] = Origin::Records(Vec::new());
+                self.origins[index] = Origin::Table(TableRows::empty());
                 continue;
             } else {
                 None

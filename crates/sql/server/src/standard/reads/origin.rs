@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sql::ResultRow;
 use sql::standard::QueryInput;
 use sql::table::Shape;
-use sql::{InputRecord, ResultRow};
 use sql_scalar::{Error, code};
 use sql_types::Value;
 
 use crate::error::Result;
 use crate::queries::{Bound, Pull, Subject};
 use crate::session::Session;
-use crate::tables::Change;
+use crate::tables::{Change, TableRows};
 
 const BATCH_ROWS: usize = 1_024;
 /// How often a read that waits for a store looks whether a replacement has closed it.
@@ -21,8 +21,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) enum Origin {
     Store(Box<StoreRows>),
-    /// From the index of a table.
-    Records(Vec<InputRecord>),
+    /// From the store of a table.
+    Table(Box<TableRows>),
     /// Without a bound, it is read to its last stable offsets.
     Topic(Option<Bound>),
 }

@@ -1,6 +1,5 @@
 //! Gives records and stored rows to the operators, and decides what an unreadable record means.
 
-use std::borrow::Borrow;
 use std::sync::Arc;
 
 use sql::InputRecord;
@@ -15,6 +14,7 @@ use crate::queries::Batches;
 use crate::scan::{Context, InputReader, Item, Scan};
 use crate::standard::Severity;
 use crate::standard::reads::{OnCompaction, check_compaction};
+use crate::tables::{TableBatch, TableRows};
 
 const SKIP_HINT: &str =
     "Exclude it by _partition and _offset, or set ksql.fail.on.deserialization.error to false.";
@@ -72,10 +72,29 @@ impl Runner {
         Ok(())
     }
 
-    pub(super) async fn push_all(
+    pub(super) async fn push_table(
         &mut self,
         input: usize,
-        records: &[impl Borrow<InputRecord> + Sync],
+        table: &mut TableRows,
+        out: &Batches,
+    ) -> Result<()> {
+        let index = self.inputs[input].index;
+        while !self.is_done
+            && let Some(TableBatch { rows, records }) =
+                table.next(&self.executor.inputs()[index].columns)?
+        {
+            self.executor.push_batch(index, rows);
+            self.push_all(input, &records, out).await?;
+            self.work(out).await?;
+            self.pause().await;
+        }
+        Ok(())
+    }
+
+    async fn push_all(
+        &mut self,
+        input: usize,
+        records: &[InputRecord],
         out: &Batches,
     ) -> Result<()> {
         for slice in records.chunks(SLICE_RECORDS) {
@@ -83,7 +102,6 @@ impl Runner {
                 break;
             }
             for record in slice {
-                let record: &InputRecord = record.borrow();
                 if let Ok(decoded) = self.inputs[input].reader.decoder.decode_input(record) {
                     self.accept(input, record, Ok(decoded))?;
                     continue;

@@ -11,7 +11,7 @@ use budget::Reservation;
 use env::Instant;
 use sql::standard::QueryPlan;
 use sql::table::{Decoder, LabelCheck, RecordFilter};
-use sql::{InputRecord, ResultRow, Source};
+use sql::{ResultRow, Source};
 use sql_dataflow::{Executor, Mode, Status};
 use sql_format::Schemas;
 use sql_scalar::{Error, Type, Value};
@@ -23,6 +23,7 @@ use crate::queries::{Batches, Ending, Feed, QueryThread, query_schemas};
 use crate::scan::{InputReader, SCAN_BYTES, Scan};
 use crate::session::Session;
 use crate::spill::SpillDirectory;
+use crate::tables::TableRows;
 
 const SLICE_RECORDS: usize = 512;
 /// How long a query keeps a thread before others get it. The steps limit it where no time passes.
@@ -32,7 +33,7 @@ const TURN_STEPS: u32 = 64;
 /// Where inputs come from. They are given by their positions in the plan.
 pub(super) enum Reader {
     Store(usize, Box<StoreRows>),
-    Records(usize, Vec<InputRecord>),
+    Table(usize, Box<TableRows>),
     Scan(usize, Box<Scan>, OnCompaction),
     /// With a timeline, a subscription changes only at its times.
     Topics(Vec<usize>, Box<Feed>, Option<Box<Timeline>>),
@@ -43,7 +44,7 @@ impl Reader {
     pub(super) fn size(&self) -> i64 {
         match self {
             Self::Store(..) | Self::Topics(..) => 0,
-            Self::Records(_, records) => records.len() as i64,
+            Self::Table(_, rows) => rows.size(),
             Self::Scan(_, scan, _) => scan.size(),
         }
     }
@@ -56,7 +57,7 @@ struct Input {
     reader: Arc<InputReader>,
     filter: Option<RecordFilter>,
     /// The records of the session's transaction block, which follow the committed ones.
-    pending: Vec<Arc<InputRecord>>,
+    pending: Option<Box<TableRows>>,
 }
 
 pub(super) struct Runner {
@@ -106,9 +107,9 @@ impl Runner {
             let found = all.find(|(_, it)| it.scan.relation.id == input.id);
             let (index, read) = found.ok_or_else(|| Error::internal("an input has no scan"))?;
             let pending = session.pending.as_ref().filter(|_| !plan.is_subscription);
-            let pending = pending.map(|it| it.lock().records(&input.source, input.keys.as_deref()));
+            let pending = pending.map(|it| it.lock().rows(&input.source, input.keys.as_deref()));
             inputs.push(Input {
-                pending: pending.unwrap_or_default(),
+                pending: pending.transpose()?.flatten(),
                 filter: input.filter.clone(),
                 index,
                 source: Arc::clone(&input.source),
@@ -169,8 +170,8 @@ impl Runner {
                     }
                     vec![input]
                 }
-                Reader::Records(input, records) => {
-                    self.push_all(input, &records, &out).await?;
+                Reader::Table(input, mut rows) => {
+                    self.push_table(input, &mut rows, &out).await?;
                     vec![input]
                 }
                 Reader::Topics(inputs, mut feed, Some(mut timeline)) => {
@@ -187,8 +188,9 @@ impl Runner {
                 }
             };
             for input in ended {
-                let pending = std::mem::take(&mut self.inputs[input].pending);
-                self.push_all(input, &pending, &out).await?;
+                if let Some(mut pending) = self.inputs[input].pending.take() {
+                    self.push_table(input, &mut pending, &out).await?;
+                }
                 self.executor.end(self.inputs[input].index);
             }
             self.work(&out).await?;

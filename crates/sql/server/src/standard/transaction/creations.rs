@@ -140,7 +140,7 @@ impl Creation {
             let message = "another session has written rows to the table, so it stays";
             return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
         }
-        session.execute(planned, Vec::new()).await.map(drop)
+        session.execute(planned, None).await.map(drop)
     }
 
     /// The server reads the table, because its author needs no permission to.
