@@ -24,6 +24,15 @@ pub(crate) async fn ordinary<'a>(
     tables: &[&'a TableName],
 ) -> Result<Names<'a>, RemoteError> {
     let names: Vec<String> = tables.iter().map(|it| SQL.literal(&SQL.table(it))).collect();
+    // The server takes longer to plan the exact query than to write a few rows.
+    let any = format!(
+        "SELECT 1 FROM pg_class WHERE oid = ANY (ARRAY[to_regclass({})]::oid[]) \
+         AND (relhastriggers OR relhassubclass)",
+        names.join("), to_regclass(")
+    );
+    if session.first_column(&any).await?.is_empty() {
+        return Ok(Names::new());
+    }
     let query = format!(
         "SELECT (place - 1) || ' ' || string_agg(DISTINCT quote_ident(t.tgname), ', ')
          FROM unnest(ARRAY[{}]::text[]) WITH ORDINALITY AS given (name, place)
