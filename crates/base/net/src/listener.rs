@@ -18,6 +18,8 @@ pub struct ListenerSpec {
     /// See [`env::ListenOptions::both_loopbacks`].
     pub both_loopbacks: bool,
     pub limits: ListenerLimits,
+    /// Whether it is a controller's. Its connections come first if file descriptors run out.
+    pub is_of_controller: bool,
     /// The length of the accept queue (`socket.listen.backlog.size`).
     pub backlog: u32,
     /// `socket.receive.buffer.bytes`; `None` uses the OS default.
@@ -37,6 +39,7 @@ impl ListenerSpec {
             address,
             both_loopbacks: false,
             limits: ListenerLimits::default(),
+            is_of_controller: false,
             backlog: 50,
             receive_buffer: None,
             send_buffer: None,

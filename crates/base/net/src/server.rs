@@ -283,13 +283,14 @@ fn bind(env: &Env, threads: usize, spec: ListenerSpec) -> Result<Bound, StartErr
     }
     // A single acceptor hands each connection to the thread that has the fewest.
     let sockets = if Network::balances_shared_ports() { threads.max(1) } else { 1 };
+    let is_for_nodes = spec.limits.protected || spec.is_of_controller;
     let options = ListenOptions {
         backlog: spec.backlog,
         reuse_port: sockets > 1,
         both_loopbacks: spec.both_loopbacks,
         receive_buffer: spec.receive_buffer,
         send_buffer: spec.send_buffer,
-        priority: if spec.limits.protected { Priority::InterBroker } else { Priority::Kafka },
+        priority: if is_for_nodes { Priority::InterBroker } else { Priority::Kafka },
     };
     let mut address = spec.address;
     let mut ports = Vec::new();

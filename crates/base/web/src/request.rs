@@ -94,8 +94,18 @@ const BYTES_PER_VALUE: usize = 48;
 
 /// Estimates the memory for parsing a JSON text. `[0,0,0]` takes twenty times its size.
 pub fn parsing_bytes(json: &[u8]) -> usize {
-    let is_before_value = |byte: &&u8| matches!(**byte, b',' | b':' | b'[' | b'{');
-    json.len() * BODY_COPIES + json.iter().filter(is_before_value).count() * BYTES_PER_VALUE
+    let mut values = 0;
+    let mut is_in_string = false;
+    let mut bytes = json.iter();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => _ = bytes.next(),
+            b',' | b':' | b'[' | b'{' if !is_in_string => values += 1,
+            _ => {}
+        }
+    }
+    json.len() * BODY_COPIES + values * BYTES_PER_VALUE
 }
 
 impl RequestBody {
@@ -233,6 +243,12 @@ mod tests {
         }
         let memory = RequestMemory::new(&pool.account(Service::Rest, "test"));
         RequestBody::upgraded(input).with_memory(memory)
+    }
+
+    #[test]
+    fn punctuation_in_a_string_is_no_value() {
+        let json = br#"["a,\",{b",1]"#;
+        assert_eq!(parsing_bytes(json), json.len() * BODY_COPIES + 2 * BYTES_PER_VALUE);
     }
 
     #[test]

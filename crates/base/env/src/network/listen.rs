@@ -135,7 +135,8 @@ enum Kind {
 impl Listener {
     /// Returns the next connection and the address of the client. All listeners of the process
     /// share [a number of connections](crate::DescriptorShares::connections). Without room this
-    /// waits, or evicts a connection, whose next read then fails.
+    /// waits, or evicts a connection, which fails when it next waits. If this future is dropped
+    /// while it waits for room, the new connection is closed.
     ///
     /// # Errors
     /// No file descriptor or memory is left. The connection stays in the queue; the caller should

@@ -15,6 +15,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::tcp::OwnedReadHalf;
 
 use super::os::Accepted;
+use crate::open_files::Direction;
 use crate::platform::network::set_low_water_mark;
 
 /// A lower mark saves less than its system calls cost.
@@ -46,7 +47,7 @@ impl OsReader {
 
     /// Checked only if nothing has arrived, so an evicted connection loses no request that has.
     fn poll_evicted(&self, cx: &Context<'_>) -> Poll<io::Error> {
-        self.slot.as_ref().map_or(Poll::Pending, |slot| slot.poll_evicted(cx))
+        self.slot.as_ref().map_or(Poll::Pending, |slot| slot.poll_evicted(cx, Direction::Read))
     }
 
     pub(super) fn poll_read(

@@ -19,6 +19,7 @@ use super::os_reader::OsReader;
 #[cfg(feature = "sim")]
 use super::sim::{SimReader, SimSocket, SimWriter};
 use crate::files::OsFile;
+use crate::open_files::{Direction, Slot};
 
 /// A connection. It belongs to the thread that accepted or opened it.
 #[derive(Debug)]
@@ -247,10 +248,8 @@ impl SocketWriter {
     ) -> Poll<io::Result<usize>> {
         match &mut self.0 {
             WriterKind::Os(writer, slot) => {
-                if let Some(slot) = slot {
-                    slot.note_traffic();
-                }
-                os::poll_send(writer.as_ref(), cx, pieces, more)
+                let sent = os::poll_send(writer.as_ref(), cx, pieces, more);
+                unless_evicted(sent, slot.as_deref(), cx)
             }
             #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => writer.poll_write_vectored(cx, pieces),
@@ -275,16 +274,19 @@ impl SocketWriter {
             return Poll::Ready(Ok(0));
         }
         match &mut self.0 {
-            WriterKind::Os(writer, _) => match OsFile::of(&*range.source) {
-                Some(file) => match os::poll_send_file(writer.as_ref(), cx, file, offset, len) {
+            WriterKind::Os(writer, slot) => {
+                let sent = match OsFile::of(&*range.source) {
+                    Some(file) => os::poll_send_file(writer.as_ref(), cx, file, offset, len),
+                    None => {
+                        let copy = copied(range, offset, len)?;
+                        os::poll_send(writer.as_ref(), cx, &[IoSlice::new(&copy)], false)
+                    }
+                };
+                match sent {
                     Poll::Ready(Ok(0)) => Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into())),
-                    sent => sent,
-                },
-                None => {
-                    let copy = copied(range, offset, len)?;
-                    os::poll_send(writer.as_ref(), cx, &[IoSlice::new(&copy)], false)
+                    sent => unless_evicted(sent, slot.as_deref(), cx),
                 }
-            },
+            }
             #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => {
                 let copy = copied(range, offset, len)?;
@@ -337,6 +339,21 @@ impl SocketWriter {
             WriterKind::Layered(shared) => poll_fn(|cx| shared.lock().poll_shutdown(cx)).await,
         }
     }
+}
+
+/// Counts what was sent as traffic, and ends the wait for a client that does not read once its
+/// connection is evicted.
+fn unless_evicted(
+    sent: Poll<io::Result<usize>>,
+    slot: Option<&Slot>,
+    cx: &Context<'_>,
+) -> Poll<io::Result<usize>> {
+    let Some(slot) = slot else { return sent };
+    if sent.is_pending() {
+        return slot.poll_evicted(cx, Direction::Write).map(Err);
+    }
+    slot.note_traffic();
+    sent
 }
 
 /// Reads the next bytes of a range into a buffer of limited size, for sockets to which the kernel

@@ -48,7 +48,7 @@ pub enum Priority {
     Service,
     /// A Kafka listener.
     Kafka,
-    /// A Kafka listener that is reserved for other brokers.
+    /// A Kafka listener that is reserved for other nodes.
     InterBroker,
 }
 
@@ -89,7 +89,15 @@ struct Activity {
 #[derive(Debug, Default)]
 struct Eviction {
     is_evicted: bool,
-    reader: Option<Waker>,
+    /// The tasks that wait, by [`Direction`].
+    wakers: [Option<Waker>; 2],
+}
+
+/// What a task waits for. Each direction of a connection can have its own task.
+#[derive(Clone, Copy)]
+pub(crate) enum Direction {
+    Read,
+    Write,
 }
 
 /// Counts a connection until it is dropped.
@@ -233,7 +241,7 @@ impl State {
         self.closing += 1;
         let mut eviction = activity.eviction.lock();
         eviction.is_evicted = true;
-        eviction.reader.iter().for_each(Waker::wake_by_ref);
+        eviction.wakers.iter().flatten().for_each(Waker::wake_by_ref);
     }
 
     fn unlist(&mut self, address: SocketAddr, key: (u64, u64)) -> Option<Arc<Activity>> {
@@ -275,15 +283,16 @@ impl Slot {
         self.activity.rank.store(HAD_TRAFFIC | now_ms, Ordering::Relaxed);
     }
 
-    /// Returns the error with which reads fail once the connection is evicted.
-    pub(crate) fn poll_evicted(&self, cx: &Context<'_>) -> Poll<io::Error> {
+    /// Returns the error with which a wait ends once the connection is evicted.
+    pub(crate) fn poll_evicted(&self, cx: &Context<'_>, direction: Direction) -> Poll<io::Error> {
         let mut eviction = self.activity.eviction.lock();
         if eviction.is_evicted {
             let cause = "evicted, since no file descriptors are left for new connections";
             return Poll::Ready(io::Error::new(io::ErrorKind::ConnectionAborted, cause));
         }
-        if !eviction.reader.as_ref().is_some_and(|reader| reader.will_wake(cx.waker())) {
-            eviction.reader = Some(cx.waker().clone());
+        let waker = &mut eviction.wakers[direction as usize];
+        if !waker.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
+            *waker = Some(cx.waker().clone());
         }
         Poll::Pending
     }

@@ -13,7 +13,7 @@ mod shortage;
 mod tests;
 
 pub use connections::Priority;
-pub(crate) use connections::{Slot, admit};
+pub(crate) use connections::{Direction, Slot, admit};
 pub(crate) use limit::raise;
 pub use shortage::{FileCache, is_out_of_descriptors};
 pub(crate) use shortage::{check_outgoing, register_cache, relieved, retrying};

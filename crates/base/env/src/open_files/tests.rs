@@ -49,7 +49,7 @@ impl Node {
 }
 
 fn is_evicted(slot: &Slot) -> bool {
-    slot.poll_evicted(&Context::from_waker(Waker::noop())).is_ready()
+    slot.poll_evicted(&Context::from_waker(Waker::noop()), super::Direction::Read).is_ready()
 }
 
 #[test]

@@ -36,6 +36,7 @@ pub(crate) async fn listeners(
         let has_own_port = endpoint.port == 0 || on_port.count() == 1;
         spec.both_loopbacks = !of_controllers && has_own_port && config.uses_both_loopbacks();
         spec.limits = listener_limits(config, &endpoint.listener);
+        spec.is_of_controller = of_controllers;
         if let SecurityProtocol::Ssl | SecurityProtocol::SaslSsl = spec.protocol {
             let settings = ssl_settings(config, &endpoint.listener);
             spec.tls = Some(acceptor(env, settings, &endpoint.listener)?);

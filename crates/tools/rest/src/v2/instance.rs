@@ -299,7 +299,11 @@ impl Instance {
     /// Sizes the next fetch by what the pool grants. A consumer that has caught up asks for little,
     /// since it mostly waits.
     fn reserve_fetch(&mut self) -> Result<(), Error> {
-        if self.is_caught_up || self.buffers.try_resize(POLLS_HELD * POLL_BYTES).is_err() {
+        // The consumer may never poll again, so large buffers must not keep other work out.
+        let missing = (POLLS_HELD * POLL_BYTES).saturating_sub(self.buffers.bytes());
+        if !self.is_caught_up && self.buffers.try_grow_spare(missing).is_ok() {
+            self.buffers.try_resize(POLLS_HELD * POLL_BYTES)?;
+        } else {
             self.buffers.try_resize(POLLS_HELD * POLL_BYTES_MIN)?;
         }
         self.consumer.limit_polls(POLL_RECORDS, self.buffers.bytes() / POLLS_HELD);
