@@ -20,6 +20,8 @@ const SCALE_MAX: usize = 32;
 pub(crate) const BATCH_BYTES_MAX: usize = BYTES_MIN * SCALE_MAX;
 /// A batch grows if the last took less, and shrinks if it took four times as long.
 const QUICK: Duration = Duration::from_millis(250);
+/// The first polls after a wait can end before the records have been fetched again.
+const GRANTED_POLLS: u8 = 3;
 
 /// How much the current batch has of what it may have.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,13 +41,23 @@ pub(super) struct BatchSize {
     fill: Fill,
     /// For the current batch, or for the next if the task has waited for it.
     reservation: Reservation,
-    has_waited: bool,
+    /// The memory that the task has to wait for before it reads on, and why.
+    refused: Option<(usize, Exhausted)>,
+    /// For how many more polls it keeps the memory that it has waited for.
+    granted_polls: u8,
 }
 
 impl BatchSize {
     pub(super) fn new(account: &Account, records_max: usize) -> Self {
         let reservation = account.reservation();
-        Self { scale: 1, records_max, fill: Fill::UnderHalf, reservation, has_waited: false }
+        Self {
+            scale: 1,
+            records_max,
+            fill: Fill::UnderHalf,
+            reservation,
+            refused: None,
+            granted_polls: 0,
+        }
     }
 
     fn records(&self) -> usize {
@@ -66,9 +78,9 @@ impl BatchSize {
             Fill::UnderHalf
         };
         match batch_memory(records, bytes) {
-            // The records are fetched again after a wait. They may be larger this time, but another
-            // wait could go on for ever.
-            needed if std::mem::take(&mut self.has_waited) => {
+            0 => Ok(()),
+            // The records may be larger this time, but another wait could go on for ever.
+            needed if std::mem::take(&mut self.granted_polls) > 0 => {
                 self.reservation.resize_anyway(needed);
                 Ok(())
             }
@@ -79,6 +91,10 @@ impl BatchSize {
 
     /// Follows a batch that the sink has taken in this time.
     pub(super) fn end(&mut self, took: Duration) {
+        self.granted_polls = self.granted_polls.saturating_sub(1);
+        if self.granted_polls > 0 {
+            return;
+        }
         let bytes = self.reservation.bytes();
         let is_crowding = bytes > 0 && self.reservation.account().should_release();
         let may_grow = self.fill == Fill::Filled && took < QUICK && self.scale < SCALE_MAX;
@@ -90,39 +106,43 @@ impl BatchSize {
             // Many idle sinks must not all fetch megabytes when their topics get busy.
             self.scale = self.scale.div_ceil(2);
         }
-        self.has_waited = false;
         self.reservation.shrink(usize::MAX);
+    }
+
+    pub(super) fn lacks_memory(&self) -> bool {
+        self.refused.is_some()
     }
 
     pub(super) fn reset(&mut self) {
         self.scale = 1;
-        self.has_waited = false;
+        self.granted_polls = 0;
         self.reservation.shrink(usize::MAX);
     }
 }
 
 impl SinkRun<'_> {
-    /// Reads the records of the next batch. Returns `None` if it has waited for memory instead.
+    /// Reads the records of the next batch. If the pool has no room for them, the batch is empty: the
+    /// sink can then free what it keeps, before the next call waits.
     pub(super) async fn poll_batch(
         &mut self,
         task: &mut dyn SinkTask,
-    ) -> Result<Option<Vec<ConsumedRecord>>, Halt> {
+    ) -> Result<Vec<ConsumedRecord>, Halt> {
+        if let Some((needed, refusal)) = self.batch_size.refused.take() {
+            let mut commands = self.commands.clone();
+            let waiting = self.context.await_memory(&mut commands, needed, &refusal);
+            if let Some(granted) = Box::pin(waiting).await {
+                self.batch_size.reservation = granted;
+                self.batch_size.granted_polls = GRANTED_POLLS;
+            }
+        }
         self.consumer.limit_polls(self.batch_size.records(), self.batch_size.bytes());
         let records = self.poll_to_cut(task).await?;
         let bytes = records.iter().map(ConsumedRecord::size).sum();
-        let Err(refusal) = self.batch_size.begin(records.len(), bytes) else {
-            return Ok(Some(records));
-        };
+        let Err(refusal) = self.batch_size.begin(records.len(), bytes) else { return Ok(records) };
         let needed = batch_memory(records.len().min(RECORDS_MIN), bytes.min(BYTES_MIN));
-        // A task that waits holds no records.
+        self.batch_size.refused = Some((needed, refusal));
         self.rewind(&records);
-        drop(records);
-        let waiting = self.context.await_memory(&mut self.commands, needed, &refusal);
-        if let Some(granted) = Box::pin(waiting).await {
-            self.batch_size.reservation = granted;
-            self.batch_size.has_waited = true;
-        }
-        Ok(None)
+        Ok(Vec::new())
     }
 }
 

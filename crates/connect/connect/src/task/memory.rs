@@ -34,8 +34,9 @@ impl Context {
         bytes: usize,
         refusal: &Exhausted,
     ) -> Option<Reservation> {
-        // A record that is larger than the pool has to be written too, so it goes alone.
-        let bytes = bytes.min(self.account.limit() / 2);
+        // A larger batch overdraws the pool. Waiting for more could last for ever, since only a poll
+        // frees what a source has read ahead.
+        let bytes = bytes.min(self.account.limit() / 4);
         tokio::select! {
             biased;
             _ = commands.changed() => None,

@@ -213,7 +213,7 @@ impl<'a> SinkRun<'a> {
             if task.wants_commit() && !Box::pin(self.commit_for_sink(task)).await? {
                 continue;
             }
-            let Some(records) = self.poll_batch(task).await? else { continue };
+            let records = self.poll_batch(task).await?;
             let began = env.now();
             self.context.counts.polled(records.len(), env.clock().wall_ms());
             if self.inputs.is_copy && !records.is_empty() {
@@ -240,7 +240,8 @@ impl<'a> SinkRun<'a> {
             if let Some(failure) = interruption {
                 let backoff = self.errors.retry(&failure, &mut self.outage, env.now())?;
                 self.context.wait(&failure.message, &mut self.commands, backoff).await;
-            } else if self.outage.is_none() && !self.is_unflushed {
+            } else if self.outage.is_none() && !self.is_unflushed && !self.batch_size.lacks_memory()
+            {
                 self.context.goes_on().await;
             }
             if self.resync.is_some() {

@@ -18,7 +18,7 @@ use crate::partition::Partition;
 use crate::settings::{Config, Nulls};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// Objects that take no more memory than this together never end for lack of it.
+/// Objects that take no more memory than this together end early only if other work waits for it.
 const SMALL_BYTES: usize = 4 << 20;
 
 pub(crate) struct Task {
@@ -43,9 +43,8 @@ impl Task {
     fn reserve(&mut self) {
         let bytes: usize = self.partitions.values_mut().map(Partition::memory).sum();
         let missing = bytes.saturating_sub(self.reservation.bytes());
-        let is_crowding = bytes > SMALL_BYTES
-            && (self.reservation.try_grow_spare(missing).is_err()
-                || self.reservation.account().should_release());
+        let is_refused = bytes > SMALL_BYTES && self.reservation.try_grow_spare(missing).is_err();
+        let is_crowding = bytes > 0 && (is_refused || self.reservation.account().should_release());
         self.reservation.resize_anyway(bytes);
         if is_crowding {
             let open = self.partitions.values_mut().map(Partition::memory).filter(|it| *it > 0);
@@ -188,6 +187,7 @@ impl SinkTask for Task {
             partition.settle(&self.store, &self.config).await?;
             safe.insert(location.clone(), partition.first.unwrap_or(offset).min(offset));
         }
+        self.reservation.resize_anyway(self.partitions.values_mut().map(Partition::memory).sum());
         Ok(safe)
     }
 
