@@ -36,11 +36,8 @@ WRITES = [
 
 
 @beside_postgres
-@pytest.mark.parametrize(("index_bytes", "options"), [
-    (1 << 20, "partitions = 3"), (1 << 20, "format = 'avro'"), (4000, "partitions = 2"), (0, "partitions = 1"),
-], ids=["rows", "avro", "keys", "no-index"])
-def test_generated_writes(directory, stack, oracle, index_bytes, options):
-    sql = start(stack, StandardNode(directory / "node", {"sql.table.index.max.bytes": index_bytes})).connect()
+@pytest.mark.parametrize("options", ["partitions = 3", "format = 'avro'", "partitions = 1"], ids=["3", "avro", "1"])
+def test_generated_writes(sql, oracle, options):
     table = "CREATE TABLE t (id numeric PRIMARY KEY, n int NOT NULL DEFAULT 5 CHECK (n >= 0), note text DEFAULT 'd')"
     oracle.execute(table)
     sql.execute(f"{table} WITH ({options})")

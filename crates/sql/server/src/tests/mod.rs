@@ -28,6 +28,7 @@ mod scans;
 mod size;
 mod standard;
 mod statements;
+mod tables;
 mod time;
 mod transaction_requests;
 mod upgrade;

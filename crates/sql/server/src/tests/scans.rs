@@ -64,7 +64,7 @@ async fn query(session: &Session, sql: &str) -> Result<Vec<Vec<Value>>> {
 }
 
 /// The values of a result whose columns are all `bigint`.
-async fn numbers(session: &Session, sql: &str) -> Vec<i64> {
+pub(super) async fn numbers(session: &Session, sql: &str) -> Vec<i64> {
     let rows = Box::pin(query(session, sql)).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
     let number =
         |value| if let Value::Bigint(it) = value { it } else { panic!("{sql}: {value:?}") };
@@ -151,7 +151,12 @@ fn counts_ranges_and_the_newest_rows_are_exact_in_any_order_of_time() {
 }
 
 /// Returns the writes and the bytes of a host during the second run of a query.
-async fn traffic(world: &World, host: &SimNode, session: &Session, sql: &str) -> (u64, u64) {
+pub(super) async fn traffic(
+    world: &World,
+    host: &SimNode,
+    session: &Session,
+    sql: &str,
+) -> (u64, u64) {
     numbers(session, sql).await;
     let before = world.sim.network().sent_by(host.address());
     numbers(session, sql).await;
