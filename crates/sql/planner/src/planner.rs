@@ -40,7 +40,6 @@ pub struct Planner<'a> {
     pub host: &'a Host,
 }
 
-#[expect(clippy::large_enum_variant, reason = "a statement has one, briefly")]
 pub enum Plan {
     Command(CommandPlan),
     /// IF EXISTS or IF NOT EXISTS left nothing to do, as the message explains.
