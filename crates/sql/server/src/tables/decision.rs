@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use budget::Reservation;
 use sql::table::Decoder;
+use sql_algebra::Rel;
 use sql_binder::{Insert, Modify, OnConflict};
 use sql_format::standard::sql_error;
-use sql_scalar::Error;
+use sql_scalar::{Env, Error, Scalar, Value};
 
 use super::changes::{Changes, Destination, Effect, first_collision, identity};
 use super::layer::{self, Layer, LayerCursor};
@@ -39,6 +40,8 @@ pub(super) struct Decided {
 }
 
 enum Input {
+    /// Until they are taken.
+    Listed(Option<Vec<Row>>),
     Query(Box<Rows>),
     Copied(Copied),
     /// The keys of the store, and then those of the open transaction.
@@ -156,7 +159,7 @@ impl Write {
         let query = match &self.action {
             Action::Insert(Insert { rows, .. })
             | Action::Update(Modify { rows, .. })
-            | Action::Delete(Modify { rows, .. }) => rows.clone(),
+            | Action::Delete(Modify { rows, .. }) => rows,
             Action::Copy(_) => {
                 let missing = || Error::unsupported("on this port, COPY");
                 return Ok(Input::Copied(copied.ok_or_else(missing)?));
@@ -172,14 +175,42 @@ impl Write {
         if self.usage() == Use::Rows {
             Box::pin(self.session.server.load_read_rules(&self.lookup.topic)).await;
         }
-        let rows = Box::pin(self.session.rows_of_write(&self.scope, query, &self.env)).await?;
+        if query.order.is_empty()
+            && query.offset == 0
+            && query.limit.is_none()
+            && let Some(rows) = listed_rows(&query.rel, &self.env)?
+        {
+            return Ok(Input::Listed(Some(rows)));
+        }
+        let starting = self.session.rows_of_write(&self.scope, query.clone(), &self.env);
+        let rows = Box::pin(starting).await?;
         Ok(Input::Query(Box::new(rows)))
     }
+}
+
+fn evaluated(columns: &[Scalar], row: &[Value], env: &Env) -> Result<Row, Error> {
+    columns.iter().map(|it| it.eval(row, env)).collect()
+}
+
+/// Computes a short `VALUES`, which costs less than to start a query. `None` for anything else.
+fn listed_rows(rel: &Rel, env: &Env) -> Result<Option<Vec<Row>>, Error> {
+    let rows: Result<Vec<Row>, Error> = match rel {
+        Rel::Values { rows, .. } if rows.len() <= INLINE_ROWS_MAX => {
+            rows.iter().map(|row| evaluated(row, &[], env)).collect()
+        }
+        Rel::Project { input, columns } if matches!(**input, Rel::Values { .. }) => {
+            let Some(rows) = listed_rows(input, env)? else { return Ok(None) };
+            rows.iter().map(|row| evaluated(columns, row, env)).collect()
+        }
+        _ => return Ok(None),
+    };
+    rows.map(Some)
 }
 
 impl Input {
     async fn next(&mut self) -> Result<Option<Chunk>> {
         Ok(match self {
+            Self::Listed(rows) => rows.take().map(Chunk::Rows),
             Self::Query(rows) => {
                 let batch = Box::pin(rows.next()).await?;
                 batch.map(|batch| Chunk::Rows(batch.into_iter().map(|row| row.values).collect()))
@@ -263,9 +294,7 @@ impl Decision {
         };
         if let Action::Copy(copy) = action {
             for line in &mut rows {
-                let row =
-                    copy.row.iter().map(|it| it.eval(line, env)).collect::<Result<Row, Error>>()?;
-                *line = row;
+                *line = evaluated(&copy.row, line, env)?;
             }
         }
         if matches!(action, Action::Insert(_) | Action::Copy(_)) {

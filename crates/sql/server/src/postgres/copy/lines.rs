@@ -53,7 +53,12 @@ pub(super) fn read(mut line: &[u8], options: &CopyOptions) -> Result<Fields> {
     let CopyOptions { delimiter, quote, escape, .. } = *options;
     let (is_csv, mut fields) = (options.format == CopyFormat::Csv, Fields::new());
     loop {
-        let (mut rest, mut field, mut is_quoted) = (line, Vec::new(), false);
+        // Most fields have no quote and no escape.
+        let special = if is_csv { quote } else { b'\\' };
+        let end = line.iter().position(|it| [delimiter, special, b'\r'].contains(it));
+        let (plain, mut rest) = line.split_at(end.unwrap_or(line.len()));
+        let mut field = plain.to_vec();
+        let mut is_quoted = false;
         while let [byte, after @ ..] = rest
             && (is_quoted || *byte != delimiter)
         {
