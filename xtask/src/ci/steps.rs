@@ -314,6 +314,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("platform-undo", "platform/test_undo.py", "ottla").takes(4),
     suite("budget-node", "budget -k one_node", "budget env web rest sql-server sql-dataflow connect amqp-server lakehouse").takes(15),
     suite("budget-cluster", "budget -k three_nodes", "budget env sql-server jobs").takes(30),
+    suite("memory-guard", "budget/test_guard.py", "budget env jobs service sql-server").takes(3),
     suite("silent-host", "platform/test_silent_host.py", "node client-core").takes(6),
     suite("overloaded-host", "platform/test_overloaded_host.py", "quorum-node node").takes(11),
     suite("logins", "security/test_logins.py", "node authentication tls").takes(6),
