@@ -150,7 +150,7 @@ def shared_count(ann: Api, bob: Api, acls: Acls) -> None:
     """A count fetches no record, and its plan is kept. It still needs `Read`, and a revocation holds at once."""
     body = {"sql": "SELECT count(*) FROM orders", "dialect": "postgres"}
     acls.change(True, "bob", AclOperation.DESCRIBE, "orders")
-    for _ in range(2):
+    for _ in range(3):
         assert ann.post("/query-stream", body).text.splitlines()[1:] == ["[1]"]
     assert refusal(lambda: bob.post("/query-stream", body)) == DENIED
     acls.change(True, "bob", AclOperation.READ, "orders")

@@ -4,6 +4,7 @@
 //! own user, and is authorized like any other.
 
 use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -34,6 +35,8 @@ struct Kept {
     /// While this exists, no other snapshot gets its address, and `Arc::make_mut` moves the snapshot.
     snapshot: Weak<Snapshot>,
     plans: HashMap<Key, Arc<Plan>>,
+    /// Hashes of recent keys, each at the position that it gives.
+    seen: Vec<u64>,
 }
 
 /// What a binding depends on besides the catalog and the facts.
@@ -65,6 +68,14 @@ impl Kept {
 }
 
 impl Plans {
+    /// Whether a statement was bound lately. Look-ups of ever new keys must not displace the others.
+    fn is_repeated(&self, key: &Key) -> bool {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(key);
+        let seen = &mut self.0.lock().seen;
+        seen.resize(2 * PLANS_MAX, 0);
+        std::mem::replace(&mut seen[hash as usize % (2 * PLANS_MAX)], hash) == hash
+    }
+
     /// Keeps a query unless it calls a function that reads the clock or the session.
     fn insert(&self, snapshot: &Arc<Snapshot>, key: Key, bound: &Bound, facts: &Facts) {
         let Statement::Query(query) = &bound.statement else { return };
@@ -114,7 +125,7 @@ impl Session {
         let settings = self.settings(snapshot)?;
         let bind = |planner: &Planner<'_>| planner.bind(&call.request());
         let bound = self.plan((&snapshot.catalog, &settings), facts, bind).await?;
-        if let Some(key) = key {
+        if let Some(key) = key.filter(|it| self.server.plans.is_repeated(it)) {
             self.server.plans.insert(snapshot, key, &bound, facts);
         }
         Ok(bound)

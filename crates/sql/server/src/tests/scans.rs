@@ -150,14 +150,16 @@ fn counts_ranges_and_the_newest_rows_are_exact_in_any_order_of_time() {
     }
 }
 
-/// Returns the writes and the bytes of a host during the second run of a query.
+/// Returns the writes and the bytes of a host during a run of a query whose plan is kept.
 pub(super) async fn traffic(
     world: &World,
     host: &SimNode,
     session: &Session,
     sql: &str,
 ) -> (u64, u64) {
-    numbers(session, sql).await;
+    for _ in 0..2 {
+        numbers(session, sql).await;
+    }
     let before = world.sim.network().sent_by(host.address());
     numbers(session, sql).await;
     let after = world.sim.network().sent_by(host.address());
@@ -199,25 +201,27 @@ fn the_cost_follows_the_result_and_a_long_scan_is_complete_on_several_threads() 
 fn a_kept_plan_sees_writes_new_topics_and_the_definitions_of_other_servers() {
     simulate(async |world| {
         let ((_, session), other) = (world.launch("a", &[], |_| ()), world.start("b", &[]));
-        let twice = async |sql: &str| {
+        let repeated = async |sql: &str| {
             let first = numbers(&session, sql).await;
-            assert_eq!(numbers(&session, sql).await, first);
+            for _ in 0..2 {
+                assert_eq!(numbers(&session, sql).await, first);
+            }
             first
         };
         world.create("t", 1, &[]).await;
         world.append("t", &[["k".into(), r#"{"a":1}"#.into()]]).await;
-        assert_eq!(twice("SELECT * FROM t").await, [1]);
+        assert_eq!(repeated("SELECT * FROM t").await, [1]);
         world.delete("t").await;
         world.create("t", 1, &[]).await;
         world.append("t", &[["k".into(), r#"{"b":2,"c":3}"#.into()]]).await;
-        assert_eq!(twice("SELECT * FROM t").await, [2, 3]);
+        assert_eq!(repeated("SELECT * FROM t").await, [2, 3]);
         world.append("t", &[["k".into(), r#"{"b":4,"c":5,"d":6}"#.into()]]).await;
-        assert_eq!(twice("SELECT * FROM t WHERE b = 4").await, [4, 5, 6]);
+        assert_eq!(repeated("SELECT * FROM t WHERE b = 4").await, [4, 5, 6]);
         for column in ["b", "c"] {
             other
                 .execute(&format!("CREATE OR REPLACE VIEW v AS SELECT max({column}) AS n FROM t;"))
                 .await;
-            assert_eq!(twice("SELECT n FROM v").await, [if column == "b" { 4 } else { 5 }]);
+            assert_eq!(repeated("SELECT n FROM v").await, [if column == "b" { 4 } else { 5 }]);
         }
         let now = "SELECT extract(epoch FROM now())::bigint";
         let before = numbers(&session, now).await;
