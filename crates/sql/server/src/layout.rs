@@ -166,7 +166,8 @@ impl Layout {
         let deadline = env.now() + cluster.config().api_timeout;
         while let Some((first, _)) = asked.first() {
             let broker = self.leader(*first).broker;
-            let led = Vec::from_iter(asked.iter().filter(|it| self.leader(it.0).broker == broker));
+            let led =
+                Vec::from_iter(asked.iter().filter(|(at, _)| self.leader(*at).broker == broker));
             let listing = self.list(cluster, broker, &led, Isolation::ReadCommitted, &mut found);
             let outcome = Box::pin(listing).await;
             asked.retain(|(partition, _)| !found.contains_key(partition));
@@ -190,7 +191,7 @@ impl Layout {
         isolation: Isolation,
         found: &mut BTreeMap<i32, Found>,
     ) -> Result<(), ClientError> {
-        let numbers = Vec::from_iter(asked.iter().map(|it| it.0));
+        let numbers = Vec::from_iter(asked.iter().map(|(partition, _)| *partition));
         let connection = self.connect(cluster, broker, &numbers).await?;
         let has_tags = connection.version(ApiKey::ListOffsets, i16::MAX)? >= FLEXIBLE;
         let mut partitions = Vec::with_capacity(asked.len());

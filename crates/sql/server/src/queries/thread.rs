@@ -74,7 +74,11 @@ impl QueryThread {
             }
             Poll::Ready(None)
         });
-        let ending = tokio::time::timeout(STAY_MAX, running).await.ok().flatten();
+        let ending = tokio::select! {
+            biased;
+            ending = running => ending,
+            () = async { self.workers.sleep(STAY_MAX).await } => None,
+        };
         self.has_left.store(true, Ordering::Relaxed);
         (rows, ending)
     }

@@ -100,7 +100,7 @@ impl Scan {
             }
         }
         let (window, mut rest) = (Window::new(&bounds), Ranges::new(ranges));
-        rest.skip((cluster, &mut layout), &window).await?;
+        rest.skip(cluster, &mut layout, &window).await?;
         let mut fetcher = Fetcher::new(cluster, layout);
         let epoch = bound.and_then(|it| it.epoch);
         // Only the records themselves show compaction, and the end of an epoch.
@@ -216,13 +216,13 @@ impl Scan {
     /// Queues the next ranges. Returns the rows that need no reading, or `None` at the end.
     async fn next_round(&mut self, context: &Context<'_>) -> Result<Option<Vec<Item>>> {
         let Self { fetcher: Fetcher { cluster, layout, queue, .. }, goal, window, rest, .. } = self;
-        rest.skip((cluster, layout), window).await?;
+        rest.skip(cluster, layout, window).await?;
         if rest.all.is_empty() {
             return Ok(None);
         }
         let mut counted = Vec::new();
         if let Goal::Count(counting) = goal {
-            rest.summarize((cluster, layout), window, counting.prefix_bytes).await?;
+            rest.summarize(cluster, layout, window, counting.prefix_bytes).await?;
             if counting.needs_schemas() {
                 context.thread.leave().await;
             }
@@ -237,7 +237,7 @@ impl Scan {
                 }
             }
         } else if rest.need_summaries(window) {
-            rest.summarize((cluster, layout), window, 0).await?;
+            rest.summarize(cluster, layout, window, 0).await?;
         }
         match goal {
             Goal::Top(ranking) => queue.extend(ranking.next_round(&mut rest.all)),

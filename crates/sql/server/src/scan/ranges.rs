@@ -138,7 +138,8 @@ impl Ranges {
     /// Leaves out what is known to be outside a window, and what the time index puts before it.
     pub(super) async fn skip(
         &mut self,
-        (cluster, layout): (&Cluster, &mut Layout),
+        cluster: &Cluster,
+        layout: &mut Layout,
         window: &Window,
     ) -> Result<()> {
         for range in &mut self.all {
@@ -178,7 +179,8 @@ impl Ranges {
     /// without summaries stay.
     pub(super) async fn summarize(
         &mut self,
-        (cluster, layout): (&Cluster, &mut Layout),
+        cluster: &Cluster,
+        layout: &mut Layout,
         window: &Window,
         prefix_bytes: usize,
     ) -> Result<()> {

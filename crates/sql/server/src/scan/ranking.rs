@@ -51,7 +51,7 @@ impl Ranking {
     /// Excludes the records that come after enough rows. Their ties stay.
     pub(super) fn tighten(&self, window: &mut Window) {
         let last = self.best.peek().filter(|_| self.best.len() == self.top.count);
-        let Some(key) = last.map(|it| self.score(it.0)) else { return };
+        let Some(key) = last.map(|Reverse(score)| self.score(*score)) else { return };
         match (self.top.key, self.top.is_descending) {
             (TopKey::Timestamp, true) => {
                 window.or_untimed |= self.top.untimed_first && window.min_ms < 0;

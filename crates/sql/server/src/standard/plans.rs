@@ -8,6 +8,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use sorting::CollectMap as _;
 use sql::standard::{Bound, Scope};
 use sql::{Facts, Need, Planner, Sample};
 use sql_algebra::Query;
@@ -58,7 +59,7 @@ struct Plan {
     qualifiers: BTreeMap<usize, Name>,
     /// Without the samples, whose records it must not keep.
     facts: Facts,
-    samples: Vec<(String, Weak<Sample>)>,
+    samples: BTreeMap<String, Weak<Sample>>,
 }
 
 impl Kept {
@@ -93,7 +94,7 @@ impl Plans {
             relations: bound.relations.clone(),
             qualifiers: bound.qualifiers.clone(),
             facts: Facts { samples: BTreeMap::new(), ..facts.clone() },
-            samples: samples.collect(),
+            samples: samples.collect_map(),
         });
         let mut kept = self.0.lock();
         if !kept.is_of(snapshot) || kept.plans.len() >= PLANS_MAX {
@@ -161,10 +162,9 @@ impl Session {
         if plan.facts.has_registry != facts.has_registry {
             return None;
         }
-        let mut needs = Vec::from_iter(plan.samples.iter().map(|it| Need::Sample(it.0.clone())));
+        let mut needs = Vec::from_iter(plan.samples.keys().cloned().map(Need::Sample));
         // A kept sample shows that its topic exists, which is all that a query asks of it.
-        let topics =
-            plan.facts.topics.keys().filter(|it| plan.samples.iter().all(|of| of.0 != **it));
+        let topics = plan.facts.topics.keys().filter(|it| !plan.samples.contains_key(*it));
         needs.extend(topics.cloned().map(Need::Topic));
         needs.extend(plan.facts.subjects.keys().cloned().map(Need::Subject));
         needs.extend(plan.facts.schemas.keys().copied().map(Need::SchemaId));
@@ -189,7 +189,7 @@ impl Plan {
     fn has_same(&self, need: &Need, facts: &Facts) -> bool {
         match need {
             Need::Sample(topic) => {
-                let own = self.samples.iter().find(|it| it.0 == *topic).map(|it| it.1.as_ptr());
+                let own = self.samples.get(topic).map(Weak::as_ptr);
                 own == facts.samples.get(topic).map(Arc::as_ptr)
             }
             Need::Topic(name) => self.facts.topics.get(name) == facts.topics.get(name),
