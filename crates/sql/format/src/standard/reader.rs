@@ -66,7 +66,11 @@ pub struct Reading {
 
 /// What [`RowReader::read_next`] remembers of the last record.
 #[derive(Default)]
-pub struct Recent(decoders::Recent<Option<Decoder>>);
+pub struct Recent {
+    registered: decoders::Recent<Option<Decoder>>,
+    /// What precedes the payload of an event with the last schema that came in a record, and its decoder.
+    described: Option<(String, Arc<Option<Decoder>>)>,
+}
 
 /// So many wanted fields need no allocation.
 const ITEMS_INLINE: usize = 24;
@@ -184,15 +188,7 @@ impl RowReader {
             (Form::Binary, ..) => self.set_only(row, &|ty| binary(bytes, ty)),
             (_, Some(frame), _) => self.framed(recent, how, &frame, row),
             (.., Convention::Plain | Convention::Own) => self.json(how, utf8(bytes)?, row),
-            _ => match self.decoders.event(bytes, None)? {
-                Event::Registered(frame) => self.framed(recent, how, &frame, row),
-                Event::Plain(json) => self.json(how, json, row),
-                Event::Described { schema, payload } => {
-                    let decoder =
-                        self.decoders.described(schema, |it| self.decoder(it).map(Some))?;
-                    self.decode(how, &decoder, payload.as_bytes(), row)
-                }
-            },
+            _ => self.event(recent, how, bytes, row),
         }?;
         if form.is_envelope() {
             for (at, field) in self.fields.iter().enumerate() {
@@ -207,6 +203,35 @@ impl RowReader {
             }
         }
         Ok(has_row)
+    }
+
+    /// Reads what has no schema ID, and may contain its schema.
+    fn event(
+        &self,
+        recent: &mut Recent,
+        how: Reading,
+        bytes: &[u8],
+        row: &mut [Value],
+    ) -> Result<bool> {
+        // If all that follows is read as one object, it is the payload, and finding its end took no pass.
+        if let Some((head, decoder)) = &recent.described
+            && let Some([payload @ .., b'}']) = bytes.strip_prefix(head.as_bytes())
+            && matches!(payload, [b'{', .., b'}'])
+            && let Ok(has_row) = self.decode(how, decoder, payload, row)
+        {
+            return Ok(has_row);
+        }
+        match self.decoders.event(bytes, None)? {
+            Event::Registered(frame) => self.framed(recent, how, &frame, row),
+            Event::Plain(json) => self.json(how, json, row),
+            Event::Described { schema, payload } => {
+                let decoder = self.decoders.described(schema, |it| self.decoder(it).map(Some))?;
+                let read = self.decode(how, &decoder, payload.as_bytes(), row);
+                let head = [r#"{"schema":"#, schema, r#","payload":"#].concat();
+                recent.described = Some((head, decoder));
+                read
+            }
+        }
     }
 
     fn frame<'a>(
@@ -324,7 +349,7 @@ impl RowReader {
     ) -> Result<(&'r Option<Decoder>, &'a [u8])> {
         let fetch = |id| self.schemas.by_id(id);
         let compile = |schema: &RegistrySchema, message: &[usize]| self.compile(schema, message);
-        self.decoders.registered_after(&mut recent.0, frame, fetch, compile)
+        self.decoders.registered_after(&mut recent.registered, frame, fetch, compile)
     }
 
     fn compile(&self, schema: &RegistrySchema, message: &[usize]) -> Result<Option<Decoder>> {

@@ -116,17 +116,29 @@ fn an_event_with_a_known_schema_reads_as_the_first() {
     let event = |rest: &str| format!(r#"{{"schema":{schema}{rest}"#);
     let used = reader(codec);
     let insert = event(r#","payload":{"after":{"id":7},"source":null,"op":"c"}}"#);
-    assert_eq!(read(&used, &insert), Ok(Some([Value::Bigint(7), Value::Null, Value::Null])));
+    let mut recent = Recent::default();
+    let mut read_next = |record: &str| -> Result<Option<[Value; 3]>> {
+        let mut row = <[Value; 3]>::default();
+        let how = Reading::default();
+        Ok(used.read_next(&mut recent, how, record.as_bytes(), None, &mut row)?.then_some(row))
+    };
+    assert_eq!(read_next(&insert), Ok(Some([Value::Bigint(7), Value::Null, Value::Null])));
     for rest in [
         r#","payload":{"op":"u","after":{"id":8}}}"#,
         r#","payload":{"after":{"id":9},"source":{"id":1},"op":"d"},"more":1}"#,
         r#","payload":{"after":null,"source":null,"op":"c"}}"#,
         r#","payload":{"after":{"id":"x"},"source":null,"op":"c"}}"#,
         r#","payload":{"after":{"id":7},"source":null,"op":"c"}"#,
+        r#","payload":{"after":{"id":8},"source":null,"op":"c"}}"#,
+        r#","payload":{"after":{"id":7},"source":null,"op":"c"},"payload":{"op":"d"}}"#,
+        r#","payload":{"after":{"id":7},"source":{"id":01},"op":"c"}}"#,
+        r#","payload":{"after":{"id":7},"source":null,"op":"c"}}}"#,
         r#","payload":null}"#,
         r#"x,"payload":{}}"#,
         "}",
     ] {
-        assert_eq!(read(&used, &event(rest)), read(&reader(codec), &event(rest)), "{rest}");
+        let expected = read(&reader(codec), &event(rest));
+        assert_eq!(read(&used, &event(rest)), expected, "{rest}");
+        assert_eq!(read_next(&event(rest)), expected, "{rest}");
     }
 }
