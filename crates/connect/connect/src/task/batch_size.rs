@@ -78,7 +78,7 @@ impl BatchSize {
             Fill::UnderHalf
         };
         match batch_memory(records, bytes) {
-            0 => Ok(()),
+            _ if records == 0 => Ok(()),
             // The records may be larger this time, but another wait could go on for ever.
             needed if std::mem::take(&mut self.granted_polls) > 0 => {
                 self.reservation.resize_anyway(needed);

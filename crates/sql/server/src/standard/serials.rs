@@ -69,7 +69,7 @@ impl Session {
                         .and_then(|it| it.lock().draft.next_serial(&table.topic, &column.name));
                     if drafted.is_none() && reserved.unused.is_empty() {
                         let size = (reserved.size * 2).clamp(RANGE_MIN, RANGE_MAX);
-                        let unused = Box::pin(self.reserve(id, &column.name, size)).await?;
+                        let unused = Box::pin(self.reserve_serials(id, &column.name, size)).await?;
                         *reserved = Reserved { unused, size };
                     }
                     let number = drafted.or_else(|| reserved.unused.next()).unwrap_or_default();
@@ -81,7 +81,7 @@ impl Session {
         })
     }
 
-    async fn reserve(&self, id: TableId, column: &str, size: i64) -> Result<Range<i64>> {
+    async fn reserve_serials(&self, id: TableId, column: &str, size: i64) -> Result<Range<i64>> {
         let commands = &self.server.commands;
         for _ in 0..ATTEMPTS_MAX {
             let snapshot = commands.latest().await?;

@@ -114,7 +114,7 @@ pub(crate) async fn open(
             refusal().ok_or(error)?
         }
     };
-    let cause = ApiError::into_sql(error).message;
+    let cause = ApiError::into_sql(error).message.clone();
     let message =
         format!("topic {} is scanned, because its rows cannot be stored: {cause}", source.topic);
     session.notices.push(Severity::Warning, message);
