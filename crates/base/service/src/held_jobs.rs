@@ -58,7 +58,8 @@ pub(crate) async fn start(
         env: env.clone(),
         view: view.clone(),
         node_id,
-        changes: view.changes_where(|update| update.changes.cluster_settings),
+        changes: view
+            .changes_where(|it| it.changes.cluster_settings || !it.changes.brokers.is_empty()),
         recorder: env.memory_pool().recorder(),
         incidents: Incidents::recover(written.clone(), env.oom_kills().as_ref()),
         path,
@@ -88,7 +89,13 @@ impl Keeper {
         while self.follow() {
             self.write_journal().await;
             let edits = self.incidents.edits();
-            let is_stored = edits.is_empty() || self.store(&edits).await;
+            // An earlier release would take incidents for settings, and back them up. Until the last broker
+            // is upgraded, they stay in the journal and hold jobs only here.
+            let may_store = self.view.image().is_some_and(|image| image.cluster.grows_topics());
+            if !may_store {
+                self.recorder.note_saved();
+            }
+            let is_stored = edits.is_empty() || may_store && self.store(&edits).await;
             if is_stored {
                 backoff.reset();
                 self.incidents.note_stored();
@@ -103,7 +110,7 @@ impl Keeper {
                 biased;
                 () = self.recorder.wait() => {}
                 changed = self.changes.changed() => if changed.is_err() { return },
-                () = self.env.sleep(pause), if !is_stored => {}
+                () = self.env.sleep(pause), if may_store && !is_stored => {}
             }
         }
     }
