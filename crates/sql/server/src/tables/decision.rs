@@ -45,7 +45,7 @@ enum Input {
     Query(Box<Rows>),
     Copied(Copied),
     /// The keys of the store, and then those of the open transaction.
-    Keys(Option<Cursor>, LayerCursor),
+    Keys(Option<Box<Cursor>>, Box<LayerCursor>),
 }
 
 enum Chunk {
@@ -101,7 +101,7 @@ pub(super) async fn decide(write: &Arc<Write>, copied: Option<Copied>) -> Result
     }
     let has_topic = write.new_partitions.is_none();
     let topic_id = has_topic.then_some(seen.topic_id);
-    let seen = Some(seen).filter(|_| has_topic && lookup.shape.key.is_some());
+    let seen = (has_topic && lookup.shape.key.is_some()).then_some(seen);
     let table = (positions > 0).then(|| Table {
         source: Arc::clone(&lookup.source),
         topic_id,
@@ -167,9 +167,9 @@ impl Write {
             Action::Truncate(_) => {
                 let mut stored = None;
                 if self.new_partitions.is_none() {
-                    stored = Some(self.lookup.lock(ticket, Use::Keys).await?.map.cursor());
+                    stored = Some(self.lookup.lock(ticket, Use::Keys).await?.map.cursor().into());
                 }
-                return Ok(Input::Keys(stored, LayerCursor::new(layers.to_vec())));
+                return Ok(Input::Keys(stored, Box::new(LayerCursor::new(layers.to_vec()))));
             }
         };
         if self.usage() == Use::Rows {
