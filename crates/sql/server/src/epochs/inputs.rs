@@ -155,10 +155,24 @@ fn partitions_of(name: &str, count: usize) -> Vec<TopicPartition> {
 /// Numbers the connected parts of a graph.
 fn groups<'a>(edges: impl Iterator<Item = [&'a String; 2]>) -> BTreeMap<&'a String, usize> {
     let mut groups = BTreeMap::new();
+    // A union-find. Each number has a parent that is at most itself.
+    let mut parents: Vec<usize> = Vec::new();
     for (number, edge) in edges.enumerate() {
-        let [kept, merged] = edge.map(|name| *groups.entry(name).or_insert(number));
-        groups.values_mut().filter(|it| **it == merged).for_each(|it| *it = kept);
+        parents.push(number);
+        let [one, other] = edge.map(|name| {
+            let mut root = *groups.entry(name).or_insert(number);
+            while parents[root] != root {
+                parents[root] = parents[parents[root]];
+                root = parents[root];
+            }
+            root
+        });
+        parents[one.max(other)] = one.min(other);
     }
+    for number in 0..parents.len() {
+        parents[number] = parents[parents[number]];
+    }
+    groups.values_mut().for_each(|group| *group = parents[*group]);
     groups
 }
 
@@ -393,11 +407,15 @@ impl Inputs {
     /// Probes the topics of the views that know time. An open transaction hides records from the
     /// stable ends, so only the high watermarks can prove that a partition is idle.
     async fn probe(&mut self, lineage: &Lineage, time: i64) -> Result<()> {
+        let mut timed = BTreeSet::<&String>::new();
+        for view in lineage.views.values().filter(|view| view.knows_time) {
+            timed.extend(view.inputs.keys());
+        }
         let mut asked = Vec::new();
         for (name, topic) in &self.topics {
             if topic.probe.is_none()
                 && time >= topic.complete_ms + PROBE_INTERVAL_MS
-                && lineage.views.values().any(|it| it.knows_time && it.inputs.contains_key(name))
+                && timed.contains(name)
             {
                 asked.extend_from_slice(&self.partitions[topic.partitions.clone()]);
             }
