@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use sql_algebra::{Ranking, TopN};
-use sql_scalar::Result;
+use sql_scalar::{Result, compare};
 use sql_types::Value;
 
 use super::{Context, Operator};
@@ -82,6 +82,16 @@ pub(crate) fn ranks(top: &TopN) -> (i64, i64) {
     )
 }
 
+/// Returns the [`Sort::bound`] of a full partition. Rows can be rejected by it only if there is no other
+/// partition, and no further key that could fail.
+fn bound(top: &TopN, partition: &Partition) -> Option<(usize, Value)> {
+    let is_plain = top.order.iter().all(|key| key.value.as_column().is_some());
+    let column = top.order.first().filter(|_| is_plain && top.partition.is_empty())?;
+    let column = column.value.as_column()?;
+    let last = partition.items.last().filter(|_| partition.is_full)?;
+    last.row.get(column).filter(|value| !value.is_null()).map(|value| (column, value.clone()))
+}
+
 pub(crate) struct Sort {
     top: TopN,
     pending: Pending<Partition>,
@@ -89,6 +99,8 @@ pub(crate) struct Sort {
     due: Vec<Item>,
     due_bytes: usize,
     keys: [Vec<u8>; 2],
+    /// The first sort key of a row that reaches the limit, with its column.
+    bound: Option<(usize, Value)>,
     /// The key of the last row from the disk, and the ranks of its partition.
     restored: (Option<Bytes>, Ranker),
 }
@@ -101,8 +113,19 @@ impl Sort {
             due: Vec::new(),
             due_bytes: 0,
             keys: Default::default(),
+            bound: None,
             restored: Default::default(),
         }
+    }
+
+    /// Rejects most rows of a top-N by one comparison.
+    #[inline]
+    fn is_beyond_bound(&self, row: &[Value]) -> bool {
+        let (Some((column, bound)), [first, ..]) = (&self.bound, &self.top.order[..]) else {
+            return false;
+        };
+        let order = compare(&row[*column], bound, &first.value.ty);
+        !row[*column].is_null() && if first.descending { order.is_lt() } else { order.is_gt() }
     }
 }
 
@@ -153,6 +176,9 @@ impl Operator for Sort {
         copies: i64,
         cx: &mut Context<'_>,
     ) -> Result<()> {
+        if self.is_beyond_bound(row) {
+            return Ok(());
+        }
         let [group, key] = &mut self.keys;
         keys::group(&self.top.partition, row, cx.env, group)?;
         key.clear();
@@ -176,6 +202,7 @@ impl Operator for Sort {
         partition.items.push(item);
         if self.top.limit.is_some() && partition.items.len() >= 2 * partition.sorted {
             *bytes -= partition.prune(self.top.ranking, ranks(&self.top).1);
+            self.bound = bound(&self.top, partition).filter(|_| cx.is_once);
         }
         Ok(())
     }
