@@ -215,7 +215,9 @@ impl Spill for Aggregate {
                 call.function.add(&mut delta.values[width + index], &args, 1);
             } else {
                 let suffix = Key::from(&key[group.len() + size_of::<i64>()..]);
-                *bytes += ENTRY_BYTES + suffix.len() + row_bytes(&args);
+                let added = ENTRY_BYTES + suffix.len() + row_bytes(&args);
+                *bytes += added;
+                cx.gather(added);
                 delta.entries.resize_with(self.calls.len(), Entries::new);
                 delta.entries[index].push((suffix, (args, weight)));
                 check_memory(*bytes, cx.bytes_max)?;

@@ -30,6 +30,7 @@ use sql_types::Value;
 
 use crate::batch::{BATCH_BYTES, Batch, Unread, take_values};
 use crate::failures::Failures;
+use crate::graph::SLICE_WORK;
 use crate::pending::ENTRY_BYTES;
 use crate::spill::Spill;
 use crate::state::{State, corrupt};
@@ -59,10 +60,15 @@ pub(crate) trait Operator: Send {
     /// Pushes rows until there is other work, or the slice ends. No operator replaces it: it is here
     /// so that each has its own copy, without a virtual call for a row.
     fn feed(&mut self, side: usize, rows: &mut Unread, cx: &mut Context<'_>) -> Result<()> {
+        let bytes_max = self.bytes() + BATCH_BYTES;
         while let Some((row, weight)) = rows.next_row() {
             cx.work += 1;
             if let Err(error) = self.push(side, row, weight, cx) {
                 cx.failures.add(error, weight);
+            }
+            // What it keeps of small rows can be large, and is reserved only after the slice.
+            if self.bytes() > bytes_max {
+                cx.work = cx.work.max(cx.work_max);
             }
             if cx.is_spent() || self.resume(cx)? {
                 break;
@@ -158,6 +164,11 @@ impl Context<'_> {
     #[inline]
     pub(crate) fn is_spent(&self) -> bool {
         self.work >= self.work_max || self.out.is_full()
+    }
+
+    /// Counts memory that the operator reports after the slice, which thus ends before that is much.
+    fn gather(&mut self, bytes: usize) {
+        self.work += bytes / (BATCH_BYTES / SLICE_WORK);
     }
 
     /// Reserves for memory that the operator holds in this slice and has not reported.

@@ -30,6 +30,8 @@ struct Loader<'a> {
     env: &'a Env,
     items: Vec<Item>,
     bytes: usize,
+    /// The part of that for the positions of the copies.
+    position_bytes: usize,
     /// The unchanged rows since the last change, and the time of the last row.
     distance: i64,
     time: i64,
@@ -83,12 +85,15 @@ impl Loader<'_> {
             item.copies = [old - spare, new - spare];
         }
         let copies = item.copies[0].max(item.copies[1]) as usize;
-        self.bytes += item.key.len() + row_bytes(&item.row) + copies * 3 * size_of::<usize>();
+        let position_bytes = copies * 3 * size_of::<usize>();
+        self.position_bytes += position_bytes;
+        self.bytes += item.key.len() + row_bytes(&item.row) + position_bytes;
         self.items.push(item);
         cx.work += 1;
         if cx.is_once {
             // The rows are the changes, which the pool counts already.
-            return super::check_memory(self.bytes, cx.bytes_max);
+            super::check_memory(self.bytes, cx.bytes_max)?;
+            return cx.reserve(self.position_bytes);
         }
         cx.load(self.bytes)
     }
@@ -109,6 +114,7 @@ pub(super) fn load(
         env: cx.env,
         items: Vec::new(),
         bytes: 0,
+        position_bytes: 0,
         distance: 0,
         time,
         changed: None,

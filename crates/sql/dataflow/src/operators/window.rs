@@ -208,6 +208,7 @@ impl Operator for Window {
         if let Some((frames, weight)) = self.passes.last_mut() {
             match frames.next(&self.over, &self.items, cx) {
                 Some(Ok(row)) if *weight < 0 || self.difference.bytes > 0 => {
+                    cx.gather(row_bytes(&row));
                     self.difference.add(row, *weight);
                     check_memory(self.difference.bytes, cx.bytes_max)?;
                 }

@@ -77,6 +77,15 @@ fn a_batch_of_results_is_bounded_in_bytes() {
 }
 
 #[test]
+fn what_an_operator_computes_and_keeps_is_measured_before_it_is_much() {
+    let large = sql_scalar::call("repeat", vec![Scalar::text("x"), Scalar::int4(100_000)]).unwrap();
+    let rel = series(1_000).aggregate(Vec::new(), vec![call("array_agg", vec![large], false)]);
+    let mut executor = executor(&rel, Mode::Once, 1 << 20);
+    assert_eq!(drain(&mut executor, &mut Vec::new()).unwrap_err().code, "53200");
+    assert!(executor.memory_bytes() < 2 << 20, "{}", executor.memory_bytes());
+}
+
+#[test]
 fn a_limit_ends_the_query_before_its_input() {
     let rel = Rel::scan(relation(STREAM)).top(TopN::rows(Vec::new(), 0, Some(1)));
     let (mut executor, mut out) = (executor(&rel, Mode::Once, 1 << 20), Vec::new());
