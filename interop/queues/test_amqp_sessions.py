@@ -3,6 +3,7 @@
 The test of mixed versions builds release 4bb95915, unless the variable OTTLA_PREVIOUS names it.
 """
 
+import contextlib
 import os
 import pathlib
 import signal
@@ -57,6 +58,25 @@ def limited(sessions: int) -> dict[str, object]:
 def test_more_queues_than_share_sessions_deliver(tmp_path: pathlib.Path) -> None:
     with amqp_servers.ottla(tmp_path, settings=limited(20)) as (node,):
         Consumers(node, 25).all_get(b"one")
+
+
+def sockets_to(node: amqp_servers.Ottla, port: int) -> int:
+    """The node's established connections to a port on this machine."""
+    own = set()
+    for descriptor in pathlib.Path(f"/proc/{node.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            own.add(os.readlink(descriptor))
+    tables = (pathlib.Path("/proc/net", name) for name in ("tcp", "tcp6"))
+    rows = (line.split() for table in tables if table.exists() for line in table.read_text().splitlines()[1:])
+    return sum(row[2].endswith(f":{port:04X}") and row[3] == "01" and f"socket:[{row[9]}]" in own for row in rows)
+
+
+def test_a_node_needs_no_socket_to_itself(tmp_path: pathlib.Path) -> None:
+    with amqp_servers.ottla(tmp_path, 3) as (node, *_):
+        consumers = Consumers(node, 6)
+        for body in (b"small", os.urandom(700_000)):
+            consumers.all_get(body)
+        assert sockets_to(node, node.port) == 0
 
 
 def test_the_session_limit_is_an_error_that_names_it(tmp_path: pathlib.Path) -> None:
