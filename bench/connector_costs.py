@@ -47,7 +47,7 @@ COLUMNS = [
     ("'sensor-' || hash(n) % 5000", "String", "STRING"),
     ("(hash(n + 1) % 100000)::DOUBLE / 100", "Float64", "FLOAT64"),
     ("(hash(n + 2) % 1000)::INT", "Int32", "INT32"),
-    ("md5(n::TEXT)[:20]", "String", "STRING"),
+    ("md5((n)::TEXT)[:20]", "String", "STRING"),
 ]
 CONVERTERS = ("JsonConverter", "AvroConverter", "ProtobufConverter", "JsonSchemaConverter")
 CATALOG = {
@@ -133,8 +133,10 @@ def duck(statement: str) -> float:
 
 def expect_same(folder: Path, found: str) -> None:
     """Compares the rows that DuckDB reads with this expression to those of the generated file."""
-    given = f"'{folder}/rows.json'"
-    unmatched = f"(FROM {given} EXCEPT ALL FROM {found}) UNION ALL (FROM {found} EXCEPT ALL FROM {given})"
+    given = f"FROM '{folder}/rows.json'"
+    # The members of a JSON object are in the order of Java's maps.
+    stored = f"SELECT {', '.join(duckdb.sql(given).columns)} FROM {found}"
+    unmatched = f"({given} EXCEPT ALL {stored}) UNION ALL ({stored} EXCEPT ALL {given})"
     [(differences,)] = duckdb.sql(f"SELECT count(*) FROM ({unmatched})").fetchall()
     expect(differences == 0, f"{differences} rows of {found} differ")
 
