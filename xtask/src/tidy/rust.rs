@@ -145,8 +145,9 @@ fn check_banned(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     if file.path.ends_with("xtask/src/tidy/rust.rs") {
         return;
     }
-    // The load generator paces its requests by the real clock.
-    let may_sleep = file.path.starts_with("bench/generator");
+    // The load generator paces its requests by the real clock, and `env` is the clock.
+    let is_env = file.path.starts_with("crates/base/env/src") && !is_test(&file.path);
+    let may_sleep = is_env || file.path.starts_with("bench/generator");
     let rules = BANNED.iter().filter(|(banned, _)| !(may_sleep && banned.contains("sleep")));
     for (at, line) in file.text.lines().enumerate() {
         for (banned, instead) in rules.clone().filter(|(banned, _)| line.contains(banned)) {
