@@ -72,7 +72,7 @@ def test_erased_rows_leave_the_disk(node, sql):
     eventually("the trimmed row is stored", lambda: has(stored(node), secret), False, 60)
     assert [note(sql, key) for key in (0, 1)] == [None, other]
     assert has(stored(node), other)
-    ottla("topic", "delete", "t", "--erase", "--execute", "--server", node.bootstrap)
+    ottla("topic", "delete", "t", "--erase", "--server", node.bootstrap)
     eventually("the deleted topic is stored", lambda: has(stored(node), other), False, 60)
 
 

@@ -139,7 +139,7 @@ def test_an_interrupted_statement_writes_all_or_nothing(node, sql, how):
     assert sql.execute("SELECT count(*) FROM t").fetchone()[0] in counts
 
 
-def test_the_index_follows_the_topic(node, sql):
+def test_the_store_follows_the_topic(node, sql):
     sql.execute("CREATE TABLE t (id int PRIMARY KEY, n int)")
     sql.execute("INSERT INTO t VALUES (1, 1), (2, 2)")
     produce(node, "t", [("1", None), ("3", '{"n": 3}'), ("4", "broken")])

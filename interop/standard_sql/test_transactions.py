@@ -126,7 +126,12 @@ def test_views_and_memory(sql, other):
     other.execute("INSERT INTO wide SELECT n, repeat('x', 50000) FROM generate_series(1, 40) n")
     sql.execute("SET ksql.query.transient.state.max.bytes = 1000000; BEGIN; DELETE FROM wide WHERE id = 1")
     assert sql.execute("SELECT count(*) FROM wide").fetchall() == [(39,)]
-    assert "53200" in [sqlstate(sql, f"INSERT INTO wide VALUES (-{n}, repeat('x', 300000))") for n in range(4)]
+    for n in range(4):
+        sql.execute(f"INSERT INTO wide VALUES (-{n}, repeat('x', 300000))")
+    sql.execute("SAVEPOINT s")
+    assert sqlstate(sql, "UPDATE wide SET id = id + 100 RETURNING body") == "53200"
+    sql.execute("ROLLBACK TO s; COMMIT")
+    assert other.execute("SELECT count(*), max(id) FROM wide").fetchall() == [(43, 40)]
 
 
 def test_the_block_of_a_lost_server_is_aborted_from_any_of_its_tables(node, sql, other):
