@@ -51,6 +51,10 @@ groups:
         expr: sum by (instance) (increase(ottla_net_connections_closed_total{reason="panic"}[600s])) > 0
         labels: {severity: critical}
         annotations: {summary: "A request handler has panicked on broker {{ $labels.instance }}", description: "This is a bug in Ottla. Please report it, with the broker's log."}
+      - alert: MemoryGuardStopsWork
+        expr: sum by (instance) (increase(ottla_memory_guard_stops_total[600s])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.instance }} has stopped work because its memory was short", description: "Its log names what was stopped, and a stopped job is held. Make that work smaller, or give the broker more memory."}
       - alert: FewFilesLeft
         expr: 100 * process_open_fds / process_max_fds > 80
         for: 300s
