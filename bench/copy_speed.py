@@ -233,7 +233,8 @@ def follow_pgbench(bench: Bench, side: str, target: Database) -> None:
 
 
 def changes(bench: Bench) -> None:
-    run(bench.servers[0].programs / "pgbench", "-i", "-q", "-s", 4, bench.source.url)
+    scale = max(1, bench.options.rows // 500_000)
+    run(bench.servers[0].programs / "pgbench", "-i", "-q", "-s", scale, bench.source.url)
     with bench.subscription(target := bench.target("native"), *PGBENCH) as subscribe:
         subscribe()
         follow_pgbench(bench, THEIRS, target)
