@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn digits_end_at_any_other_byte() {
-        for filler in [b'0', b'9'] {
+        for filler in *b"09" {
             for byte in 0..=u8::MAX {
                 for place in 0..19 {
                     let mut bytes = [filler; 19];
