@@ -1,5 +1,7 @@
 //! Joins whose results for one record are sent in pieces.
 
+#![allow(clippy::unwrap_used, reason = "a test")]
+
 use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
